@@ -86,6 +86,7 @@ tools_lib = static_library(
     'migrate/hand_over.c',
     'migrate/migrate.c',
     'migrate/redis/acl.c',
+    'migrate/redis/bloom_defaults.c',
     'migrate/redis/check.c',
     'migrate/redis/cut_over.c',
     'migrate/redis/cycle.c',

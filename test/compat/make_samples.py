@@ -76,9 +76,15 @@ def write_binary(server):
 def restore_some(server):
     """These requests carry what the server has serialised, so writes.txt cannot hold them."""
     with resp.Connection(server.client_address) as connection:
-        for key in ("plain", "expiring fields", "zset", "stream", "large list"):
+        for key in ("plain", "expiring fields", "zset", "stream", "large list", "document",
+                    "filter"):
             value = connection.ask("DUMP", key)
             expect_equal(connection.ask("RESTORE", "restored " + key, 0, value), b"OK", "RESTORE")
+        cursor, chunk = connection.ask("BF.SCANDUMP", "filter", 0)
+        while cursor != 0:
+            expect_equal(connection.ask("BF.LOADCHUNK", "loaded filter", cursor, chunk), b"OK",
+                         "BF.LOADCHUNK")
+            cursor, chunk = connection.ask("BF.SCANDUMP", "filter", cursor)
         libraries = connection.ask("FUNCTION", "DUMP")
         expect_equal(connection.ask("FUNCTION", "RESTORE", libraries, "REPLACE"), b"OK",
                      "FUNCTION RESTORE")

@@ -55,6 +55,8 @@ READS = {
     "set": [("SMEMBERS",)],
     "zset": [("ZRANGE", 0, -1, "WITHSCORES")],
     "stream": [("XRANGE", "-", "+"), ("XINFO", "STREAM", "FULL", "COUNT", 0)],
+    "ReJSON-RL": [("JSON.GET",)],
+    "MBbloom--": [("BF.INFO",), ("BF.MEXISTS", *"abcdefgh")],
 }
 
 

@@ -372,13 +372,6 @@ static bool needs_databases(const struct command *command)
            (has_target_database(command) && command->number != 0);
 }
 
-/* Returns the level, or that of a batch's commands if it is higher. */
-static uint32_t with_commands(uint32_t level, const struct command *command)
-{
-    const uint32_t needed = commands_level(command->commands);
-    return needed > level ? needed : level;
-}
-
 static uint32_t number_level(const struct command *call)
 {
     const struct command_row *row = call_row(call->number);
@@ -390,7 +383,8 @@ static uint32_t number_level(const struct command *call)
                                                : row->newest.level;
 }
 
-static uint32_t form_level(const struct command *command)
+/* `batch_level` is the level of command->commands. */
+static uint32_t form_level(const struct command *command, uint32_t batch_level)
 {
     if (command->budget.work_max != 0) {
         return command->budget.limits_held ? LEVEL_HELD : LEVEL_WORK;
@@ -418,10 +412,10 @@ static uint32_t form_level(const struct command *command)
         return level > LEVEL_LARGE_ELEMENTS ? level : LEVEL_LARGE_ELEMENTS;
     }
     if ((command->options & OPTION_UPLOADED) != 0 || command->operation >= OPERATION_PART) {
-        return with_commands(LEVEL_UPLOADS, command);
+        return (uint32_t)larger(LEVEL_UPLOADS, batch_level);
     }
     if ((command->options & OPTION_LARGE) != 0) {
-        return with_commands(LEVEL_LARGE_STRINGS, command);
+        return (uint32_t)larger(LEVEL_LARGE_STRINGS, batch_level);
     }
     if (command_is_internal(command)) {
         return internal_call_of(command).is_extended ? LEVEL_ETCD_EXTENDED : LEVEL_ETCD;
@@ -433,19 +427,19 @@ static uint32_t form_level(const struct command *command)
         return LEVEL_COLLECTIONS;
     }
     if ((command->options & OPTIONS_OF_SERIES) != 0) {
-        return with_commands(LEVEL_SERIES, command);
+        return (uint32_t)larger(LEVEL_SERIES, batch_level);
     }
-    return needs_databases(command) ? LEVEL_DATABASES : commands_level(command->commands);
+    return needs_databases(command) ? LEVEL_DATABASES : batch_level;
 }
 
 /* Returns the level of a call's number, or of the commands in a batch or an upload. */
-static uint32_t content_level(const struct command *command)
+static uint32_t content_level(const struct command *command, uint32_t batch_level)
 {
     if (command->operation == OPERATION_JOIN) {
         return (uint32_t)command->number;
     }
     if (!command_is_call(command->operation)) {
-        return commands_level(command->commands);
+        return batch_level;
     }
     const bool has_number = !command_is_internal(command) && call_row(command->number) != NULL;
     return has_number ? number_level(command) : 0;
@@ -455,8 +449,9 @@ static uint32_t content_level(const struct command *command)
  * matters if the content is newer than all of these. */
 uint32_t command_level(const struct command *command)
 {
-    const uint32_t level = form_level(command);
-    const uint32_t content = level >= LEVEL_BUDGETS ? content_level(command) : 0;
+    const uint32_t batch_level = command->commands.size > 0 ? commands_level(command->commands) : 0;
+    const uint32_t level = form_level(command, batch_level);
+    const uint32_t content = level >= LEVEL_BUDGETS ? content_level(command, batch_level) : 0;
     return content > LEVEL_WORK && content > level ? content : level;
 }
 

@@ -8,9 +8,7 @@
 enum {
     TRANSACTION_SIZE = 768 * 1024,
     TRANSACTION_COUNT = 8000,
-    SELECTS_MAX = 16,          /* A transaction may have 64, so a source's MULTI still has room. */
-    COSTLY_MAX = 16,           /* The commands of a transaction share one limit on work. */
-    MODULE_COMMANDS_MAX = 256, /* Most are cheap, but a JSON path may match a whole document. */
+    SELECTS_MAX = 16, /* A transaction may have 64, so a source's MULTI still has room. */
     FLIGHT_SIZE_MAX = 4 * 1024 * 1024,
     APPLIED_BYTES_PER_MS = 4096, /* at least; extends the timeout for large values */
     NOTE_US = 1000 * 1000,
@@ -95,15 +93,13 @@ void applier_discard(struct applier *applier)
     buf_shrink(&applier->commands, FLIGHT_SIZE_MAX);
     applier->count = 0;
     applier->select_count = 0;
-    applier->costly_count = 0;
-    applier->module_count = 0;
+    applier->work = 0;
 }
 
 bool applier_is_full(const struct applier *applier)
 {
     return applier->commands.size >= TRANSACTION_SIZE || applier->count >= TRANSACTION_COUNT ||
-           applier->select_count >= SELECTS_MAX || applier->costly_count >= COSTLY_MAX ||
-           applier->module_count >= MODULE_COMMANDS_MAX;
+           applier->select_count >= SELECTS_MAX || applier->work >= APPLIER_WORK_MAX;
 }
 
 /* ---- transactions in flight ---- */

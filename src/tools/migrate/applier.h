@@ -26,7 +26,10 @@ enum link_end {
     LINK_FAILED,       /* The reason was printed. */
 };
 
-enum { APPLIER_WINDOW = 16 };
+enum {
+    APPLIER_WINDOW = 16,
+    APPLIER_WORK_MAX = 256, /* The commands of a transaction share one limit on work. */
+};
 
 struct applier {
     struct target *target;
@@ -44,8 +47,7 @@ struct applier {
     struct buf commands;
     size_t count;
     size_t select_count;
-    size_t costly_count; /* The caller counts commands whose work grows with the stored data. */
-    size_t module_count; /* And the commands of modules, whose work depends on their arguments. */
+    size_t work; /* The caller adds the share of each command that may take long. */
     uint64_t database;
 
     /* Transactions in flight, in a ring. */

@@ -2,6 +2,7 @@
 
 import json
 import os
+import pathlib
 import struct
 import sys
 
@@ -43,6 +44,42 @@ def an_expired_or_invalid_document_does_not_stop_the_import(env: Environment) ->
     expect(done.returncode == 1 and b"1 had expired" in done.stdout and
            b'"invalid" was refused' in done.stderr, "the import", done)
     expect_equal(ask(cluster, ("KEYS", "*")), [[b"last"]], "the keys")
+
+
+@case()
+def later_parts_extend_the_last_containers_of_a_document(env: Environment) -> None:
+    address = env.cluster(size=1).wait_settled().client_address
+
+    def load(part: bytes, mode: str = "MORE") -> bool:
+        return resp.ask(address, "KV.LOAD", "key", mode, "rejson-rl", 0, part) == b"OK"
+
+    def expect_refusals() -> None:
+        for part in (b"", b"\0[1]", b"\0{}", b"\x001", b"\7[1]", b'\0{"z":1,"a":2}',
+                     b"\1" + b"[" * 127 + b"]" * 127):
+            expect(not load(part), "a wrong part is refused", part)
+
+    expect(not load(b"\0[1]") and load(b'{"a":[1]}', "NEW"), "the first part")
+    expect_refusals()
+    for part in b'\1[{"b":1}]', b'\2{"c":null}', b"\1" + LARGE, b"\1[2,3]", b'\0{"d":0,"e":[]}':
+        expect(load(part), "a later part", part[:20])
+    expect_refusals()
+    expect(resp.ask(address, "JSON.GET", "key") ==
+           b'{"a":[1,{"b":1,"c":null},%s,2,3],"d":0,"e":[]}' % LARGE[1:-1], "the document")
+
+
+@case(timeout=900, nightly=True)
+def a_document_above_512_mib_of_text_is_exported_and_imported(env: Environment) -> None:
+    source, cluster = env.cluster(size=1), env.cluster(size=1)
+    rows = [[{"s": 0, "n": None}, {"k": number, "s": 0}] for number in range(140)]
+    ask(source, ("JSON.SET", "huge", "$", json.dumps({"a": rows, "b": {"c": rows}, "d": 1})),
+        ("JSON.SET", "huge", "$..s", json.dumps("\1" * 165_000 + '"],}{\\')))
+    paths = [os.path.join(env.folder, name) for name in ("first.rdb", "second.rdb")]
+    for words in (("export", source.text, paths[0]), ("import", cluster.text, paths[0]),
+                  ("export", cluster.text, paths[1])):
+        done = env.run(words[0], "--cluster", *words[1:], timeout=300)
+        expect(done.returncode == 0, words[0], done)
+    first, second = (pathlib.Path(path).read_bytes().partition(b"huge")[2][:-8] for path in paths)
+    expect(len(first) > 512 << 20 and first == second, "both exports have the same document")
 
 
 @case()

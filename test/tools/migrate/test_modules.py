@@ -3,68 +3,18 @@ Migrations and replicas with the types of modules. Debian's Redis lacks the modu
 cluster or a mock is the source that has them.
 """
 
-import contextlib
 import os
-import socket
 import sys
-import threading
-from collections.abc import Callable
-from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
 
 import resp
 from cluster import HOST, Environment, Server
 from migrating import PATIENCE_S, Migrate, Redis, info, links
-from module_values import cbor_document, file_of, record, value
+from mock_source import MockSource, primary_with
+from module_values import cbor_document, file_of, payload_of, record, text_document, value
 from tap import case, expect, expect_equal, run, wait_until
 from undoing import ask
-
-STREAM_ID = b"a" * 40
-
-
-class MockSource:
-    """Forwards requests to a Redis, unless `reply_to` returns the bytes of a reply."""
-
-    def __init__(self, env: Environment, reply_to: Callable[[list[bytes]], bytes | None]) -> None:
-        self.redis, self.reply_to = Redis(env), reply_to
-        port = env.ports.take()
-        self.url = f"redis://{HOST}:{port}"
-        self.listener = socket.create_server((HOST, port))
-        env.load.append(self)
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self) -> None:
-        with contextlib.suppress(OSError):
-            while client := self.listener.accept()[0]:
-                threading.Thread(target=self.serve, args=(client,), daemon=True).start()
-
-    def serve(self, client: socket.socket) -> None:
-        data = bytearray()
-
-        def more() -> None:
-            received = client.recv(1 << 16)
-            if not received:
-                raise resp.Closed()
-            data.extend(received)
-
-        with client, contextlib.suppress(OSError, resp.Closed), \
-                resp.Connection(self.redis.address, PATIENCE_S) as redis:
-            while True:
-                words, end = resp.parse(data, 0, more)
-                del data[:end]
-                if words[:2] != [b"REPLCONF", b"ACK"]:
-                    client.sendall(self.reply_to(words) or redis.ask_raw(*words))
-
-    def stop_quietly(self) -> None:
-        self.listener.shutdown(socket.SHUT_RDWR)
-        self.listener.close()
-
-
-def primary_with(env: Environment, file: bytes, *commands: tuple[Any, ...]) -> MockSource:
-    sync = b"+FULLRESYNC %s 0\r\n$%d\r\n%s" % (STREAM_ID, len(file), file)
-    sync += b"".join(resp.encode(*command) for command in commands)
-    return MockSource(env, lambda words: sync if words[0].upper() == b"PSYNC" else None)
 
 
 def unconfirmed(server: Server) -> list[str]:
@@ -87,6 +37,40 @@ def replicated_commands_are_applied_even_if_a_filter_is_full(env: Environment) -
                      ("BF.MEXISTS", "filter", "first", "refused")),
                  [b"1", 600, [1, 0]], "the keys, after " + migrate.output())
     expect(not links(cluster)[0][b"error"], "the link is intact", links(cluster))
+
+
+@case(timeout=60)
+def filters_get_the_default_parameters_of_the_source(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    source = primary_with(
+        env, file_of(), ("BF.ADD", "add", "a"), ("BF.MADD", "madd", "a"),
+        ("BF.INSERT", "insert", "ITEMS", "a"), ("BF.RESERVE", "reserve", 0.001, 500),
+        ("BF.ADD", "reserve", "a"), ("BF.INSERT", "own", "CAPACITY", 7, "ITEMS", "a"),
+        ("BF.RESERVE", "fixed", 0.1, 9, "NONSCALING"),
+        ("BF.RESERVE", "explicit", 0.001, 500, "EXPANSION", 4), ("BF.ADD", "explicit", "a"))
+    settings = resp.encode("bf-error-rate", 0.001, "bf-initial-size", 500, "bf-expansion-factor", 4)
+    sync = source.reply_to
+    source.reply_to = lambda words: settings if words[-1] == b"bf-*" else sync(words)
+    Migrate(env, cluster, source.url).wait_for("caught up")
+    wait_until(lambda: ask(cluster, ("BF.CARD", "explicit")) == [1], PATIENCE_S, "the stream")
+    for key in "add", "madd", "insert", "reserve":
+        expect_equal(*ask(cluster, ("DUMP", key), ("DUMP", "explicit")), key)
+    expect_equal(ask(cluster, ("BF.INFO", "own", "CAPACITY"), ("BF.INFO", "fixed", "EXPANSION")),
+                 [[7], [None]], "explicit parameters")
+
+
+@case(timeout=60)
+def verify_tolerates_only_the_rounding_of_the_parser_of_redis(env: Environment) -> None:
+    dump = payload_of(text_document(b'{"a":1.0,"b":[0.3]}'))
+    source = MockSource(env, lambda words: resp.encode(dump)[4:] if words[0] == b"DUMP" else None)
+    cluster = env.cluster(size=1)
+    for key, text in (("close", '{"b":[0.30000000000000004],"a":0.9999999999999999}'),
+                      ("far", '{"a":1.00000000000001,"b":[0.3]}'),
+                      ("swapped", '{"a":0.3,"b":[1.0]}')):
+        source.redis.send(("SET", key, 1))
+        ask(cluster, ("JSON.SET", key, "$", text))
+    Migrate(env, cluster, source.url, "--verify").expect_exit(
+        1, '"far" in', '"swapped" in', "3 keys: 2 differ")
 
 
 @case(timeout=60)

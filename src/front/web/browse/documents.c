@@ -10,6 +10,7 @@
 #include "front/web/browse/reply.h"
 #include "state/types/json/path.h"
 #include "state/types/json/printer.h"
+#include "state/types/json/type_name.h"
 
 #include <inttypes.h>
 
@@ -130,17 +131,12 @@ static struct node find_node(struct explorer *explorer)
 
 static void put_facts(struct explorer *explorer, struct node node)
 {
-    static const char *const kinds[] = {
-        [IS_NULL] = "null",     [IS_BOOLEAN] = "boolean", [IS_INTEGER] = "integer",
-        [IS_DOUBLE] = "number", [IS_STRING] = "string",   [IS_ARRAY] = "array",
-        [IS_OBJECT] = "object",
-    };
     struct buf *out = &explorer->query->out;
     reply_put_bytes(out, "path", slice_of(explorer->path.data, node.path_size));
     if (node.is_positional) {
         json_put_bool(out, "positional", true);
     }
-    json_put_text(out, "kind", kinds[packed_type(node.value)]);
+    json_put_text(out, "kind", packed_type_name(node.value));
     if (packed_is_container(node.value)) {
         json_put_number(out, "children", container_length(&explorer->document, node.value));
     }

@@ -128,7 +128,7 @@ static bool parse(struct store *store, struct reader *arguments, struct load *re
         return fail_syntax(store);
     }
     load.elements = *arguments;
-    if (!are_elements_sound(&load) || (load.mode == LOAD_MORE && load.form->is_single)) {
+    if (!are_elements_sound(&load) || (load.mode == LOAD_MORE && load.type == TYPE_STRING)) {
         return fail(store, "ERR the elements are not those of such a value");
     }
     *ret_load = load;

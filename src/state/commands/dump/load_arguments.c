@@ -117,7 +117,9 @@ static bool take(struct rdb_sink *sink, const struct slice *strings, size_t coun
     if (load->too_large > 0 || (has_expiry && get_u64(strings[2].data) <= load->now_ms)) {
         return true; /* It is only read. */
     }
-    if (load->part_count > 0 && load->arguments.size + size > LOAD_PART_SIZE && !begin_part(load)) {
+    if (load->part_count > 0 &&
+        (load->form->is_single || load->arguments.size + size > LOAD_PART_SIZE) &&
+        !begin_part(load)) {
         return false;
     }
     for (size_t i = 0; i < count; i++) {

@@ -25,8 +25,8 @@ void subfilter_encode(const struct subfilter *subfilter, struct buf *out)
     buf_put_u64(out, subfilter->capacity);
     buf_put_u64(out, subfilter->size);
     buf_put_u64(out, subfilter->hashes);
-    buf_put_u64(out, bloom_double_bits(subfilter->error));
-    buf_put_u64(out, bloom_double_bits(subfilter->bits_per_item));
+    buf_put_u64(out, double_to_bits(subfilter->error));
+    buf_put_u64(out, double_to_bits(subfilter->bits_per_item));
 }
 
 struct subfilter subfilter_decode(const uint8_t bytes[SUBFILTER_ENCODED_SIZE])
@@ -36,8 +36,8 @@ struct subfilter subfilter_decode(const uint8_t bytes[SUBFILTER_ENCODED_SIZE])
         .capacity = get_u64(bytes + 8),
         .size = get_u64(bytes + 16),
         .hashes = get_u64(bytes + 24),
-        .error = bloom_double_of(get_u64(bytes + 32)),
-        .bits_per_item = bloom_double_of(get_u64(bytes + 40)),
+        .error = double_from_bits(get_u64(bytes + 32)),
+        .bits_per_item = double_from_bits(get_u64(bytes + 40)),
     };
 }
 

@@ -13,6 +13,7 @@
 #ifndef STATE_TYPES_BLOOM_BLOOM_H
 #define STATE_TYPES_BLOOM_BLOOM_H
 
+#include "base/double_bits.h"
 #include "state/tree/elements_words.h"
 #include "state/types/bloom/subfilter.h"
 #include "state/values/collection.h"
@@ -94,19 +95,5 @@ enum { SUBFILTER_ENCODED_SIZE = 6 * WORD_SIZE };
 /* These use the format of the header. */
 void subfilter_encode(const struct subfilter *subfilter, struct buf *out);
 struct subfilter subfilter_decode(const uint8_t bytes[SUBFILTER_ENCODED_SIZE]);
-
-static inline uint64_t bloom_double_bits(double number)
-{
-    uint64_t bits;
-    memcpy(&bits, &number, sizeof bits);
-    return bits;
-}
-
-static inline double bloom_double_of(uint64_t bits)
-{
-    double number;
-    memcpy(&number, &bits, sizeof number);
-    return number;
-}
 
 #endif

@@ -48,8 +48,8 @@ static void put_header(const struct bloom *bloom, struct buf *out)
         buf_put_u64(out, subfilter.size);
         buf_put_u64(out, 8 * subfilter.size);
         buf_put_u64(out, subfilter.items);
-        buf_put_u64(out, bloom_double_bits(subfilter.error));
-        buf_put_u64(out, bloom_double_bits(subfilter.bits_per_item));
+        buf_put_u64(out, double_to_bits(subfilter.error));
+        buf_put_u64(out, double_to_bits(subfilter.bits_per_item));
         buf_put_u32(out, (uint32_t)subfilter.hashes);
         buf_put_u64(out, subfilter.capacity);
         buf_put_u8(out, 0);
@@ -98,8 +98,8 @@ static bool read_subfilter(struct reader *header, const struct bloom_totals *tot
     ret_subfilter->size = reader_u64(header);
     const uint64_t bits = reader_u64(header);
     ret_subfilter->items = reader_u64(header);
-    ret_subfilter->error = bloom_double_of(reader_u64(header));
-    ret_subfilter->bits_per_item = bloom_double_of(reader_u64(header));
+    ret_subfilter->error = double_from_bits(reader_u64(header));
+    ret_subfilter->bits_per_item = double_from_bits(reader_u64(header));
     ret_subfilter->hashes = reader_u32(header);
     ret_subfilter->capacity = reader_u64(header);
     return reader_u8(header) == 0 && !header->failed && bits == 8 * ret_subfilter->size &&

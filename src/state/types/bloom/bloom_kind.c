@@ -40,6 +40,7 @@ const struct value_kind bloom_kind = {
     .read_module = ON_SERVER(bloom_read_module),
     .dump = ON_SERVER(bloom_dump),
     .dump_size = ON_SERVER(bloom_dump_size),
+    .fingerprint = ON_SERVER(bloom_part_fingerprint),
     .encoding = ON_SERVER(encoding),
     .forms = {{.word = "mbbloom--",
                .width = 1,

@@ -12,6 +12,7 @@
  *     items        'I' │ index u32 │ items u64
  */
 #include "base/amounts.h"
+#include "base/hash.h"
 #include "base/pause.h"
 #include "state/rdb/lzf.h"
 #include "state/rdb/write.h"
@@ -32,7 +33,7 @@ static void put_unsigned(struct buf *out, uint64_t number)
 static void put_double(struct buf *out, double number)
 {
     rdb_put_length(out, RDB_MODULE_DOUBLE);
-    buf_put_u64(out, bloom_double_bits(number));
+    buf_put_u64(out, double_to_bits(number));
 }
 
 /* Never builds the whole bitmap. A match does not reach back before its block, so the compressed
@@ -144,7 +145,7 @@ static uint64_t read_unsigned(struct rdb_input *input)
 static double read_double(struct rdb_input *input)
 {
     (void)require(input, rdb_read_length(input) == RDB_MODULE_DOUBLE);
-    return bloom_double_of(rdb_read_u64(input));
+    return double_from_bits(rdb_read_u64(input));
 }
 
 static struct buf *begin_part(struct reading *reading, uint8_t kind)
@@ -303,6 +304,19 @@ static bool load_parts(struct loading loading, struct reader parts)
         is_valid = is_valid && !part.failed && index == loading.before.count;
     }
     return is_valid;
+}
+
+/* Ignores the unused expansion of a nonscaling filter, which Redis takes from its settings. */
+uint64_t bloom_part_fingerprint(struct slice part)
+{
+    struct reader rest = reader_of(part);
+    const bool is_subfilter = reader_u8(&rest) == PART_SUBFILTER;
+    const uint32_t index = reader_u32(&rest);
+    if (!is_subfilter || reader_u32(&rest) != BLOOM_NONSCALING) {
+        return hash_bytes(part.data, part.size);
+    }
+    (void)reader_u32(&rest);
+    return hash_bytes_seeded(rest.at, rest.left, index);
 }
 
 bool bloom_parts_begin_value(struct reader parts)

@@ -8,6 +8,7 @@
 #include "state/types/json/cbor.h"
 
 #include "base/decimal.h"
+#include "base/double_bits.h"
 #include "base/pause.h"
 #include "base/utf8.h"
 
@@ -119,9 +120,7 @@ static double float_of(uint64_t bits, size_t width)
         memcpy(&narrow, &narrow_bits, sizeof narrow);
         return narrow;
     }
-    double number;
-    memcpy(&number, &bits, sizeof number);
-    return number;
+    return double_from_bits(bits);
 }
 
 static void put_float(struct converter *converter, double number)

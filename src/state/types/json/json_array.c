@@ -32,7 +32,6 @@ static enum verdict check_insert(struct update *update, const uint8_t *value)
         const int64_t length = (int64_t)length_of(update, value);
         if (update->index > length || update->index < -length) {
             update->query.error = "ERR index out of bounds";
-            return EDIT_FAILS;
         }
     }
     return EDIT_CHANGES;
@@ -54,19 +53,14 @@ static void put_new_length(struct update *update, const uint8_t *value)
 
 static void run_insert(struct update *update, struct reader *arguments)
 {
-    static const struct edit edits[] = {{.check = check_insert,
-                                         .apply = insert,
-                                         .put_result = put_new_length,
-                                         .type_error = NO_ARRAY_ERROR,
-                                         .adds_child = true},
-                                        {.check = check_insert,
-                                         .apply = insert,
-                                         .put_result = put_new_length,
-                                         .type_error = NO_ARRAY_ERROR,
-                                         .adds_child = true,
-                                         .returns_first = true}};
     struct store *store = update->query.store;
     const bool has_index = store->row->variant != 0;
+    const struct edit edit = {.check = check_insert,
+                              .apply = insert,
+                              .put_result = put_new_length,
+                              .type_error = NO_ARRAY_ERROR,
+                              .adds_child = true,
+                              .returns_first = has_index};
     bool is_valid = update_open(update, arguments) &&
                     (!has_index || parse_integer(store, reader_sized(arguments), &update->index)) &&
                     (arguments->left > 0 || fail_arity(store));
@@ -75,7 +69,7 @@ static void run_insert(struct update *update, struct reader *arguments)
         is_valid = update_add_operand(update, reader_sized(arguments));
     }
     if (is_valid) {
-        update_each(update, &edits[has_index]);
+        update_each(update, &edit);
     }
 }
 

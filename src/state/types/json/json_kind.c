@@ -1,5 +1,6 @@
 #include "state/types/json/json_kind.h"
 
+#include "state/types/json/comparison.h"
 #include "state/types/json/document.h"
 
 /* Returns the number of the root's children, or 1 for a scalar. */

@@ -12,7 +12,6 @@ enum { JSON_RDB_OLD_TEXT = 2, JSON_RDB_TEXT = 3, JSON_RDB_CBOR = 4 };
 uint64_t document_dump_size(const struct item *item);
 void document_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out);
 bool document_read_module(struct rdb_input *input, unsigned version, struct rdb_sink *sink);
-uint64_t document_fingerprint(struct slice text);
 bool document_prepare_load(struct store *store, struct load *load, struct reply *reply);
 bool document_load(struct store *store, struct load *load);
 

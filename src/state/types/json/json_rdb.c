@@ -1,6 +1,6 @@
-/* Dumps and loads documents. Their element in KV.LOAD is the JSON text. */
+/* Dumps and loads documents. Their element in KV.LOAD is the JSON text, or a part of it
+ * (text_parts.h). */
 #include "base/amounts.h"
-#include "base/hash.h"
 #include "base/pause.h"
 #include "state/commands/dump/dump.h"
 #include "state/rdb/write.h"
@@ -8,6 +8,7 @@
 #include "state/types/json/document_write.h"
 #include "state/types/json/json_kind.h"
 #include "state/types/json/query.h"
+#include "state/types/json/text_parts.h"
 
 /* The text may be six times larger than the packed form, so a large document is measured. */
 uint64_t document_dump_size(const struct item *item)
@@ -19,20 +20,26 @@ uint64_t document_dump_size(const struct item *item)
                : printed_size(&document, document_root(&document));
 }
 
+/* Prints the text once, after a placeholder for its length. Only a short text is then compressed,
+ * because compression needs a second copy, and cannot pause. */
 void document_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out)
 {
     struct document document = {.collection = collection_of_item(item, time_ms)};
-    const uint8_t *root = document_root(&document);
-    struct buf text = {0};
     (void)rdb_type;
     rdb_put_length(out, RDB_MODULE_STRING);
-    if (print_json(&document, root, VALUE_SIZE_MAX, &text)) {
-        rdb_put_string(out, buf_slice(&text));
-    } else {
-        /* Compression would need a second copy, and could not pause. */
-        rdb_put_length(out, printed_size(&document, root));
-        (void)print_json(&document, root, SIZE_MAX, out);
+    const size_t length_at = out->size;
+    rdb_put_length(out, UINT64_MAX);
+    const size_t text_at = out->size;
+    (void)print_json(&document, document_root(&document), SIZE_MAX, out);
+    const uint64_t size = out->size - text_at;
+    if (size > VALUE_SIZE_MAX) {
+        put_u64(out->data + text_at - sizeof size, htobe64(size));
+        return;
     }
+    struct buf text = {0};
+    buf_append(&text, out->data + text_at, size);
+    out->size = length_at;
+    rdb_put_string(out, buf_slice(&text));
     buf_done(&text);
 }
 
@@ -80,6 +87,10 @@ bool document_read_module(struct rdb_input *input, unsigned version, struct rdb_
     struct buf room = {0};
     struct buf converted = {0};
     expect_opcode(input, RDB_MODULE_STRING);
+    if (version == JSON_RDB_TEXT && input->string_max >= STRING_SIZE_MAX &&
+        (input->more != NULL || input->window.size > STRING_SIZE_MAX)) {
+        return text_parts_read(input, sink);
+    }
     struct slice text = rdb_read_string(input, &room);
     /* A string that exceeds the input's limit is returned empty, and the sink reports it. */
     if (version == JSON_RDB_CBOR && (text.size > 0 || input->skipped == 0)) {
@@ -94,39 +105,6 @@ bool document_read_module(struct rdb_input *input, unsigned version, struct rdb_
     return wants_more;
 }
 
-/* Ignores what Redis changes: the order of members when it deletes one, and the last bits of a
- * double when it parses one. The recursion ends at PACKED_DEPTH_MAX. */
-static uint64_t hash_value(const uint8_t *value, uint64_t seed)
-{
-    enum { IGNORED_BITS = 29 }; /* This leaves the precision of a float. */
-    if (*value == PACKED_DOUBLE) {
-        const uint64_t rounded = (get_u64(value + 1) + (1 << (IGNORED_BITS - 1))) >> IGNORED_BITS;
-        return hash_bytes_seeded(&rounded, sizeof rounded, seed);
-    }
-    if (!packed_is_container(value)) {
-        return hash_bytes_seeded(value, packed_size(value), seed);
-    }
-    struct document unused = {0};
-    struct children children;
-    uint64_t sum = *value;
-    uint64_t index = 0;
-    children_begin(&children, &unused, value, 0);
-    for (struct child child; children_next(&children, &child); index++) {
-        sum += hash_value(child.value, child.name != NULL ? hash_value(child.name, 0) : index);
-    }
-    return hash_bytes_seeded(&sum, sizeof sum, seed);
-}
-
-uint64_t document_fingerprint(struct slice text)
-{
-    struct buf packed = {0};
-    const uint64_t hash = parse_json(text, &(struct parsing){0}, &packed)
-                              ? hash_value(packed.data, 0)
-                              : hash_bytes_seeded(text.data, text.size, 0);
-    buf_done(&packed);
-    return hash;
-}
-
 /* ---- KV.LOAD ---- */
 
 bool document_prepare_load(struct store *store, struct load *load, struct reply *reply)
@@ -134,7 +112,10 @@ bool document_prepare_load(struct store *store, struct load *load, struct reply 
     struct matcher query = {.store = store, .reply = reply};
     struct parsing parsing = {0};
     struct reader elements = load->elements;
-    if (!query_parse_json(&query, reader_sized(&elements), &parsing, &load->prepared)) {
+    struct reader text = reader_of(reader_sized(&elements));
+    const uint8_t depth = load->mode == LOAD_MORE ? reader_u8(&text) : 0;
+    if (!query_parse_json(&query, slice_of(text.at, text.left), &parsing, &load->prepared) ||
+        (load->mode == LOAD_MORE && !text_part_check(store, load, depth, &parsing))) {
         return false;
     }
     const uint64_t size = load->prepared.size + parsing.overhead;
@@ -144,6 +125,10 @@ bool document_prepare_load(struct store *store, struct load *load, struct reply 
 
 bool document_load(struct store *store, struct load *load)
 {
+    if (load->mode == LOAD_MORE) {
+        text_part_append(store, load, reader_sized(&load->elements).data[0]);
+        return true;
+    }
     struct document document = {.collection = collection_new(TYPE_JSON)};
     document.collection.key = load->key;
     document_replace(&document, load->prepared.data);

@@ -3,6 +3,7 @@
 #include "state/commands/call.h"
 #include "state/types/json/name_index.h"
 #include "state/types/json/query.h"
+#include "state/types/json/type_name.h"
 #include "state/values/value_kind.h"
 
 static void finish_read(struct matcher *query)
@@ -228,9 +229,7 @@ static void execute_mget(struct store *store, struct reader *arguments, struct r
 
 static bool put_type(struct reading *reading, const uint8_t *value)
 {
-    static const char *const names[] = {"null",   "boolean", "integer", "number",
-                                        "string", "array",   "object"};
-    reply_put_bytes(&reading->query.store->page, slice_of_string(names[packed_type(value)]));
+    reply_put_bytes(&reading->query.store->page, slice_of_string(packed_type_name(value)));
     return true;
 }
 

@@ -71,7 +71,7 @@ static enum verdict check_number(struct update *update, const uint8_t *value)
         return EDIT_WRONG_TYPE;
     }
     (void)result_of(update, value);
-    return update->query.error == NULL ? EDIT_CHANGES : EDIT_FAILS;
+    return EDIT_CHANGES;
 }
 
 static void change_number(struct update *update, const uint8_t *value, struct buf *out)
@@ -142,7 +142,6 @@ static enum verdict check_string(struct update *update, const uint8_t *value)
     update->copied_size = larger(update->copied_size, packed_size(value));
     if (appended_size(update, value) > PACKED_STRING_SIZE_MAX) {
         update->query.error = "ERR the string would have more than 32 MiB";
-        return EDIT_FAILS;
     }
     return EDIT_CHANGES;
 }

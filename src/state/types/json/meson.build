@@ -1,5 +1,6 @@
 types_sources += files(
     'cbor.c',
+    'comparison.c',
     'document.c',
     'document_write.c',
     'filter.c',
@@ -18,5 +19,6 @@ types_sources += files(
     'printer.c',
     'query.c',
     'reply.c',
+    'text_parts.c',
     'update.c',
 )

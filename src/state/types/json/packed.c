@@ -1,6 +1,7 @@
 #include "state/types/json/packed.h"
 
 #include "base/amounts.h"
+#include "base/double_bits.h"
 #include "base/pause.h"
 
 #include <math.h>
@@ -10,10 +11,7 @@ double packed_double_of(const uint8_t *number)
     if (*number != PACKED_DOUBLE) {
         return (double)packed_integer_of(number);
     }
-    const uint64_t bits = get_u64(number + 1);
-    double value;
-    memcpy(&value, &bits, sizeof value);
-    return value;
+    return double_from_bits(get_u64(number + 1));
 }
 
 int packed_compare_numbers(const uint8_t *a, const uint8_t *b)
@@ -37,10 +35,8 @@ int packed_compare_numbers(const uint8_t *a, const uint8_t *b)
 
 void packed_put_double(struct buf *out, double number)
 {
-    uint64_t bits;
-    memcpy(&bits, &number, sizeof bits);
     buf_put_u8(out, PACKED_DOUBLE);
-    buf_put_u64(out, bits);
+    buf_put_u64(out, double_to_bits(number));
 }
 
 static bool is_plain(struct slice text)

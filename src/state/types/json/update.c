@@ -95,7 +95,7 @@ static bool on_match(struct match_sink *sink, const uint8_t *value)
     const enum verdict verdict = edit->check == NULL ? EDIT_CHANGES : edit->check(update, value);
     value = verdict == EDIT_WRONG_TYPE ? NULL : value;
     buf_append(&update->matches, &value, sizeof value);
-    if (verdict == EDIT_CHANGES) {
+    if (verdict == EDIT_CHANGES && update->query.error == NULL) {
         if (sink->depth + edit->adds_child + update->parsing.depth > PACKED_DEPTH_MAX) {
             update->query.error = "ERR the document would have more than 127 levels of nesting";
         }
@@ -177,6 +177,26 @@ void update_select_root(struct update *update)
 {
     update->edit = NULL;
     update->count = 1;
+}
+
+const uint8_t *update_select_last(struct update *update, const struct edit *edit, uint64_t depth)
+{
+    struct document *document = &update->query.document;
+    struct child last = {.value = update->query.root};
+    buf_append(&update->places, &depth, sizeof depth);
+    for (uint64_t level = 0; level < depth; level++) {
+        if (!packed_is_container(last.value) || packed_is_empty(last.value)) {
+            return NULL;
+        }
+        struct children children;
+        children_begin(&children, document, last.value, container_length(document, last.value) - 1);
+        CHECK(children_next(&children, &last));
+        buf_append(&update->places, &last.position, sizeof last.position);
+    }
+    sort_places(update);
+    update->edit = edit;
+    update->count = 1;
+    return last.value;
 }
 
 /* ---- changing ---- */
@@ -298,7 +318,7 @@ static bool limits_allow(struct update *update)
            spend_work(query->store, growth * STORED_BYTE_WORK, query->reply);
 }
 
-static void change(struct update *update)
+void update_change(struct update *update)
 {
     struct document *document = &update->query.document;
     if (update->edit == NULL) {
@@ -316,7 +336,7 @@ bool update_apply(struct update *update)
     }
     const bool is_allowed = limits_allow(update);
     if (is_allowed) {
-        change(update);
+        update_change(update);
     }
     return is_allowed;
 }
@@ -329,7 +349,7 @@ bool update_commit(struct update *update)
         return false;
     }
     if (update->count > 0) {
-        change(update);
+        update_change(update);
     }
     return true;
 }

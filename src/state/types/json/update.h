@@ -19,12 +19,12 @@ enum verdict {
     EDIT_CHANGES,
     EDIT_KEEPS,      /* The value stays as it is. */
     EDIT_WRONG_TYPE, /* The same, and its result is null. */
-    EDIT_FAILS,      /* The command fails, with the error that the query has. */
 };
 
 /* What a command does with each match. */
 struct edit {
-    enum verdict (*check)(struct update *update, const uint8_t *value); /* NULL: EDIT_CHANGES */
+    /* May set the query's error, which fails the command. NULL: EDIT_CHANGES */
+    enum verdict (*check)(struct update *update, const uint8_t *value);
     /* Appends the new value; or nothing, to delete the value. */
     void (*apply)(struct update *update, const uint8_t *value, struct buf *out);
     /* For update_each: puts the result for a value that has not been changed yet. */
@@ -89,6 +89,13 @@ bool update_find(struct update *update, const struct edit *edit);
 
 /* The same for replacing the whole document with the operand, or creating it. */
 void update_select_root(struct update *update);
+
+/* Selects the value that is reached by descending to the last child `depth` times, and returns it.
+ * Returns NULL if there is none. */
+const uint8_t *update_select_last(struct update *update, const struct edit *edit, uint64_t depth);
+
+/* Changes the matches, without checking any limit. */
+void update_change(struct update *update);
 
 /* Changes the matches if the limits allow it, and returns whether they do. */
 bool update_apply(struct update *update);

@@ -2,7 +2,7 @@
  * default value, because the operator may have chosen another one on purpose. */
 #include "tools/migrate/redis/source.h"
 
-#include <stdlib.h>
+#include "tools/migrate/redis/bloom_defaults.h"
 
 enum { VALUE_SIZE = 64 };
 
@@ -76,27 +76,14 @@ static bool compare(struct source *source, const struct compared_setting *settin
     return true;
 }
 
-/* Redis replicates BF.ADD without the parameters of the filter that it creates. */
 static bool check_filter_defaults(struct source *source)
 {
-    static const struct {
-        const char *name;
-        double value;
-    } defaults[] = {{"bf-error-rate", 0.01}, {"bf-initial-size", 100}, {"bf-expansion-factor", 2}};
     struct response reply = {0};
-    if (!shard_call(&source->shards[0], WORDS("CONFIG", "GET", "bf-*"), &reply)) {
+    if (!shard_call(&source->shards[0], BLOOM_DEFAULTS_REQUEST, &reply)) {
         return false;
     }
-    for (size_t i = 0; reply.type == '*' && i < sizeof defaults / sizeof defaults[0]; i++) {
-        char theirs[VALUE_SIZE];
-        text_copy(theirs, sizeof theirs, response_field(reply, defaults[i].name).text);
-        if (theirs[0] != '\0' && strtod(theirs, NULL) != defaults[i].value) {
-            migrate_say("Warning: %s is %s at the source, but always %g in the cluster, so new "
-                        "Bloom filters will differ. Create them with BF.RESERVE and explicit "
-                        "parameters.",
-                        defaults[i].name, theirs, defaults[i].value);
-        }
-    }
+    const struct bloom_defaults defaults = bloom_defaults_of(reply);
+    bloom_defaults_warn(&defaults);
     return true;
 }
 

@@ -8,6 +8,11 @@
 #include "state/commands/call.h"
 #include "state/values/modules.h"
 
+enum {
+    COSTLY_WORK = APPLIER_WORK_MAX / 16, /* of a command whose work grows with the stored data */
+    MODULE_WORK = 1, /* Most are cheap, but a JSON path may match a whole document. */
+};
+
 /* Takes a command whose name was removed, but still counts in `number`. Returns whether the command
  * is passed on unchanged. */
 typedef bool (*filter_fn)(struct follower *follower, struct response arguments);
@@ -160,15 +165,27 @@ static bool filter_hpersist(struct follower *follower, struct response arguments
     return restore_fields(follower, "HPERSIST", arguments);
 }
 
-/* A source may replicate a BF.ADD that a full filter has refused. Its error would stop the
- * migration, but BF.MADD returns it in an array. */
+static struct buf *add_module_command(struct follower *follower)
+{
+    follower->base.applier.work += MODULE_WORK;
+    return applier_add_in(&follower->base.applier, follower->position.database);
+}
+
 static bool filter_bloom_add(struct follower *follower, struct response arguments)
 {
-    struct buf *out = applier_add_in(&follower->base.applier, follower->position.database);
-    follower->base.applier.module_count++;
-    request_begin(out, (size_t)arguments.number);
-    request_add(out, slice_of_string("BF.MADD"));
-    buf_append_slice(out, arguments.text);
+    bloom_defaults_put_add(&follower->feed.bloom, arguments, add_module_command(follower));
+    return false;
+}
+
+static bool filter_bloom_insert(struct follower *follower, struct response arguments)
+{
+    bloom_defaults_put_insert(&follower->feed.bloom, arguments, add_module_command(follower));
+    return false;
+}
+
+static bool filter_bloom_reserve(struct follower *follower, struct response arguments)
+{
+    bloom_defaults_put_reserve(&follower->feed.bloom, arguments, add_module_command(follower));
     return false;
 }
 
@@ -198,6 +215,9 @@ static const struct {
     {NAME("hgetdel"), filter_hgetdel},
     {NAME("hpersist"), filter_hpersist},
     {NAME("bf.add"), filter_bloom_add},
+    {NAME("bf.madd"), filter_bloom_add},
+    {NAME("bf.insert"), filter_bloom_insert},
+    {NAME("bf.reserve"), filter_bloom_reserve},
 };
 
 static bool passes(struct follower *follower, struct response command)
@@ -210,8 +230,11 @@ static bool passes(struct follower *follower, struct response command)
         }
     }
     const struct command_row *row = command_row_named(name);
-    follower->base.applier.costly_count += row != NULL && (row->traits & IS_COSTLY) != 0;
-    follower->base.applier.module_count += row != NULL && module_kind_of_group(row->group) != NULL;
+    if (row != NULL && (row->traits & IS_COSTLY) != 0) {
+        follower->base.applier.work += COSTLY_WORK;
+    } else if (row != NULL && module_kind_of_group(row->group) != NULL) {
+        follower->base.applier.work += MODULE_WORK;
+    }
     return true;
 }
 
