@@ -26,7 +26,7 @@ RECIPES: dict[str, dict[str, Any]] = {
 def connect(env: Environment, size: int = 1) -> resp.Connection:
     """Connects to a follower, if there is one, and indexes the recipes."""
     cluster = env.cluster(size)
-    client = resp.Connection((cluster.followers() or cluster.servers)[0].address)
+    client = resp.Connection((cluster.followers() or cluster.servers)[0].client_address)
     expect_equal(client.ask("FT.CREATE", "i", *SCHEMA.split()), b"OK")
     for key, fields in RECIPES.items():
         client.ask("HSET", key, *(word for pair in fields.items() for word in pair))
