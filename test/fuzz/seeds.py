@@ -205,6 +205,18 @@ def query() -> Iterator[bytes]:
            b"$.v VECTOR HNSW 8 TYPE INT8 DIM 4 DISTANCE_METRIC IP M 4 $.at GEO INDEXMISSING")
 
 
+def expression() -> Iterator[bytes]:
+    """Expressions of FT.AGGREGATE with each operator and function, some with the value of @s."""
+    yield from (b"-(1.5e3 + @n) * 2 ^ -3 % 7 / inf - 1", b"!(@a == NULL) || @s <= 2 && @m != @x\n1",
+                b"case(exists(@a), @a, matched_terms(1))", rb"""upper('a\'') > lower("B")""",
+                b"abs(ceil(exp(floor(log(log2(sqrt(to_number(@s))))))))\n99",
+                b"format(@s, @n, @x, @m, to_str(0.1))\n%s %%%s%s%s", b"split(@s, ';', ' ')\na ; b",
+                b"contains(substr(@s, -3, strlen(@s)), 'a') + startswith(@s, '')\nbaa",
+                b"parsetime(timefmt(@n, @s), @s)\n%F %T %z %j %U %a %s",
+                b"year(month(day(hour(minute(@n)))))", b"geodistance(@s, -180, 90)\n180,-90",
+                b"dayofweek(1) + dayofmonth(9e15) + dayofyear(@n) + monthofyear(0)")
+
+
 def cbor() -> Iterator[bytes]:
     """Each major type and width, and typed arrays."""
     yield bytes.fromhex("a2 6161 85 f4f5f6 00 20 62c3a9 a1 620a22 80")
@@ -224,6 +236,7 @@ def write(target, folder):
     """Writes one file for each input."""
     os.makedirs(folder, exist_ok=True)
     seeds = {"fuzz_config": config, "fuzz_http": http, "fuzz_native": native, "fuzz_resp": resp,
+             "fuzz_expression": expression,
              "fuzz_rdb": rdb, "fuzz_grpc": grpc, "fuzz_gateway": gateway, "fuzz_state": state,
              "fuzz_s3": bucket, "fuzz_streams": streams, "fuzz_resp_reply": resp_reply,
              "fuzz_migrate": migrate, "fuzz_time": times, "fuzz_archive": archive,

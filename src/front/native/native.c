@@ -217,6 +217,18 @@ static uint32_t call_traits(struct slice bytes)
     return traits;
 }
 
+/* A batch of reads may be executed again, which would skip rows of a cursor. */
+static bool mixes_cursor(const struct command *command)
+{
+    struct command_iterator commands = command_iterator_of(command);
+    for (struct command one; command_next(&commands, &one);) {
+        if (command_has_trait(&one, READS_INDEX) && command_has(&one, ROW_NO_MULTI)) {
+            return command_batch_count(command->commands) > 1;
+        }
+    }
+    return false;
+}
+
 /* Checks the search commands in a request. For a restricted user, `restricted` gets the bytes to
  * submit in place of `bytes`. Returns 0 or a KV_ERR_*. */
 static int prepare_search(const struct client_connection *connection, const struct command *command,
@@ -227,6 +239,10 @@ static int prepare_search(const struct client_connection *connection, const stru
         (void)snprintf(error, ERROR_SIZE,
                        "a batch that writes cannot search: send the search "
                        "separately, or use MULTI on a Redis connection");
+        return KV_ERR_INVALID;
+    }
+    if ((traits & READS_INDEX) != 0 && mixes_cursor(command)) {
+        (void)snprintf(error, ERROR_SIZE, "a batch cannot use a cursor: send FT.CURSOR separately");
         return KV_ERR_INVALID;
     }
     const bool fits =

@@ -249,7 +249,7 @@ static struct formula *parse_operand(struct parser *parser)
     const uint8_t first = begin_token(parser);
     if (take(parser, '(')) {
         struct formula *inner = parse_chain(parser, BINDS_OR);
-        return take(parser, ')') ? inner : syntax_error(parser);
+        return inner == NULL || take(parser, ')') ? inner : syntax_error(parser);
     }
     if (take(parser, '!')) {
         const struct formula negation = {.kind = FORMULA_NOT,
@@ -327,5 +327,5 @@ const struct formula *formula_parse(struct formula_scope *scope, struct slice te
     }
     struct parser parser = {.scope = scope, .text = text, .word = slice_of_string("")};
     const struct formula *formula = parse_chain(&parser, BINDS_OR);
-    return parser.at < text.size ? syntax_error(&parser) : formula;
+    return formula != NULL && parser.at < text.size ? syntax_error(&parser) : formula;
 }

@@ -1,4 +1,251 @@
-/* Reserves a block of call numbers. */
+/*
+ * FT.AGGREGATE and FT.CURSOR. A read whose reply lacks room is executed again, so a cursor opens or
+ * advances only once its reply is complete. Scripts and transactions may also be executed again,
+ * and on another server, so they cannot read cursors.
+ */
+#include "base/hash.h"
+#include "state/commands/arguments.h"
 #include "state/commands/call.h"
+#include "state/search/aggregate/aggregation.h"
+#include "state/search/aggregate/cursors.h"
+#include "state/search/aggregate/datum.h"
+#include "state/search/definitions/catalog.h"
+#include "state/search/index/engine.h"
 
-const struct command_rows aggregate_rows = {0};
+#include <inttypes.h>
+
+/* Some rows from the front of a queue. */
+struct row_page {
+    struct row_position position; /* after them */
+    uint64_t count;
+};
+
+/* ---- replies ---- */
+
+static void put_empty_array(struct buf *out, const char *name)
+{
+    reply_put_status(out, name);
+    reply_put_many(out, VALUE_ARRAY, 0);
+}
+
+static bool has_room(const struct search *search, size_t size)
+{
+    if (search->store->page.size + size > search->store->room) {
+        search->reply->status = KV_ERR_REPLY_TOO_LARGE;
+    }
+    return search->reply->status == 0;
+}
+
+static bool put_row(struct search *search, struct slice row)
+{
+    struct buf *out = &search->store->page;
+    if (!has_room(search, row.size) || !search_spend(search, WORK_KEY + row.size)) {
+        return false;
+    }
+    if (is_resp3(search->store)) {
+        reply_put_many(out, VALUE_MAP, 2);
+        reply_put_status(out, "extra_attributes");
+    }
+    datum_copy_bytes(buf_extend(out, row.size), row);
+    if (is_resp3(search->store)) {
+        put_empty_array(out, "values");
+    }
+    return true;
+}
+
+static struct row_page page_of(const struct row_queue *queue, uint64_t count_max)
+{
+    struct row_page page = {.position = queue->first};
+    for (; page.count < count_max && page.position.block != NULL; page.count++) {
+        (void)row_queue_next(&page.position);
+    }
+    return page;
+}
+
+/* Leaves room for the id of a cursor. */
+static bool put_rows(struct search *search, const struct row_queue *queue, uint64_t count,
+                     uint64_t total)
+{
+    struct buf *out = &search->store->page;
+    if (is_resp3(search->store)) {
+        reply_put_many(out, VALUE_MAP, 5);
+        put_empty_array(out, "attributes");
+        reply_put_status(out, "format");
+        reply_put_status(out, "STRING");
+        reply_put_status(out, "results");
+        reply_put_many(out, VALUE_ARRAY, count);
+    } else {
+        reply_put_many(out, VALUE_ARRAY, 1 + count);
+        reply_put_integer(out, (int64_t)total);
+    }
+    struct row_position position = queue->first;
+    for (uint64_t i = 0; i < count; i++) {
+        if (!put_row(search, row_queue_next(&position))) {
+            return false;
+        }
+    }
+    if (is_resp3(search->store)) {
+        reply_put_status(out, "total_results");
+        reply_put_integer(out, (int64_t)total);
+        put_empty_array(out, "warning");
+    }
+    return has_room(search, VALUE_SIZE_SMALL);
+}
+
+/* ---- FT.AGGREGATE ---- */
+
+static uint64_t coverage_of(const struct schema *schema)
+{
+    uint64_t hash = 0;
+    for (size_t i = 0; i < schema->prefix_count; i++) {
+        hash = hash_bytes_seeded(schema->prefixes[i].data, schema->prefixes[i].size, hash);
+    }
+    return hash;
+}
+
+/* As in Redis, only a reply with fewer rows than COUNT ends a cursor. */
+static void open_cursor(struct search *search, const struct aggregate_plan *plan,
+                        struct aggregate_result *result)
+{
+    struct store *store = search->store;
+    const struct row_page page = page_of(&result->rows, plan->cursor_count);
+    reply_put_many(&store->page, VALUE_ARRAY, 2);
+    if (!put_rows(search, &result->rows, page.count, result->total)) {
+        return;
+    }
+    row_queue_consume(&result->rows, page.position);
+    struct cursor *cursor =
+        page.count < plan->cursor_count
+            ? NULL
+            : cursors_open(store->search->cursors, search->name, &result->rows, &search->error);
+    if (cursor != NULL) {
+        cursor->coverage = coverage_of(search->schema);
+        cursor->count = plan->cursor_count;
+        cursor->idle_ms_max = plan->idle_ms_max;
+    }
+    reply_put_integer(&store->page, cursor == NULL ? 0 : (int64_t)cursor->id);
+}
+
+static void execute_aggregate(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    const struct slice name = reader_sized(arguments);
+    const struct slice text = reader_sized(arguments);
+    struct search search = {0};
+    struct aggregate_plan plan = {0};
+    struct query query = {0};
+    struct aggregate_result result = {0};
+    if (search_begin(&search, store, name, reply) &&
+        aggregate_plan_parse(&plan, *arguments, &search.error) &&
+        query_parse(&query, text, &plan.options, search.schema, search.analyzer, &search.error) &&
+        aggregation_run(&search, &query, &plan, &result)) {
+        if (plan.has_cursor) {
+            open_cursor(&search, &plan, &result);
+        } else {
+            (void)put_rows(&search, &result.rows, page_of(&result.rows, UINT64_MAX).count,
+                           result.total);
+        }
+    }
+    row_queue_done(&result.rows);
+    search_end(&search);
+    query_done(&query);
+    arena_done(&plan.arena);
+}
+
+/* ---- FT.CURSOR ---- */
+
+static void read_cursor(struct search *search, struct cursor *cursor, uint64_t count)
+{
+    struct store *store = search->store;
+    const struct row_page page = page_of(&cursor->rows, count);
+    reply_put_many(&store->page, VALUE_ARRAY, 2);
+    if (!put_rows(search, &cursor->rows, page.count, page.count)) {
+        return;
+    }
+    reply_put_integer(&store->page, page.count < count ? 0 : (int64_t)cursor->id);
+    row_queue_consume(&cursor->rows, page.position);
+    cursor->count = count;
+    if (page.count < count) {
+        cursors_close(store->search->cursors, cursor);
+    }
+}
+
+static bool use_cursor(struct search *search, bool reads, struct reader *arguments)
+{
+    struct search_error *error = &search->error;
+    struct cursors *cursors = search->store->search->cursors;
+    uint64_t id;
+    if (!number_parse_digits(reader_sized(arguments), &id)) {
+        return search_fail(error, "Bad cursor ID");
+    }
+    const bool has_count = reads && option_take_word(arguments, "count");
+    const int64_t count =
+        has_count ? option_take_integer("COUNT", 0, INT64_MAX, arguments, error) : 0;
+    if (arguments->left > 0 || search_has_failed(error)) {
+        return search_fail(error, "ERR syntax error");
+    }
+    /* The user's permissions were checked for the present index, which may have replaced the one
+     * that the rows came from. */
+    struct cursor *cursor = cursors_use(cursors, search->name, id);
+    if (cursor == NULL || cursor->coverage != coverage_of(search->schema)) {
+        return search_fail(error,
+                           "%s, id: %" PRIu64
+                           ". A cursor exists only on the server that has opened it, "
+                           "until its last row or MAXIDLE. Send FT.AGGREGATE again",
+                           reads ? "Cursor not found" : "Cursor does not exist", id);
+    }
+    if (reads) {
+        read_cursor(search, cursor, count > 0 ? (uint64_t)count : cursor->count);
+    } else {
+        cursors_close(cursors, cursor);
+        reply_put_ok(&search->store->page);
+    }
+    return true;
+}
+
+static void execute_cursor(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    const struct slice action = reader_sized(arguments);
+    if (!slice_is_one_of(action, "read del")) {
+        (void)fail(store, "ERR Unknown subcommand of FT.CURSOR; use READ or DEL");
+        return;
+    }
+    struct search search = {0};
+    if (search_begin_incomplete(&search, store, reader_sized(arguments), reply)) {
+        (void)use_cursor(&search, slice_is_word(action, "read"), arguments);
+    }
+    search_end(&search);
+}
+
+static const struct command_row rows[] = {
+    {.name = "ft.aggregate",
+     .number = 4800,
+     .level = LEVEL_SEARCH,
+     .arity = -3,
+     .flags = ROW_READS,
+     .traits = READS_INDEX | USES_USER | USES_PROTOCOL,
+     .group = "search",
+     .since = "8.0.0",
+     .complexity = "O(n log n) for n matches",
+     .summary = "Transforms, groups and sorts the documents that match a query",
+     .syntax = "index query [VERBATIM] [ADDSCORES] [LOAD count identifier...] "
+               "[APPLY expression AS name] [FILTER expression] "
+               "[GROUPBY count property... [REDUCE function count argument... [AS name]]] "
+               "[SORTBY count {property [ASC | DESC]}... [MAX count]] [LIMIT offset count] "
+               "[WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] [SCORER scorer] "
+               "[TIMEOUT milliseconds] [PARAMS count {name value}...] [DIALECT dialect]",
+     .execute = ON_SERVER(execute_aggregate)},
+    {.name = "ft.cursor",
+     .number = 4801,
+     .level = LEVEL_SEARCH,
+     .arity = -4,
+     .flags = ROW_READS | ROW_NOSCRIPT | ROW_NO_MULTI,
+     .traits = READS_INDEX | USES_USER | USES_PROTOCOL,
+     .group = "search",
+     .since = "8.0.0",
+     .complexity = "O(n) for n rows",
+     .summary = "Returns the next rows of an aggregation, or closes its cursor",
+     .syntax = "{READ | DEL} index cursor [COUNT count]",
+     .execute = ON_SERVER(execute_cursor)},
+};
+
+const struct command_rows aggregate_rows = COMMAND_ROWS(rows);

@@ -1,5 +1,6 @@
 # The FT.* commands on whole servers.
 foreach file : [
+    'test_aggregate.py',
     'test_definitions.py',
     'test_permissions.py',
     'test_routing.py',

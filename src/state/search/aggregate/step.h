@@ -1,0 +1,112 @@
+/* What the steps of an aggregation share. A function that fails has set the search's error, or the
+ * status of its reply. */
+#ifndef STATE_SEARCH_AGGREGATE_STEP_H
+#define STATE_SEARCH_AGGREGATE_STEP_H
+
+#include "state/search/aggregate/aggregation.h"
+#include "state/search/aggregate/property.h"
+
+enum { COLUMNS_MAX = 2048, COLUMN_NAME_SIZE_MAX = FORMULA_SIZE_MAX };
+
+struct aggregation;
+
+/* Each kind of step embeds this struct. */
+struct row_step {
+    /* Returns whether the current row continues to the next step: false also after a failure. */
+    bool (*on_row)(struct row_step *step, struct aggregation *aggregation);
+    /* After the input has ended, makes the next kept row current, or returns false. May be NULL. */
+    bool (*on_yield)(struct row_step *step, struct aggregation *aggregation);
+    void (*on_done)(struct row_step *step); /* may be NULL */
+    struct row_step *next;
+};
+
+struct row_column {
+    struct slice name;
+    /* A value is loaded only just before its first use, since most rows may be gone by then. NULL
+     * once the step is in the pipeline. */
+    struct row_step *loader;
+    bool is_hidden;
+};
+
+struct aggregation {
+    struct search *search;
+    const struct query *query;
+    enum source_form form;
+    struct arena arena; /* steps, formulas and groups */
+    struct row_step *steps;
+    struct row_step **link; /* to the next step that is added */
+    struct row_column *columns;
+    size_t column_count;
+    size_t column_capacity;
+    size_t first_column; /* GROUPBY hides the columns before its own. */
+    bool is_grouped;
+    bool loads_all;
+    uint64_t total;
+    uint64_t reserved; /* memory */
+
+    /* The current row: */
+    struct datum *row;
+    size_t hit;
+    bool is_open; /* The search's source has the hit. */
+    struct evaluation evaluation;
+    uint64_t row_memory; /* in the arena of `evaluation` */
+};
+
+/* ---- step.c ---- */
+
+bool aggregation_has_failed(const struct aggregation *aggregation);
+void aggregation_add_step(struct aggregation *aggregation, struct row_step *step);
+bool aggregation_open_hit(struct aggregation *aggregation);
+
+/* Memory that is not released remains counted until the aggregation ends. */
+bool aggregation_reserve(struct aggregation *aggregation, uint64_t size);
+void aggregation_release(struct aggregation *aggregation, uint64_t size);
+
+/* As arena_new and buf_extend, but they count memory and work, and return NULL at a limit. */
+void *aggregation_allocate(struct aggregation *aggregation, size_t size);
+uint8_t *aggregation_extend(struct aggregation *aggregation, struct buf *buf, size_t size);
+
+/* Appends an encoded datum. */
+bool aggregation_append(struct aggregation *aggregation, struct buf *buf,
+                        const struct datum *datum);
+
+/* ---- columns.c ---- */
+
+/* Which fields of the schema a step may use without LOAD. */
+enum implicit_load { LOADS_SORTABLE, LOADS_ANY_FIELD };
+
+/* Removes a leading @. */
+struct slice column_name_of(struct slice argument);
+
+bool column_find(const struct aggregation *aggregation, struct slice name, size_t *ret_column);
+
+/* Fails if the name is taken. */
+bool column_add(struct aggregation *aggregation, struct slice name, size_t *ret_column);
+
+/* Finds a column, and makes sure that it has its value in the next step that is added. */
+bool column_use(struct aggregation *aggregation, struct slice name, enum implicit_load implicit,
+                size_t *ret_column);
+
+/* Adds the loader of a column to the pipeline, unless it is there already. */
+void column_load(struct aggregation *aggregation, size_t column);
+
+/* Frees the loader of a column whose stored value is not needed. */
+void column_drop_loader(struct aggregation *aggregation, size_t column);
+
+/* Adds the columns for vector distances and the score. */
+bool columns_add_of_query(struct aggregation *aggregation, bool adds_scores);
+bool columns_add_loaded(struct aggregation *aggregation, const struct planned_step *planned);
+
+/* ---- one file each ---- */
+
+/* Appends the encoded words and tags of the open hit that the query asks for. */
+bool matched_terms_find(struct aggregation *aggregation, struct buf *terms);
+
+/* Also takes the reducers that follow the step. */
+bool group_step_add(struct aggregation *aggregation, const struct planned_step *planned);
+bool sort_step_add(struct aggregation *aggregation, const struct planned_step *planned);
+
+/* Fails with KV_ERR_REPLY_TOO_LARGE when the rows have more than `size_max` bytes. */
+void result_step_add(struct aggregation *aggregation, struct row_queue *rows, uint64_t size_max);
+
+#endif
