@@ -129,7 +129,7 @@ def matching_words_are_highlighted_and_summarized(env: Environment) -> None:
                    filler.join(["", "salt", "salt", "salt, pepper", ""]))
         options = "SUMMARIZE FRAGS 2 LEN 4 SEPARATOR / HIGHLIGHT FIELDS 1 steps TAGS [ ]"
         expect_equal(search(client, "salt pepper", options)[2][3],
-                     b"stir [salt] stir/stir [salt], [pepper] stir/")
+                     b"stir [salt] stir stir/stir [salt], [pepper] stir stir/")
         expect_equal(search(client, "salt", "SUMMARIZE FRAGS 1 LEN 1")[2][1], b"plain old")
 
 
