@@ -89,7 +89,7 @@ unit_tests = {
         'tests': [
             'fiber', 'io_connect', 'io_file', 'io_memory', 'io_resolver', 'io_sim_dial',
             'io_sim_disk', 'io_sim_network', 'io_sim_world', 'io_stream', 'io_stress', 'io_threads',
-            'io_tls', 'io_turn', 'uring_direct',
+            'io_tls', 'io_turn', 'io_worker', 'uring_direct',
         ],
         'dependencies': [io, io_sim, openssl, threads],
         'helpers': [io_scenes, certificates],
@@ -290,6 +290,7 @@ benchmark('kv', executable('bench_kv', 'state/machine/bench_kv.c', dependencies:
 subdir('raft')
 subdir('storage')
 subdir('state/rdb')
+subdir('state/search/vector')
 subdir('state/types')
 subdir('protocol/native')
 subdir('protocol/resp')

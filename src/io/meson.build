@@ -34,6 +34,7 @@ io_lib = static_library(
     'uring_signal.c',
     'uring_stream.c',
     'uring_wait.c',
+    'worker.c',
     'crash/guard.c',
     'crash/mapping.c',
     'threads/call_queue.c',

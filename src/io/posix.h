@@ -22,6 +22,8 @@ void posix_memory_below(const char *root, struct io_memory *ret_memory);
 /* Returns the default number of network threads for a process that may run on `cores` cores, given
  * the cgroup files under `root` (threads/threads_default.c). */
 size_t posix_threads_for(const char *root, uint64_t cores);
+/* Returns the CPU time that this process may use, in thousandths of a core. */
+uint64_t posix_millicores(void);
 
 /* Starts a thread that blocks all signals, so that the program's own threads handle them. */
 int posix_start_thread(void *(*run)(void *context), void *context, pthread_t *ret_thread);

@@ -17,6 +17,7 @@
 #include "front/web/history.h"
 #include "node/node.h"
 #include "node/search/indexer.h"
+#include "node/search/linker.h"
 #include "peers/peers.h"
 #include "peers/replace_lost.h"
 #include "server/server.h"
@@ -131,6 +132,7 @@ static const struct part parts[] = {
     {.step = starved_reads_step},
     {.step = reads_reply_ready},
     {.step = replay_step},
+    {.step = linker_step},
     /* expire */
     {.step = pending_writes_expire, .is_drained = propose_is_drained, .stop = propose_stop},
     {.step = reads_expire, .is_drained = reads_none, .stop = reads_stop},

@@ -17,6 +17,7 @@
 #include "node/interface/script_host.h"
 #include "node/node.h"
 #include "node/search/indexer.h"
+#include "node/search/linker.h"
 #include "peers/peers.h"
 #include "server/options.h"
 #include "state/commands/check.h"
@@ -296,6 +297,7 @@ static void free_parts(struct kvapp_node *node)
     if (node->peers != NULL) {
         etcd_front_done(node->front);
         script_runner_stop(node);
+        linker_done(node);
         indexer_done(node);
         redis_server_done(node->front);
         front_free(node->front);

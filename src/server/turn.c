@@ -7,6 +7,7 @@
 #include "base/amounts.h"
 #include "front/front.h"
 #include "node/node.h"
+#include "node/search/linker.h"
 #include "peers/peers.h"
 #include "server/server.h"
 #include "state/tree/tree_memory.h"
@@ -33,6 +34,7 @@ void server_close(struct kvapp_node *node)
         parts_stop(node);
         admin_stop(node);
     }
+    linker_stop(node);
     snapshot_stop(node);
     snapshot_receive_stop(node);
     front_close(node->front);
@@ -69,7 +71,7 @@ static bool draining_timed_out(struct kvapp_node *node)
 static bool is_closed(const struct kvapp_node *node)
 {
     return node->core.storage == NULL && front_is_closed(node->front) &&
-           list_empty(&node->peers->inbound) && peers_closed(node->peers);
+           list_empty(&node->peers->inbound) && peers_closed(node->peers) && linker_is_closed(node);
 }
 
 void kvapp_node_stop(struct kvapp_node *node)

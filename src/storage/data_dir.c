@@ -18,6 +18,7 @@ static const struct {
     {SNAPSHOT_RECEIVE_NAME, DATA_FILE_PARTIAL_SNAPSHOT},
     {SNAPSHOT_WRITE_NAME, DATA_FILE_UNFINISHED},
     {SNAPSHOT_DISCARD_NAME, DATA_FILE_UNFINISHED},
+    {GRAPH_WRITE_NAME, DATA_FILE_UNFINISHED},
     {"spare.tmp", DATA_FILE_UNFINISHED},
     {"VOTE.tmp", DATA_FILE_UNFINISHED},
     {"IDENTITY.tmp", DATA_FILE_UNFINISHED},
@@ -42,6 +43,13 @@ struct file_name snapshot_name(uint64_t index)
 {
     struct file_name name;
     (void)snprintf(name.text, sizeof name.text, "snapshot-%016" PRIx64, index);
+    return name;
+}
+
+struct file_name graph_name(uint64_t identity)
+{
+    struct file_name name;
+    (void)snprintf(name.text, sizeof name.text, "graph-%016" PRIx64, identity);
     return name;
 }
 
@@ -78,6 +86,7 @@ struct data_file data_file_of(const char *name)
         {DATA_FILE_SEGMENT, number_between("log-", name, "")},
         {DATA_FILE_SNAPSHOT, number_between("snapshot-", name, "")},
         {DATA_FILE_DAMAGED_SNAPSHOT, number_between("snapshot-", name, ".damaged")},
+        {DATA_FILE_GRAPH, number_between("graph-", name, "")},
         {DATA_FILE_QUARANTINE, quarantine_number(name)},
     };
     for (size_t i = 0; i < sizeof numbered / sizeof numbered[0]; i++) {

@@ -18,7 +18,7 @@ enum {
 /* A group may use `quota` microseconds in each `period`. Version 2 has both in one file. */
 static void limit_by_group(void *context, int version, const char *directory)
 {
-    uint64_t *cores = context;
+    uint64_t *millicores = context;
     char text[FILE_TEXT_MAX];
     const uint64_t quota =
         posix_read_number(directory, version == 2 ? "cpu.max" : "cpu.cfs_quota_us");
@@ -29,13 +29,34 @@ static void limit_by_group(void *context, int version, const char *directory)
         period = strtoull(text + strcspn(text, " "), NULL, 10);
     }
     if (quota != UINT64_MAX && period != UINT64_MAX && period > 0) {
-        *cores = least(*cores, quota / period);
+        *millicores = least(*millicores, quota * 1000 / period);
     }
+}
+
+static uint64_t millicores_for(const char *root, uint64_t cores)
+{
+    uint64_t millicores = cores * 1000;
+    posix_groups_visit(root, "cpu", limit_by_group, &millicores);
+    return millicores;
+}
+
+static uint64_t allowed_cores(void)
+{
+    cpu_set_t allowed; /* It is too small for a machine with more than 1024 cores. */
+    const long cores = sched_getaffinity(0, sizeof allowed, &allowed) == 0
+                           ? CPU_COUNT(&allowed)
+                           : sysconf(_SC_NPROCESSORS_ONLN);
+    return cores < 1 ? 1 : (uint64_t)cores;
+}
+
+uint64_t posix_millicores(void)
+{
+    return millicores_for("", allowed_cores());
 }
 
 size_t posix_threads_for(const char *root, uint64_t cores)
 {
-    posix_groups_visit(root, "cpu", limit_by_group, &cores);
+    cores = millicores_for(root, cores) / 1000;
     return cores < CORES_MIN ? 0 : least(cores / 2, THREADS_MAX);
 }
 
@@ -53,10 +74,6 @@ size_t io_threads_default(void)
     if (memory_is_limited()) {
         return 0;
     }
-    cpu_set_t allowed; /* It is too small for a machine with more than 1024 cores. */
-    const long cores = sched_getaffinity(0, sizeof allowed, &allowed) == 0
-                           ? CPU_COUNT(&allowed)
-                           : sysconf(_SC_NPROCESSORS_ONLN);
-    return least(posix_threads_for("", cores < 1 ? 1 : (uint64_t)cores),
+    return least(posix_threads_for("", allowed_cores()),
                  io_descriptors_max() / DESCRIPTORS_PER_THREAD);
 }

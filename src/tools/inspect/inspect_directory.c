@@ -214,6 +214,7 @@ static void note_name(struct inspection *inspection, const char *name)
     case DATA_FILE_IDENTITY:
     case DATA_FILE_VOTE:
     case DATA_FILE_CRASH_RECORD:
+    case DATA_FILE_GRAPH:
     case DATA_FILE_SNAPSHOT:
         break;
     case DATA_FILE_SEGMENT:

@@ -1,81 +1,230 @@
-/* An exact index: every document that has a vector is a candidate. */
+/* Maps documents to their vectors. An index has either samples or records, except during a put. */
 #include "state/search/vector/vector_index.h"
 
+#include "base/hash.h"
 #include "base/memory.h"
+#include "base/pause.h"
+#include "state/search/vector/index_internal.h"
 
 #include <stdlib.h>
 
-struct vector_pool {
-    size_t index_count;
-};
-
-struct vector_index {
-    struct buf counts; /* a u32 for each document */
-    uint64_t count;
-};
-
-struct vector_pool *vector_pool_new(void)
-{
-    return memory_new(1, sizeof(struct vector_pool));
-}
-void vector_pool_free(struct vector_pool *pool)
-{
-    free(pool);
-}
-uint64_t vector_pool_memory(const struct vector_pool *pool)
-{
-    (void)pool;
-    return 0;
-}
+enum { PAUSE_RECORD = 200, PAUSE_DIMENSION = 10 };
 
 struct vector_index *vector_index_new(struct vector_pool *pool,
                                       const struct vector_options *options, uint64_t identity)
 {
-    (void)pool, (void)options, (void)identity;
-    return memory_new(1, sizeof(struct vector_index));
+    struct vector_index *index = memory_new(1, sizeof *index);
+    index->pool = pool;
+    index->options = *options;
+    index->identity = identity;
+    list_init(&index->node);
+    list_init(&index->work_node);
+    list_push(&pool->open, &index->node);
+    return index;
 }
 
 void vector_index_drop(struct vector_index *index)
 {
-    buf_done(&index->counts);
-    free(index);
+    while (index->sample_count > 0) {
+        free(index->samples[--index->sample_count].blob);
+    }
+    index->is_dropped = true;
+    index->pool->memory += vector_index_figures(index).memory;
+    list_remove(&index->work_node);
+    list_remove(&index->node);
+    list_push(&index->pool->dropped, &index->node);
+}
+
+void vector_index_activate(struct vector_index *index)
+{
+    if (index->is_scanned && !index->is_dropped && list_empty(&index->work_node)) {
+        list_push(&index->pool->active, &index->work_node);
+    }
+}
+
+void vector_index_end_scan(struct vector_index *index)
+{
+    CHECK(!index->is_scanned);
+    index->is_scanned = true;
+    const bool may_be_saved = index->options.has_graph && index->slots.live >= SAVED_COUNT_MIN;
+    list_push(may_be_saved ? &index->pool->unloaded : &index->pool->active, &index->work_node);
+}
+
+struct vector_figures vector_index_figures(const struct vector_index *index)
+{
+    return (struct vector_figures){
+        .count = index->slots.live + index->sample_count,
+        .unlinked = index->options.has_graph ? index->slots.unlinked : 0,
+        .deleted = index->slots.deleted,
+        .memory = sizeof *index + index->slots.memory +
+                  index->sample_count * vector_size(&index->options) +
+                  index->document_count * sizeof *index->first_slots,
+    };
+}
+
+/* ---- putting ---- */
+
+/* Is never 0. */
+static uint64_t fingerprint_of(uint64_t key_hash, const struct slice blobs[], size_t position)
+{
+    const uint64_t seed = key_hash + position * UINT64_C(0x9e3779b97f4a7c15);
+    const uint64_t hash = hash_bytes_seeded(blobs[position].data, blobs[position].size, seed);
+    return hash == 0 ? 1 : hash;
+}
+
+static void add_documents(struct vector_index *index, uint32_t highest)
+{
+    const size_t count = (size_t)highest + highest / 8 + 16;
+    index->first_slots = memory_grow(index->first_slots, count * sizeof *index->first_slots);
+    memset(index->first_slots + index->document_count, 0xff,
+           (count - index->document_count) * sizeof *index->first_slots);
+    index->document_count = count;
+}
+
+/* `place` is a position in a document's chain of slots. */
+static void remove_at(struct vector_index *index, uint32_t *place)
+{
+    const uint32_t slot = *place;
+    *place = graph_record(&index->slots.graph, slot)->next;
+    slots_remove(&index->slots, slot);
+}
+
+/* Replaces or appends the vector at `place`, and returns the next place. */
+static uint32_t *put_at(struct vector_index *index, uint32_t *place, uint32_t document,
+                        uint64_t fingerprint, const uint8_t *blob)
+{
+    const struct graph *graph = &index->slots.graph;
+    if (*place == NO_SLOT || graph_record(graph, *place)->fingerprint != fingerprint) {
+        if (*place != NO_SLOT) {
+            remove_at(index, place);
+        }
+        /* The pool cannot reclaim records if the index is in use at the end of every turn. */
+        vector_index_reclaim(index);
+        const uint32_t slot = slots_add(&index->slots, document, fingerprint);
+        quantizer_encode(graph->quantizer, blob, graph_code(graph, slot));
+        graph_record(graph, slot)->next = *place;
+        *place = slot;
+    }
+    pause_point(PAUSE_RECORD + (uint64_t)PAUSE_DIMENSION * index->options.dimensions);
+    return &graph_record(graph, *place)->next;
+}
+
+/* Trains the quantizer on the samples and the first blobs, and turns the samples into records. */
+static void train(struct vector_index *index, const struct slice blobs[])
+{
+    const size_t count = index->sample_count;
+    const uint8_t *vectors[QUANTIZER_SAMPLE_COUNT];
+    for (size_t i = 0; i < QUANTIZER_SAMPLE_COUNT; i++) {
+        vectors[i] = i < count ? index->samples[i].blob : blobs[i - count].data;
+    }
+    slots_init(&index->slots, quantizer_new(&index->options, vectors));
+    index->sample_count = 0;
+    uint32_t *place = NULL;
+    for (size_t i = 0; i < count; i++) {
+        const struct sample *sample = &index->samples[i];
+        if (i == 0 || sample->document != index->samples[i - 1].document) {
+            place = &index->first_slots[sample->document];
+        }
+        place = put_at(index, place, sample->document, sample->fingerprint, sample->blob);
+        free(sample->blob);
+    }
+}
+
+/* Returns false if the blobs complete the sample, so that they need records instead. */
+static bool put_samples(struct vector_index *index, uint32_t document, uint64_t key_hash,
+                        const struct slice blobs[], size_t count)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < index->sample_count; i++) {
+        if (index->samples[i].document == document) {
+            free(index->samples[i].blob);
+        } else {
+            index->samples[kept++] = index->samples[i];
+        }
+    }
+    index->sample_count = kept;
+    if (kept + count >= QUANTIZER_SAMPLE_COUNT) {
+        train(index, blobs);
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        uint8_t *copy = memcpy(memory_grow(NULL, blobs[i].size), blobs[i].data, blobs[i].size);
+        index->samples[index->sample_count++] =
+            (struct sample){document, fingerprint_of(key_hash, blobs, i), copy};
+    }
+    return true;
 }
 
 void vector_index_put(struct vector_index *index, uint32_t document, uint64_t key_hash,
                       const struct slice blobs[], size_t count)
 {
-    (void)key_hash, (void)blobs;
-    while (index->counts.size / 4 <= document) {
-        buf_put_u32(&index->counts, 0);
+    if (count == 0 && document >= index->document_count) {
+        return;
     }
-    uint8_t *at = index->counts.data + (size_t)document * 4;
-    index->count += count - get_u32(at);
-    put_u32(at, (uint32_t)count);
+    CHECK(!index->is_in_use);
+    index->is_in_use = true;
+    if (document >= index->document_count) {
+        add_documents(index, document);
+    }
+    if (index->slots.graph.quantizer != NULL ||
+        !put_samples(index, document, key_hash, blobs, count)) {
+        uint32_t *place = &index->first_slots[document];
+        for (size_t i = 0; i < count; i++) {
+            const uint64_t fingerprint = fingerprint_of(key_hash, blobs, i);
+            place = put_at(index, place, document, fingerprint, blobs[i].data);
+        }
+        while (*place != NO_SLOT) {
+            remove_at(index, place);
+            pause_point(PAUSE_RECORD);
+        }
+    }
+    index->is_in_use = false;
+    vector_index_activate(index);
 }
 
-void vector_index_end_scan(struct vector_index *index)
+/* ---- freeing memory ---- */
+
+void vector_index_reclaim(struct vector_index *index)
 {
-    (void)index;
+    struct slots *slots = &index->slots;
+    if (index->sweep != SWEEP_RECLAIMING) {
+        return;
+    }
+    const size_t chunk = index->sweep_slot / CHUNK_SLOTS;
+    for (uint64_t mask = slots->masks[chunk].used & ~slots->masks[chunk].live; mask != 0;) {
+        const uint32_t slot = take_slot(chunk, &mask);
+        if (graph_state(&slots->graph, slot) == RECORD_DOOMED) {
+            slots_reclaim(slots, slot);
+        }
+    }
+    index->sweep_slot += CHUNK_SLOTS;
+    if (index->sweep_slot == slots->graph.slot_count) {
+        index->sweep = SWEEP_NONE;
+    }
 }
 
-struct vector_figures vector_index_figures(const struct vector_index *index)
+void vector_index_move(struct vector_index *index, uint32_t document, uint32_t limit)
 {
-    return (struct vector_figures){.count = index->count, .memory = index->counts.capacity};
-}
-
-void vector_index_nearest(struct vector_index *index, struct vector_search *search)
-{
-    const size_t end = index->counts.size / 4;
-    const size_t count = search->filter != NULL ? search->filter_count : end;
-    for (size_t i = 0; i < count && search->spend(search, 100, 0); i++) {
-        const size_t document = search->filter != NULL ? search->filter[i] : i;
-        if (document < end && get_u32(index->counts.data + document * 4) > 0) {
-            search->on_candidate(search, (uint32_t)document);
+    const struct graph *graph = &index->slots.graph;
+    for (uint32_t *place = &index->first_slots[document]; *place != NO_SLOT;
+         place = &graph_record(graph, *place)->next) {
+        if (*place >= limit) {
+            const struct record *old = graph_record(graph, *place);
+            const uint32_t slot = slots_add(&index->slots, document, old->fingerprint);
+            memcpy(graph_code(graph, slot), old->code, code_size(graph->quantizer));
+            graph_record(graph, slot)->next = old->next;
+            slots_remove(&index->slots, *place);
+            *place = slot;
         }
     }
 }
 
-void vector_index_within(struct vector_index *index, struct vector_search *search)
+void vector_index_shrink(struct vector_index *index)
 {
-    vector_index_nearest(index, search);
+    slots_free_last_chunk(&index->slots);
+    if (index->slots.graph.slot_count == 0) {
+        free(index->first_slots);
+        index->first_slots = NULL;
+        index->document_count = 0;
+    }
 }

@@ -2,6 +2,7 @@
 foreach file : [
     'test_aggregate.py',
     'test_definitions.py',
+    'test_graph_files.py',
     'test_permissions.py',
     'test_routing.py',
     'test_queries.py',

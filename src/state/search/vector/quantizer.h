@@ -1,0 +1,84 @@
+/*
+ * Turns a vector into a code of about one byte per dimension, and estimates distances from codes.
+ *
+ *     blob ─► normalize (COSINE) ─► divide by `unit` ─► subtract `center` ─┬─► precise dimensions
+ *                                                                          └─► scale × 8 bits
+ *
+ * The center removes an offset that all vectors share. A few dimensions stay FLOAT32: those that
+ * vary far more than the rest, or all of a short vector. These choices come from a sample and only
+ * affect speed, because each code records its own error.
+ *
+ * An estimate orders vectors like the distance, but has its own scale: half the squared Euclidean
+ * distance for L2 and COSINE, and the negative inner product plus a constant for IP.
+ */
+#ifndef STATE_SEARCH_VECTOR_QUANTIZER_H
+#define STATE_SEARCH_VECTOR_QUANTIZER_H
+
+#include "base/limits.h"
+#include "state/search/vector/kernels.h"
+#include "state/search/vector/vector.h"
+
+enum { QUANTIZER_SAMPLE_COUNT = LIMIT(32, 4), PRECISE_MAX = 16 };
+
+/* The worker thread may read everything but the scratch arrays. */
+struct quantizer {
+    struct vector_options options;
+    const struct kernels *kernels;
+    uint32_t byte_count; /* 8-bit numbers in a code, with padding */
+    uint32_t precise_count;
+    uint32_t precise[PRECISE_MAX]; /* which dimensions */
+    double unit;                   /* a power of two that keeps estimates within FLOAT32's range */
+    double center_norm;
+    double *center;
+    double *numbers;  /* scratch */
+    int16_t *weights; /* scratch: those of the latest probe */
+};
+
+struct code {
+    float scale;
+    float bias;      /* this vector's own term in each estimate */
+    float error;     /* at least the Euclidean distance to the vector; may be infinite */
+    float precise[]; /* The 8-bit numbers follow. */
+};
+
+/* A query vector. It has 16-bit weights instead of 8-bit numbers, and so adds little error. */
+struct probe {
+    double scale;
+    double bias;
+    double error;
+    double norm; /* after centering */
+    double precise[PRECISE_MAX];
+    const int16_t *weights;
+};
+
+/* May pause. Release the result with free(). */
+struct quantizer *quantizer_new(const struct vector_options *options,
+                                const uint8_t *const sample[QUANTIZER_SAMPLE_COUNT]);
+size_t quantizer_memory(const struct vector_options *options);
+
+void quantizer_encode(struct quantizer *quantizer, const uint8_t *blob, struct code *ret_code);
+
+/* The probe is valid until the next call. */
+void quantizer_probe(struct quantizer *quantizer, const uint8_t *blob, struct probe *ret_probe);
+
+/* Is symmetric. */
+float code_estimate(const struct quantizer *quantizer, const struct code *a, const struct code *b);
+double probe_estimate(const struct quantizer *quantizer, const struct probe *probe,
+                      const struct code *code);
+
+/* Returns a number that is never above the vector_distance of the two original vectors. */
+double probe_lower_bound(const struct quantizer *quantizer, const struct probe *probe,
+                         const struct code *code);
+
+static inline size_t code_size(const struct quantizer *quantizer)
+{
+    return sizeof(struct code) + quantizer->precise_count * sizeof(float) + quantizer->byte_count;
+}
+
+/* Returns the work (work_budget.h) of one estimate, including its cache misses. */
+static inline uint64_t estimate_work(const struct quantizer *quantizer)
+{
+    return 64 + code_size(quantizer) / 3;
+}
+
+#endif
