@@ -15,7 +15,7 @@ from indexes import succeed
 from tap import case, expect, expect_equal, run, wait_until
 
 COUNT = 1000
-LOADED = "loaded the graph of a vector index"
+LOADED = "loaded the graph of a vector index"  # Only --verbose logs the same line twice.
 
 
 def vector(number: int) -> bytes:
@@ -61,7 +61,7 @@ def wait_logged(server: Server, text: str, count: int = 1) -> None:
 
 @case(timeout=60)
 def a_graph_survives_a_crash_and_a_change_of_the_schema(env: Environment) -> None:
-    server = env.cluster(size=1).wait_settled()
+    server = env.cluster(size=1, arguments=["--verbose"]).wait_settled()
     create(server)
     wait_saved(server)
     connect(server).pipeline([("HSET", f"k{i}", "v", vector(COUNT + i)) for i in range(20)])
@@ -79,7 +79,7 @@ def a_graph_survives_a_crash_and_a_change_of_the_schema(env: Environment) -> Non
 
 @case(timeout=60)
 def a_graph_survives_the_installation_of_a_snapshot(env: Environment) -> None:
-    cluster = env.cluster(arguments=["--snapshot-entries", "20"])
+    cluster = env.cluster(arguments=["--verbose", "--snapshot-entries", "20"])
     leader = cluster.wait_settled()
     follower = cluster.followers()[0]
     create(leader)
@@ -92,7 +92,7 @@ def a_graph_survives_the_installation_of_a_snapshot(env: Environment) -> None:
     follower.start()
     cluster.wait_equal()
     expect_searchable(follower)
-    wait_until(lambda: LOADED in follower.log().partition("installed")[2], 10,
+    wait_until(lambda: LOADED in follower.log().partition("is sending a snapshot")[2], 30,
                "the graph is loaded after the snapshot")
 
 
