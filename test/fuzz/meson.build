@@ -37,15 +37,15 @@ state_fuzz_args = ['-fno-sanitize=pointer-overflow', '-fno-sanitize-coverage=tra
 tiny_state = static_library(
     'tiny_state',
     base_sources, access_sources, tree_sources, values_sources, rdb_sources, etcd_sources,
-    command_sources, commands_sources, types_sources, kv_sources,
+    command_sources, commands_sources, types_sources, search_sources, kv_sources,
     '../../src/protocol/resp/resp_write.c', '../../src/state/redis/syntax.c', '../../src/state/redis/translate.c',
     '../../src/sim/generated/arguments.c', '../../src/sim/generated/documents.c',
     '../../src/sim/generated/requests.c',
     'state/batches.c', 'state/etcd.c', 'state/replicas.c', 'state/replies.c', 'state/scripts.c',
-    'state/mirror.c', 'state/squeeze.c', 'state/steps.c', 'state/streamed.c',
+    'state/mirror.c', 'state/search.c', 'state/squeeze.c', 'state/steps.c', 'state/streamed.c',
     include_directories: inc,
     c_args: ['-DKVAPP_TINY=1'] + (get_option('fuzz') ? state_fuzz_args : []),
-    dependencies: [xxhash, openssl, md, math],
+    dependencies: [xxhash, openssl, md, math, stemmer, utf8proc],
 )
 state_target = executable(
     get_option('fuzz') ? 'fuzz_state' : 'test_state',

@@ -14,8 +14,7 @@
 
 enum { DUMP_FOOTER_SIZE = 10 };
 
-/* Appends one of the words, which are separated by spaces. */
-static void put_one_of(struct generator *generator, const char *words, struct buf *out)
+void generate_one_of(struct generator *generator, const char *words, struct buf *out)
 {
     struct slice word;
     size_t count = 0;
@@ -46,7 +45,7 @@ void generate_key(struct generator *generator, const char *group, struct buf *ou
         group = generate_one_in(generator, 2) ? NULL : generator->focus;
     }
     if (group == NULL || strstr(typed, group) == NULL || generate_one_in(generator, 24)) {
-        put_one_of(generator, typed, out);
+        generate_one_of(generator, typed, out);
     } else {
         buf_print(out, "%s", group);
     }
@@ -70,7 +69,7 @@ void generate_value(struct generator *generator, struct buf *out)
     if (choice < 36) {
         buf_print(out, "%zu", generate_below(generator, generator->repeats > 8 ? 400 : 8));
     } else if (choice < 44) {
-        put_one_of(generator, "a b c -1 1.5 1e300 9223372036854775807", out);
+        generate_one_of(generator, "a b c -1 1.5 1e300 9223372036854775807", out);
     } else if (choice < 54) {
         put_letters(generator, generate_below(generator, 80), out);
     } else if (choice < 60 || generator->repeats > 8) {
@@ -146,7 +145,7 @@ static void put_name(struct generator *generator, struct buf *out)
     if (generate_one_in(generator, 32)) {
         generate_value(generator, out);
     } else {
-        put_one_of(generator, "a a a a a b", out);
+        generate_one_of(generator, "a a a a a b", out);
     }
 }
 
@@ -157,11 +156,11 @@ static void put_bound(struct generator *generator, struct buf *out)
     const char *name = generator->row->name;
     const bool is_mixed = strcmp(name, "zrange") == 0 || strcmp(name, "zrangestore") == 0;
     if (strstr(name, "lex") != NULL || (is_mixed && !generator->uses_ranks)) {
-        put_one_of(generator, "- - + + [1 (3 [5 (a [zz", out);
+        generate_one_of(generator, "- - + + [1 (3 [5 (a [zz", out);
     } else if (is_mixed) {
-        put_one_of(generator, "0 0 -1 -1 1 3 -5 100", out);
+        generate_one_of(generator, "0 0 -1 -1 1 3 -5 100", out);
     } else {
-        put_one_of(generator, "-inf -inf +inf +inf 0 (1 2.5 (5 100", out);
+        generate_one_of(generator, "-inf -inf +inf +inf 0 (1 2.5 (5 100", out);
     }
 }
 
@@ -174,7 +173,8 @@ static void put_id(struct generator *generator, struct buf *out)
         return;
     }
     if (strcmp(name, "xadd") != 0 && generate_one_in(generator, 4)) {
-        put_one_of(generator, "0 0 0 0 0-1 $ + 18446744073709551615-18446744073709551615", out);
+        generate_one_of(generator, "0 0 0 0 0-1 $ + 18446744073709551615-18446744073709551615",
+                        out);
         return;
     }
     const uint64_t back = generate_below(generator, 8);
@@ -254,6 +254,11 @@ static void put_parameter(struct generator *generator, struct buf *out)
               setting_name(id < SETTINGS ? (enum setting_id)id : SETTING_CHANGES_STREAM));
 }
 
+static void put_cursor(struct generator *generator, struct buf *out)
+{
+    buf_print(out, "%" PRId64, generator->cursor);
+}
+
 /* ---- the rules ---- */
 
 static const struct rule {
@@ -266,6 +271,7 @@ static const struct rule {
     {"unix-time-seconds", .put = put_unix_seconds},
     {"unix-time-milliseconds", .put = put_unix_ms},
     {"db destination-db index1 index2", .words = "0 0 0 1 1 15 16"},
+    {"cursor", "search", .put = put_cursor},
     {"cursor", .words = "0 0 0 0 1 4503599627370497"},
     {"type", .words = "string list set zset hash expiring-hash stream rejson-rl"},
     {"expiry ttl", .words = "0 0 0 1 50 +500 9223372036854775807"},
@@ -283,6 +289,21 @@ static const struct rule {
     {"document", "json", .put = generate_document},
     {"indent newline space", "json", .words = "_ ____"},
     {"index start stop", "json", .words = "0 0 1 1 2 5 40 -1 -1 -3 -9223372036854775808"},
+
+    {"index", "search", .words = "i i i i i i j a"},
+    {"alias", "search", .words = "a a b i"},
+    {"count", "search", .put = put_repeats},
+    {"prefix", "search", .words = "hash hash1 json h"},
+    {"identifier", "search", .words = "0 1 2 3 $.n $.s $.a $..s"},
+    {"attribute field name", "search", .words = "A B C D"},
+    {"property", "search", .words = "@A @B @C @__key"},
+    {"query", "search", .words = "* * * @A:{1|a*} @B>1 -@A:{2} a* %a% *a*|~1 \"1\" ("},
+    {"expression filter", "search", .words = "1 @B>1 !exists(@A) strlen(@__key)>4"},
+    {"dialect", "search", .words = "1 2 2 3"},
+    {"language", "search", .words = "english german"},
+    {"score", "search", .words = "0 0.5 1"},
+    {"scorer", "search", .words = "BM25STD TFIDF"},
+    {"option", "search", .words = "SORTABLE INDEXMISSING NOINDEX"},
 
     {"min max", .put = put_bound},
     {"start stop", "zrange", .put = put_bound},
@@ -355,7 +376,7 @@ void generate_argument(struct generator *generator, struct slice name, struct sl
         if (rule->put != NULL) {
             rule->put(generator, out);
         } else {
-            put_one_of(generator, rule->words, out);
+            generate_one_of(generator, rule->words, out);
         }
         return;
     }

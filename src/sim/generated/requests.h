@@ -19,6 +19,7 @@ struct generator {
     uint64_t now_ms;    /* approximate cluster time, for absolute expiries */
     uint64_t stream_id; /* counts the explicit IDs of XADD; other commands name the newest ones */
     struct buf dump;    /* a reply to DUMP, which the caller may store here for RESTORE */
+    int64_t cursor;     /* the same for the cursor of an FT.AGGREGATE */
 
     /* The state of the request that is being generated: */
     const struct command_row *row;
@@ -55,6 +56,9 @@ void generate_request(struct generator *generator, const struct command_row *row
 /* An argument of generator->row with this name and type in its syntax. */
 void generate_argument(struct generator *generator, struct slice name, struct slice type,
                        struct buf *out);
+
+/* One of the words, which are separated by spaces. */
+void generate_one_of(struct generator *generator, const char *words, struct buf *out);
 
 /* A key that usually has the data type of the command group `group`; NULL: any group. */
 void generate_key(struct generator *generator, const char *group, struct buf *out);

@@ -174,6 +174,16 @@ struct command batch_command(const struct batch *batch, uint32_t options)
     };
 }
 
+struct command batch_unwrap(const struct batch *batch)
+{
+    struct command command = batch_command(batch, 0);
+    struct command_iterator commands = command_iterator_of_batch(command.commands);
+    if (batch->count == 1) {
+        CHECK(command_next(&commands, &command));
+    }
+    return command;
+}
+
 void batch_done(struct batch *batch)
 {
     buf_done(&batch->commands);

@@ -6,6 +6,7 @@
 #include "state/commands/check.h"
 #include "state/commands/large/uploads.h"
 #include "state/etcd/calls.h"
+#include "state/search/index/engine.h"
 #include "state/tree/tree_memory.h"
 
 #include <inttypes.h>
@@ -33,6 +34,7 @@ void replicas_init(struct run *run)
     run->leader = kv_new(&options);
     run->follower = kv_new(&options);
     run->mirror = kv_new(&options);
+    run->search = engine_new(1);
     kv_note_written(run->leader, WAITS_FOR_ELEMENTS, true);
 }
 
@@ -44,6 +46,7 @@ void replicas_done(struct run *run)
     }
     kv_check(run->leader);
     step_snapshot(run);
+    engine_free(run->search);
     kv_free(run->leader);
     kv_free(run->follower);
     kv_free(run->mirror);
@@ -258,7 +261,9 @@ static struct reply query(struct run *run, const struct command *command)
     const size_t room = command->operation == OPERATION_OUTCOME ? REPLY_SIZE_MAX : rooms[choice];
     const uint64_t before = kv_digest(run->leader);
     struct reply reply;
+    kv_store(run->leader)->search = run->search;
     kv_query_lending(run->leader, command, room, generate_one_in(generator, 2), &reply);
+    kv_store(run->leader)->search = NULL;
     (void)check_reply(run, command, &reply, room);
     CHECK(kv_digest(run->leader) == before);
     return reply;

@@ -9,6 +9,8 @@
 #include "state/commands/translation.h"
 #include "state/machine/kv.h"
 
+struct search_engine;
+
 /* Limits and rare cases that the seeded test must reach. */
 #define STATE_EVENTS(X)                                                                            \
     X(REPLY_TOO_LARGE, "a reply that does not fit")                                                \
@@ -58,6 +60,7 @@ struct run {
     struct kv *leader;            /* also executes reads and scripts */
     struct kv *follower;          /* is sometimes restored from a snapshot, or packed */
     struct kv *mirror;            /* executes the effects of the entries */
+    struct search_engine *search; /* for the reads of the leader */
     struct kv_snapshot *snapshot; /* of the leader, while it is being written; or NULL */
     uint64_t snapshot_memory;     /* kv_memory when it was frozen */
     uint64_t tree_memory;         /* bytes that the trees of all states have allocated */
@@ -156,6 +159,9 @@ void batch_add_command(struct batch *batch, const struct command *command);
 
 struct command batch_command(const struct batch *batch, uint32_t options);
 
+/* Returns the only command of the batch, or else the batch. */
+struct command batch_unwrap(const struct batch *batch);
+
 /* Renders the replies to all requests, as a connection does. `command` was submitted for them. */
 void batch_render(struct run *run, const struct batch *batch, const struct command *command,
                   const struct reply *reply);
@@ -172,7 +178,7 @@ struct operation_strings {
 struct command generate_operation(struct run *run, struct operation_strings *strings);
 void operation_strings_done(struct operation_strings *strings);
 
-/* ---- squeeze.c, streamed.c, scripts.c, etcd.c ---- */
+/* ---- squeeze.c, streamed.c, scripts.c, search.c, etcd.c ---- */
 
 /* Adds reads whose replies are larger than the room for a transaction of `count` more commands. */
 void batch_add_overflow(struct run *run, struct batch *batch, size_t count);
@@ -181,6 +187,7 @@ void step_squeezed(struct run *run);
 void step_streamed(struct run *run);
 void step_document(struct run *run);
 void step_script(struct run *run);
+void step_search(struct run *run);
 void step_etcd(struct run *run);
 
 #endif

@@ -2,7 +2,6 @@
  */
 #include "state.h"
 
-#include "command/command_iterator.h"
 #include "protocol/peer/peer.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"
@@ -21,22 +20,11 @@ static void add_requests(struct run *run, struct batch *batch, enum origin origi
     }
 }
 
-/* Returns the only command of the batch, or else the batch. */
-static struct command unwrap(const struct batch *batch)
-{
-    struct command command = batch_command(batch, 0);
-    struct command_iterator commands = command_iterator_of_batch(command.commands);
-    if (batch->count == 1) {
-        CHECK(command_next(&commands, &command));
-    }
-    return command;
-}
-
 static void step_request(struct run *run)
 {
     struct batch batch = {0};
     batch_add_request(run, &batch, run->leader, FROM_CLIENT);
-    submit_and_render(run, &batch, unwrap(&batch));
+    submit_and_render(run, &batch, batch_unwrap(&batch));
 }
 
 static void step_pipeline(struct run *run)
@@ -95,7 +83,7 @@ static void step_consumer_group(struct run *run)
         const struct command_row *row = command_row_named(slice_of_string(lines[i][0]));
         struct batch batch = {0};
         batch_add_row(run, &batch, row, lines[i][1]);
-        submit_and_render(run, &batch, unwrap(&batch));
+        submit_and_render(run, &batch, batch_unwrap(&batch));
     }
     run->generator.key_number = 0;
 }
@@ -138,7 +126,7 @@ static void step_session(struct run *run)
     } else {
         batch_add_request(run, &batch, run->leader, FROM_CLIENT);
     }
-    write_in_session(run, unwrap(&batch));
+    write_in_session(run, batch_unwrap(&batch));
     batch_done(&batch);
     own.operation = generate_one_in(generator, 8) ? OPERATION_CLOSE_SESSION : OPERATION_OUTCOME;
     (void)submit(run, &own);
@@ -170,7 +158,7 @@ static void step_garbage(struct run *run)
     struct batch batch = {.writes = true};
     struct buf entry = {0};
     batch_add_request(run, &batch, run->leader, FROM_CLIENT_WITHOUT_UPLOADS);
-    const struct command command = unwrap(&batch);
+    const struct command command = batch_unwrap(&batch);
     command_encode(&command, &entry);
     if (entry.size <= COMMAND_SIZE_MAX) {
         const size_t at = generate_below(generator, entry.size < 64 ? entry.size : 64);
@@ -225,7 +213,7 @@ static const struct step {
     {"time", 3, step_time},          {"snapshot", 2, step_snapshot},
     {"restart", 2, step_restart},    {"pack", 1, step_pack},
     {"focus", 1, step_focus},        {"level", 2, step_level},
-    {"document", 5, step_document},
+    {"document", 5, step_document},  {"search", 4, step_search},
 };
 
 static const struct step *choose_step(struct run *run)
