@@ -1,6 +1,7 @@
 #include "state/access/check.h"
 
 #include "base/glob.h"
+#include "base/pause.h"
 
 /* ---- commands ---- */
 
@@ -341,6 +342,7 @@ bool key_rules_cover(struct slice rules, const struct slice *prefixes, size_t co
         const struct slice patterns = reader_sized(&selectors);
         size_t covered = 0;
         while (covered < count && covers(patterns, prefixes[covered], use)) {
+            pause_point(4 * patterns.size);
             covered++;
         }
         if (covered == count) {

@@ -112,7 +112,7 @@ struct cli_command {
 struct cli_row_command {
     struct cli_command command;
     char name[40];
-    char arguments[512];
+    char arguments[1024];
     char details[1024];
 };
 

@@ -299,11 +299,11 @@ static void the_document_lists_every_operation_with_its_parts(void **state)
 }
 
 /* Copies a command's syntax as a cell of a table, in which each "|" needs a backslash. */
-static void write_cell(const char *syntax, char cell[512])
+static void write_cell(const char *syntax, char cell[1024])
 {
     size_t size = 0;
     for (syntax = syntax == NULL ? "" : syntax; *syntax != '\0'; syntax++) {
-        assert_true(size < 510);
+        assert_true(size < 1022);
         if (*syntax == '|') {
             cell[size++] = '\\';
         }
@@ -321,8 +321,8 @@ static void the_document_lists_every_call(void **state)
             const char byte = command->name[letter];
             name[letter] = (char)(byte == '|' ? ' ' : toupper((unsigned char)byte));
         }
-        char syntax[512];
-        char row[576];
+        char syntax[1024];
+        char row[1088];
         write_cell(command->syntax, syntax);
         snprintf(row, sizeof row, "\n| %u | %s | %s | %u | ", command->number, name, syntax,
                  command->level);

@@ -168,10 +168,10 @@ static bool size_fits(size_t size, struct search_error *error)
                        DEFINITION_SIZE_MAX);
 }
 
-static struct schema *empty_schema(enum value_type key_type)
+static struct schema *empty_schema(void)
 {
     struct schema *schema = memory_new(1, sizeof *schema);
-    *schema = (struct schema){.key_type = key_type, .language = LANGUAGE_DEFAULT, .score = 1};
+    *schema = (struct schema){.key_type = TYPE_HASH, .language = LANGUAGE_DEFAULT, .score = 1};
     return schema;
 }
 
@@ -180,7 +180,7 @@ struct schema *schema_new(struct slice definition, struct search_error *error)
     if (!size_fits(definition.size, error)) {
         return NULL;
     }
-    struct schema *schema = empty_schema(TYPE_HASH);
+    struct schema *schema = empty_schema();
     schema->definition = arena_copy(&schema->arena, definition);
     struct schema_parser parser = {schema, reader_of(schema->definition), error};
     if (!parse(&parser)) {
@@ -195,7 +195,7 @@ struct schema *schema_define(struct reader arguments, uint64_t revision, struct 
     if (!size_fits(arguments.left, error)) {
         return NULL;
     }
-    struct schema_parser parser = {empty_schema(TYPE_HASH), arguments, error};
+    struct schema_parser parser = {empty_schema(), arguments, error};
     struct buf definition = {0};
     buf_put_u64(&definition, 0);
     for (; !search_has_failed(error) && !schema_take_word(&parser, "schema");
@@ -214,28 +214,39 @@ struct schema *schema_define(struct reader arguments, uint64_t revision, struct 
     return schema;
 }
 
+/* Whether an extended definition still has a field that starts where the old one has ended. */
+static bool keeps_last_field(const struct schema *schema, struct slice extended)
+{
+    const uint8_t *identifier = schema->fields[schema->field_count - 1].locator.identifier.data;
+    struct search_error error = {0};
+    struct schema_parser parser = {empty_schema(), reader_of(extended), &error};
+    (void)reader_bytes(&parser.words,
+                       (size_t)(identifier - schema->definition.data) - sizeof(uint32_t));
+    (void)schema_take_field(&parser, &(struct schema_field){0});
+    schema_free(parser.schema);
+    return parser.words.left == extended.size - schema->definition.size;
+}
+
 struct schema *schema_extend(const struct schema *schema, struct reader fields,
                              struct search_error *error)
 {
-    struct schema_parser added = {empty_schema(schema->key_type), fields, error};
-    struct schema *both = NULL;
-    if (size_fits(fields.left, error) && take_fields(&added)) {
-        struct buf definition = {0};
-        buf_append_slice(&definition, schema->definition);
-        put_u64(definition.data, 0);
-        buf_append(&definition, fields.at, fields.left);
-        both = schema_new(buf_slice(&definition), error);
-        buf_done(&definition);
+    if (!size_fits(fields.left, error)) {
+        return NULL;
     }
-    if (both != NULL && (both->field_count != schema->field_count + added.schema->field_count ||
-                         !slice_equal(both->fields[schema->field_count].locator.identifier,
-                                      reader_sized(&fields)))) {
-        search_error_set(error, "ERR the first added field must not be named like an option");
-        schema_free(both);
-        both = NULL;
+    struct schema *extended = NULL;
+    struct buf definition = {0};
+    buf_append_slice(&definition, schema->definition);
+    put_u64(definition.data, 0);
+    buf_append(&definition, fields.at, fields.left);
+    if (keeps_last_field(schema, buf_slice(&definition))) {
+        extended = schema_new(buf_slice(&definition), error);
+    } else {
+        search_error_set(error,
+                         "ERR the first added field is named like an option or a type, which is "
+                         "ambiguous after the index's last field. Add another field first");
     }
-    schema_free(added.schema);
-    return both;
+    buf_done(&definition);
+    return extended;
 }
 
 void schema_free(struct schema *schema)

@@ -99,7 +99,7 @@ def alter_indexes_existing_keys_even_those_that_were_skipped(env: Environment) -
     expect_reply(client, "FT.SEARCH i @t:{a} NOCONTENT", [1, b"new"])
     expect_error(client, "FT.ALTER i SKIPINITIALSCAN SCHEMA ADD n NUMERIC", "SKIPINITIALSCAN")
     expect_error(client, "FT.ALTER i SCHEMA ADD n NUMERIC t TEXT", "Duplicate")
-    expect_error(client, "FT.ALTER i SCHEMA ADD sortable TEXT text TAG tag AS u TAG", "")
+    expect_error(client, "FT.ALTER i SCHEMA ADD sortable TAG", "named like an option")
     succeed(client, "FT.ALTER a SCHEMA ADD n NUMERIC")
     expect_equal(fields_of(client, "i"), "t n", "the fields")
     expect_reply(client, "FT.SEARCH i '@n:[1 1]' NOCONTENT", [2, b"new", b"old"])

@@ -36,9 +36,10 @@ def outcome(reply: Any) -> str:
 
 def outcomes(client: resp.Connection, line: str) -> set[str]:
     """Sends the request alone, in transactions with and without a write, and in a script."""
-    return set(map(outcome, (send(client, line)[0], send(client, "MULTI", line, "EXEC")[-1][0],
-                             send(client, "MULTI", line, "INCR mine:n", "EXEC")[-1][0],
-                             send(client, f"EVAL '{CALL_IN_SCRIPT}' 0 {line}")[0])))
+    [alone] = send(client, "MULTI", line, "EXEC")[-1]
+    with_write, _ = send(client, "MULTI", line, "INCR mine:n", "EXEC")[-1]
+    others = send(client, line, f"EVAL '{CALL_IN_SCRIPT}' 0 {line}")
+    return set(map(outcome, (alone, with_write, *others)))
 
 
 @case()
