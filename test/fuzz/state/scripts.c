@@ -10,6 +10,7 @@
 #include "state/commands/dump/dump.h"
 #include "state/commands/large/uploads.h"
 #include "state/machine/fork_result.h"
+#include "state/search/definitions/catalog.h"
 #include "state/types/hash/hash_fields.h"
 
 #include <stdio.h>
@@ -26,9 +27,13 @@ static bool has_only_expired_fields(const struct map *map, const struct item *it
 }
 
 /* Appends a key's value as clients see it; nothing if it has expired. */
-static void describe(const struct map *map, const struct item *item, struct buf *out)
+static void describe(const struct map *map, unsigned database, const struct item *item,
+                     struct buf *out)
 {
-    if (item != NULL && !map_is_expired(map, item) && !has_only_expired_fields(map, item)) {
+    if (item != NULL && database == INDEXES_DATABASE) { /* SKIPINITIALSCAN stores a revision. */
+        const struct catalog_entry entry = {catalog_name_of(item->key), item->value};
+        catalog_put_command((enum catalog_kind)item->key.data[0], &entry, true, out);
+    } else if (item != NULL && !map_is_expired(map, item) && !has_only_expired_fields(map, item)) {
         buf_put_u8(out, item->type & ITEM_TYPE);
         buf_put_u64(out, item->facts.expires_ms);
         /* The usual form of a hash depends on fields that have expired but are still stored. */
@@ -47,8 +52,8 @@ static bool has_same_key(const struct map *map, unsigned database, const struct 
                                    : NULL;
     struct buf expected = {0};
     struct buf found = {0};
-    describe(map, item, &expected);
-    describe(map, other, &found);
+    describe(map, database, item, &expected);
+    describe(map, database, other, &found);
     const bool is_same = slice_equal(buf_slice(&expected), buf_slice(&found));
     buf_done(&expected);
     buf_done(&found);

@@ -227,7 +227,7 @@ static const struct command_row rows[] = {
      .since = "8.0.0",
      .complexity = "O(n log n) for n matches",
      .summary = "Transforms, groups and sorts the documents that match a query",
-     .syntax = "index query [VERBATIM] [ADDSCORES] [LOAD count identifier...] "
+     .syntax = "index:string query [VERBATIM] [ADDSCORES] [LOAD count identifier...] "
                "[APPLY expression AS name] [FILTER expression] "
                "[GROUPBY count property... [REDUCE function count argument... [AS name]]] "
                "[SORTBY count {property [ASC | DESC]}... [MAX count]] [LIMIT offset count] "
@@ -244,7 +244,7 @@ static const struct command_row rows[] = {
      .since = "8.0.0",
      .complexity = "O(n) for n rows",
      .summary = "Returns the next rows of an aggregation, or closes its cursor",
-     .syntax = "{READ | DEL} index cursor [COUNT count]",
+     .syntax = "{READ | DEL} index:string cursor [COUNT count]",
      .execute = ON_SERVER(execute_cursor)},
 };
 

@@ -70,8 +70,8 @@ static const struct command_row rows[] = {
      .group = "search",
      .since = "8.0.0",
      .complexity = "O(N) for N fields",
-     .summary = "Returns the definition, size, progress and failures of an index.",
-     .syntax = "index",
+     .summary = "Returns the definition, size, progress and failures of an index",
+     .syntax = "index:string",
      .execute = ON_SERVER(execute_info)},
     {.name = "ft.tagvals",
      .number = 4901,
@@ -82,8 +82,8 @@ static const struct command_row rows[] = {
      .group = "search",
      .since = "8.0.0",
      .complexity = "O(N log N) for N tags",
-     .summary = "Returns the distinct tags of a field.",
-     .syntax = "index field",
+     .summary = "Returns the distinct tags of a field",
+     .syntax = "index:string field",
      .execute = ON_SERVER(execute_tagvals)},
 };
 

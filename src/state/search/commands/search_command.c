@@ -153,8 +153,8 @@ static const struct command_row rows[] = {
      .group = "search",
      .since = "8.0.0",
      .complexity = "O(N) for N clauses",
-     .summary = "Shows how a query is parsed.",
-     .syntax = "index query [PARAMS count {name value}...] [DIALECT dialect]",
+     .summary = "Shows how a query is parsed",
+     .syntax = "index:string query [PARAMS count {name value}...] [DIALECT dialect]",
      .execute = ON_SERVER(execute_explain)},
     {.name = "ft.explaincli",
      .number = 4702,
@@ -165,8 +165,8 @@ static const struct command_row rows[] = {
      .group = "search",
      .since = "8.0.0",
      .complexity = "O(N) for N clauses",
-     .summary = "Shows how a query is parsed, as an array of lines.",
-     .syntax = "index query [PARAMS count {name value}...] [DIALECT dialect]",
+     .summary = "Shows how a query is parsed, as an array of lines",
+     .syntax = "index:string query [PARAMS count {name value}...] [DIALECT dialect]",
      .execute = ON_SERVER(execute_explaincli)},
     {.name = "ft.search",
      .number = 4700,
@@ -177,9 +177,9 @@ static const struct command_row rows[] = {
      .group = "search",
      .since = "8.0.0",
      .complexity = "O(N) for N matches",
-     .summary = "Returns the documents of an index that match a query.",
+     .summary = "Returns the documents of an index that match a query",
      .syntax =
-         "index query [NOCONTENT] [VERBATIM] [NOSTOPWORDS] [WITHSCORES] [WITHPAYLOADS] "
+         "index:string query [NOCONTENT] [VERBATIM] [NOSTOPWORDS] [WITHSCORES] [WITHPAYLOADS] "
          "[WITHSORTKEYS] [FILTER field min max] [GEOFILTER field longitude latitude radius unit] "
          "[INKEYS count document...] [INFIELDS count field...] [RETURN count identifier...] "
          "[SUMMARIZE [FIELDS count field...] [FRAGS count] [LEN length] [SEPARATOR separator]] "
