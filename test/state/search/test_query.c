@@ -130,7 +130,8 @@ static void numbers_become_ranges(void **state)
     (void)state;
     assert_tree(SECOND, "@n:[-$n,+INF]", "NUMERIC {-5.000000 <= @n <= inf}");
     assert_tree(SECOND, "@n != -.5e+1", "NOT{ NUMERIC {-5.000000 <= @n <= -5.000000} }");
-    assert_tree(SECOND, "@n:[(5 5] | @n>inf | @n:[2 1]", "UNION { <empty> <empty> <empty> }");
+    assert_tree(SECOND, "@n:[(5 5] | @n>inf", "UNION { <empty> <empty> }");
+    assert_error(SECOND, "@n:[2 1]", "min > max");
     assert_tree(SECOND, "@at:[-1 2.5 $n KM]", "GEO at:{-1,2.5 --> 5000 m}");
 }
 

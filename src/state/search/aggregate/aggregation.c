@@ -108,7 +108,7 @@ static bool add_steps(struct aggregation *aggregation, const struct aggregate_pl
         [PLANNED_APPLY] = add_formula_step,  [PLANNED_FILTER] = add_formula_step,
         [PLANNED_GROUP] = group_step_add,    [PLANNED_PAGE] = add_page_steps,
     };
-    bool is_valid = columns_add_of_query(aggregation, plan->adds_scores);
+    bool is_valid = columns_add_of_query(aggregation, plan->options.shows_scores);
     for (const struct planned_step *step = plan->steps; is_valid && step != NULL;
          step = step->next) {
         is_valid = step->kind == PLANNED_REDUCE || add[step->kind](aggregation, step);
@@ -163,13 +163,15 @@ static void run(struct aggregation *aggregation, const struct aggregate_plan *pl
     aggregation->row =
         aggregation_allocate(aggregation, aggregation->column_count * sizeof(struct datum));
     bool continues = aggregation->row != NULL &&
-                     search_match(search, aggregation->query, plan->adds_scores) &&
+                     search_match(search, aggregation->query, plan->options.shows_scores) &&
                      search_sort(search, &order, count_needed_hits(plan));
     aggregation->total = search->total;
+    aggregation->is_unordered = nearest == NULL;
     for (size_t hit = 0; continues && hit < search->hit_count; hit++) {
         aggregation->hit = hit;
         continues = pass_row(aggregation, aggregation->steps);
     }
+    aggregation->is_unordered = false;
     for (struct row_step *step = aggregation->steps; step != NULL; step = step->next) {
         continues = step->on_yield != NULL && !aggregation_has_failed(aggregation);
         while (continues) {

@@ -144,7 +144,7 @@ static void parse_option(struct planner *planner)
         }
     }
     if (slice_is_word(word, "addscores")) {
-        planner->plan->adds_scores = true;
+        planner->plan->options.shows_scores = true;
     } else if (!slice_is_one_of(word, "withcount withoutcount") && /* The total is always exact. */
                !query_options_take(&planner->plan->options, word, &planner->arguments,
                                    planner->error)) {

@@ -32,7 +32,6 @@ struct aggregate_plan {
     struct arena arena;
     struct query_options options;
     struct planned_step *steps;
-    bool adds_scores;
     bool has_cursor;
     uint64_t cursor_count;
     uint64_t idle_ms_max;

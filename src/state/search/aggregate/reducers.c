@@ -246,11 +246,23 @@ static struct datum list_of(struct reducer *reducer, const struct reduction *red
 
 /* ---- FIRST_VALUE: `kept` has the sort key and the value ---- */
 
+/* Without BY or an earlier order, Redis takes the document that was written first. */
+static struct datum order_of_row(const struct reducer *reducer)
+{
+    struct aggregation *aggregation = reducer->aggregation;
+    if (reducer->by.is_set) {
+        return aggregation->row[reducer->by.column];
+    }
+    if (aggregation->is_unordered && aggregation_open_hit(aggregation)) {
+        return datum_number((double)aggregation->search->source.item.facts.modify);
+    }
+    return datum_null();
+}
+
 static bool add_to_first(struct reducer *reducer, struct reduction *reduction,
                          const struct datum *value)
 {
-    const struct datum key =
-        reducer->by.is_set ? reducer->aggregation->row[reducer->by.column] : datum_null();
+    const struct datum key = order_of_row(reducer);
     if (reduction->count++ > 0) {
         struct reader kept = reader_of(buf_slice(&reduction->kept));
         const struct datum best = datum_decode(&kept);

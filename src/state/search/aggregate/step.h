@@ -47,7 +47,8 @@ struct aggregation {
     /* The current row: */
     struct datum *row;
     size_t hit;
-    bool is_open; /* The search's source has the hit. */
+    bool is_unordered; /* It is a hit, and neither KNN nor SORTBY has ordered it. */
+    bool is_open;      /* The search's source has the hit. */
     struct evaluation evaluation;
     uint64_t row_memory; /* in the arena of `evaluation` */
 };

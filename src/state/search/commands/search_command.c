@@ -15,6 +15,9 @@ static bool take_option(struct search_request *request, struct slice word, struc
     if (slice_is_word(word, "limit")) {
         request->offset = (uint64_t)option_take_integer("LIMIT", 0, INT64_MAX, arguments, error);
         request->count = (uint64_t)option_take_integer("LIMIT", 0, INT64_MAX, arguments, error);
+        if (request->count == 0 && request->offset > 0) {
+            search_error_set(error, "The `offset` of the LIMIT must be 0 when `num` is 0");
+        }
     } else if (slice_is_word(word, "return")) {
         if (request->returned.left > 0) {
             search_error_set(error, "RETURN may be given only once");
@@ -33,7 +36,7 @@ static bool take_option(struct search_request *request, struct slice word, struc
     } else if (slice_is_word(word, "nocontent")) {
         request->has_content = false;
     } else if (slice_is_word(word, "withscores")) {
-        request->has_scores = true;
+        request->query.shows_scores = true;
     } else if (slice_is_word(word, "withpayloads")) {
         request->has_payloads = true;
     } else if (slice_is_word(word, "withsortkeys")) {
@@ -58,7 +61,7 @@ static bool take_options(struct search *search, struct search_request *request,
         if (take_option(request, word, arguments, error)) {
             continue;
         }
-        if (slice_is_one_of(word, "expander explainscore payload withcursor withrawids")) {
+        if (slice_is_one_of(word, "expander explainscore withcursor withrawids")) {
             return search_fail(error, "The option %.*s is not supported", SLICE_ARGS(word));
         }
         return search_fail(error, "Unknown argument `%.*s`", SLICE_ARGS(word));

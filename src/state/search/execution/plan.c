@@ -128,6 +128,7 @@ static bool plan_children(struct search *search, struct plan *plan)
         }
         plan->children[plan->child_count++] = one;
         plan->has_words = plan->has_words || (one->has_words && kind != CLAUSE_NOT);
+        plan->has_terms = plan->has_terms || (one->has_terms && kind != CLAUSE_NOT);
         if (kind == CLAUSE_OR) {
             plan->estimate += one->estimate;
         } else if (kind == CLAUSE_AND) {
@@ -175,5 +176,6 @@ struct plan *plan_new(struct search *search, const struct clause *clause)
         return NULL;
     }
     plan->clause = clause;
+    plan->has_terms = clause->kind == CLAUSE_WORD || clause->kind == CLAUSE_TAG;
     return fill(search, plan) ? plan : NULL;
 }

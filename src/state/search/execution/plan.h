@@ -27,6 +27,7 @@ struct plan {
     size_t span_count;
     const struct geo_area *area;
     bool has_words; /* that are not negated */
+    bool has_terms; /* words or tags that are not negated */
 };
 
 /* ---- search.c ---- */

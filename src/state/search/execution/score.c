@@ -1,4 +1,5 @@
-/* Scores the matches. Only words count, and only in the clauses that a document has matched. */
+/* Scores the matches. Words and tags count, but only in the clauses that a document has matched.
+ * A query without words is scored only on demand, which keeps plain filters fast. */
 #include "state/search/execution/plan.h"
 
 #include "base/amounts.h"
@@ -34,22 +35,33 @@ static double round_for_sum(double score)
     return (score + 0x1p12) - 0x1p12;
 }
 
+static double average_length(const struct search_index *index)
+{
+    return (double)larger(index->total_length, 1) / (double)larger(index->document_count, 1);
+}
+
+/* Returns what a term with this frequency adds to a document's score, before its weight. */
+static inline double saturate(enum scorer scorer, double frequency, double length, double average)
+{
+    if (is_standard(scorer)) {
+        return frequency * 2.2 / (frequency + 1.2 * 0.25 + 1.2 * 0.75 / average * length);
+    }
+    if (scorer == SCORER_BM25) { /* Redis has the constant in single precision. */
+        return frequency / (frequency + (double)1.2F * (0.5 + 0.5 * average));
+    }
+    return frequency;
+}
+
 static bool score_term(struct search *search, struct term_join *join, double weight, double *scores)
 {
     const struct search_index *index = search->index;
     const enum scorer scorer = search->query->scorer;
-    const double average = (double)index->total_length / (double)index->document_count;
-    const double per_word = 1.2 * 0.75 / average;
+    const double average = average_length(index);
     weight *= rarity_of(search, join->term);
     while (term_join_next(search, join)) {
-        double score = join->frequency;
-        if (is_standard(scorer)) {
-            const double length = index->lengths[join->ids->at[join->position]];
-            score = score * 2.2 / (score + 1.2 * 0.25 + per_word * length);
-        } else if (scorer == SCORER_BM25) {
-            score = score / (score + 1.2 * (0.5 + 0.5 * average));
-        }
-        score = round_for_sum(weight * score);
+        const double length = index->lengths[join->ids->at[join->position]];
+        double score = weight * saturate(scorer, join->frequency, length, average);
+        score = search->query->has_patterns ? round_for_sum(score) : score;
         double *sum = &scores[join->position];
         *sum = scorer == SCORER_DISMAX ? fmax(*sum, score) : *sum + score;
     }
@@ -107,7 +119,7 @@ static bool add_scores(struct search *search, const struct plan *plan, struct sc
     }
     for (size_t i = 0; i < plan->child_count && search_is_running(search); i++) {
         const struct plan *child = plan->children[i];
-        if (!child->has_words) {
+        if (!child->has_terms) {
             continue;
         }
         if (is_dismax || (child->clause->kind == CLAUSE_AND && !scoring.all_match)) {
@@ -119,8 +131,26 @@ static bool add_scores(struct search *search, const struct plan *plan, struct sc
     return search_is_running(search);
 }
 
+/* Returns 1 / (1 + differing bits), or 0 unless both payloads have the same size. */
+static double compare_payloads(struct search *search, uint32_t id)
+{
+    const struct slice wanted = search->query->payload;
+    const struct locator *locator = &search->schema->payload_field;
+    struct slice payload;
+    if (wanted.size == 0 || locator->identifier.size == 0 || !search_open_document(search, id) ||
+        !source_text(&search->source, locator, SOURCE_FIRST, &payload) ||
+        payload.size != wanted.size) {
+        return 0;
+    }
+    double bits = 0;
+    for (size_t i = 0; i < wanted.size && spend_each(search, i, 2); i++) {
+        bits += __builtin_popcount(wanted.data[i] ^ payload.data[i]);
+    }
+    return 1 / (1 + bits);
+}
+
 /* Applies what depends on the whole document to the sum over its terms. */
-static double finish(const struct search *search, uint32_t id, double sum)
+static double finish(struct search *search, uint32_t id, double sum)
 {
     const struct key_record *record = record_at(search->index, id);
     const double score = sum * record->score;
@@ -133,6 +163,8 @@ static double finish(const struct search *search, uint32_t id, double sum)
         return 1 - 2 / (portable_pow(M_E, 2 * score / search->query->tanh_factor) + 1);
     case SCORER_DISMAX:
         return sum;
+    case SCORER_HAMMING:
+        return compare_payloads(search, id);
     case SCORER_DOCSCORE:
         return record->score;
     default:
@@ -156,23 +188,39 @@ static bool finish_all(struct search *search)
     return search_is_running(search);
 }
 
+/* "*" counts as a term that occurs once in each document. */
+static void score_without_terms(struct search *search, bool is_wildcard)
+{
+    const struct search_index *index = search->index;
+    const double average = average_length(index);
+    for (size_t i = 0; i < search->matches.count && spend_each(search, i, SCORE_WORK); i++) {
+        const double length = index->lengths[search->matches.at[i]];
+        search->scores[i] = is_wildcard ? saturate(search->query->scorer, 1, length, average) : 1;
+    }
+}
+
 bool score_matches(struct search *search, const struct plan *plan)
 {
     const enum scorer scorer = search->query->scorer;
     const bool has_own_scores = search->schema->score_field.identifier.size > 0;
-    if (!plan->has_words && !has_own_scores && scorer != SCORER_DOCSCORE) {
+    const bool ranks_filters = search->query->ranks_filters;
+    const bool has_terms = plan->has_words || (plan->has_terms && ranks_filters);
+    const bool is_wildcard =
+        ranks_filters && plan->clause->kind == CLAUSE_ALL && search->query->nearest == NULL;
+    if (!has_terms && !is_wildcard && !has_own_scores && scorer != SCORER_DOCSCORE &&
+        scorer != SCORER_HAMMING) {
         return true;
     }
     if (ids_sort(search, &search->matches)) {
         search->scores = new_scores(search, search->matches.count);
     }
     const struct scoring scoring = {&search->matches, search->scores, 1, true};
-    if (search->scores == NULL || (plan->has_words && !add_scores(search, plan, scoring))) {
+    if (search->scores == NULL || (has_terms && !add_scores(search, plan, scoring))) {
         return false;
     }
-    for (size_t i = 0; !plan->has_words && i < search->matches.count; i++) {
-        search->scores[i] = 1;
+    if (!has_terms) {
+        score_without_terms(search, is_wildcard);
     }
     const bool is_plain = scorer == SCORER_BM25STD && !has_own_scores && search->schema->score == 1;
-    return is_plain || finish_all(search);
+    return is_plain ? search_is_running(search) : finish_all(search);
 }

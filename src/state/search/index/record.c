@@ -173,7 +173,8 @@ static bool add_record(struct search_index *index, struct slice key, enum extrac
     struct key_record *record = record_make_cells(index, scratch)
                                     ? new_record(index, key, buf_slice(&scratch->cells))
                                     : NULL;
-    if (record == NULL || (result == EXTRACT_DOCUMENT && !record_post(index, record))) {
+    if (record == NULL ||
+        (result == EXTRACT_DOCUMENT && !record_post(index, record, scratch->joined_length))) {
         return false;
     }
     record->result = (uint8_t)result;

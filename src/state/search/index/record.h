@@ -78,6 +78,9 @@ struct record_scratch {
     struct extraction extraction;
     struct buf cells;
     struct buf word;
+    /* Redis joins words that only a line break separates. Here both can be found, but the second
+     * one does not add to the document's length, so that scores agree. */
+    uint64_t joined_length;
 };
 
 void record_scratch_done(struct record_scratch *scratch);
@@ -96,7 +99,7 @@ bool records_free_step(struct search_index *index, size_t *blocks);
 bool record_make_cells(struct search_index *index, struct record_scratch *scratch);
 
 /* These add a document's cells to the postings and the lists of numbers, and remove them. */
-bool record_post(struct search_index *index, struct key_record *record);
+bool record_post(struct search_index *index, struct key_record *record, uint64_t joined_length);
 void record_unpost(struct search_index *index, const struct key_record *record);
 
 #endif

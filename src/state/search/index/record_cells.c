@@ -72,17 +72,36 @@ static bool put_tags(struct search_index *index, struct record_scratch *scratch,
     return put_tag(index, scratch, field, trim(text));
 }
 
+/* Returns how much one occurrence of a word counts. */
+static uint32_t weight_of(const struct schema_field *field)
+{
+    return (uint32_t)fmin(fmax(field->weight, 1), FREQUENCY_MAX);
+}
+
+static bool is_line_break(const uint8_t *at, const uint8_t *end)
+{
+    while (at < end && (*at == '\n' || *at == '\r')) {
+        at++;
+    }
+    return at == end;
+}
+
 static bool put_words(struct search_index *index, struct record_scratch *scratch,
                       const struct schema_field *field, struct slice text)
 {
     if (text.size == 0 && (field->flags & FIELD_INDEXEMPTY) != 0) {
         return put_term(index, &scratch->cells, term_obtain(index, SPACE_WORDS, text), 0);
     }
+    const uint8_t *previous_end = NULL;
     for (struct slice original; words_next(&text, &scratch->word, &original);) {
         if (analyzer_is_stop_word(index->analyzer, buf_slice(&scratch->word))) {
             index_note_work(index, CELL_WORK / 3);
             continue;
         }
+        if (previous_end != NULL && is_line_break(previous_end, original.data)) {
+            scratch->joined_length += weight_of(field);
+        }
+        previous_end = slice_end(original);
         struct term *word = term_obtain(index, SPACE_WORDS, buf_slice(&scratch->word));
         if (!put_term(index, &scratch->cells, word, 0)) {
             return false;
@@ -138,6 +157,7 @@ static bool put_run(struct search_index *index, struct record_scratch *scratch,
 
 bool record_make_cells(struct search_index *index, struct record_scratch *scratch)
 {
+    scratch->joined_length = 0;
     for (size_t i = 0; i < scratch->extraction.count; i++) {
         const struct field_value *value = &scratch->extraction.values[i];
         const struct schema_field *field = &index->schema->fields[value->field];
@@ -161,8 +181,8 @@ static struct term *term_of(const struct search_index *index, const struct value
 /* Adds a run to the frequencies of its terms, and returns what it adds to the document's length. */
 static uint64_t count_terms(struct search_index *index, const struct value_run *run)
 {
-    const double weight = run->kind == RUN_WORDS ? index->schema->fields[run->field].weight : 1;
-    const uint32_t each = (uint32_t)fmin(fmax(weight, 1), FREQUENCY_MAX);
+    const uint32_t each =
+        run->kind == RUN_WORDS ? weight_of(&index->schema->fields[run->field]) : 1;
     uint64_t length = 0;
     for (size_t i = 0; i < run->count; i++) {
         struct term *term = term_of(index, run, i);
@@ -204,7 +224,7 @@ static bool post_number(struct search_index *index, uint32_t id, const struct va
     return index_has_room(index, 0);
 }
 
-bool record_post(struct search_index *index, struct key_record *record)
+bool record_post(struct search_index *index, struct key_record *record, uint64_t joined_length)
 {
     uint64_t length = 0;
     /* A posting covers all values of its field, so `ahead` counts those first. */
@@ -225,7 +245,7 @@ bool record_post(struct search_index *index, struct key_record *record)
             index_note_work(index, CELL_WORK / 10);
         }
     }
-    index->lengths[record->id] = (uint32_t)least(length, UINT32_MAX);
+    index->lengths[record->id] = (uint32_t)least(length - joined_length, UINT32_MAX);
     index->total_length += index->lengths[record->id];
     return true;
 }

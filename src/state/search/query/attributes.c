@@ -61,6 +61,7 @@ void query_apply_attribute(struct query_parser *parser, struct clause *clause,
                            const struct query_attribute *attribute)
 {
     if (slice_is_word(attribute->name, "weight")) {
+        parser->query->ranks_filters = true;
         if (!number_parse_double(attribute->value, &clause->weight) || clause->weight < 0 ||
             isinf(clause->weight)) {
             query_reject_value(parser, attribute);

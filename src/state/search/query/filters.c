@@ -54,6 +54,10 @@ static struct clause *new_range(struct query_parser *parser, const struct lexeme
 {
     struct clause *clause =
         clause_on_field(parser, CLAUSE_RANGE, parser_find_indexed(parser, name, FIELD_NUMERIC));
+    if (low.number > high.number) {
+        parser_fail(parser, "Invalid numeric range (min > max): @%.*s:[%g %g]",
+                    SLICE_ARGS(name->text), low.number, high.number);
+    }
     clause->range.low = low.is_excluded ? nextafter(low.number, INFINITY) : low.number;
     clause->range.high = high.is_excluded ? nextafter(high.number, -INFINITY) : high.number;
     /* An excluded infinity has no next double. */

@@ -167,6 +167,7 @@ static struct clause *parse_primary(struct query_parser *parser)
         return query_parse_fuzzy(parser);
     }
     if (parser_accept(parser, '-') || parser_accept(parser, '~')) {
+        parser->query->ranks_filters |= kind == '~';
         struct clause *child =
             parser->is_dialect_1 ? parse_intersection(parser, kind) : parse_operand(parser);
         return clause_around(parser, kind == '-' ? CLAUSE_NOT : CLAUSE_OPTIONAL, child);
@@ -270,6 +271,8 @@ bool query_parse(struct query *query, struct slice text, const struct query_opti
         .size = text.size,
     };
     query->scorer = options->scorer;
+    query->payload = options->payload;
+    query->ranks_filters = options->shows_scores;
     query->tanh_factor = options->tanh_factor == 0 ? 4 : options->tanh_factor;
     query->timeout_ms = options->timeout_ms;
     parser_read_parameters(&parser);

@@ -80,7 +80,8 @@ struct slice parser_take_parameter(struct query_parser *parser)
     const struct query_parameter *found = bsearch(
         &wanted, parser->parameters, parser->parameter_count, sizeof wanted, on_compare_parameters);
     if (found == NULL) {
-        parser_fail(parser, "%sNo such parameter `%.*s`", parser->is_dialect_1 ? "Syntax error: " : "", SLICE_ARGS(wanted.name));
+        parser_fail(parser, "%sNo such parameter `%.*s`",
+                    parser->is_dialect_1 ? "Syntax error: " : "", SLICE_ARGS(wanted.name));
         return slice_of_string("");
     }
     return found->value;
@@ -136,17 +137,17 @@ const struct schema_field *parser_find_field(struct query_parser *parser, const 
 const struct schema_field *parser_find_indexed(struct query_parser *parser,
                                                const struct lexeme *name, enum field_type type)
 {
-    static const char *const problems[] = {
-        [FIELD_TAG] = "Expected a TAG field",       [FIELD_NUMERIC] = "Expected a NUMERIC field",
-        [FIELD_TEXT] = "Expected a TEXT field",     [FIELD_GEO] = "Expected a GEO field",
-        [FIELD_VECTOR] = "Expected a VECTOR field",
+    static const char *const types[] = {
+        [FIELD_TAG] = "TAG", [FIELD_NUMERIC] = "NUMERIC", [FIELD_TEXT] = "TEXT",
+        [FIELD_GEO] = "GEO", [FIELD_VECTOR] = "VECTOR",
     };
     const struct schema_field *field = parser_find_field(parser, name);
     if (field != NULL && field->type == type) {
         return (field->flags & FIELD_NOINDEX) == 0 ? field : NULL;
     }
     if (!parser->is_dialect_1) {
-        parser_fail_at(parser, name, problems[type]);
+        parser_fail(parser, "Syntax error: Expected a %s field at offset %zu near %.*s",
+                    types[type], name->offset, SLICE_ARGS(name->text));
     }
     return NULL;
 }

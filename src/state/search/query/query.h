@@ -109,6 +109,7 @@ enum scorer {
     SCORER_TFIDF_DOCNORM,
     SCORER_DISMAX,
     SCORER_DOCSCORE,
+    SCORER_HAMMING,
 };
 
 struct query {
@@ -118,6 +119,9 @@ struct query {
     const struct vector_clause *vectors[QUERY_VECTORS_MAX]; /* that, and those of VECTOR_RANGE */
     size_t vector_count;
     enum scorer scorer;
+    struct slice payload; /* for SCORER_HAMMING */
+    bool has_patterns;
+    bool ranks_filters;   /* It shows scores, or has weights or optional clauses. */
     uint32_t tanh_factor; /* divides the score for SCORER_BM25STD_TANH */
     uint32_t timeout_ms;  /* 0: the default */
 };

@@ -85,6 +85,7 @@ static enum scorer take_scorer(struct reader *arguments, struct search_error *er
         [SCORER_TFIDF_DOCNORM] = "tfidf.docnorm",
         [SCORER_DISMAX] = "dismax",
         [SCORER_DOCSCORE] = "docscore",
+        [SCORER_HAMMING] = "hamming",
     };
     const struct slice name = option_take_value("SCORER", arguments, error);
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
@@ -108,6 +109,8 @@ bool query_options_take(struct query_options *options, struct slice word, struct
     } else if (slice_is_word(word, "bm25std_tanh_factor")) {
         options->tanh_factor =
             (uint32_t)option_take_integer("BM25STD_TANH_FACTOR", 1, 10000, arguments, error);
+    } else if (slice_is_word(word, "payload")) {
+        options->payload = option_take_value("PAYLOAD", arguments, error);
     } else if (slice_is_word(word, "timeout")) {
         const int64_t ms = option_take_integer("TIMEOUT", 0, INT64_MAX, arguments, error);
         options->timeout_ms = (uint32_t)least((uint64_t)ms, UINT32_MAX);

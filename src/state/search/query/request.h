@@ -13,6 +13,8 @@ struct query_options {
     uint32_t timeout_ms;
     uint32_t slop;
     unsigned language;
+    struct slice payload;
+    bool shows_scores; /* WITHSCORES or ADDSCORES */
     bool has_slop;
     bool has_language;
     bool has_keys;

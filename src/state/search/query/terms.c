@@ -17,6 +17,7 @@ static void set_term(struct query_parser *parser, struct clause *clause, enum te
                     "A wildcard or fuzzy term exceeds %d bytes; shorten it, or search for a prefix",
                     TERM_PATTERN_SIZE_MAX);
     }
+    parser->query->has_patterns |= form != TERM_EXACT;
     clause->term.form = form;
     clause->term.text = arena_copy(&parser->query->arena, text);
 }

@@ -292,8 +292,8 @@ static void put_empty_array(struct results *results, const char *label)
 
 static size_t count_parts(const struct search_request *request)
 {
-    return (size_t)1 + request->has_scores + request->has_payloads + request->has_sort_keys +
-           request->has_content;
+    return (size_t)1 + request->query.shows_scores + request->has_payloads +
+           request->has_sort_keys + request->has_content;
 }
 
 static void put_hit(struct results *results, size_t hit)
@@ -308,7 +308,7 @@ static void put_hit(struct results *results, size_t hit)
     }
     put_label(results, "id");
     put_bytes(results, search_hit_key(search, hit));
-    if (request->has_scores) {
+    if (request->query.shows_scores) {
         put_label(results, "score");
         reply_put_double(results->page, search_hit_score(search, hit));
     }
@@ -386,7 +386,7 @@ void results_put(struct search *search, const struct query *query,
         prepare_content(&results);
     }
     const bool needs_scores =
-        request->count > 0 && (request->has_scores || results.order.by == BY_SCORE);
+        request->count > 0 && (request->query.shows_scores || results.order.by == BY_SCORE);
     if (may_continue(&results) && search_match(search, query, needs_scores) &&
         (request->count == 0 ||
          search_sort(search, &results.order, request->offset + request->count))) {

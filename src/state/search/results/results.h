@@ -17,7 +17,6 @@ struct search_request {
     bool is_sorted;
     bool is_descending;
     bool has_content;
-    bool has_scores;
     bool has_payloads;
     bool has_sort_keys;
 };

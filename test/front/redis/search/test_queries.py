@@ -1,5 +1,6 @@
 """FT.SEARCH: what queries match, and what its options return."""
 
+import math
 import os
 import struct
 import sys
@@ -90,6 +91,28 @@ def results_are_ordered_by_score_distance_or_field(env: Environment) -> None:
                      [3, b"soup", b"$onion soup"])
         for limit in ("0 0", f"{2**63 - 1} {2**63 - 1}"):
             expect_equal(search(client, "*", "LIMIT " + limit), [3])
+
+
+@case()
+def words_tags_and_payloads_are_scored(env: Environment) -> None:
+    with connect(env) as client:
+        client.ask(*"FT.CREATE j PREFIX 1 k PAYLOAD_FIELD p SCHEMA t TEXT g TAG".split())
+        client.ask("HSET", "k2", "t", "x\ny", "g", "b", "p", "1")  # Both have the length 1.
+        client.ask("HSET", "k1", "t", "z", "g", "a")
+        for query, options, score in [("y", "", math.log(2)), ("y @g:{b}", "", math.log(4)),
+                                      ("*", "", 1), ("*", "SCORER HAMMING PAYLOAD 2", 1 / 3)]:
+            reply = search(client, query, "WITHSCORES " + options, "j")
+            expect(math.isclose(float(reply[2]), score), query, reply)
+        expect_equal(search(client, "~@g:{b}", "NOCONTENT", "j"), [2, b"k2", b"k1"])
+
+
+@case()
+def first_value_takes_the_oldest_document_unless_rows_are_sorted(env: Environment) -> None:
+    with connect(env) as client:
+        client.ask("HSET", "pie", "minutes", 70)
+        for order, first in (("", b"45"), ("SORTBY 2 @time DESC", b"70")):
+            words = f"FT.AGGREGATE i * {order} GROUPBY 0 REDUCE FIRST_VALUE 1 @time AS t".split()
+            expect_equal(client.ask(*words)[1], [b"t", first])
 
 
 @case()
