@@ -67,5 +67,15 @@ def import_and_migrate_name_the_remedy(env: Environment) -> None:
     env.run("import", "--cluster", cluster.text, "-", stdin=file).check_returncode()
 
 
+@case(timeout=60)
+def a_migration_copies_the_keys_and_names_the_indexes(env: Environment) -> None:
+    cluster, address = start_at_level_9(env), env.cluster(size=1).wait_settled().client_address
+    resp.ask(address, "FT.CREATE", "i", "SCHEMA", "t", "TAG")
+    resp.ask(address, "HSET", "k", "t", 1)
+    Migrate(env, cluster, "redis://" + address, "--check").expect_exit(0, "needs feature level 10")
+    Migrate(env, cluster, "redis://" + address).wait_for("skipped FT.CREATE i").wait_for(
+        "copied 1 keys")
+
+
 if __name__ == "__main__":
     run()

@@ -4,7 +4,7 @@ import struct
 
 LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 MODULE, MODULE_DATA, EXPIRES_MS = b"\x07", b"\xf7", b"\xfc"
-UNSIGNED, STRING, END = b"\x02", b"\x05", b"\x00"
+UNSIGNED, DOUBLE, STRING, END = b"\x02", b"\x04", b"\x05", b"\x00"
 
 
 def length(number: int) -> bytes:
@@ -15,12 +15,13 @@ def string(text: bytes) -> bytes:
     return length(len(text)) + text
 
 
-def value(name: str, version: int, *fields: bytes | int) -> bytes:
+def value(name: str, version: int, *fields: bytes | int | float) -> bytes:
     number = 0
     for letter in name:
         number = number << 6 | LETTERS.index(letter)
-    data = [UNSIGNED + length(field) if isinstance(field, int) else STRING + string(field)
-            for field in fields]
+    data = [UNSIGNED + length(field) if isinstance(field, int) else
+            DOUBLE + struct.pack("<d", field) if isinstance(field, float) else
+            STRING + string(field) for field in fields]
     return b"\x81" + (number << 10 | version).to_bytes(8, "big") + b"".join(data) + END
 
 

@@ -60,7 +60,16 @@ static void read_fact(struct file_reading *reading)
 static void read_module_data(struct file_reading *reading)
 {
     char name[MODULE_NAME_SIZE];
-    rdb_read_module_name(reading->input, name);
+    const unsigned version = rdb_read_module_name(reading->input, name);
+    if (reading->visitor->search_data != NULL && strcmp(name, "ft_index0") == 0) {
+        struct buf *fields = &reading->rooms[0];
+        buf_clear(fields);
+        rdb_read_module_data(reading->input, fields);
+        if (!reading->input->has_error) {
+            reading->visitor->search_data(reading->visitor, version, buf_slice(fields));
+        }
+        return;
+    }
     rdb_skip_module_data(reading->input);
     if (!reading->input->has_error) {
         reading->visitor->module_data(reading->visitor, name);

@@ -24,6 +24,9 @@ struct rdb_visitor {
     void (*fact)(struct rdb_visitor *visitor, struct slice name, struct slice value);
     /* Reports a module's auxiliary data, which was skipped. */
     void (*module_data)(struct rdb_visitor *visitor, const char *module);
+    /* Optional. Gets RediSearch's index definitions instead, as rdb_read_module_data stores them.
+     */
+    void (*search_data)(struct rdb_visitor *visitor, unsigned version, struct slice fields);
 };
 
 /* Reads a whole file. Returns false if a function of the visitor did, or with input->error. */

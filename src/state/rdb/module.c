@@ -24,11 +24,17 @@ const char *rdb_describe_module_type(struct slice name, char text[MODULE_TEXT_SI
         const char *name;
         const char *noun;
     } known[] = {
-        {"CMSk-TYPE", "count-min sketch"},   {"MBbloomCF", "cuckoo filter"},
-        {"TDIS-TYPE", "t-digest"},           {"TSDB-TYPE", "time series"},
-        {"TopK-TYPE", "top-k list"},         {"bloomfltr", "Valkey's Bloom filter"},
-        {"ft_index0", "search index"},       {"scdtype00", "search dictionary"},
-        {"trietype0", "search suggestions"}, {"vectorset", "vector set"},
+        {"CMSk-TYPE", "count-min sketch"},
+        {"MBbloomCF", "cuckoo filter"},
+        {"TDIS-TYPE", "t-digest"},
+        {"TSDB-TYPE", "time series"},
+        {"TopK-TYPE", "top-k list"},
+        {"bloomfltr", "Valkey's Bloom filter"},
+        {"ft_index0", "search index"},
+        {"scdtype00", "search dictionary"},
+        {"trietype0", "search suggestions"},
+        {"vectorset", "vector set"},
+        {"Vk-Search", "Valkey's search index"},
     };
     text_copy_printable(text, MODULE_TEXT_SIZE, name);
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
@@ -54,27 +60,57 @@ void rdb_put_module_id(struct buf *out, const char *name, unsigned version)
     rdb_put_length(out, id << VERSION_BITS | version);
 }
 
-void rdb_read_module_name(struct rdb_input *input, char name[MODULE_NAME_SIZE])
+unsigned rdb_read_module_name(struct rdb_input *input, char name[MODULE_NAME_SIZE])
 {
-    decode_name(rdb_read_length(input), name);
+    const uint64_t id = rdb_read_length(input);
+    decode_name(id, name);
+    return id % (1 << VERSION_BITS);
+}
+
+static uint64_t read_number(struct rdb_input *input, uint64_t opcode)
+{
+    switch (opcode) {
+    case RDB_MODULE_SIGNED:
+    case RDB_MODULE_UNSIGNED:
+        return rdb_read_length(input);
+    case RDB_MODULE_FLOAT:
+        return rdb_read_u32(input);
+    case RDB_MODULE_DOUBLE:
+        return rdb_read_u64(input);
+    default:
+        rdb_fail(input, "the data of a module is damaged");
+        return 0;
+    }
 }
 
 void rdb_skip_module_data(struct rdb_input *input)
 {
-    for (uint64_t kind = rdb_read_length(input); kind != RDB_MODULE_END && !input->has_error;
-         kind = rdb_read_length(input)) {
-        if (kind == RDB_MODULE_SIGNED || kind == RDB_MODULE_UNSIGNED) {
-            (void)rdb_read_length(input);
-        } else if (kind == RDB_MODULE_FLOAT) {
-            (void)rdb_read_u32(input);
-        } else if (kind == RDB_MODULE_DOUBLE) {
-            (void)rdb_read_u64(input);
-        } else if (kind == RDB_MODULE_STRING) {
+    for (uint64_t opcode; (opcode = rdb_read_length(input)) != RDB_MODULE_END;) {
+        if (opcode == RDB_MODULE_STRING) {
             rdb_skip_string(input);
         } else {
-            rdb_fail(input, "the data of a module is damaged");
+            (void)read_number(input, opcode);
         }
     }
+}
+
+void rdb_read_module_data(struct rdb_input *input, struct buf *fields)
+{
+    enum { FIELDS_SIZE_MAX = 64 * 1024 * 1024 };
+    struct buf room = {0};
+    for (uint64_t opcode; (opcode = rdb_read_length(input)) != RDB_MODULE_END;) {
+        buf_put_u8(fields, (uint8_t)opcode);
+        if (opcode == RDB_MODULE_STRING) {
+            buf_put_sized(fields, rdb_read_string(input, &room));
+        } else {
+            buf_put_u64(fields, read_number(input, opcode));
+        }
+        if (fields->size >= FIELDS_SIZE_MAX) {
+            rdb_skip_module_data(input);
+            break;
+        }
+    }
+    buf_done(&room);
 }
 
 enum rdb_kind rdb_open_module_value(struct rdb_input *input)

@@ -21,11 +21,15 @@ const char *rdb_describe_module_type(struct slice name, char text[MODULE_TEXT_SI
 /* Returns the name of the type of the value that rdb_open_value has opened. It is in `room`. */
 struct slice rdb_opened_module_name(const struct rdb_input *input, char room[MODULE_NAME_SIZE]);
 
-/* Reads an id, and returns its name. */
-void rdb_read_module_name(struct rdb_input *input, char name[MODULE_NAME_SIZE]);
+/* Reads an id. Stores its name, and returns its version. */
+unsigned rdb_read_module_name(struct rdb_input *input, char name[MODULE_NAME_SIZE]);
 
 /* Skips what follows the id. */
 void rdb_skip_module_data(struct rdb_input *input);
+
+/* Reads what follows the id. Appends each opcode as a u8, and then a sized string or a u64. Stops
+ * appending at 64 MiB. */
+void rdb_read_module_data(struct rdb_input *input, struct buf *fields);
 
 /* As rdb_open_value and rdb_read_value, for RDB_MODULE. */
 enum rdb_kind rdb_open_module_value(struct rdb_input *input);

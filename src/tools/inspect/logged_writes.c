@@ -293,12 +293,27 @@ static bool range_matches(const struct write_filter *filter, struct slice start,
            (slice_has_prefix(first, prefix) || (!is_exact && slice_has_prefix(prefix, first)));
 }
 
+/* Whether the command drops an index with its keys. Only the state tells which keys those are. */
+static bool drops_documents(const struct command *command)
+{
+    if (command->operation != OPERATION_CALL || command_is_internal(command)) {
+        return false;
+    }
+    const struct slice name = slice_of_string(command_name(command));
+    struct reader arguments = reader_of(command->arguments);
+    (void)reader_sized(&arguments);
+    const struct slice option = reader_sized(&arguments);
+    return slice_is_one_of(name, "ft.drop ft._dropifx")
+               ? option.size == 0
+               : slice_is_one_of(name, "ft.dropindex ft._dropindexifx") &&
+                     slice_is_word(option, "dd");
+}
+
 static bool keys_match(const struct write_filter *filter, const struct command *command)
 {
     if ((filter->key.data == NULL && filter->pattern == NULL) ||
-        command->operation == OPERATION_CLEAR ||
-        (command->operation == OPERATION_CALL &&
-         (command->number == SWAPDB_NUMBER || command_has_trait(command, DELETES_UNNAMED)))) {
+        command->operation == OPERATION_CLEAR || drops_documents(command) ||
+        (command->operation == OPERATION_CALL && command->number == SWAPDB_NUMBER)) {
         return true;
     }
     if (command->operation == OPERATION_DELETE_RANGE) {
@@ -388,8 +403,9 @@ bool logged_write_matches(const struct logged_write *write, const struct write_f
 bool logged_write_deletes(const struct logged_write *write)
 {
     return command_has_trait(write->command, DELETES_UNNAMED) ||
-           slice_is_one_of(slice_of_string(logged_write_name(write)),
-                           "acl|deluser function|delete function|flush") ||
+           slice_is_one_of(
+               slice_of_string(logged_write_name(write)),
+               "acl|deluser function|delete function|flush ft.aliasdel ft._aliasdelifx") ||
            (write->command->operation != OPERATION_JOIN &&
             logged_write_matches(write, &(struct write_filter){.command = "del"}));
 }
@@ -410,5 +426,6 @@ enum write_target logged_write_target(const struct logged_write *write)
     const struct slice name = slice_of_string(command_name(command));
     return slice_has_prefix(name, slice_of_string("function|")) ? WRITES_FUNCTIONS
            : slice_has_prefix(name, slice_of_string("acl|"))    ? WRITES_USERS
+           : slice_has_prefix(name, slice_of_string("ft."))     ? WRITES_KEYS
                                                                 : WRITES_OTHER;
 }

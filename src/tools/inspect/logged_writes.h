@@ -41,10 +41,11 @@ const char *logged_write_name(const struct logged_write *write);
 /* Appends the name and the arguments, shortened, and without passwords. */
 void logged_write_describe(const struct logged_write *write, struct buf *out);
 
-/* Whether it is a FLUSHALL, a FLUSHDB, or a delete of keys, functions or users. */
+/* Whether it is a FLUSHALL, a FLUSHDB, or a delete of keys, indexes, functions or users. */
 bool logged_write_deletes(const struct logged_write *write);
 
-/* What a write changes. Undo cannot restore WRITES_OTHER, such as settings. */
+/* What a write changes. Search indexes count as keys. Undo cannot restore WRITES_OTHER, such as
+ * settings. */
 enum write_target { WRITES_KEYS, WRITES_FUNCTIONS, WRITES_USERS, WRITES_OTHER };
 
 enum write_target logged_write_target(const struct logged_write *write);

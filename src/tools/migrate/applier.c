@@ -244,6 +244,20 @@ static bool fail_divergence(struct applier *applier, size_t index, struct slice 
     return false;
 }
 
+/* The cluster may refuse a search index without breaking the link. If a failure has broken it, the
+ * next transaction finds out. */
+static bool warn_of_index(struct applier *applier, size_t index, struct slice error)
+{
+    struct buf shown = {0};
+    describe_command(applier, index, &shown);
+    const bool is_search = slice_starts_with_word(buf_slice(&shown), " ft.");
+    if (is_search) {
+        migrate_say("Warning: skipped%.*s: %.*s", SHOWN(shown), SHOWN(error));
+    }
+    buf_done(&shown);
+    return is_search;
+}
+
 /* Closing the channel leads to `recover`, which finds out what has happened. */
 static bool retry(struct applier *applier, const struct response *error)
 {
@@ -265,7 +279,7 @@ static bool handle_exec(struct applier *applier, struct response results)
     }
     for (size_t index = 2; results.text.size > 0; index++) {
         const struct response result = response_next(&results);
-        if (result.type == '-') {
+        if (result.type == '-' && !warn_of_index(applier, index, result.text)) {
             return fail_divergence(applier, index, result.text);
         }
     }

@@ -29,6 +29,7 @@ enum link_end {
 enum {
     APPLIER_WINDOW = 16,
     APPLIER_WORK_MAX = 256, /* The commands of a transaction share one limit on work. */
+    APPLIER_COSTLY_WORK = APPLIER_WORK_MAX / 16,
 };
 
 struct applier {

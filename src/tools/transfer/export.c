@@ -17,6 +17,7 @@
 #include "state/etcd/keyspace.h"
 #include "state/machine/kv.h"
 #include "state/rdb/format.h"
+#include "state/search/definitions/catalog.h"
 #include "state/values/value_kind.h"
 #include "tools/backup/backup_file.h"
 #include "tools/common/cli.h"
@@ -231,7 +232,7 @@ static bool write_file(struct export *export, struct export_counts *ret_counts)
 }
 
 static void report(const struct export *export, const struct export_counts *counts,
-                   uint64_t etcd_keys, const uint64_t type_keys[VALUE_TYPES])
+                   uint64_t etcd_keys, const uint64_t type_keys[VALUE_TYPES], bool has_indexes)
 {
     /* Standard output may be the file. */
     FILE *out = export->destination.stream == STDOUT_FILENO ? stderr : stdout;
@@ -253,6 +254,10 @@ static void report(const struct export *export, const struct export_counts *coun
                           "load the file\n",
                           type_keys[type], value_type_name(type), value_kinds[type]->module_name);
         }
+    }
+    if (has_indexes) {
+        (void)fputs("  The search indexes are included for kvapp import; Redis ignores them\n",
+                    out);
     }
     if (etcd_keys > 0) {
         (void)fprintf(out,
@@ -280,6 +285,7 @@ static int run(struct export *export)
         is_written = write_keys(export, stream, "the output", &counts);
     }
     const uint64_t etcd_keys = etcd_sizes(kv_map(export->kv)).keys;
+    const bool has_indexes = catalog_next(kv_map(export->kv), &(struct catalog_entry){0});
     uint64_t type_keys[VALUE_TYPES] = {0};
     for (unsigned type = LATER_TYPE_FIRST; type < VALUE_TYPES; type++) {
         type_keys[type] = kv_later_type_count(export->kv, type);
@@ -288,7 +294,7 @@ static int run(struct export *export)
     if (!is_written) {
         return tool_error("export", EXIT_FAILED, "%s", export->sentence);
     }
-    report(export, &counts, etcd_keys, type_keys);
+    report(export, &counts, etcd_keys, type_keys, has_indexes);
     return EXIT_DONE;
 }
 

@@ -4,6 +4,7 @@
  *     file ──► rdb_read_file ──► on_key ──► import_key ──► the cluster
  *                                  └──────► import_leave_out: expired, too large, of a module ...
  */
+#include "tools/transfer/import_indexes.h"
 #include "tools/transfer/import_keys.h"
 #include "tools/transfer/import_lz4.h"
 #include "tools/transfer/missing_types.h"
@@ -14,6 +15,7 @@
 #include "base/escape.h"
 #include "base/memory.h"
 #include "io/io.h"
+#include "state/commands/dump/index_record.h"
 #include "state/commands/functions.h"
 #include "state/rdb/foreign.h"
 #include "state/scripts/library.h"
@@ -60,6 +62,9 @@ struct import {
     bool tells_silence;
     unsigned named[IMPORT_RESULTS];
     uint64_t libraries[IMPORT_RESULTS]; /* what became of the libraries of functions */
+    struct buf index_list; /* is applied after the keys, so that no query sees only some */
+    uint64_t indexes[IMPORT_RESULTS];
+    bool has_unreadable_indexes;
     struct lua_interpreter interpreter;
     int read_error; /* errno, or 0 */
 };
@@ -288,11 +293,45 @@ static bool on_function(struct rdb_visitor *visitor, struct slice text)
     return true;
 }
 
+static void on_search_data(struct rdb_visitor *visitor, unsigned version, struct slice fields)
+{
+    struct import *import = CONTAINER_OF(visitor, struct import, visitor);
+    import->has_unreadable_indexes |= !index_list_add_rdb(&import->index_list, version, fields);
+}
+
+static void create_indexes(struct import *import)
+{
+    struct slice rest = buf_slice(&import->index_list);
+    if (import->has_unreadable_indexes) {
+        (void)fputs("Left out: data of the type ft_index0 (search index) in an unknown encoding; "
+                    "create the file's indexes with FT.CREATE\n",
+                    stderr);
+    }
+    for (struct index_command command; index_list_next(&rest, &command);) {
+        const enum import_result result = import_index(&import->keys, &command);
+        if (result == IMPORT_FAILED) {
+            return;
+        }
+        import->indexes[result]++;
+        if (result != IMPORT_DONE && !import->is_quiet) {
+            (void)fprintf(stderr, "Left out: %s ",
+                          index_command_is_alias(&command)           ? "the alias"
+                          : slice_is_word(command.verb, "ft.create") ? "the index"
+                                                                     : "a part of the index");
+            print_key(&(struct rdb_key){.name = command.name});
+            print_reason(result, import->keys.refusal);
+        }
+    }
+}
+
 /* An append-only file may begin with an RDB file, or consist of one and of later writes. The note
  * appears with --quiet, too, because the later writes are not imported. */
 static void on_fact(struct rdb_visitor *visitor, struct slice name, struct slice value)
 {
     struct import *import = CONTAINER_OF(visitor, struct import, visitor);
+    if (slice_is_word(name, INDEX_RECORD_NAME)) {
+        import->has_unreadable_indexes |= !index_list_add_record(&import->index_list, value, false);
+    }
     const bool is_begin = slice_equal(name, slice_of_string("aof-base")) ||
                           slice_equal(name, slice_of_string("aof-preamble"));
     if (is_begin && slice_equal(value, slice_of_string("1"))) {
@@ -355,8 +394,12 @@ static void report(const struct import *import)
     if (import->libraries[IMPORT_DONE] > 0) {
         (void)printf("  %" PRIu64 " function libraries\n", import->libraries[IMPORT_DONE]);
     }
+    if (import->indexes[IMPORT_DONE] > 0) {
+        (void)printf("  %" PRIu64 " search indexes and aliases\n", import->indexes[IMPORT_DONE]);
+    }
     report_left_out(keys->counts, "", &import->missing);
     report_left_out(import->libraries, " function libraries", &import->missing);
+    report_left_out(import->indexes, " search indexes and aliases", &import->missing);
     (void)fflush(stdout);
     if (keys->left_behind.size > 0) {
         (void)fputs("Note: a partial value may remain in the key ", stderr);
@@ -412,7 +455,8 @@ static int judge(const struct import *import, bool is_read)
                           "module types; if that is expected, add --skip-modules");
     }
     const uint64_t missing = count_left_out(keys->counts) - keys->counts[IMPORT_EXPIRED] +
-                             count_left_out(import->libraries);
+                             count_left_out(import->libraries) + count_left_out(import->indexes) +
+                             import->has_unreadable_indexes;
     return missing > 0 || import->has_later_writes ? EXIT_FAILED : EXIT_DONE;
 }
 
@@ -442,16 +486,24 @@ static const char *explain_other_format(struct slice begin)
 static int import_all(struct import *import, struct slice begin)
 {
     import->keys.now_ms = import_wall_ms();
-    import->visitor = (struct rdb_visitor){
-        .key = on_key, .function = on_function, .fact = on_fact, .module_data = on_module_data};
+    import->visitor = (struct rdb_visitor){.key = on_key,
+                                           .function = on_function,
+                                           .fact = on_fact,
+                                           .module_data = on_module_data,
+                                           .search_data = on_search_data};
     rdb_input_begin(&import->input, import->is_lz4 ? slice_of(begin.data, 0) : begin,
                     import->is_lz4 ? read_lz4 : read_piece);
     import->input.string_max = VALUE_SIZE_MAX;
     import->input.packed_max = PACKED_SIZE_MAX;
     const bool is_read = rdb_read_file(&import->input, &import->visitor) &&
                          (!import->is_lz4 || lz4_file_finish(&import->lz4, &import->input));
-    (void)import_finish(&import->keys);
+    const bool is_finished = import_finish(&import->keys);
     progress_end(&import->progress);
+    if (is_read && is_finished) {
+        create_indexes(import);
+        progress_end(&import->progress);
+    }
+    buf_done(&import->index_list);
     report(import);
     lua_interpreter_done(&import->interpreter);
     return judge(import, is_read);

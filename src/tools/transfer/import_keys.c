@@ -538,20 +538,25 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
     return goes_on && keys->left_behind.size == 0;
 }
 
+enum import_result import_call(struct import_keys *keys, const char *name, struct slice arguments)
+{
+    const struct command command =
+        command_call(command_row_named(slice_of_string(name)), 0, arguments);
+    struct kvapp_reply reply;
+    (void)call(keys, &command, &reply);
+    return result_of(keys, &reply);
+}
+
 enum import_result import_function(struct import_keys *keys, struct slice library)
 {
-    const struct command_row *row = command_row_named(slice_of_string("function|load"));
     struct buf arguments = {0};
-    struct kvapp_reply reply;
     buf_put_sized(&arguments, slice_of_string("LOAD"));
     if (keys->replaces) {
         buf_put_sized(&arguments, slice_of_string("REPLACE"));
     }
     buf_put_sized(&arguments, library);
-    const struct command load = command_call(row, 0, buf_slice(&arguments));
-    (void)call(keys, &load, &reply);
+    const enum import_result result = import_call(keys, "function|load", buf_slice(&arguments));
     buf_done(&arguments);
-    const enum import_result result = result_of(keys, &reply);
     const bool exists = result == IMPORT_REFUSED && strstr(keys->refusal, "ERR Library '") != NULL;
     return exists ? IMPORT_EXISTS : result;
 }

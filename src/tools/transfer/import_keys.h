@@ -81,6 +81,9 @@ bool import_leave_out(struct import_keys *keys, struct rdb_input *input, const s
  * IMPORT_REFUSED, keys->refusal says why. */
 enum import_result import_function(struct import_keys *keys, struct slice library);
 
+/* Sends a call whose arguments are sized words, and waits for its reply. The same results. */
+enum import_result import_call(struct import_keys *keys, const char *name, struct slice arguments);
+
 /* Waits for all pending replies. After an error, waits only briefly and returns false. */
 bool import_finish(struct import_keys *keys);
 

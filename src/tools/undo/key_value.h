@@ -7,7 +7,7 @@
 #include "state/values/map.h"
 
 struct key_name {
-    unsigned database; /* or the internal database of etcd keys, users or function libraries */
+    unsigned database; /* or the internal database of etcd keys, users, libraries or indexes */
     struct slice name;
 };
 

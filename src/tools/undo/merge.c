@@ -4,6 +4,7 @@
 #include "state/commands/call.h"
 #include "state/commands/dump/load.h"
 #include "state/commands/executor/executor.h"
+#include "state/search/definitions/catalog.h"
 #include "state/types/sorted_set/sorted_set.h"
 #include "state/types/stream/stream.h"
 #include "state/values/modules.h"
@@ -39,7 +40,8 @@ static const char *const action_names[ACTIONS] = {
     [ACTION_DELETE] = "delete delex delifeq",
     [ACTION_EXPIRE] = "expire",
     [ACTION_WIDE] = "clear delete-range acl|deluser function|delete function|flush "
-                    "function|restore",
+                    "function|restore ft.drop ft.dropindex ft._dropifx ft._dropindexifx "
+                    "ft.aliasdel ft._aliasdelifx",
     [ACTION_ADD] = "hset sadd zadd geoadd hmset hsetex hsetnx",
     [ACTION_REMOVE] = "hdel hgetdel lrem srem zrem zremrangebylex zremrangebyscore xack xackdel "
                       "xdel xdelex xgroup|delconsumer xgroup|destroy xtrim",
@@ -147,12 +149,30 @@ static void execute(const struct later_write *write, const struct command *comma
     } while (command->operation == OPERATION_DELETE_RANGE && reply.more);
 }
 
+/* FT.DROPINDEX DD also deletes the lost keys that the index would have covered, so the intended
+ * state needs the real definition. The command then removes it again. */
+static void share_dropped_index(const struct later_write *write)
+{
+    struct catalog_entry index;
+    if (write->has_failed ||
+        !slice_starts_with_word(slice_of_string(command_name(write->command)), "ft.") ||
+        !command_has_trait(write->command, DELETES_UNNAMED)) {
+        return;
+    }
+    const struct slice name = argument_at(write->command, 0);
+    if (catalog_find(write->before, name, &index)) {
+        catalog_put(&write->intended->map, CATALOG_INDEX, index.name, index.definition);
+        catalog_put(&write->intended->map, CATALOG_ALIAS, name, index.name);
+    }
+}
+
 void merge_wide_removal(const struct later_write *write)
 {
     const struct command *command = write->command;
     if (command->operation != OPERATION_CALL || command->number != SWAPDB_NUMBER) {
         const bool is_refused = write->has_failed && command_has(command, ROW_DENYOOM);
         if (action_of(command) == ACTION_WIDE && !is_refused) {
+            share_dropped_index(write);
             execute(write, command);
         }
         return;

@@ -9,8 +9,11 @@
 #include "base/memory.h"
 #include "state/commands/call.h"
 #include "state/commands/dump/dump.h"
+#include "state/commands/dump/index_record.h"
+#include "state/search/definitions/catalog.h"
 #include "tools/common/clock.h"
 #include "tools/common/interrupt.h"
+#include "tools/indexes/index_commands.h"
 #include "tools/transfer/import_keys.h"
 #include "tools/undo/patch.h"
 
@@ -197,6 +200,50 @@ static bool write_user_or_library(struct redis_writer *writer, const struct plan
     return send_command(writer, key->key, &call);
 }
 
+/* An index is replaced by dropping it, so its present aliases must be added again. */
+static void list_index_commands(const struct plan *plan, const struct planned_key *key,
+                                struct buf *list)
+{
+    const bool is_alias = key->key.name.data[0] == CATALOG_ALIAS;
+    const struct slice name = catalog_name_of(key->key.name);
+    if (key->present != NULL && (!is_alias || key->intended == NULL)) {
+        index_list_add_removal(list, is_alias, name);
+    }
+    if (key->intended == NULL) {
+        return;
+    }
+    struct buf record = {0};
+    index_record_put(&record, key->key.name, 0, key->intended->value);
+    CHECK(index_list_add_record(list, buf_slice(&record), false));
+    buf_done(&record);
+    for (struct catalog_entry alias = {0};
+         !is_alias && catalog_next_of(plan->present, CATALOG_ALIAS, &alias);) {
+        if (slice_equal(alias.definition, name)) {
+            index_list_add_alias(list, alias.name, name);
+        }
+    }
+}
+
+static bool write_index(struct redis_writer *writer, const struct planned_key *key)
+{
+    struct buf calls = {0};
+    struct command call = {0};
+    size_t count = 0;
+    buf_clear(&writer->bytes);
+    list_index_commands(writer->base->plan, key, &writer->bytes);
+    for (struct reader list = reader_of(buf_slice(&writer->bytes)); list.left > 0; count++) {
+        struct reader words = reader_of(reader_sized(&list));
+        const struct command_row *row = command_row_named(reader_sized(&words));
+        call = command_call(row, 0, slice_of(words.at, words.left));
+        command_encode_into_batch(&call, &calls);
+    }
+    /* A single call is sent alone, because only then does a refusal have its reason. */
+    const struct command batch = command_batch(buf_slice(&calls), true);
+    const bool is_sent = send_command(writer, key->key, count == 1 ? &call : &batch);
+    buf_done(&calls);
+    return is_sent;
+}
+
 /* Attempts alternate, since a patch leaves out large elements. Import refuses to work after an
  * error or Ctrl-C. */
 static bool wants_patch(const struct redis_writer *writer, const struct planned_key *key)
@@ -210,6 +257,9 @@ bool redis_writer_add(struct redis_writer *writer, const struct planned_key *key
 {
     const struct plan *plan = writer->base->plan;
     plan_note_send(plan, key->key, SEND_ACCEPTED);
+    if (key->key.database == INDEXES_DATABASE) {
+        return write_index(writer, key);
+    }
     if (key->key.database >= DATABASES) {
         return write_user_or_library(writer, key);
     }

@@ -6,6 +6,7 @@
 #include "state/commands/store.h"
 #include "state/etcd/versions.h"
 #include "state/rdb/value.h"
+#include "state/search/definitions/catalog.h"
 #include "state/values/element_value.h"
 #include "state/values/value_kind.h"
 #include "tools/common/shell_quote.h"
@@ -45,8 +46,11 @@ static void put_quoted(struct slice bytes, size_t size_max, struct buf *out)
 
 static void put_key(struct key_name key, size_t size_max, struct buf *out)
 {
-    put_quoted(key.name, size_max, out);
-    if (key.database == USERS_DATABASE || key.database == LIBRARIES_DATABASE) {
+    const bool is_search = key.database == INDEXES_DATABASE;
+    put_quoted(is_search ? catalog_name_of(key.name) : key.name, size_max, out);
+    if (is_search) {
+        buf_print(out, " (%s)", key.name.data[0] == CATALOG_INDEX ? "search index" : "index alias");
+    } else if (key.database == USERS_DATABASE || key.database == LIBRARIES_DATABASE) {
         buf_print(out, " (%s)", key.database == USERS_DATABASE ? "user" : "function library");
     } else if (key.database != 0 && key.database < DATABASES) {
         buf_print(out, " (database %u)", key.database);
@@ -121,7 +125,7 @@ static void put_old_value(const struct planned_key *key, struct buf *out)
 {
     const struct item *item = key->intended;
     if (item == NULL || key->key.database == USERS_DATABASE ||
-        key->key.database == LIBRARIES_DATABASE) {
+        key->key.database == LIBRARIES_DATABASE || key->key.database == INDEXES_DATABASE) {
         return;
     }
     buf_print(out, "; old value: ");

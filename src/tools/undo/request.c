@@ -148,6 +148,16 @@ static uint32_t databases_of(const struct undo_request *request)
     return REDIS_DATABASES | (is_only_redis ? 0 : etcd);
 }
 
+/* Search indexes come back when all keys of their database are selected. */
+static bool selects_indexes(const struct undo_request *request)
+{
+    const struct options *options = request->options;
+    return (databases_of(request) & 1) != 0 && !request->is_foreign &&
+           !options_given(options, OPTION_KEY) &&
+           (!options_given(options, OPTION_PATTERN) ||
+            slice_is_word(options->values[OPTION_PATTERN].text, "*"));
+}
+
 static void select_keys(struct undo_request *request)
 {
     const struct options *options = request->options;
@@ -162,6 +172,7 @@ static void select_keys(struct undo_request *request)
     mistake->functions = glob_of(options, OPTION_FUNCTIONS);
     mistake->users = glob_of(options, OPTION_USERS);
     mistake->databases = databases_of(request) |
+                         (selects_indexes(request) ? 1U << INDEXES_DATABASE : 0) |
                          (mistake->functions != NULL ? 1U << LIBRARIES_DATABASE : 0) |
                          (mistake->users != NULL ? 1U << USERS_DATABASE : 0);
 }

@@ -141,10 +141,11 @@ static void add_mistake(struct tracker *tracker, const struct map *before, struc
     struct item rooms[2];
     const struct item *intended = find(tracker, intended_map(tracker), key, &rooms[0]);
     const struct item *present = find(tracker, tracker->after, key, &rooms[1]);
-    /* ACL SETUSER may store the same rules in other words. */
-    const bool is_own_user = is_own && was_open && key.database == USERS_DATABASE;
+    /* ACL SETUSER may store the same rules in other words, and an index loses SKIPINITIALSCAN. */
+    const bool is_reworded =
+        is_own && was_open && (key.database == USERS_DATABASE || key.database == INDEXES_DATABASE);
     if (note.state == KEY_OPEN && intended != NULL && present != NULL &&
-        (is_own_user || is_repaired(tracker, intended, present))) {
+        (is_reworded || is_repaired(tracker, intended, present))) {
         note.state = KEY_RESTORED;
     }
     affected_keys_put(&tracker->keys, key, &note);

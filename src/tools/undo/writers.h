@@ -30,7 +30,7 @@ static inline bool key_writer_fail(struct key_writer *writer, int status)
     return false;
 }
 
-/* ---- Redis keys, functions and users ---- */
+/* ---- Redis keys, functions, users and search indexes ---- */
 
 struct redis_writer;
 

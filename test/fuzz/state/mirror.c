@@ -1,7 +1,8 @@
 /*
  * The mirror stands for a Redis replica: it executes the effects of each entry, and must then have
  * the leader's keys. Like a replica, it sees expired keys and purges nothing. Function libraries
- * need Lua, so test/tools/migrate/test_effects.py covers them.
+ * need Lua, so test/tools/migrate/test_effects.py covers them. test_indexes.py beside it covers
+ * search indexes.
  */
 #include "state.h"
 
@@ -127,7 +128,7 @@ static void replay_command(struct replay *replay, struct reader *effects)
     } else if (slice_is_word(arguments[0], "multi") || slice_is_word(arguments[0], "exec")) {
         CHECK(replay->is_in_transaction == slice_is_word(arguments[0], "exec"));
         replay->is_in_transaction = !replay->is_in_transaction;
-    } else if (!slice_is_word(arguments[0], "function") && !replay->run->is_mirror_off) {
+    } else if (!slice_is_one_of(arguments[0], "function ping") && !replay->run->is_mirror_off) {
         execute(replay, arguments, count);
     }
     if (slice_is_word(arguments[0], "restore") && !replay->run->is_mirror_off) {

@@ -7,6 +7,7 @@ foreach file : [
     'test_fencing.py',
     'test_follow.py',
     'test_guards.py',
+    'test_indexes.py',
     'test_modules.py',
     'test_one_way.py',
     'test_procedure.py',

@@ -5,6 +5,7 @@ test(
     protocol: 'tap',
     suite: 'cases',
 )
+test('undo-indexes', python, args: [files('test_indexes.py'), binaries], protocol: 'tap', suite: 'cases')
 foreach name : ['undo_merge', 'undo_plan']
     test(
         name,

@@ -55,6 +55,8 @@ struct replica {
     uint32_t confirmed_types; /* The replica has their modules. */
     uint32_t copied_types;    /* Its full sync has keys of these. */
     uint32_t warned_types;
+    bool takes_indexes; /* It has announced that it reads index records. */
+    bool is_warned_of_indexes;
 };
 
 enum { COPIES_MAX = 4 }; /* Each takes a part of every turn. Other replicas wait. */

@@ -5,9 +5,12 @@
  * Redis's handshake does not list modules, and its version proves nothing: Redis 7 may have loaded
  * them, and Redis 8 may be built without them. So a type is unconfirmed until the replica announces
  * it, as `kvapp migrate` does, or acknowledges a full sync that contained it.
+ *
+ * Search indexes break no replica, but only a standby site receives them.
  */
 #include "front/redis/replication/replica.h"
 
+#include "state/commands/dump/index_record.h"
 #include "state/values/modules.h"
 
 #include <inttypes.h>
@@ -34,8 +37,17 @@ static uint32_t unconfirmed_types(const struct replica *replica)
                : replication_stored_modules(replica->connection->front) & ~replica->confirmed_types;
 }
 
+static bool lacks_indexes(const struct replica *replica)
+{
+    const struct kv *kv = view_keys(replica->connection->front->node);
+    struct item room;
+    return !replica->takes_indexes && !replica->options.is_rdb_only && kv != NULL &&
+           map_next_stored(kv_map(kv), INDEXES_DATABASE, slice_of(NULL, 0), &room) != NULL;
+}
+
 void replica_announces(struct replica *replica, struct slice capability)
 {
+    replica->takes_indexes |= slice_is_word(capability, INDEX_RECORD_NAME);
     const enum value_type type = value_type_named(capability);
     replica->confirmed_types |= type < VALUE_TYPES ? type_bit(type) : 0;
 }
@@ -53,6 +65,13 @@ void replica_warn_of_modules(struct replica *replica)
                   replica->host, replica->port, value_kinds[type]->module_name,
                   value_type_name(type));
         }
+    }
+    if (!replica->is_warned_of_indexes && lacks_indexes(replica)) {
+        replica->is_warned_of_indexes = true;
+        TRACE(front->trace, TRACE_WARN,
+              "replica %s:%u receives the keys, but not the search indexes. KV.INDEXES returns the "
+              "commands that create them",
+              replica->host, replica->port);
     }
 }
 
@@ -82,6 +101,7 @@ void replication_put_modules(const struct front *front, struct buf *out)
         buf_print(out, "\r\n");
     }
     size_t number = 0;
+    size_t without_indexes = 0;
     for (struct list *at = all->next; at != all; at = at->next) {
         const struct replica *replica = REPLICA_OF(at);
         const char *names[VALUE_TYPES];
@@ -89,6 +109,10 @@ void replication_put_modules(const struct front *front, struct buf *out)
         for (size_t i = 0; i < count; i++) {
             buf_print(out, "repl_unconfirmed_module%zu:name=%s,ip=%s,port=%u\r\n", number++,
                       names[i], replica->host, replica->port);
+        }
+        if (lacks_indexes(replica)) {
+            buf_print(out, "repl_without_indexes%zu:ip=%s,port=%u\r\n", without_indexes++,
+                      replica->host, replica->port);
         }
     }
 }

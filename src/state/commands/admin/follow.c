@@ -78,6 +78,13 @@ static const char *stored_sentence(int status)
     }
 }
 
+/* A source may define an index that kvapp does not support. The keys remain an exact copy. */
+static bool only_defines_index(const struct command *call)
+{
+    const struct command_row *row = call_row(call->number);
+    return strncmp(row->name, "ft.", strlen("ft.")) == 0 && (row->traits & DELETES_UNNAMED) == 0;
+}
+
 /* Returns why a write has failed, or nothing. */
 static struct slice failure_of(const struct command *command, const struct reply *reply)
 {
@@ -90,7 +97,7 @@ static struct slice failure_of(const struct command *command, const struct reply
     struct reply_value value;
     const bool is_error = command->operation == OPERATION_CALL && !command_is_internal(command) &&
                           reply_value_next(&reader, &value) && value.kind == VALUE_ERROR;
-    return is_error ? value.bytes : slice_of_string("");
+    return is_error && !only_defines_index(command) ? value.bytes : slice_of_string("");
 }
 
 void follow_check_result(struct store *store, const struct command *command,

@@ -4,6 +4,7 @@
 #include "base/pause.h"
 #include "base/version.h"
 #include "state/commands/dump/dump.h"
+#include "state/commands/dump/index_record.h"
 #include "state/commands/functions.h"
 #include "state/rdb/crc64.h"
 #include "state/rdb/write.h"
@@ -62,6 +63,23 @@ static void put_functions(struct dump_file *file)
         buf_append_slice(&after, name);
     }
     buf_done(&after);
+}
+
+static bool put_indexes(struct dump_file *file)
+{
+    struct buf record = {0};
+    struct item item = {0};
+    bool is_written = true;
+    while (is_written && map_next_stored(file->map, INDEXES_DATABASE, item.key, &item) != NULL) {
+        buf_clear(&record);
+        index_record_put(&record, item.key, 0, item.value);
+        buf_put_u8(&file->out, RDB_FACT);
+        rdb_put_string(&file->out, slice_of_string(INDEX_RECORD_NAME));
+        rdb_put_string(&file->out, buf_slice(&record));
+        is_written = file->out.size < CHUNK_SIZE || flush(file);
+    }
+    buf_done(&record);
+    return is_written;
 }
 
 /* Whether the key has expired, or is a hash all of whose fields have. */
@@ -148,8 +166,8 @@ static bool put_database(struct dump_file *file, unsigned number)
 bool dump_file_write(struct dump_file *file)
 {
     const uint64_t databases = file->omits_keys ? 0 : least(file->map->database_count, DATABASES);
-    bool is_written = true;
     put_header(file);
+    bool is_written = file->omits_keys || put_indexes(file);
     if (!file->omits_functions) {
         put_functions(file);
     }

@@ -1,4 +1,4 @@
-/* Writes the keys and functions of a map as an RDB file, for exports and replicas. */
+/* Writes the keys, functions and indexes of a map as an RDB file, for exports and replicas. */
 #ifndef STATE_COMMANDS_DUMP_DUMP_FILE_H
 #define STATE_COMMANDS_DUMP_DUMP_FILE_H
 

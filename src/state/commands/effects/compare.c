@@ -1,6 +1,7 @@
 #include "state/commands/effects/compare.h"
 
 #include "state/commands/dump/dump.h"
+#include "state/commands/dump/index_record.h"
 #include "state/rdb/write.h"
 #include "state/tree/item_record.h"
 #include "state/values/value_kind.h"
@@ -184,6 +185,31 @@ static void compare_libraries(struct emitter *out, const struct items *before,
     }
 }
 
+/* ---- search indexes ---- */
+
+static void compare_indexes(struct emitter *out, const struct items *before,
+                            const struct items *after)
+{
+    struct elements_diff diff;
+    struct buf record = {0};
+    elements_diff_begin(&diff, &before->elements, &after->elements);
+    while (!out->state.is_lost && elements_diff_next(&diff)) {
+        struct item old = {0};
+        struct item new = {0};
+        (void)item_of(&diff.before, &old);
+        (void)item_of(&diff.after, &new);
+        if (!slice_equal(old.value, new.value)) {
+            buf_clear(&record);
+            buf_append_slice(&record, slice_of_string(INDEX_RECORD_NAME));
+            index_record_put(&record, diff.after.has_element ? new.key : old.key, old.value.size,
+                             new.value);
+            emitter_command(out, "PING");
+            emitter_bytes(out, buf_slice(&record));
+        }
+    }
+    buf_done(&record);
+}
+
 void compare_database(struct emitter *out, unsigned number,
                       const struct replicated_database *before,
                       const struct replicated_database *after)
@@ -198,6 +224,8 @@ void compare_database(struct emitter *out, unsigned number,
         compare_keys(out, (uint8_t)number, before, after);
     } else if (number == LIBRARIES_DATABASE) {
         compare_libraries(out, before->items, after->items);
+    } else if (number == INDEXES_DATABASE) {
+        compare_indexes(out, before->items, after->items);
     }
 }
 

@@ -15,7 +15,7 @@ struct replicated_database {
     struct slice omitted; /* the key of the change stream if it is among the items, or empty */
 };
 
-/* Compares a database. Ignores it unless it has keys of clients or function libraries. */
+/* Compares a database. Ignores it unless it has keys of clients, libraries or indexes. */
 void compare_database(struct emitter *out, unsigned number,
                       const struct replicated_database *before,
                       const struct replicated_database *after);

@@ -4,7 +4,7 @@
  *     [SELECT db] │ [MULTI] │ commands, with further SELECTs │ [EXEC] │ HPEXPIREAT ...
  *
  * They depend only on the state and the entry, and never on the effects of earlier entries. An
- * entry that changes no key and no function library has none. A replica mirrors what is stored: it
+ * entry that changes no key, library or search index has none. A replica mirrors what is stored: it
  * keeps an expired key or field until an entry removes or overwrites it.
  *
  * The change stream is omitted, because its ids are this cluster's revisions. A value of another

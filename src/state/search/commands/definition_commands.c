@@ -203,6 +203,34 @@ static void execute_drop(struct store *store, struct reader *arguments, struct r
     end(&change);
 }
 
+static void put_words(struct buf *page, struct reader words)
+{
+    (void)reply_put_many(page, VALUE_ARRAY, reader_count_sized(words));
+    while (words.left > 0) {
+        reply_put_bytes(page, reader_sized(&words));
+    }
+}
+
+static void execute_indexes(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    const size_t mark = reply_open(store, VALUE_ARRAY);
+    size_t count = 0;
+    (void)arguments;
+    for (enum catalog_kind kind = CATALOG_INDEX; kind <= CATALOG_ALIAS; kind++) {
+        for (struct catalog_entry entry = {0}; catalog_next_of(&store->map, kind, &entry);
+             count++) {
+            buf_clear(&store->value);
+            catalog_put_command(kind, &entry, false, &store->value);
+            put_words(&store->page, reader_of(buf_slice(&store->value)));
+            if (store->page.size > store->room) {
+                reply->status = KV_ERR_REPLY_TOO_LARGE;
+                return;
+            }
+        }
+    }
+    reply_close(store, mark, count);
+}
+
 static void execute_list(struct store *store, struct reader *arguments, struct reply *reply)
 {
     (void)arguments;
@@ -362,6 +390,16 @@ static const struct command_row rows[] = {
      .summary = "Drops an index. DD also deletes its documents",
      .syntax = "index:string [DD]",
      DROPS},
+    {.name = "kv.indexes",
+     .number = 4690,
+     .level = LEVEL_SEARCH,
+     .arity = 1,
+     .flags = ROW_READS | ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "0.7",
+     .complexity = "O(N), N indexes and aliases",
+     .summary = "Returns the commands that create all search indexes and aliases",
+     .execute = ON_SERVER(execute_indexes)},
 };
 
 const struct command_rows index_definition_rows = COMMAND_ROWS(rows);

@@ -117,7 +117,7 @@ void catalog_remove(struct map *map, enum catalog_kind kind, struct slice name)
 void catalog_put_command(enum catalog_kind kind, const struct catalog_entry *entry,
                          bool may_skip_scan, struct buf *words)
 {
-    buf_put_sized(words, slice_of_string(kind == CATALOG_INDEX ? "FT.CREATE" : "FT.ALIASADD"));
+    buf_put_sized(words, slice_of_string(kind == CATALOG_INDEX ? "FT.CREATE" : "FT.ALIASUPDATE"));
     buf_put_sized(words, entry->name);
     if (kind == CATALOG_ALIAS) {
         buf_put_sized(words, entry->definition);

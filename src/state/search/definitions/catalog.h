@@ -50,8 +50,9 @@ bool catalog_next_of(const struct map *map, enum catalog_kind kind, struct catal
 void catalog_put(struct map *map, enum catalog_kind kind, struct slice name, struct slice value);
 void catalog_remove(struct map *map, enum catalog_kind kind, struct slice name);
 
-/* Appends the FT.CREATE or FT.ALIASADD that recreates the entry: all its words, each with its size.
- * Omits SKIPINITIALSCAN unless `may_skip_scan`, since it would exclude keys that were copied first.
+/* Appends the FT.CREATE or FT.ALIASUPDATE that recreates the entry: all its words, each with its
+ * size. Omits SKIPINITIALSCAN unless `may_skip_scan`, since it would exclude keys that were copied
+ * first.
  */
 void catalog_put_command(enum catalog_kind kind, const struct catalog_entry *entry,
                          bool may_skip_scan, struct buf *words);

@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "state/values/value_kind.h"
 #include "tools/migrate/redis/cycle.h"
+#include "tools/migrate/redis/indexes.h"
 #include "tools/migrate/redis/memory_estimate.h"
 #include "tools/migrate/redis/mirror.h"
 #include "tools/migrate/redis/one_way.h"
@@ -373,7 +374,8 @@ static bool check_all(struct check *check)
         }
     }
     if (!check_types(check) || !check_memory(check) || !check_cluster(check) ||
-        !source_compare_settings(source) || !source_check_users(source)) {
+        !source_compare_settings(source) || !source_check_users(source) ||
+        !source_check_indexes(source)) {
         return false;
     }
     check->problem_count += !site_check(source);

@@ -1,5 +1,6 @@
 #include "tools/migrate/redis/feed.h"
 
+#include "state/commands/dump/index_record.h"
 #include "state/values/value_kind.h"
 #include "tools/common/destination.h"
 
@@ -176,12 +177,12 @@ static bool read_line(struct feed *feed, struct slice *ret_line)
 
 /* Announces no address, so the source lists port 0, to which neither Sentinel nor a client can
  * connect. Errors are ignored: Redis does not know `version`, which Valkey needs for field
- * expiries. The module types among the capabilities are for a kvapp source; Redis ignores them. */
+ * expiries. The capabilities after psync2 are for a kvapp source; Redis ignores them. */
 static bool introduce(struct feed *feed)
 {
-    enum { FIXED_WORDS = 5 };
-    const char *words[FIXED_WORDS + 2 * VALUE_TYPES + 1] = {"REPLCONF", "capa", "eof", "capa",
-                                                            "psync2"};
+    enum { FIXED_WORDS = 7 };
+    const char *words[FIXED_WORDS + 2 * VALUE_TYPES + 1] = {
+        "REPLCONF", "capa", "eof", "capa", "psync2", "capa", INDEX_RECORD_NAME};
     for (size_t type = 0, count = FIXED_WORDS; type < VALUE_TYPES; type++) {
         if (value_kinds[type]->module != NULL) {
             words[count++] = "capa";

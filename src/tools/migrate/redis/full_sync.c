@@ -6,9 +6,11 @@
 #include "tools/migrate/redis/follower.h"
 
 #include "base/escape.h"
+#include "state/commands/dump/index_record.h"
 #include "state/commands/dump/load.h"
 #include "state/rdb/file.h"
 #include "state/rdb/module.h"
+#include "tools/migrate/redis/index_copy.h"
 
 struct copy {
     struct follower *follower;
@@ -16,6 +18,7 @@ struct copy {
     struct rdb_visitor visitor;
     struct load_arguments load;
     struct buf chunk;
+    struct buf indexes; /* a list, which is applied after the keys */
     unsigned database;
     bool is_cut_off; /* The file ends early, but is not damaged. */
 };
@@ -132,12 +135,41 @@ static bool on_function(struct rdb_visitor *visitor, struct slice text)
     return submit(follower);
 }
 
+static void warn_of_unreadable_indexes(void)
+{
+    migrate_say("Warning: the source has search indexes in an unknown encoding, which are not "
+                "migrated. --verify names them.");
+}
+
+static void on_search_data(struct rdb_visitor *visitor, unsigned version, struct slice fields)
+{
+    if (!index_list_add_rdb(&CONTAINER_OF(visitor, struct copy, visitor)->indexes, version,
+                            fields)) {
+        warn_of_unreadable_indexes();
+    }
+}
+
+static bool add_indexes(struct follower *follower, struct slice list)
+{
+    for (struct index_command command;
+         follow_is_first(&follower->base) && index_list_next(&list, &command);) {
+        index_copy_add(&follower->base.applier, follower->migration, command);
+        if (applier_is_full(&follower->base.applier) && !submit(follower)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* A source that is itself a replica passes on a stream that does not begin with SELECT. */
 static void on_fact(struct rdb_visitor *visitor, struct slice name, struct slice value)
 {
-    struct follower *follower = CONTAINER_OF(visitor, struct copy, visitor)->follower;
+    struct copy *copy = CONTAINER_OF(visitor, struct copy, visitor);
     if (slice_is_word(name, "repl-stream-db")) {
-        (void)number_parse_digits(value, &follower->position.database);
+        (void)number_parse_digits(value, &copy->follower->position.database);
+    } else if (slice_is_word(name, INDEX_RECORD_NAME) &&
+               !index_list_add_record(&copy->indexes, value, false)) {
+        warn_of_unreadable_indexes();
     }
 }
 
@@ -172,10 +204,12 @@ bool follower_load_file(struct follower *follower)
         .visitor = {.key = on_key,
                     .function = on_function,
                     .fact = on_fact,
-                    .module_data = on_module_data},
+                    .module_data = on_module_data,
+                    .search_data = on_search_data},
         .load = {.part = on_part},
     };
-    const bool is_loaded = load(&copy);
+    const bool is_loaded = load(&copy) && add_indexes(follower, buf_slice(&copy.indexes));
+    buf_done(&copy.indexes);
     load_arguments_done(&copy.load);
     buf_done(&copy.chunk);
     return is_loaded && submit(follower);

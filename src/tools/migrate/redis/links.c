@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "tools/migrate/redis/cycle.h"
+#include "tools/migrate/redis/indexes.h"
 #include "tools/migrate/redis/mirror.h"
 #include "tools/migrate/redis/site.h"
 #include "tools/migrate/redis/user_records.h"
@@ -225,6 +226,9 @@ static enum link_end follow_primaries(struct source *source, bool may_replace)
 
 bool source_follow(struct source *source)
 {
+    if (!migration_find_search(source->migration)) {
+        return false;
+    }
     struct migration *migration = source->migration;
     const bool may_replace = migration->replaces || source->link_count == 0;
     struct site_follower *site = NULL;

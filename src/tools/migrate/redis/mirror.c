@@ -2,6 +2,8 @@
 
 #include "state/values/value_kind.h"
 #include "tools/common/interrupt.h"
+#include "tools/migrate/redis/index_copy.h"
+#include "tools/migrate/redis/indexes.h"
 #include "tools/migrate/redis/position.h"
 #include "tools/migrate/redis/scan.h"
 #include "tools/migrate/redis/silent_changes.h"
@@ -25,6 +27,7 @@ struct mirror {
     struct buf unread;  /* events that were taken from their channel */
     struct buf changed; /* struct changed_key */
     struct buf value;
+    struct buf indexes; /* the list that was last copied */
     struct stream_keys streams;
     struct silent_counts counts; /* when they were last looked at */
     struct silent_counts copied; /* before the keys without events were last copied */
@@ -188,6 +191,33 @@ static bool copy_functions(struct mirror *mirror)
     return submit(mirror);
 }
 
+static bool copy_indexes(struct mirror *mirror)
+{
+    struct applier *applier = &mirror->base.applier;
+    struct server_indexes now = {0};
+    struct buf changes = {0};
+    bool is_copied = channel_list_indexes(&mirror->dumps, mirror->source->is_kvapp, &now);
+    if (!is_copied || now.is_refused) {
+        buf_done(&now.list);
+        return is_copied;
+    }
+    if (mirror->indexes.size == 0 && now.list.size > 0 && !mirror->source->is_kvapp) {
+        migrate_say("Warning: --scan copies search indexes from FT.INFO, without %ssynonyms, "
+                    "TEMPORARY, PHONETIC, EF_RUNTIME and EPSILON.",
+                    now.hides_aliases ? "aliases, " : "");
+    }
+    index_copy_list_changes(buf_slice(&mirror->indexes), buf_slice(&now.list), &changes);
+    buf_done(&mirror->indexes);
+    mirror->indexes = now.list;
+    struct slice rest = buf_slice(&changes);
+    for (struct index_command command; is_copied && index_list_next(&rest, &command);) {
+        index_copy_add(applier, mirror->source->migration, command);
+        is_copied = (rest.size > 0 && !applier_is_full(applier)) || submit(mirror);
+    }
+    buf_done(&changes);
+    return is_copied;
+}
+
 static bool copy_streams(struct mirror *mirror)
 {
     struct stream_keys old = mirror->streams;
@@ -255,6 +285,7 @@ static bool apply_silent_changes(struct mirror *mirror, bool is_requested)
     }
     return ((!is_requested && mirror->counts.functions == before.functions) ||
             copy_functions(mirror)) &&
+           ((!is_requested && mirror->counts.indexes == before.indexes) || copy_indexes(mirror)) &&
            (!is_requested || (copy_streams(mirror) && copy_silent_types(mirror)));
 }
 
@@ -371,6 +402,7 @@ static bool copy(struct link_follower *base, char ret_position[LINK_TEXT_SIZE])
     struct mirror *mirror = mirror_of(base);
     struct response info;
     mirror->is_scanned = false;
+    buf_clear(&mirror->indexes);
     stream_keys_done(&mirror->streams);
     if (!read_counts(mirror, &info)) {
         return false;
@@ -380,7 +412,8 @@ static bool copy(struct link_follower *base, char ret_position[LINK_TEXT_SIZE])
         migrate_say("Warning: without INFO commandstats, FLUSHALL, FLUSHDB and SWAPDB are missed. "
                     "So are writes to Bloom filters.");
     }
-    if (!copy_functions(mirror) || !scan_all(&mirror->scan) || !submit(mirror)) {
+    if (!copy_functions(mirror) || !scan_all(&mirror->scan) || !copy_indexes(mirror) ||
+        !submit(mirror)) {
         return mirror->scan.channel->is_refused && applier_end(&base->applier, LINK_FAILED);
     }
     mirror->is_scanned = true;
@@ -456,5 +489,6 @@ enum link_end mirror_run(struct source *source, bool may_replace)
     buf_done(&mirror.unread);
     buf_done(&mirror.changed);
     buf_done(&mirror.value);
+    buf_done(&mirror.indexes);
     return end;
 }

@@ -11,6 +11,7 @@
 #include "tools/common/interrupt.h"
 #include "tools/migrate/applier.h"
 #include "tools/migrate/redis/fence.h"
+#include "tools/migrate/redis/indexes.h"
 #include "tools/migrate/redis/position.h"
 #include "tools/migrate/redis/rollback_users.h"
 #include "tools/migrate/redis/site.h"
@@ -275,6 +276,11 @@ static void conclude_forced(struct source *source)
     if (source->lacks_users) {
         (void)rollback_users(source, USERS_REPORT_ONLY);
     }
+    if (source->has_all_writes) {
+        source_restore_indexes(source);
+    } else { /* The cluster's indexes may be outdated. */
+        (void)source_compare_indexes(source, &(uint64_t){0});
+    }
     if (note_rollback(source) && source->has_all_writes && store_position(source) &&
         target_find(&migration->target, link) && link->position[0] != '\0' &&
         target_note(&migration->target, link, LINK_PHASE_CONNECTING, 0, &reply)) {
@@ -350,6 +356,7 @@ bool source_roll_back(struct source *source)
         return give_up(source);
     }
     (void)fence_persist(&shard->channel);
+    source_restore_indexes(source);
     migrate_say("The source has all data and accepts writes. The cluster refuses them.\nPoint your "
                 "applications at %s now.",
                 shard->address);

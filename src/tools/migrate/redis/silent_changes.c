@@ -40,6 +40,7 @@ struct silent_counts silent_counts_in_info(struct slice info)
             count_calls(info, WORDS("cmdstat_flushall", "cmdstat_flushdb", "cmdstat_swapdb")),
         .functions = count_calls(info, WORDS("cmdstat_function|load", "cmdstat_function|delete",
                                              "cmdstat_function|flush", "cmdstat_function|restore")),
+        .indexes = count_writes(info, "search"),
     };
     for (unsigned type = 0; type < VALUE_TYPES; type++) {
         const struct value_kind *kind = value_kinds[type];

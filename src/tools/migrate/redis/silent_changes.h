@@ -1,6 +1,7 @@
 /*
  * Changes for which Redis sends no keyspace event, so that --scan must look for them: flushes,
- * SWAPDB, functions, the reads and ACKs of consumer groups, and all writes to Bloom filters.
+ * SWAPDB, functions, indexes, the reads and ACKs of consumer groups, and all writes to Bloom
+ * filters.
  */
 #ifndef TOOLS_MIGRATE_REDIS_SILENT_CHANGES_H
 #define TOOLS_MIGRATE_REDIS_SILENT_CHANGES_H
@@ -12,6 +13,7 @@
 struct silent_counts {
     uint64_t flushes;
     uint64_t functions;
+    uint64_t indexes;
     uint64_t writes[VALUE_TYPES]; /* to each module type that has no events */
 };
 

@@ -174,7 +174,12 @@ bool source_cluster_is_empty(struct source *source, bool *ret_is_empty)
         !target_demand(target, WORDS("FUNCTION", "LIST"), &functions)) {
         return migrate_fail_at_target(source->migration);
     }
-    *ret_is_empty = key_count == 0 && functions.number == 0;
+    struct response indexes;
+    if (!target_call(target, WORDS("KV.INDEXES"), &indexes)) {
+        return migrate_fail_at_target(source->migration);
+    }
+    *ret_is_empty =
+        key_count == 0 && functions.number == 0 && (indexes.type != '*' || indexes.number == 0);
     return true;
 }
 

@@ -69,7 +69,7 @@ static inline bool source_is_reliable_replica(const struct source *source)
 /* Reloads the shards' links from the cluster. */
 bool source_load_links(struct source *source);
 
-/* Whether the cluster has neither functions nor Redis keys, except for its change stream. */
+/* Whether the cluster has no functions, indexes or Redis keys, except for its change stream. */
 bool source_cluster_is_empty(struct source *source, bool *ret_is_empty);
 
 /* Sends a command to a primary. shard_demand also fails after an error reply. */

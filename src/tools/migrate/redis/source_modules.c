@@ -63,6 +63,14 @@ bool source_note_missing_modules(struct source *source)
                     "after the cut-over, it cannot replicate those writes, and a rollback fails.",
                     module_names_text(missing, names));
     }
+    struct response reply = {0};
+    if (!shard_call(&source->shards[0], WORDS("COMMAND", "INFO", "FT.CREATE"), &reply)) {
+        return false;
+    }
+    if (reply.type == '*' && response_next(&reply).number <= 0) {
+        migrate_say("Note: the source lacks the search module, so a rollback returns the keys "
+                    "without their indexes.");
+    }
     return true;
 }
 

@@ -6,12 +6,11 @@
 
 #include "command/command_row.h"
 #include "state/commands/call.h"
+#include "state/commands/dump/index_record.h"
 #include "state/values/modules.h"
+#include "tools/migrate/redis/index_copy.h"
 
-enum {
-    COSTLY_WORK = APPLIER_WORK_MAX / 16, /* of a command whose work grows with the stored data */
-    MODULE_WORK = 1, /* Most are cheap, but a JSON path may match a whole document. */
-};
+enum { MODULE_WORK = 1 }; /* Most commands are cheap, but a JSON path may match a whole document. */
 
 /* Takes a command whose name was removed, but still counts in `number`. Returns whether the command
  * is passed on unchanged. */
@@ -220,9 +219,49 @@ static const struct {
     {NAME("bf.reserve"), filter_bloom_reserve},
 };
 
+/* Returns the record that a kvapp source has put into a PING, or nothing. */
+static struct slice index_record_in(struct slice name, struct response arguments)
+{
+    const struct slice prefix = slice_of_string(INDEX_RECORD_NAME);
+    const struct slice text =
+        slice_is_word(name, "ping") ? response_next(&arguments).text : slice_of(NULL, 0);
+    return slice_has_prefix(text, prefix)
+               ? slice_of(text.data + prefix.size, text.size - prefix.size)
+               : slice_of(NULL, 0);
+}
+
+static bool changes_index(struct slice name, struct response arguments)
+{
+    return index_copy_takes(name) || index_record_in(name, arguments).size > 0;
+}
+
+static void add_index_change(struct follower *follower, struct response request,
+                             struct slice record)
+{
+    struct buf list = {0};
+    if (record.size == 0) {
+        index_list_add_request(&list, request);
+    } else if (!index_list_add_record(&list, record, true)) {
+        (void)applier_fail(
+            &follower->base.applier,
+            "the source has sent an unknown kind of search index; use a newer kvapp");
+    }
+    struct slice rest = buf_slice(&list);
+    struct index_command command;
+    if (follow_is_first(&follower->base) && index_list_next(&rest, &command)) {
+        index_copy_add(&follower->base.applier, follower->migration, command);
+    }
+    buf_done(&list);
+}
+
 static bool passes(struct follower *follower, struct response command)
 {
+    const struct response request = command;
     const struct slice name = response_next(&command).text;
+    if (changes_index(name, command)) {
+        add_index_change(follower, request, index_record_in(name, command));
+        return false;
+    }
     for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++) {
         if (name.size == filters[i].name.size &&
             slice_is_word(name, (const char *)filters[i].name.data)) {
@@ -231,7 +270,7 @@ static bool passes(struct follower *follower, struct response command)
     }
     const struct command_row *row = command_row_named(name);
     if (row != NULL && (row->traits & IS_COSTLY) != 0) {
-        follower->base.applier.work += COSTLY_WORK;
+        follower->base.applier.work += APPLIER_COSTLY_WORK;
     } else if (row != NULL && module_kind_of_group(row->group) != NULL) {
         follower->base.applier.work += MODULE_WORK;
     }
@@ -273,6 +312,10 @@ bool follower_apply_stream(struct follower *follower)
            command.type == '*') {
         const struct slice name = response_next(&command).text;
         is_in_multi = is_in_multi ? !slice_is_word(name, "exec") : slice_is_word(name, "multi");
+        /* SKIPINITIALSCAN excludes only the keys that earlier transactions have written. */
+        if (has_unsubmitted && changes_index(name, command)) {
+            has_unsubmitted = !submit(follower);
+        }
         if (!is_in_multi) {
             add_unit(follower, slice_of(unit, (size_t)(rest.data - unit)));
             unit = rest.data;

@@ -8,6 +8,7 @@
 #include "base/memory.h"
 #include "state/types/json/comparison.h"
 #include "tools/migrate/redis/fingerprint.h"
+#include "tools/migrate/redis/indexes.h"
 #include "tools/migrate/redis/scan.h"
 #include "tools/migrate/redis/site.h"
 
@@ -282,8 +283,10 @@ bool source_verify(struct source *source)
     buf_done(&verification.documents);
     buf_done(&verification.change_stream);
     uint64_t library_count = 0;
+    uint64_t index_count = 0;
     uint64_t user_count = 0;
     is_complete = is_complete && source_compare_functions(source, &library_count) &&
+                  source_compare_indexes(source, &index_count) &&
                   source_compare_users(source, &user_count) && source_compare_settings(source);
     if (is_complete) {
         migrate_say("Compared %" PRIu64 " keys: %" PRIu64 " differ, %" PRIu64
@@ -294,9 +297,12 @@ bool source_verify(struct source *source)
     if (library_count > 0) {
         migrate_say("Function libraries that differ: %" PRIu64 ".", library_count);
     }
+    if (index_count > 0) {
+        migrate_say("Search indexes and aliases that differ: %" PRIu64 ".", index_count);
+    }
     if (user_count > 0) {
         migrate_say("Users that differ: %" PRIu64 ".", user_count);
     }
     return is_complete && site_verify(source) &&
-           verification.different_count + library_count + user_count == 0;
+           verification.different_count + library_count + index_count + user_count == 0;
 }

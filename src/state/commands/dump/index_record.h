@@ -1,0 +1,25 @@
+/*
+ * How an item of INDEXES_DATABASE travels to another cluster. A Redis without the search module
+ * would reject the module's data and commands, so the record goes where every Redis ignores it:
+ *
+ *     in an RDB file               an AUX field named INDEX_RECORD_NAME
+ *     in the replication stream    the argument of a PING, after INDEX_RECORD_NAME
+ *
+ *     record    key, sized │ size of the previous value u32, or 0 │ value; empty: it was removed
+ */
+#ifndef STATE_COMMANDS_DUMP_INDEX_RECORD_H
+#define STATE_COMMANDS_DUMP_INDEX_RECORD_H
+
+#include "base/bytes.h"
+
+#define INDEX_RECORD_NAME "kvapp-index"
+
+static inline void index_record_put(struct buf *out, struct slice key, size_t previous_size,
+                                    struct slice value)
+{
+    buf_put_sized(out, key);
+    buf_put_u32(out, (uint32_t)previous_size);
+    buf_append_slice(out, value);
+}
+
+#endif

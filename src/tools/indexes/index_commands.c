@@ -1,0 +1,134 @@
+#include "tools/indexes/index_commands.h"
+
+#include "state/search/definitions/catalog.h"
+
+bool index_list_next(struct slice *list, struct index_command *ret_command)
+{
+    if (list->size == 0) {
+        return false;
+    }
+    struct reader rest = reader_of(*list);
+    struct index_command command = {.words = reader_sized(&rest)};
+    command.arguments = reader_of(command.words);
+    command.verb = reader_sized(&command.arguments);
+    command.name = reader_sized(&command.arguments);
+    *list = slice_of(rest.at, rest.left);
+    *ret_command = command;
+    return true;
+}
+
+bool index_list_find(struct slice list, const struct index_command *wanted,
+                     struct index_command *ret_command)
+{
+    for (struct index_command command; index_list_next(&list, &command);) {
+        if (slice_equal(command.verb, wanted->verb) && slice_equal(command.name, wanted->name)) {
+            *ret_command = command;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds a command, and frees its buffer. */
+static void add_words(struct buf *list, struct buf *words)
+{
+    buf_put_sized(list, buf_slice(words));
+    buf_done(words);
+}
+
+static struct buf begin_words(const char *verb, struct slice name)
+{
+    struct buf words = {0};
+    index_put_word(&words, verb);
+    buf_put_sized(&words, name);
+    return words;
+}
+
+void index_list_add(struct buf *list, const char *verb, struct slice name, struct slice arguments)
+{
+    struct buf words = begin_words(verb, name);
+    buf_append_slice(&words, arguments);
+    add_words(list, &words);
+}
+
+void index_list_add_alias(struct buf *list, struct slice alias, struct slice index)
+{
+    struct buf words = begin_words("FT.ALIASUPDATE", alias);
+    buf_put_sized(&words, index);
+    add_words(list, &words);
+}
+
+void index_list_add_removal(struct buf *list, bool is_alias, struct slice name)
+{
+    index_list_add(list, is_alias ? "FT._ALIASDELIFX" : "FT._DROPINDEXIFX", name,
+                   slice_of(NULL, 0));
+}
+
+void index_list_add_request(struct buf *list, struct response request)
+{
+    struct buf words = {0};
+    while (request.type == '*' && request.text.size > 0) {
+        buf_put_sized(&words, response_next(&request).text);
+    }
+    add_words(list, &words);
+}
+
+static bool are_words(struct reader words)
+{
+    while (words.left > 0 && !words.failed) {
+        (void)reader_sized(&words);
+    }
+    return !words.failed;
+}
+
+/* Only FT.ALTER changes a definition, and it appends its fields. */
+static bool add_definition(struct buf *list, const struct catalog_entry *entry,
+                           size_t previous_size, bool is_streamed)
+{
+    struct reader added = reader_of(entry->definition);
+    (void)reader_bytes(&added, previous_size > 0 ? previous_size : sizeof(uint64_t));
+    if (!are_words(added)) {
+        return false;
+    }
+    struct buf words = {0};
+    if (previous_size == 0) {
+        catalog_put_command(CATALOG_INDEX, entry, is_streamed, &words);
+    } else {
+        words = begin_words("FT.ALTER", entry->name);
+        index_put_word(&words, "SCHEMA");
+        index_put_word(&words, "ADD");
+        buf_append(&words, added.at, added.left);
+    }
+    add_words(list, &words);
+    return true;
+}
+
+bool index_list_add_record(struct buf *list, struct slice record, bool is_streamed)
+{
+    struct reader reader = reader_of(record);
+    const struct slice key = reader_sized(&reader);
+    const size_t previous_size = reader_u32(&reader);
+    const bool is_new = previous_size == 0 && reader.left > 0;
+    if (reader.failed || key.size == 0 || (!is_streamed && !is_new) ||
+        (key.data[0] != CATALOG_INDEX && key.data[0] != CATALOG_ALIAS)) {
+        return false;
+    }
+    const struct catalog_entry entry = {catalog_name_of(key), slice_of(reader.at, reader.left)};
+    if (entry.definition.size == 0) {
+        index_list_add_removal(list, key.data[0] == CATALOG_ALIAS, entry.name);
+    } else if (key.data[0] == CATALOG_ALIAS) {
+        index_list_add_alias(list, entry.name, entry.definition);
+    } else {
+        return add_definition(list, &entry, previous_size, is_streamed);
+    }
+    return true;
+}
+
+void index_command_put_request(const struct index_command *command, struct buf *out)
+{
+    struct reader words = reader_of(command->words);
+    request_begin(out, reader_count_sized(words));
+    while (words.left > 0) {
+        request_add(out, reader_sized(&words));
+    }
+}

@@ -1,0 +1,64 @@
+#include "tools/migrate/redis/index_copy.h"
+
+#define UNSUPPORTED "ft.synupdate ft.dictadd ft.dictdel"
+
+/* Redis 8 replicates internal commands, whose names begin with an underscore. */
+static struct slice public_name(struct slice name)
+{
+    return name.size > 0 && name.data[0] == '_' ? slice_of(name.data + 1, name.size - 1) : name;
+}
+
+bool index_copy_takes(struct slice name)
+{
+    name = public_name(name);
+    return slice_starts_with_word(name, "ft.") &&
+           slice_is_one_of(name, "ft.create ft._createifnx ft.alter ft._alterifnx ft.dropindex "
+                                 "ft._dropindexifx ft._dropifx ft.aliasadd ft._aliasaddifnx "
+                                 "ft.aliasupdate ft.aliasdel ft._aliasdelifx " UNSUPPORTED);
+}
+
+void index_copy_add(struct applier *applier, const struct migration *migration,
+                    struct index_command command)
+{
+    struct slice verb = public_name(command.verb);
+    if (migration->lacks_search || slice_is_one_of(verb, UNSUPPORTED)) {
+        migrate_say("Warning: skipped %.*s %.*s: %s", SHOWN(verb), SHOWN(command.name),
+                    migration->lacks_search ? "search indexes need feature level 10"
+                                            : "kvapp does not support synonyms or dictionaries");
+        return;
+    }
+    if (slice_is_word(verb, "ft.dropindex")) { /* The cluster may have refused the index. */
+        verb = slice_of_string("FT._DROPINDEXIFX");
+    }
+    struct buf *out = applier_add_in(applier, 0);
+    applier->work += APPLIER_COSTLY_WORK;
+    request_begin(out, 2 + reader_count_sized(command.arguments));
+    request_add(out, verb);
+    request_add(out, command.name);
+    while (command.arguments.left > 0) {
+        request_add(out, reader_sized(&command.arguments));
+    }
+}
+
+static bool has_command(struct slice list, const struct index_command *command)
+{
+    struct index_command found;
+    return index_list_find(list, command, &found) && slice_equal(found.words, command->words);
+}
+
+void index_copy_list_changes(struct slice before, struct slice after, struct buf *changes)
+{
+    struct index_command command;
+    for (struct slice rest = before; index_list_next(&rest, &command);) {
+        if (!has_command(after, &command)) {
+            index_list_add_removal(changes, index_command_is_alias(&command), command.name);
+        }
+    }
+    const bool may_lack_aliases = changes->size > 0; /* They are removed with their index. */
+    while (index_list_next(&after, &command)) {
+        if (!has_command(before, &command) ||
+            (may_lack_aliases && index_command_is_alias(&command))) {
+            buf_put_sized(changes, command.words);
+        }
+    }
+}

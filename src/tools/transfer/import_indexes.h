@@ -1,0 +1,11 @@
+/* Creates the search indexes and aliases of a file. */
+#ifndef TOOLS_TRANSFER_IMPORT_INDEXES_H
+#define TOOLS_TRANSFER_IMPORT_INDEXES_H
+
+#include "tools/indexes/index_commands.h"
+#include "tools/transfer/import_keys.h"
+
+/* As import_function, for one command of the file's list. */
+enum import_result import_index(struct import_keys *keys, const struct index_command *command);
+
+#endif

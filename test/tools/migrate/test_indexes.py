@@ -1,0 +1,198 @@
+"""Search indexes in migrations, standby sites, Redis replicas, exports and imports."""
+
+import os
+import sys
+from typing import Any
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
+
+import resp
+from cluster import Environment
+from index_definitions import (BOOKS, DEFINITIONS, REDIS_DEFINITIONS, definitions, fill, found,
+                               search_data, send)
+from migrating import PATIENCE_S, Migrate, Redis, info, links
+from mock_source import MockSource, primary_with
+from module_values import file_of, record, text_document
+from tap import case, expect, expect_equal, run, wait_until
+
+
+def encoded(reply: Any) -> bytes:
+    if isinstance(reply, list):
+        return b"*%d\r\n" % len(reply) + b"".join(map(encoded, reply))
+    return f"{':' if isinstance(reply, int) else '+'}{reply}\r\n".encode()
+
+
+def described(name: str, *fields: str) -> dict[str, Any]:
+    return {"index_name": name, "index_options": [],
+            "index_definition": ["key_type", "HASH", "prefixes", [""], "default_score", "1"],
+            "attributes": [[int(word) if word.isdigit() else word for word in field.split()]
+                           for field in fields]}
+
+
+class SearchSource(MockSource):
+    """Describes the indexes of `search_data` as Redis 8.0 does, and records new definitions."""
+
+    def __init__(self, env: Environment) -> None:
+        super().__init__(env, self.reply)
+        self.created: list[str] = []
+        self.indexes = {
+            "shapes": described("shapes", "identifier a attribute a type GEOSHAPE"),
+            "items": described(
+                "items", "identifier n attribute name type TEXT WEIGHT 2.5 SORTABLE NOSTEM",
+                "identifier tag attribute tag type TAG SEPARATOR ; CASESENSITIVE INDEXMISSING",
+                "identifier flat attribute flat type VECTOR algorithm FLAT data_type FLOAT32 "
+                "dim 2 distance_metric L2",
+                "identifier graph attribute graph type VECTOR algorithm HNSW data_type FLOAT16 "
+                "dim 3 distance_metric COSINE M 24 ef_construction 100 INDEXMISSING")}
+        self.indexes["items"].update(
+            index_options=["NOFREQS"], stopwords_list=["die", "der"],
+            index_definition=["key_type", "HASH", "prefixes", ["item:"], "default_language",
+                              "german", "default_score", "0.5", "score_field", "rank"])
+
+    def reply(self, words: list[bytes]) -> bytes | None:
+        if words[0] == b"FT._LIST":
+            return encoded(list(self.indexes))
+        if words[0] == b"FT.INFO":
+            index = self.indexes.get(words[1].decode().replace("stock", "items"))
+            return encoded([part for pair in index.items() for part in pair]) if index else None
+        if words[0] in (b"FT.CREATE", b"FT.ALIASUPDATE"):
+            self.created.append(b" ".join(words).decode())
+            return b"+OK\r\n"
+        return None
+
+
+@case(timeout=90)
+def a_standby_site_copies_and_follows_definitions(env: Environment) -> None:
+    first, second = env.cluster(size=1), env.cluster(size=1)
+    url = "redis://" + first.wait_settled().client_address
+    fill(first)
+    migrate = Migrate(env, second, url).wait_for("caught up")
+    expect_equal((definitions(second), found(second, "later")), (DEFINITIONS, BOOKS), "the copy")
+    expect(b"repl_without" not in send(first, "INFO replication")[0], "no warning")
+    for lines in (["FT.ALTER books SCHEMA ADD year NUMERIC", "FT.ALIASADD new later"],
+                  ["FT.ALIASDEL new", "FT.ALIASUPDATE shelf later", "FT.DROPINDEX books DD"],
+                  ["MULTI", DEFINITIONS[0], "FLUSHALL", "FT.CREATE other SCHEMA a TAG", "EXEC"]):
+        send(first, *lines)
+        wait_until(lambda: definitions(second) == definitions(first), PATIENCE_S, lines[0])
+        expect_equal(send(second, "DBSIZE"), send(first, "DBSIZE"), "the keys")
+    expect("skipped" not in migrate.output(), "nothing fails", migrate.output())
+    migrate.stop_quietly()  # The next writes then arrive together.
+    fill(first)
+    Migrate(env, second, url).wait_for("caught up")
+    Migrate(env, second, url, "--verify").expect_exit(0)
+    Migrate(env, second, url, "--cut-over").expect_exit(0)
+    send(second, "HSET book:3 title three")
+    expect_equal((found(second, "shelf"), found(second, "later")),
+                 (BOOKS + [b"book:3"], [b"book:2", b"book:3"]), "after the promotion")
+
+
+@case(timeout=60)
+def definitions_come_from_the_file_and_the_stream_of_redis(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    source = primary_with(env, file_of(search_data(24)), *(tuple(line.split()) for line in (
+        "_FT._CREATEIFNX new SCHEMA a TAG", "FT._ALTERIFNX new SCHEMA ADD b TEXT",
+        "_FT._ALIASADDIFNX gone new", "_FT._ALIASDELIFX gone", "_FT.ALIASUPDATE recent new",
+        "FT._CREATEIFNX old SCHEMA a TAG", "HSET key a 1", "_FT._DROPINDEXIFX old _FORCEKEEPDOCS",
+        "_FT.DICTADD words a", "MULTI", "_FT._CREATEIFNX brief TEMPORARY 9 SCHEMA a TAG",
+        "HSET more a 2", "EXEC", "FT.DROPINDEX brief", "SET end 1")))
+    migrate = Migrate(env, cluster, source.url)
+    for text in ("FT.CREATE shapes: ERR kvapp does not support GEOSHAPE", "FT.ALIASUPDATE map",
+                 "FT.SYNUPDATE items", "FT.DICTADD words", "FT._CREATEIFNX brief"):
+        migrate.wait_for("Warning: skipped " + text)
+    wait_until(lambda: send(cluster, "GET end")[0], PATIENCE_S, "the end of the stream")
+    expect_equal(set(definitions(cluster)), {
+        *REDIS_DEFINITIONS, "FT.CREATE new SCHEMA a TAG b TEXT", "FT.ALIASUPDATE recent new"})
+    expect_equal(found(cluster, "recent"), [b"key", b"more"], "the keys")
+    expect(not links(cluster)[0][b"error"], "the link is intact", links(cluster))
+
+
+@case(timeout=60)
+def check_and_verify_name_the_indexes_that_differ(env: Environment) -> None:
+    cluster, source = env.cluster(size=1), SearchSource(env)
+    output = Migrate(env, cluster, source.url, "--check").expect_exit(
+        0, "index shapes cannot be migrated: ERR kvapp does not support GEOSHAPE")
+    expect("index items" not in output, "the other index is supported", output)
+    send(cluster, *REDIS_DEFINITIONS)
+    Migrate(env, cluster, source.url).expect_exit(1, "--replace")
+    Migrate(env, cluster, source.url, "--verify").expect_exit(
+        1, "index shapes: missing in the cluster", "aliases that differ: 1.")
+    source.indexes["items"]["stopwords_list"].pop()
+    send(cluster, "FT.ALIASADD extra items")
+    Migrate(env, cluster, source.url, "--verify").expect_exit(
+        1, "index items: the definitions differ", "alias extra: only in the cluster")
+
+
+@case(timeout=60)
+def scan_copies_definitions_from_ft_info(env: Environment) -> None:
+    cluster, source = env.cluster(size=1), SearchSource(env)
+    source.redis.send(("CONFIG", "SET", "notify-keyspace-events", "EA"))
+    migrate = Migrate(env, cluster, source.url, "--scan").wait_for("caught up")
+    migrate.wait_for("without aliases").wait_for("skipped FT.CREATE shapes")
+    expect_equal(send(cluster, "FT._LIST"), [[b"items"]], "the indexes")
+
+
+@case(timeout=60)
+def scan_follows_changes_of_definitions(env: Environment) -> None:
+    source, cluster = env.cluster(size=1), env.cluster(size=1)
+    send(source, "CONFIG SET notify-keyspace-events EA")
+    fill(source)
+    Migrate(env, cluster, "redis://" + source.client_addresses[0], "--scan").wait_for("caught up")
+    send(source, "FT.ALTER books SCHEMA ADD year NUMERIC", "FT.DROPINDEX later")
+    wait_until(lambda: definitions(cluster) == definitions(source), PATIENCE_S, "the changes")
+    expect_equal(found(cluster, "shelf"), BOOKS, "the keys")
+
+
+@case(timeout=90)
+def a_redis_without_the_module_replicates_and_takes_a_rollback(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env, "--propagation-error-behavior", "panic")
+    server = cluster.wait_settled()
+    Migrate(env, cluster, redis.url).wait_for("caught up")
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "lacks the search module")
+    send(cluster, "MULTI", "SET a 1", *DEFINITIONS, "SET b 2", "EXEC")
+    wait_until(lambda: "but not the search indexes" in server.log(), PATIENCE_S, "a warning")
+    expect(str(redis.port) in info(server.client_address, "repl_without_indexes0"), "INFO")
+    replica = Redis(env, "--replicaof", *server.client_address.split(":"))
+    wait_until(lambda: replica.ask("GET", "b") == b"2", PATIENCE_S, "a full sync")
+    Migrate(env, cluster, redis.url, "--roll-back").wait_for("lacks the search module").wait_for(
+        "index books: only in the cluster").wait_for("caught up")
+    expect_equal(resp.ask(redis.address, "MGET", "a", "b"), [b"1", b"2"], "the transaction")
+
+
+@case(timeout=90)
+def a_rollback_creates_the_definitions_that_redis_lacks(env: Environment) -> None:
+    cluster, source = env.cluster(size=1), SearchSource(env)
+    Migrate(env, cluster, source.redis.url).wait_for("caught up")
+    Migrate(env, cluster, source.redis.url, "--cut-over").expect_exit(0)
+    send(cluster, *REDIS_DEFINITIONS, *DEFINITIONS)
+    Migrate(env, cluster, source.url, "--roll-back").wait_for("The source has all data")
+    expect_equal(source.created, DEFINITIONS, "the commands")
+
+
+@case(timeout=60)
+def export_and_import_keep_definitions(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    fill(cluster)
+    file = env.run("export", "--cluster", cluster.text, "-").stdout
+    send(cluster, "FLUSHALL", "FT.CREATE books SCHEMA other TAG")
+    done = env.run("import", "--cluster", cluster.text, "-", stdin=file)
+    expect(done.returncode == 1 and b'the index "books" exists' in done.stderr, "no change", done)
+    done = env.run("import", "--cluster", cluster.text, "--replace", "-", stdin=file)
+    expect(done.returncode == 0 and b"3 search indexes" in done.stdout, "the import", done)
+    expect_equal((definitions(cluster), found(cluster, "later")), (DEFINITIONS, BOOKS))
+
+
+@case(timeout=60)
+def import_reads_the_definitions_of_redis_or_says_that_it_cannot(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    for version in 23, 24, 26, 27, 28:
+        send(cluster, "FLUSHALL")
+        done = env.run("import", "--cluster", cluster.text, "-",
+                       stdin=file_of(search_data(version), record(b"key", text_document(b"1"))))
+        texts = [b"unknown encoding"] if version == 28 else [b"GEOSHAPE", b"synonyms", b'"map"']
+        expect(done.returncode == 1 and all(text in done.stderr for text in texts), "notes", done)
+        expect_equal((definitions(cluster), send(cluster, "DBSIZE")),
+                     ([] if version == 28 else REDIS_DEFINITIONS, [1]), f"version {version}")
+
+
+if __name__ == "__main__":
+    run()
