@@ -8,8 +8,10 @@ declare -A libraries=(
     [libuv1-dev]=libuv [libzstd-dev]=libzstd [libedit-dev]=libedit [libjansson-dev]=jansson
     [libcmocka-dev]=cmocka [liblua5.1-0-dev]=lua5.1 [lua-bitop-dev]=lua5.1-bitop
     [lua-cjson-dev]=lua5.1-cjson [libmd-dev]=libmd [libnghttp2-dev]=libnghttp2 [zlib1g-dev]=zlib
-    [liblz4-dev]=liblz4 [libhiredis-dev]=hiredis
+    [liblz4-dev]=liblz4 [libhiredis-dev]=hiredis [libutf8proc-dev]=libutf8proc
 )
+# A library that pkg-config does not know is recognized by its header.
+declare -A headers=([libstemmer-dev]=libstemmer.h)
 # The same for programs whose name differs from their package's, or whose version matters.
 declare -A tools=(
     [meson]='meson 1.0' [python3]='python3 3.10' [libc6-dev]=cc [ninja-build]=ninja [iproute2]=ip
@@ -39,7 +41,7 @@ need() {
 
 # Sets $name and $oldest. The latter is empty if any version works.
 look_up() {
-    read -r name oldest <<<"${libraries[$1]:-${tools[$1]:-$1}}"
+    read -r name oldest <<<"${libraries[$1]:-${headers[$1]:-${tools[$1]:-$1}}}"
 }
 
 is_older() {
@@ -52,6 +54,8 @@ is_older() {
 version_here() {
     if [ -n "${libraries[$1]:-}" ]; then
         pkg-config --modversion "$name" 2>/dev/null
+    elif [ -n "${headers[$1]:-}" ]; then
+        cc -E -include "$name" -x c /dev/null >/dev/null 2>&1
     elif [[ $1 == python3-* ]]; then
         local module=${1#python3-}
         python3 -c "import ${module/grpcio/grpc}" 2>/dev/null

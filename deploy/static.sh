@@ -5,7 +5,7 @@
 library_packages=(
     libcmocka-dev liburing-dev libuv1-dev libxxhash-dev libzstd-dev libedit-dev libjansson-dev
     liblua5.1-0-dev lua-bitop-dev lua-cjson-dev libmd-dev libnghttp2-dev libssl-dev zlib1g-dev
-    liblz4-dev
+    liblz4-dev libstemmer-dev libutf8proc-dev
 )
 
 # need_for PROCESSOR: what compiles for another processor. apt-get must learn of its packages first.

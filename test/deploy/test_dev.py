@@ -66,6 +66,13 @@ def without_apt_only_what_is_missing_is_named(env: Environment) -> None:
 
 
 @case(only="portable")
+def without_apt_a_library_that_pkg_config_lacks_is_found_by_its_header(env: Environment) -> None:
+    mocks = {"pkg-config": "exit 1", "cc": '[ "$3" = libstemmer.h ]'}
+    status, output, _ = need(env, mocks, "libstemmer-dev", "libutf8proc-dev")
+    expect(status == 1 and "libutf8proc" in output and "libstemmer" not in output, output)
+
+
+@case(only="portable")
 def without_apt_a_complete_system_is_accepted(env: Environment) -> None:
     expect_equal(need(env, {"pkg-config": "echo 3.0.2"}, "libssl-dev", "pkg-config"), (0, "", []))
 
