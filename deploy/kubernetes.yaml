@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 87454e8452998d31f98deeecc8bae3ee031dcfa59cd702658b8c6977a561eeab
+# Checksum of the chart: e6c67aaf50e9a56ee33bb6a99c4d2e39da2d9f85479f6a179cab38cdce7a1055
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -17,6 +17,7 @@ spec:
       app.kubernetes.io/name: kvapp
       app.kubernetes.io/instance: "kvapp"
       app.kubernetes.io/component: server
+
 ---
 # Source: kvapp/templates/services.yaml
 # Gives each server a DNS name even before it is ready: servers need each other to become ready.
@@ -68,6 +69,7 @@ spec:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
   type: ClusterIP
+
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: apps/v1

@@ -480,3 +480,34 @@ tests:
             value: 1
           - labels: '{alertname="KvappCacheThrashing", cluster="small"}'
             value: 1
+
+  # Search: `well` builds an index for ten minutes, and its invalid keys are soon corrected.
+  - interval: 1m
+    input_series:
+      - series: kvapp_problem{problem="index_out_of_memory", cluster="small", instance="a"}
+        values: 1x40
+      - series: kvapp_problem{problem="index_building", cluster="slow", instance="a"}
+        values: 1x40
+      - series: kvapp_problem{problem="index_building", cluster="well", instance="a"}
+        values: 1x10 0x30
+      - series: kvapp_search_invalid_keys{cluster="wrong", instance="a"}
+        values: 3x40
+      - series: kvapp_search_invalid_keys{cluster="wrong", instance="b"}
+        values: 3x40
+      - series: kvapp_search_invalid_keys{cluster="well", instance="a"}
+        values: 3x10 0x30
+    promql_expr_test:
+      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - labels: '{alertname="KvappIndexOutOfMemory", cluster="small"}'
+            value: 1
+      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - labels: '{alertname="KvappIndexOutOfMemory", cluster="small"}'
+            value: 1
+          - labels: '{alertname="KvappIndexBuildSlow", cluster="slow"}'
+            value: 1
+          - labels: '{alertname="KvappIndexInvalidKeys", cluster="wrong"}'
+            value: 1

@@ -23,7 +23,7 @@ FUNCTION_LINES_MAX = 80
 # What fronts may know: the interface of the replicated group, and the parts of the process.
 FOR_FRONTS = ["node/interface/%s.h" % name
               for name in ("submit", "view", "health", "observe", "snapshot_reader", "script_host",
-                           "migration", "feature_level", "log_reader")] + [
+                           "migration", "feature_level", "log_reader", "indexes")] + [
     "node/request.h", "node/config.h", "node/health/latency_monitor.h", "node/tls.h",
     "node/memory/account.h", "peers/messages.h", "peers/reports.h"]
 
@@ -67,11 +67,12 @@ ARROWS = {
     "front": FOR_FRONTS + [
         "command", "front/web/pages", "io", "protocol", "state/access", "state/commands",
         "state/redis", "config/option_table.h", "state/etcd/auth.h", "state/machine/memory_scan.h",
-        "state/values/value_kind.h"],
+        "state/search/definitions/schema.h", "state/values/value_kind.h"],
     "front/web/browse": FOR_FRONTS + [
         "front", "front/web/pages", "io", "protocol", "state/access", "state/redis", "state/types",
         "state/values", "state/etcd/auth.h", "state/etcd/keyspace.h", "state/etcd/versions.h",
-        "state/machine/memory_scan.h"],
+        "state/machine/memory_scan.h", "command/reply_value.h", "state/commands/call.h",
+        "state/search/definitions/catalog.h", "state/search/definitions/schema.h"],
     "front/web/port": ["front", "front/web/browse", "io", "protocol", "peers/reports.h"],
     "front/redis": FOR_FRONTS + [
         "command", "front", "io", "protocol", "state/commands", "state/redis", "state/scripts",

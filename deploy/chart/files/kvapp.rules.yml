@@ -392,3 +392,40 @@ groups:
             The last contact was {{ $value | humanizeDuration }} ago, so the copy may be outdated.
             Check the source and the network. If `kvapp migrate` has exited, run it again.
           runbook: docs/TROUBLESHOOTING.md#a-migration-has-stopped
+
+      - alert: KvappIndexOutOfMemory
+        expr: kvapp_problem{problem="index_out_of_memory"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A search index does not fit on {{ $labels.instance }}
+          description: >-
+            Its queries fail on this server, while keys are still served. `kvapp client health`
+            names the index. Add memory, delete keys or drop an index.
+          runbook: docs/SEARCH.md#monitoring
+
+      - alert: KvappIndexBuildSlow
+        # Every restart rebuilds the indexes, so only a long build is a problem.
+        expr: kvapp_problem{problem="index_building"} == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: A search index has been building on {{ $labels.instance }} for 30 minutes
+          description: >-
+            Its queries wait or are slow. `kvapp client health` shows the progress. If that does not
+            rise, give the server more CPU time, or write vectors more slowly.
+          runbook: docs/SEARCH.md#monitoring
+
+      - alert: KvappIndexInvalidKeys
+        expr: max by (job, namespace, cluster) (kvapp_search_invalid_keys) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has keys that cannot be indexed
+          description: >-
+            Queries omit these keys, because a value does not fit the index's schema. `kvapp client
+            health` names one and the reason. Correct the values or delete the keys.
+          runbook: docs/SEARCH.md#monitoring

@@ -10,6 +10,7 @@
 #include "front/activity.h"
 #include "front/front.h"
 #include "front/native/config.h"
+#include "front/users/index_access.h"
 #include "front/users/login_native.h"
 #include "protocol/native/frame_reader.h"
 #include "protocol/native/native.h"
@@ -140,7 +141,9 @@ static void reply(struct client_connection *connection, const struct request *re
     if (result->admin == NULL) {
         count_request(connection->front, request, result->reply.status);
     }
-    if (result->admin != NULL) {
+    if (result->admin != NULL && result->admin->has_health) {
+        index_access_encode_health(connection, result->admin, out);
+    } else if (result->admin != NULL) {
         admin_response_encode(result->admin, out);
     } else if (result->reply.status == KV_ERR_NOT_LEADER) {
         put_redirect(connection->front, request->id, out);

@@ -4,6 +4,7 @@
 #include "front/redis/info.h"
 #include "io/process.h"
 #include "node/interface/health.h"
+#include "node/interface/indexes.h"
 
 #include "base/memory.h"
 
@@ -15,10 +16,11 @@ void memory_use(const struct front *front, struct memory_use *ret_use)
     struct io_memory memory;
     io_memory(front->io, &memory);
     const uint64_t dataset = kv_memory(view_keys(front->node));
+    const uint64_t data = dataset + view_index_memory(front->node);
     const uint64_t reusable =
-        memory_reusable(front->memory, process.memory, dataset + front->memory->beside_state);
+        memory_reusable(front->memory, process.memory, data + front->memory->beside_state);
     *ret_use = (struct memory_use){
-        .used = process.memory > reusable + dataset ? process.memory - reusable : dataset,
+        .used = process.memory > reusable + data ? process.memory - reusable : data,
         .dataset = dataset,
         .resident = process.memory,
         .peak = process.memory_peak,
@@ -36,13 +38,17 @@ static void cmd_memory_stats(const struct handler_call *call)
     const uint64_t keys = kv_key_count(view_keys(call->front->node));
     struct memory_use use;
     memory_use(call->front, &use);
-    resp_map(writer, 6);
+    const uint64_t indexes = view_index_memory(call->front->node);
+    resp_map(writer, indexes > 0 ? 7 : 6);
     resp_field_integer(writer, "peak.allocated", (int64_t)use.peak);
     resp_field_integer(writer, "total.allocated", (int64_t)use.used);
     resp_field_integer(writer, "overhead.total", (int64_t)(use.used - use.dataset));
     resp_field_integer(writer, "keys.count", (int64_t)keys);
     resp_field_integer(writer, "keys.bytes-per-key", (int64_t)(keys == 0 ? 0 : use.dataset / keys));
     resp_field_integer(writer, "dataset.bytes", (int64_t)use.dataset);
+    if (indexes > 0) {
+        resp_field_integer(writer, "indexes.bytes", (int64_t)indexes);
+    }
 }
 
 static void cmd_memory_doctor(const struct handler_call *call)
@@ -52,7 +58,8 @@ static void cmd_memory_doctor(const struct handler_call *call)
     view_health(call->front->node, HEALTH_WITH_KEYS, &health);
     for (size_t i = 0; i < health.count; i++) {
         const enum health_problem problem = health.findings[i].problem;
-        if (problem == HEALTH_MEMORY_FULL || problem == HEALTH_MEMORY_LOW) {
+        if (problem == HEALTH_MEMORY_FULL || problem == HEALTH_MEMORY_LOW ||
+            problem == HEALTH_INDEX_MEMORY) {
             buf_print(&text, "%s\n", health.findings[i].sentence);
         }
     }

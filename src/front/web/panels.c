@@ -33,6 +33,7 @@ static void put_memory(const struct front *front, struct buf *out)
     json_put_number(out, "keys_bytes", usage.bytes[MEMORY_KEYS]);
     json_put_number(out, "etcd_history_bytes", usage.bytes[MEMORY_ETCD_HISTORY]);
     json_put_number(out, "change_stream_bytes", usage.bytes[MEMORY_CHANGE_STREAM]);
+    json_put_number(out, "indexes_bytes", usage.bytes[MEMORY_INDEXES]);
     json_put_number(out, "clients_bytes", usage.bytes[MEMORY_CLIENTS]);
     buf_put_u8(out, '}');
 }

@@ -14,6 +14,7 @@
 
 #include "base/hash.h"
 #include "node/health/health.h"
+#include "node/health/index_problems.h"
 #include "node/node.h"
 #include "node/protections/differences.h"
 
@@ -229,5 +230,6 @@ void alarm_step(struct kvapp_node *node)
         watch_audit(node, now_ms);
         warn_of_openness(node);
         watch_protections(node, now_ms);
+        index_problems_watch(node);
     }
 }

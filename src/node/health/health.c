@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/number.h"
 #include "io/address.h"
+#include "node/health/index_problems.h"
 #include "node/interface/migration.h"
 #include "node/node.h"
 #include "node/protections/differences.h"
@@ -415,6 +416,22 @@ static void check_migration(struct kvapp_node *node, struct health *health)
     }
 }
 
+/* As in check_protections, anonymous clients must not see these findings, which name indexes. */
+static void check_indexes(const struct kvapp_node *node, struct health *health)
+{
+    if (node->shared.state != NODE_SERVING || node->reads.fresh_ms == UINT64_MAX) {
+        return;
+    }
+    for (enum health_problem problem = HEALTH_INDEX_MEMORY;
+         problem <= HEALTH_INDEX_KEYS && health->count < HEALTH_FINDINGS_MAX; problem++) {
+        struct buf sentence = {0};
+        if (index_problems_explain(node, problem, &sentence)) {
+            add(health, problem, node->config.id, "%.*s", SLICE_ARGS(buf_slice(&sentence)));
+        }
+        buf_done(&sentence);
+    }
+}
+
 static void check_serving(struct kvapp_node *node, struct health *health)
 {
     char sentence[HEALTH_SENTENCE_SIZE];
@@ -533,6 +550,7 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
             node->config.id);
     }
     if (detail != HEALTH_PUBLIC) {
+        check_indexes(node, health);
         check_protections(node, health);
     }
     const bool leads = node->core.role == RAFT_LEADER;

@@ -10,7 +10,7 @@ from browser import ENTER, ESCAPE, TAB
 from browsing import send
 from cluster import Environment
 from tap import case, expect, expect_equal, run
-from web_pages import HAS_TEXT, click_link, opened
+from web_pages import HAS_TEXT, click_link, opened, take_pictures
 
 PATIENCE_S = 60
 OTHER_LEADER = """const leader = document.querySelector('#members li.leader h3')?.innerText;
@@ -65,6 +65,44 @@ def chromium_shows_a_document_as_a_tree(env: Environment) -> None:
         browser.click("#path")
         browser.press(*"jobs[7].name", ENTER)
         wait_for("#value > pre", "job-7")
+
+
+@case(timeout=180)
+def chromium_queries_an_index_and_follows_a_result_to_its_key(env: Environment) -> None:
+    server = env.cluster(size=1).servers[0]
+    markup = "<img src=x>"
+    with opened(env, "http://%s/search.html" % server.http_address) as browser:
+        def wait_for(place: str, text: str) -> None:
+            browser.wait(HAS_TEXT, place, text, seconds=PATIENCE_S)
+
+        wait_for("#indexes", "There is no index")
+        products = {n: {"name": f"{'Green tea' if n % 2 else 'Cup'} {markup}", "price": n,
+                        "tags": ["new", "sale"], "embedding": [n, 1]} for n in range(60)}
+        products[markup] = {"price": "free"}
+        send(server, *(["JSON.SET", f"product:{n}", "$", json.dumps(product)]
+                       for n, product in products.items()),
+             "FT.CREATE products ON JSON SCHEMA $.name AS name TEXT $.price AS price NUMERIC "
+             "$.tags[*] AS tags TAG $.embedding AS embedding VECTOR FLAT 6 TYPE FLOAT32 DIM 2 "
+             "DISTANCE_METRIC L2", ["FT.CREATE", "z" + markup, "SCHEMA", "t", "TAG"])
+        wait_for("#outcome", "1–20 of 60 matches")
+        for place in ("#indexes", "#index .notice", "#results"):
+            wait_for(place, markup)
+        expect(not browser.run("return !!document.querySelector('main img')"), "no markup")
+        browser.click("#query input")
+        browser.press(*"tea @price:[10 60", ENTER)
+        wait_for("#outcome .bad", "Syntax error")
+        browser.press("]", ENTER)
+        wait_for("#outcome", "1–20 of 25 matches")
+        click_link(browser, "#results thead", "price")
+        wait_for("#outcome", "by price")
+        click_link(browser, "#pager", "Next")
+        wait_for("#results tbody tr", "product:51")
+        browser.click("#definition summary")
+        take_pictures(env, browser, "search")
+        click_link(browser, "#results", "Similar")
+        wait_for("#outcome", "nearest neighbors of product:51")
+        click_link(browser, "#results", "product:52")
+        wait_for("#value .tree", "Cup")
 
 
 if __name__ == "__main__":

@@ -6,9 +6,10 @@
  * The read comes before the login, so that passwords and permissions are as fresh as the keys.
  * Steps keep no pointer into the map, and wait while a command is suspended.
  *
- * Routes read the map directly, because commands cannot skip or count a prefix, and new commands
- * for that would need a feature level. So each route must name the command whose permission it
- * needs. Live views poll, which needs no state, rechecks permissions and works through every proxy.
+ * Most routes read the map directly, because commands cannot skip or count a prefix, and new
+ * commands for that would need a feature level. So each route must name the command whose
+ * permission it needs. Live views poll, which needs no state, rechecks permissions and works
+ * through every proxy.
  */
 #include "front/web/browse/browse.h"
 
@@ -25,14 +26,16 @@
 #include "front/web/browse/ticket.h"
 #include "front/web/http_pages.h"
 #include "front/web/pages/pages.h"
+#include "node/interface/indexes.h"
 #include "protocol/http/http_request.h"
 #include "state/machine/memory_scan.h"
 
 #include <stdlib.h>
 
 enum { PATIENCE_US = 5 * 1000 * 1000 }; /* for the leader, or for a suspended command to end */
+enum { CALL_PATIENCE_US = 30 * 1000 * 1000 };
 
-enum phase { PHASE_IDLE, PHASE_READING, PHASE_LOGIN, PHASE_STEPS, PHASE_FAILED };
+enum phase { PHASE_IDLE, PHASE_READING, PHASE_LOGIN, PHASE_STEPS, PHASE_CALLING, PHASE_FAILED };
 
 struct browse {
     struct client_connection *connection;
@@ -50,21 +53,26 @@ static const struct route {
     route_function *for_redis;
     route_function *for_etcd; /* NULL: none */
     bool is_audited;          /* It returns names or values of keys. */
+    bool reads_indexes;
 } routes[] = {
-    {"keyspaces", route_keyspaces, route_keyspaces, false},
-    {"keys", route_keys, route_keys, true},
-    {"memory", route_memory, route_memory, true},
-    {"value", route_value, route_etcd_value, true},
-    {"groups", route_groups, NULL, true},
-    {"pending", route_pending, NULL, true},
-    {"document", route_document, NULL, true},
+    {"keyspaces", route_keyspaces, route_keyspaces, .is_audited = false},
+    {"keys", route_keys, route_keys, .is_audited = true},
+    {"memory", route_memory, route_memory, .is_audited = true},
+    {"value", route_value, route_etcd_value, .is_audited = true},
+    {"groups", route_groups, NULL, .is_audited = true},
+    {"pending", route_pending, NULL, .is_audited = true},
+    {"document", route_document, NULL, .is_audited = true},
+    {"indexes", route_indexes, .reads_indexes = true},
+    {"index", route_index, .is_audited = true, .reads_indexes = true},
+    {"search", route_search, .is_audited = true, .reads_indexes = true},
 };
 
 const char *const parameter_names[PARAMETERS] = {
     [PARAMETER_DB] = "db",       [PARAMETER_KEY] = "key",     [PARAMETER_PREFIX] = "prefix",
     [PARAMETER_MATCH] = "match", [PARAMETER_GROUP] = "group", [PARAMETER_ITEM] = "item",
     [PARAMETER_FIELD] = "field", [PARAMETER_FROM] = "from",   [PARAMETER_ORDER] = "order",
-    [PARAMETER_TYPE] = "type",   [PARAMETER_PATH] = "path",
+    [PARAMETER_TYPE] = "type",   [PARAMETER_PATH] = "path",   [PARAMETER_INDEX] = "index",
+    [PARAMETER_QUERY] = "query",
 };
 
 const char browse_script_sentence[] =
@@ -141,15 +149,52 @@ bool browse_is_waiting(const struct browse *browse)
     return io_timer_is_set(&browse->timer);
 }
 
+static bool awaits_result(const struct browse *browse)
+{
+    return browse->phase == PHASE_READING || browse->phase == PHASE_CALLING;
+}
+
 void browse_on_result(struct browse *browse, const struct request *request,
                       const struct result *result)
 {
     const struct front *front = browse->connection->front;
-    if (browse->phase == PHASE_READING && request->id == browse->read_id) {
-        browse->phase = result->reply.status == 0 ? PHASE_LOGIN : PHASE_FAILED;
-        io_timer_cancel(front->io, &browse->timer);
-        node_wake(front->node);
+    if (!awaits_result(browse) || request->id != browse->read_id) {
+        return;
     }
+    if (browse->phase == PHASE_CALLING) {
+        browse->query.call.status = result->reply.status;
+        buf_append_slice(&browse->query.call.bytes, result->reply.data);
+        browse->phase = PHASE_STEPS;
+        browse->deadline_us = io_now_us(front->io) + PATIENCE_US;
+    } else {
+        browse->phase = result->reply.status == 0 ? PHASE_LOGIN : PHASE_FAILED;
+    }
+    io_timer_cancel(front->io, &browse->timer);
+    node_wake(front->node);
+}
+
+static enum route_step submit_call(struct browse *browse)
+{
+    struct client_connection *connection = browse->connection;
+    struct buf command = browse->query.call.bytes;
+    const struct request request = {
+        .caller = &connection->caller,
+        .id = ++browse->read_id,
+        .started_us = io_now_us(connection->front->io),
+        .size = (uint32_t)command.size,
+        .reads = KVAPP_READS_LINEARIZABLE,
+        .is_read = true,
+        .fails_without_leader = true,
+    };
+    browse->query.call = (struct route_call){0};
+    browse->phase = PHASE_CALLING;
+    browse->deadline_us = request.started_us + CALL_PATIENCE_US;
+    (void)wait_until(browse, browse->deadline_us); /* The result may come immediately. */
+    connection_accept(connection, &request);
+    submit_anywhere(request, buf_slice(&command));
+    buf_done(&command);
+    node_wake(connection->front->node);
+    return ROUTE_AGAIN;
 }
 
 /* ---- the phases ---- */
@@ -170,8 +215,9 @@ static bool take_parameters(struct browse *browse, struct slice text)
     query->viewer.is_etcd = slice_is_word(db, "etcd") && browse->route->for_etcd != NULL;
     if (!query->viewer.is_etcd && db.size > 0 &&
         (!number_parse_digits(db, &number) || number >= DATABASES)) {
-        reply_fail(query, 400,
-                   "db must be a number from 0 to 15, or etcd, except for streams and documents");
+        reply_fail(
+            query, 400,
+            "db must be a number from 0 to 15, or etcd, except for streams, documents and indexes");
         return false;
     }
     query->viewer.database = (unsigned)number;
@@ -250,17 +296,18 @@ static enum route_step step(struct browse *browse, const struct http_request *re
     struct front *front = browse->connection->front;
     struct query *query = &browse->query;
     const uint64_t now_us = io_now_us(front->io);
-    if (browse->phase == PHASE_READING && now_us < browse->deadline_us) {
+    if (awaits_result(browse) && now_us < browse->deadline_us) {
         return wait_until(browse, browse->deadline_us);
     }
-    if (browse->phase == PHASE_READING || browse->phase == PHASE_FAILED) {
+    if (awaits_result(browse) || browse->phase == PHASE_FAILED) {
         return reply_fail(
             query, 503,
             "this server cannot confirm that its keys are current: it has no leader, "
             "is lagging, or is running a long command. Try again, or use another member");
     }
     query->map = readable_map(front);
-    if (query->map == NULL) {
+    if (query->map == NULL ||
+        (browse->route->reads_indexes && !view_indexes_are_current(front->node))) {
         return now_us < browse->deadline_us
                    ? wait_until(browse, now_us + SCAN_PAUSE_US)
                    : reply_fail(query, 503, "this server is busy with a long command; try again");
@@ -279,8 +326,9 @@ static enum route_step step(struct browse *browse, const struct http_request *re
     }
     route_function *run =
         query->viewer.is_etcd ? browse->route->for_etcd : browse->route->for_redis;
-    if (!may_enter(query) || run(query) == ROUTE_DONE) {
-        return ROUTE_DONE;
+    const enum route_step next = may_enter(query) ? run(query) : ROUTE_DONE;
+    if (next != ROUTE_AGAIN) {
+        return next == ROUTE_CALL ? submit_call(browse) : ROUTE_DONE;
     }
     return wait_until(browse, io_now_us(front->io) + scan_pace_pause_us(&browse->pace, front));
 }
@@ -293,6 +341,8 @@ static void forget_query(struct query *query)
     buf_done(&query->scan.position);
     glob_free(query->scan.glob);
     memory_scan_free(query->memory_scan);
+    buf_done(&query->call.bytes);
+    buf_done(&query->search.vector);
     buf_done(&query->out);
     *query = (struct query){0};
 }

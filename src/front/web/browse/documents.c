@@ -132,7 +132,7 @@ static struct node find_node(struct explorer *explorer)
 static void put_facts(struct explorer *explorer, struct node node)
 {
     struct buf *out = &explorer->query->out;
-    reply_put_bytes(out, "path", slice_of(explorer->path.data, node.path_size));
+    reply_put_escaped(out, "path", slice_of(explorer->path.data, node.path_size));
     if (node.is_positional) {
         json_put_bool(out, "positional", true);
     }
@@ -163,7 +163,7 @@ static void put_summary(struct explorer *explorer, const uint8_t *container)
         json_put_bool(out, "truncated", true);
     }
     explorer->document.work += text->size;
-    reply_put_bytes(out, "summary", slice_of(text->data, least(text->size, SUMMARY_SIZE_MAX)));
+    reply_put_escaped(out, "summary", slice_of(text->data, least(text->size, SUMMARY_SIZE_MAX)));
 }
 
 static void put_child(struct explorer *explorer, struct node parent, const struct child *child,

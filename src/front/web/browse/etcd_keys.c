@@ -41,7 +41,7 @@ void etcd_keys_put_entry(struct query *query, struct slice key)
     struct etcd_version version;
     if (etcd_version_find(query->map, key, INT64_MAX, &version)) {
         json_next_object(&query->out);
-        reply_put_bytes(&query->out, "key", key);
+        reply_put_escaped(&query->out, "key", key);
         put_version(query, &version);
         buf_put_u8(&query->out, '}');
     }

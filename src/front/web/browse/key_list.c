@@ -133,7 +133,7 @@ static struct slice common_folder(struct slice first, struct slice last)
 
 static void put_key(struct query *query, const struct item *item)
 {
-    reply_put_bytes(&query->out, "key", item->key);
+    reply_put_escaped(&query->out, "key", item->key);
     if (query->viewer.is_etcd) {
         etcd_keys_put_facts(query, item);
     } else {
@@ -149,14 +149,14 @@ static void put_folder(struct walk *walk, struct slice folder, const struct item
     const uint64_t end = rank_after(walk, folder);
     const uint64_t count = end - items_rank(walk->items, first->key);
     if (!walk->sees_all && !viewer_may_read_all(&query->viewer, folder)) {
-        reply_put_bytes(&query->out, "prefix", folder);
+        reply_put_escaped(&query->out, "prefix", folder);
     } else if (count == 1) {
         put_key(query, first);
     } else {
         struct item room;
         elements_seek(&walk->items->elements, end - 1, &walk->place);
         const struct item *last = items_at(walk->items, &walk->place, &room);
-        reply_put_bytes(&query->out, "prefix", common_folder(first->key, last->key));
+        reply_put_escaped(&query->out, "prefix", common_folder(first->key, last->key));
         json_put_number(&query->out, "keys", count);
     }
     elements_seek(&walk->items->elements, end, &walk->place);
@@ -209,7 +209,7 @@ static enum route_step finish(struct walk *walk, const struct item *next)
     struct buf *out = &walk->query->out;
     buf_put_u8(out, ']');
     if (next != NULL) {
-        reply_put_bytes(
+        reply_put_escaped(
             out, "next",
             slice_of(next->key.data + walk->prefix.size, next->key.size - walk->prefix.size));
     }

@@ -62,7 +62,8 @@ static void put_groups(struct buf *out, const struct breakdown *breakdown)
         const size_t count = breakdown_groups(breakdown, level, groups);
         for (size_t i = 0; i < count; i++) {
             json_next_object(out);
-            reply_put_bytes(out, groups[i]->is_key ? "key" : "prefix", buf_slice(&groups[i]->name));
+            reply_put_escaped(out, groups[i]->is_key ? "key" : "prefix",
+                              buf_slice(&groups[i]->name));
             json_put_number(out, "level", level);
             put_sums(out, groups[i]);
             buf_put_u8(out, '}');
@@ -101,7 +102,7 @@ enum route_step route_memory(struct query *query)
         put_progress(query, scan);
     }
     if (scan->next.size > 0) {
-        reply_put_bytes(&query->out, "next", buf_slice(&scan->next));
+        reply_put_escaped(&query->out, "next", buf_slice(&scan->next));
     }
     return ROUTE_DONE;
 }

@@ -5,6 +5,8 @@
 #include "front/web/browse/viewer.h"
 #include "state/values/map.h"
 
+struct index_view;
+
 enum {
     PAGE_ITEMS_MAX = 100,
     PAGE_SIZE_MAX = 64 * 1024, /* A page ends after the item with which it exceeds this size. */
@@ -17,6 +19,8 @@ enum parameter {
     PARAMETER_KEY,
     PARAMETER_PREFIX,
     PARAMETER_MATCH,
+    PARAMETER_INDEX,
+    PARAMETER_QUERY,
     PARAMETER_GROUP,
     PARAMETER_ITEM,
     PARAMETER_FIELD,
@@ -45,6 +49,21 @@ struct key_scan {
     bool is_truncated; /* An element was too long to be searched completely. */
 };
 
+/* A read command that a route submits with ROUTE_CALL. */
+struct route_call {
+    struct buf bytes; /* the encoded command; in the next step, the data of its reply */
+    int status;
+};
+
+/* What index_search.c has asked for last. */
+enum search_stage { SEARCH_NEW, SEARCH_VECTOR, SEARCH_FIELDS, SEARCH_KEYS };
+
+struct index_search {
+    enum search_stage stage;
+    uint64_t from;
+    struct buf vector; /* whose neighbors are wanted, or empty */
+};
+
 struct query {
     struct buf parameters[PARAMETERS];
     struct viewer viewer;
@@ -52,6 +71,8 @@ struct query {
     uint64_t now_ms;       /* cluster time */
     struct key_scan scan;
     struct memory_scan *memory_scan; /* NULL before the first step of route_memory */
+    struct route_call call;
+    struct index_search search;
     int status;
     struct buf out; /* a JSON object that is still open; with an error status, a sentence */
 };
@@ -62,8 +83,8 @@ static inline struct slice query_text(const struct query *query, enum parameter 
 }
 
 /* A route appends members to query->out, or calls reply_fail. It returns ROUTE_AGAIN if it
- * needs another step. */
-enum route_step { ROUTE_DONE, ROUTE_AGAIN };
+ * needs another step, or ROUTE_CALL if that step needs the reply to query->call. */
+enum route_step { ROUTE_DONE, ROUTE_AGAIN, ROUTE_CALL };
 typedef enum route_step route_function(struct query *query);
 
 /* key_list.c */
@@ -88,6 +109,16 @@ enum route_step streams_put_value(struct query *query, const struct item *item);
 
 /* documents.c */
 enum route_step route_document(struct query *query);
+
+/* indexes.c */
+enum route_step route_indexes(struct query *query);
+enum route_step route_index(struct query *query);
+/* Finds the index of the query, if the user may run the command on it. Otherwise fails the query.
+ */
+bool indexes_find(struct query *query, const char *command, struct index_view *ret_index);
+
+/* index_search.c */
+enum route_step route_search(struct query *query);
 
 /* etcd_keys.c */
 enum route_step route_etcd_value(struct query *query);

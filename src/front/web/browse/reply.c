@@ -102,9 +102,17 @@ static void put_escaped(struct buf *out, struct slice bytes)
     out->size = (size_t)(at - out->data);
 }
 
-void reply_put_bytes(struct buf *out, const char *name, struct slice bytes)
+void reply_put_escaped(struct buf *out, const char *name, struct slice bytes)
 {
     json_put_name(out, name);
+    buf_put_u8(out, '"');
+    put_escaped(out, bytes);
+    buf_put_u8(out, '"');
+}
+
+void reply_put_element(struct buf *out, struct slice bytes)
+{
+    json_next_element(out);
     buf_put_u8(out, '"');
     put_escaped(out, bytes);
     buf_put_u8(out, '"');

@@ -30,7 +30,10 @@ bool reply_has_room(const struct query *query, size_t count);
 /* Appends the remaining time and the expiry time, unless `expires_ms` is 0. */
 void reply_put_expiry(struct query *query, uint64_t expires_ms);
 
-void reply_put_bytes(struct buf *out, const char *name, struct slice bytes);
+void reply_put_escaped(struct buf *out, const char *name, struct slice bytes);
+
+/* The same for an element of the current array. */
+void reply_put_element(struct buf *out, struct slice bytes);
 
 /* Appends the member {"size": ..., "bytes": ...} with the first bytes of a value. */
 void reply_put_preview(struct buf *out, const char *name, struct string_value value);

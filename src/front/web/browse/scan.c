@@ -94,7 +94,7 @@ enum route_step scan_finish_elements(struct query *query, bool has_more)
     const struct key_scan *scan = &query->scan;
     buf_put_u8(&query->out, ']');
     if (has_more) {
-        reply_put_bytes(&query->out, "next", buf_slice(&scan->position));
+        reply_put_escaped(&query->out, "next", buf_slice(&scan->position));
     }
     if (scan->glob != NULL) {
         json_put_number(&query->out, "searched", scan->visits);

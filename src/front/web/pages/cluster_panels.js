@@ -138,7 +138,8 @@ function drawMemory({ members }, samples) {
     }
     const uses = [
         ['Keys and values', 'keys_bytes'], ['etcd history', 'etcd_history_bytes'],
-        ['Change stream', 'change_stream_bytes'], ['Client buffers', 'clients_bytes'],
+        ['Change stream', 'change_stream_bytes'], ['Search indexes', 'indexes_bytes'],
+        ['Client buffers', 'clients_bytes'],
     ].map(([title, name]) => [title, maxOf(parts, name)]).filter(([, bytes]) => bytes > 0);
     const process = maxOf(members, 'memory_used');
     const limit = maxOf(parts, 'limit_bytes');

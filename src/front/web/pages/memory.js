@@ -112,11 +112,12 @@ async function showServer() {
         show(place('server'));
         return;
     }
-    const { limit_bytes: limit, clients_bytes: clients } = own.memory;
-    const other = Math.max(own.memory_used - own.state_bytes - clients, 0);
+    const { limit_bytes: limit, clients_bytes: clients, indexes_bytes: indexes } = own.memory;
+    const other = Math.max(own.memory_used - own.state_bytes - indexes - clients, 0);
     show(place('server'), `Node ${own.id} uses ${formatBytes(own.memory_used)}`,
         limit > 0 ? ` (limit ${formatBytes(limit)})` : null,
         `: ${formatBytes(own.state_bytes)} for data`,
+        indexes > 0 ? `, ${formatBytes(indexes)} for search indexes` : null,
         clients > 0 ? `, ${formatBytes(clients)} for clients,` : null,
         ` and ${formatBytes(other)} for buffers, snapshots, code and reusable free memory.`);
 }

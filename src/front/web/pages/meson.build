@@ -11,6 +11,7 @@ page_files = custom_target(
         'login.js',
         'memory.css', 'memory.html', 'memory.js', 'memory_scan.js', 'memory_treemap.js',
         'memory_views.js',
+        'search.css', 'search.html', 'search.js', 'search_views.js',
         'watch.css', 'watch.html', 'watch.js', 'watch_cluster.js', 'watch_labels.js', 'watch_list.js',
         'watch_logs.js', 'watch_menu.js', 'watch_run.js', 'watch_stage.js',
     ],

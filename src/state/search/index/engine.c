@@ -48,6 +48,7 @@ void engine_serve_fork(struct search_engine *engine, struct store *fork, struct 
 
 void engine_drop(struct search_engine *engine, struct search_index *index)
 {
+    engine->past_failures += index->is_private ? 0 : index->failures.count;
     index_drop(index);
     list_remove(&index->link);
     list_push(&engine->dropped, &index->link);

@@ -23,6 +23,7 @@ struct search_engine {
     struct cursors *cursors;
     uint64_t seed;
     uint64_t catalog_digest; /* of the definitions that `indexes` has */
+    uint64_t past_failures;  /* of the indexes that were dropped */
     bool is_busy;            /* A search or a step has begun, and may have paused. */
     bool has_news;           /* A search that has had to wait may succeed now. */
 

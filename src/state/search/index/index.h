@@ -55,6 +55,7 @@ struct search_index {
     bool is_private; /* It exists only for one search on a fork. */
     enum index_state state;
     enum index_state logged_state; /* for the node */
+    uint64_t building_since_ms;    /* the same */
     struct index_scan scan;
 
     struct id_table records;

@@ -15,7 +15,7 @@ enum {
         1000, /* evictions and misses; src/front/web/pages/cluster_health.js has the same rule */
 };
 
-enum part { CACHE, ETCD, MEMORY, CLIENTS, MIGRATION, REPLICAS, ARCHIVE, PARTS };
+enum part { CACHE, ETCD, SEARCH, MEMORY, CLIENTS, MIGRATION, REPLICAS, ARCHIVE, PARTS };
 
 static const struct {
     const char *field; /* of INFO */
@@ -39,7 +39,12 @@ static const struct {
     [OVERVIEW_KEY_MEMORY] = {"used_memory_keys", MEMORY, "keys_bytes"},
     [OVERVIEW_HISTORY_MEMORY] = {"used_memory_etcd_history", MEMORY, "etcd_history_bytes"},
     [OVERVIEW_STREAM_MEMORY] = {"used_memory_change_stream", MEMORY, "change_stream_bytes"},
+    [OVERVIEW_INDEX_MEMORY] = {"used_memory_indexes", MEMORY, "indexes_bytes"},
     [OVERVIEW_CLIENT_MEMORY] = {"mem_clients_normal", MEMORY, "clients_bytes"},
+    [OVERVIEW_INDEXES] = {"search_number_of_indexes", SEARCH, "indexes"},
+    [OVERVIEW_DOCUMENTS] = {"search_documents", SEARCH, "documents"},
+    [OVERVIEW_BUILDING] = {"search_building_indexes", SEARCH, "building"},
+    [OVERVIEW_INVALID_KEYS] = {"search_invalid_keys", SEARCH, "invalid_keys"},
     [OVERVIEW_LINKS] = {"migration_links", MIGRATION, "links"},
     [OVERVIEW_BROKEN_LINKS] = {"migration_broken_links", MIGRATION, "broken_links"},
     [OVERVIEW_LAG] = {"migration_lag", MIGRATION, "lag"},
@@ -68,7 +73,7 @@ uint64_t overview_add(struct overview *overview, struct cli *cli, const char *me
     struct redis_link *link = redis_link_new(cli->client, member, WAIT_MS);
     struct kvapp_reply info;
     uint64_t etcd_keys = 0;
-    if (info_ask(link, "clients memory persistence stats etcd migration", &info)) {
+    if (info_ask(link, "clients memory persistence stats etcd migration search", &info)) {
         overview->has_info = true;
         for (size_t i = 0; i < OVERVIEW_NUMBERS; i++) {
             const uint64_t own =
@@ -103,6 +108,8 @@ static bool is_used(const struct overview *overview, enum part part)
     case ETCD:
         return numbers[OVERVIEW_REVISION] > 1 ||
                numbers[OVERVIEW_LEASES] + numbers[OVERVIEW_WATCHERS] > 0;
+    case SEARCH:
+        return numbers[OVERVIEW_INDEXES] > 0;
     case MEMORY:
         return numbers[OVERVIEW_KEY_MEMORY] + numbers[OVERVIEW_CLIENT_MEMORY] > 0;
     case CLIENTS:
@@ -172,6 +179,20 @@ static void print_etcd(FILE *out, const struct overview *overview)
     print_count(out, ", ", numbers[OVERVIEW_WATCHERS], "watcher");
 }
 
+static void print_search(FILE *out, const struct overview *overview)
+{
+    const uint64_t *numbers = overview->numbers;
+    (void)fprintf(out, "Search:    %" PRIu64 " %s", numbers[OVERVIEW_INDEXES],
+                  numbers[OVERVIEW_INDEXES] == 1 ? "index" : "indexes");
+    if (numbers[OVERVIEW_BUILDING] > 0) {
+        (void)fprintf(out, " (%" PRIu64 " building)", numbers[OVERVIEW_BUILDING]);
+    }
+    print_count(out, ", ", numbers[OVERVIEW_DOCUMENTS], "document");
+    if (numbers[OVERVIEW_INVALID_KEYS] > 0) {
+        print_count(out, ", ", numbers[OVERVIEW_INVALID_KEYS], "invalid key");
+    }
+}
+
 static void print_memory(FILE *out, const struct overview *overview)
 {
     const uint64_t *numbers = overview->numbers;
@@ -182,6 +203,9 @@ static void print_memory(FILE *out, const struct overview *overview)
     }
     if (numbers[OVERVIEW_STREAM_MEMORY] > 0) {
         print_size(out, ", change stream ", numbers[OVERVIEW_STREAM_MEMORY]);
+    }
+    if (numbers[OVERVIEW_INDEX_MEMORY] > 0) {
+        print_size(out, ", indexes ", numbers[OVERVIEW_INDEX_MEMORY]);
     }
     print_size(out, ", clients ", numbers[OVERVIEW_CLIENT_MEMORY]);
 }
@@ -260,15 +284,15 @@ void overview_print_archive(FILE *out, const struct overview *overview)
 }
 
 typedef void part_printer(FILE *out, const struct overview *overview);
-static part_printer *const printers[PARTS] = {print_cache,   print_etcd,      print_memory,
-                                              print_clients, print_migration, print_replicas,
-                                              print_archive};
+static part_printer *const printers[PARTS] = {print_cache,    print_etcd,    print_search,
+                                              print_memory,   print_clients, print_migration,
+                                              print_replicas, print_archive};
 
 size_t overview_print(FILE *out, const struct overview *overview, bool always)
 {
     const bool has_feature = is_used(overview, CACHE) || is_used(overview, ETCD) ||
                              is_used(overview, MIGRATION) || is_used(overview, REPLICAS) ||
-                             is_used(overview, ARCHIVE) ||
+                             is_used(overview, ARCHIVE) || is_used(overview, SEARCH) ||
                              overview->numbers[OVERVIEW_STREAM_MEMORY] > 0;
     size_t lines = 0;
     for (enum part part = CACHE; part < PARTS && (always || has_feature); part++) {
@@ -285,11 +309,12 @@ size_t overview_print(FILE *out, const struct overview *overview, bool always)
 
 void overview_set_json(json_t *object, const struct overview *overview)
 {
-    static const char *const names[PARTS] = {"cache",     "etcd",     "memory", "connections",
-                                             "migration", "replicas", "archive"};
+    static const char *const names[PARTS] = {"cache",       "etcd",      "search",   "memory",
+                                             "connections", "migration", "replicas", "archive"};
     json_t *parts[PARTS] = {
         [CACHE] = json_pack("{s:o}", "policy", output_json_text(overview->policy)),
         [ETCD] = json_object(),
+        [SEARCH] = json_object(),
         [MEMORY] = json_object(),
         [CLIENTS] = json_object(),
         [REPLICAS] = json_pack("{s:o}", "unconfirmed_modules", output_json_text(overview->modules)),
