@@ -17,7 +17,6 @@ spec:
       app.kubernetes.io/name: kvapp
       app.kubernetes.io/instance: "kvapp"
       app.kubernetes.io/component: server
-
 ---
 # Source: kvapp/templates/services.yaml
 # Gives each server a DNS name even before it is ready: servers need each other to become ready.
@@ -69,7 +68,6 @@ spec:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
   type: ClusterIP
-
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: apps/v1

@@ -82,7 +82,7 @@ def a_user_sees_only_indexes_whose_keys_it_may_read(env: Environment) -> None:
     server = env.cluster(size=1).servers[0]
     send(server, "FT.CREATE mine PREFIX 1 mine: SCHEMA n NUMERIC", "HSET mine:1 n 1",
          "FT.CREATE both PREFIX 2 mine: secret: SCHEMA n NUMERIC", "HSET secret:1 n bad",
-         "ACL SETUSER alice on >pw ~mine:* +@read +@search (~* +ping)",
+         "ACL SETUSER alice on >pw ~mine:* +@read (~* +ping)",
          "ACL SETUSER bob on >pw ~* +@all -@search")
     alice, bob = Viewer(server, "alice:pw"), Viewer(server, "bob:pw")
     expect_equal([one["name"] for one in alice.all("indexes", "indexes")], ["mine"])

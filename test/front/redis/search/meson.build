@@ -3,6 +3,8 @@ foreach file : [
     'test_aggregate.py',
     'test_definitions.py',
     'test_graph_files.py',
+    'test_manual.py',
+    'test_monitoring.py',
     'test_permissions.py',
     'test_routing.py',
     'test_queries.py',

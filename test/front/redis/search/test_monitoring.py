@@ -1,6 +1,7 @@
 """What health, INFO, the metrics and the shell report about search indexes."""
 
 import os
+import pathlib
 import re
 import sys
 
@@ -32,7 +33,7 @@ def info(server: Server, name: str) -> int:
 def health(env: Environment, cluster: Cluster, *options: str) -> str:
     """No problem of an index makes the cluster unhealthy, or a server unready."""
     done = env.client(cluster, *options, "health")
-    expect_equal((done.returncode, page(cluster.servers[0], "/ready")), (0, "ok\n"), done)
+    expect_equal((done.returncode, page(cluster.servers[0], "/health/ready")), (0, "ok\n"), done)
     return done.stdout.decode()
 
 
@@ -54,7 +55,10 @@ def an_invalid_key_is_reported_until_it_is_corrected(env: Environment) -> None:
     text = health(env, cluster)
     expect(text.count(finding) == 1 and r'"secret\x0d\x0a\x1b\xffé' in text and "private" in text,
            text)
-    for text in (health(env, cluster, "--user", "monitor", "--password", "pw"),
+    password = pathlib.Path(env.folder, "password")
+    password.touch(0o600)
+    password.write_text("pw", encoding="utf-8")
+    for text in (health(env, cluster, "--user", "monitor", "--password-file", str(password)),
                  page(leader, "/status"), resp.ask(leader.client_address, "INFO").decode()):
         expect("omits 1 key" in text and "secret" not in text and "private" not in text, text)
     status = env.client(cluster, "status").stderr
@@ -73,11 +77,11 @@ def a_long_build_is_reported_with_its_progress(env: Environment) -> None:
     cluster = env.cluster(size=1)
     server = cluster.wait_leader()
     fields = " ".join(f"t AS t{n} TEXT" for n in range(30))
-    send(server, *(["HSET", n, "t", "the " * 5000] for n in range(500)))
     with resp.Connection(server.client_address) as client:
-        # Together, they have billions of words to skip.
-        replies = client.pipeline([f"FT.CREATE i{n} SCHEMA {fields}".split() for n in range(100)])
-        expect_equal(set(replies), {b"OK"})
+        # Together, the indexes have billions of stop words to skip.
+        client.pipeline([["HSET", n, "t", "the " * 500] for n in range(4000)])
+        creates = [f"FT.CREATE i{n} SCHEMA {fields}".split() for n in range(100)]
+        expect_equal(client.pipeline([["MULTI"], *creates, ["EXEC"]])[-1], [b"OK"] * 100)
         client.send(b"FT.SEARCH i99 *\r\n")
         wait_until(lambda: metric(server, "waiting_queries") == 1, 20, "a waiting query")
         wait_until(lambda: info(server, "problem_index_building"), 20, "the problem")
