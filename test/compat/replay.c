@@ -109,7 +109,8 @@ static void print_missing(const struct occurrences *seen, uint32_t level)
     for (size_t i = 0; (row = call_at(i)) != NULL; i++) {
         const bool is_newer = row->newer.number != 0 && row->newer.level <= level;
         const bool is_logged = (row->traits & READS_INDEX) == 0;
-        if (is_logged && row->level <= level && !seen->calls[is_newer ? row->newer.number : row->number]) {
+        if (is_logged && row->level <= level &&
+            !seen->calls[is_newer ? row->newer.number : row->number]) {
             printf("missing %s\n", row->name);
         }
     }

@@ -1,4 +1,4 @@
-"""Until an upgrade from feature level 9 is finished, nothing may create a module's key or an index."""
+"""Before an upgrade from level 9 is finished, nothing may create a module's key or an index."""
 
 import os
 import sys

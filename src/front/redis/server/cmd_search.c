@@ -79,38 +79,26 @@ static const struct parameter *parameter_of(size_t at)
     return parameter;
 }
 
-static struct slice value_of(const struct front *front, size_t at, char text[PARAMETER_SIZE_MAX])
-{
-    const struct parameter *parameter = parameter_of(at);
-    if (parameter->value != NULL) {
-        return slice_of_string(parameter->value);
-    }
-    parameter->format(front, text);
-    return slice_of_string(text);
-}
-
 static void config_get(const struct handler_call *call, struct slice name)
 {
     const bool is_all = slice_is_word(name, "*");
     const size_t first = is_all ? 0 : find_name(name);
     const size_t end = is_all ? NAMES : least(first + 1, NAMES);
-    char text[PARAMETER_SIZE_MAX];
     (call->writer->version < 3 ? resp_array : resp_map)(call->writer, end - first);
     for (size_t i = first; i < end; i++) {
         if (call->writer->version < 3) {
             resp_array(call->writer, 2);
         }
-        resp_field(call->writer, names[i][0], value_of(call->front, i, text));
+        resp_field_string(call->writer, names[i][0], parameter_of(i)->value);
     }
 }
 
 static void config_set(const struct handler_call *call, struct slice name, struct slice value)
 {
     const size_t at = find_name(name);
-    char text[PARAMETER_SIZE_MAX];
     if (at == NAMES) {
         resp_error(call->writer, "Invalid option: FT.CONFIG GET * lists those that kvapp has");
-    } else if (access_is_same_word(value, value_of(call->front, at, text))) {
+    } else if (access_is_same_word(value, slice_of_string(parameter_of(at)->value))) {
         resp_status(call->writer, "OK");
     } else {
         resp_error(call->writer, "ERR %s cannot be changed: %s", names[at][0],

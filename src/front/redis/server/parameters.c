@@ -170,12 +170,6 @@ static void format_request_size(const struct front *front, char ret_value[PARAME
     (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", front->memory->request_limit);
 }
 
-static void format_search_timeout(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
-{
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64,
-                   (uint64_t)front->options->command_time_limit_ms);
-}
-
 /* Only the hash of a password is known. */
 static void format_password(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
@@ -214,8 +208,7 @@ static const struct parameter parameters[] = {
     {"search-min-prefix", .value = "1", .refusal = "a prefix of any length finds all its matches"},
     {"search-min-stem-len", .value = "4", .refusal = "use NOSTEM or VERBATIM to disable stemming"},
     {"search-on-timeout", .value = "fail", .refusal = "kvapp never returns partial results"},
-    {"search-timeout", .format = format_search_timeout,
-     .refusal = "set command-time-limit, which applies to all commands"},
+    {"search-timeout", .value = "5000", .refusal = "pass TIMEOUT with each query"},
     {"slowlog-log-slower-than", .format = format_slowlog_time, .option = "slowlog-log-slower-than",
      .parse = parse_number_or_minus_one},
     {"slowlog-max-len", .option = "slowlog-max-len", .parse = parse_number},

@@ -177,7 +177,8 @@ def a_drop_deletes_exactly_the_documents_and_only_on_request(env: Environment) -
                 "SCHEMA n NUMERIC")
         expect_error(client, "FT.DROP i KEEPDOC", "Unknown argument")
         succeed(client, "FT." + drop)
-        expect_reply(client, "KEYS *", others if deletes else sorted(others + [b"a:", b"a:z", b"c"]))
+        expect_reply(client, "KEYS *",
+                     others if deletes else sorted(others + [b"a:", b"a:z", b"c"]))
     cluster.wait_equal()
 
 
@@ -219,13 +220,12 @@ def a_drop_is_all_or_nothing_and_works_when_memory_is_full(env: Environment) -> 
 @case()
 def settings_are_shown_but_cannot_be_changed(env: Environment) -> None:
     client = connect(env)
-    succeed(client, "FT.CONFIG SET DEFAULT_DIALECT 1", "CONFIG SET search-default-scorer BM25STD",
-            "CONFIG SET command-time-limit 1234")
+    succeed(client, "FT.CONFIG SET DEFAULT_DIALECT 1", "CONFIG SET search-default-scorer BM25STD")
     expect_error(client, "FT.CONFIG SET DEFAULT_DIALECT 2", "pass DIALECT")
     expect_error(client, "CONFIG SET search-on-timeout return", "partial results")
     expect_error(client, "FT.CONFIG SET NOGC true", "Invalid option")
     expect_reply(client, "FT.CONFIG GET NOGC", [])
-    expect_reply(client, "FT.CONFIG GET timeout", [[b"TIMEOUT", b"1234"]])
+    expect_reply(client, "FT.CONFIG GET timeout", [[b"TIMEOUT", b"5000"]])
     succeed(client, "HELLO 3")
     old, new = send(client, "FT.CONFIG GET *", "CONFIG GET search-*")
     expect_equal(sorted(dict(old).values()), sorted(dict(new).values()), "the values")

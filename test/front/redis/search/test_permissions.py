@@ -52,8 +52,8 @@ def every_read_is_checked_however_it_is_sent(env: Environment) -> None:
             for index, wanted in ("mine", "allowed"), ("both", "NOPERM"), ("theirs", "NOPERM"):
                 expect_equal(outcomes(client, line % index), {wanted}, line % index)
         large = ("*", "INKEYS", 20, *20 * ["k" * 60000])
-        expect_equal([outcome(client.ask("FT.SEARCH", index, *large)) for index in ("mine", "both")],
-                     ["allowed", "NOPERM"], "a large request")
+        expect_equal([outcome(client.ask("FT.SEARCH", index, *large))
+                      for index in ("mine", "both")], ["allowed", "NOPERM"], "a large request")
         admin = resp.Connection(server.client_address)
         cursor = send(admin, "FT.AGGREGATE both * LOAD 1 t WITHCURSOR COUNT 1")[0][1]
         for index in "mine", "both":
@@ -137,7 +137,8 @@ def a_lagging_follower_uses_neither_old_rules_nor_old_aliases(env: Environment) 
     admin = prepare(cluster.wait_settled(), "+@all ~* &*")
     follower = cluster.followers()[0]
     succeed(admin, "FT.ALIASADD a mine")
-    for change, index in ("ACL SETUSER ann resetkeys ~mine:*", "both"), ("FT.ALIASUPDATE a both", "a"):
+    for change, index in (("ACL SETUSER ann resetkeys ~mine:*", "both"),
+                          ("FT.ALIASUPDATE a both", "a")):
         reader, writer = log_in(follower), log_in(follower)
         succeed(reader, f"FT.SEARCH {index} *")
         follower.pause()

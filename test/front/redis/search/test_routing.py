@@ -106,7 +106,8 @@ def a_native_batch_can_search_unless_it_writes(env: Environment) -> None:
     client = resp.Connection(address)
     succeed(client, "FT.CREATE i SCHEMA t TAG", "HSET found t a", SEARCH)
     with native.Connection(address) as connection:
-        reply = connection.ask(native.command(native.READ_BATCH, commands=[native_search(b"i")] * 2))
+        reply = connection.ask(native.command(native.READ_BATCH,
+                                              commands=[native_search(b"i")] * 2))
         expect_equal(reply.data.count(b"found"), 2, "the results")
         reply = connection.ask(native.command(native.BATCH, commands=[
             native.command(native.DELETE, key=b"found"), native_search(b"i")]))
