@@ -221,7 +221,7 @@ def same_search(words, found, wanted):
 
 def is_of_module(name: bytes) -> bool:
     """redis-server 7.0 lacks these commands. test/state/types tests them."""
-    return name.startswith((b"json.", b"bf."))
+    return name.startswith((b"json.", b"bf.", b"ft."))
 
 
 ERRORS_DIFFER = True
