@@ -5,6 +5,8 @@ foreach file : [
     'test_graph_files.py',
     'test_manual.py',
     'test_monitoring.py',
+    'test_indexer.py',
+    'test_model.py',
     'test_permissions.py',
     'test_routing.py',
     'test_queries.py',

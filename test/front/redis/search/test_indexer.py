@@ -177,4 +177,5 @@ def a_cache_evicts_keys_for_their_index(env: Environment) -> None:
     expect("index i needs more" not in server.log(), "the index was never dropped")
 
 
-run()
+if __name__ == "__main__":
+    run()

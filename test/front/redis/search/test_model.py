@@ -185,4 +185,5 @@ def random_queries_equal_a_full_scan(env: Environment) -> None:
     expect_equal(index_size(client), empty, "the size without keys")
 
 
-run()
+if __name__ == "__main__":
+    run()
