@@ -98,8 +98,8 @@ static void report(struct kvapp_node *node, struct search_index *index)
         TRACE(&node->trace, TRACE_INFO, "building index %s: %" PRIu64 " of %" PRIu64 " keys",
               name.text, index->scan.done, index->scan.total);
     } else if (index->state == INDEX_READY) {
-        TRACE(&node->trace, TRACE_INFO, "index %s is ready: %" PRIu64 " documents in %s", name.text,
-              index->document_count, number_describe_size(index_figures(index).memory, size));
+        TRACE(&node->trace, TRACE_INFO, "index %s is ready, and covers %" PRIu64 " of the keys",
+              name.text, index->document_count);
     } else {
         TRACE(&node->trace, TRACE_WARN,
               "index %s needs more than the %s of memory that are left, so its queries fail: add "

@@ -1,6 +1,7 @@
 """An index is complete whenever it answers, and neither it nor a query holds the server up."""
 
 import os
+import select
 import shlex
 import sys
 import time
@@ -13,6 +14,7 @@ from cluster import Environment, Server
 from indexes import expect_error, expect_reply, send, succeed
 from tap import case, expect, expect_equal, release_of, release_with_ulimit, run, wait_until
 
+LIMIT_MIB = 224  # room for the index of about 5,000 documents with 100 words
 CREATE = "FT.CREATE i PREFIX 1 k: SCHEMA t TAG n NUMERIC x TEXT"
 COUNT = "FT.SEARCH i @t:{a} LIMIT 0 0"
 KEYS = "FT.SEARCH i @t:{a} NOCONTENT"
@@ -22,6 +24,10 @@ SLOW = "FT.SEARCH i '@t:{a} -(%s)' LIMIT 0 0 DIALECT 2" % "|".join(f"*q{n}*" for
 
 def connect(server: Server) -> resp.Connection:
     return resp.Connection(server.client_address, timeout=60)
+
+
+def is_waiting(client: resp.Connection) -> bool:
+    return not select.select([client.socket], [], [], 0.001)[0]
 
 
 def write(client: resp.Connection, numbers: range, words: int = 1) -> int:
@@ -100,7 +106,7 @@ def the_writes_of_a_discarded_script_leave_the_index(env: Environment) -> None:
     client.send(resp.encode("EVAL", """
         redis.call('RENAME', 'k:1', 'k:2')
         while redis.call('FT.SEARCH', 'i', '@t:{a}', 'NOCONTENT')[2] == 'k:2' do end""", 0))
-    while client.is_silent(0.01):
+    while is_waiting(client):
         expect_reply(other, KEYS, [1, b"k:1"])
     expect(b"time" in client.receive(), "the script has seen its own write until its time limit")
     expect_reply(client, KEYS, [1, b"k:1"])
@@ -115,7 +121,7 @@ def writes_continue_during_a_slow_query_which_sees_one_state(env: Environment) -
     expect_error(slow, SLOW + " TIMEOUT 50", "raise its TIMEOUT")
     slow.send(resp.encode(*shlex.split(SLOW), "TIMEOUT", 50000))
     renamed = 0
-    while slow.is_silent(0.001) and renamed < 20:
+    while is_waiting(slow) and renamed < 20:
         expect_reply(writer, f"RENAME k:{renamed} k:new{renamed}", b"OK")
         renamed += 1
     expect(renamed >= 10, "writes are acknowledged during the query", renamed)
@@ -136,7 +142,7 @@ def a_pattern_finds_all_its_words_or_names_the_limit(env: Environment) -> None:
 
 @case(timeout=120)
 def an_index_that_does_not_fit_fails_alone_and_returns_by_itself(env: Environment) -> None:
-    server = env.cluster(size=1, binary=release_with_ulimit(env, 160)).wait_leader()
+    server = env.cluster(size=1, binary=release_with_ulimit(env, LIMIT_MIB)).wait_leader()
     client = connect(server)
     write(client, range(12000), words=100)
     succeed(client, CREATE)
@@ -150,7 +156,7 @@ def an_index_that_does_not_fit_fails_alone_and_returns_by_itself(env: Environmen
 
 @case(timeout=120)
 def a_store_that_its_index_fills_refuses_writes_and_stays_searchable(env: Environment) -> None:
-    cluster = env.cluster(size=1, binary=release_with_ulimit(env, 160))
+    cluster = env.cluster(size=1, binary=release_with_ulimit(env, LIMIT_MIB))
     server = cluster.wait_leader()
     client = connect(server)
     succeed(client, CREATE)
@@ -167,13 +173,13 @@ def a_store_that_its_index_fills_refuses_writes_and_stays_searchable(env: Enviro
 
 @case(timeout=120)
 def a_cache_evicts_keys_for_their_index(env: Environment) -> None:
-    server = env.cluster(size=1, binary=release_with_ulimit(env, 160),
+    server = env.cluster(size=1, binary=release_with_ulimit(env, LIMIT_MIB),
                          arguments=["--maxmemory-policy", "allkeys-lru"]).wait_leader()
     client = connect(server)
     succeed(client, CREATE)
-    expect_equal(write(client, range(12000), words=100), 12000, "accepted writes")
+    expect_equal(write(client, range(9000), words=100), 9000, "accepted writes")
     [found], keys = send(client, "MULTI", COUNT, "DBSIZE", "EXEC")[-1]
-    expect(1500 < found == keys < 12000, "the index has the remaining keys", found, keys)
+    expect(2000 < found == keys < 9000, "the index has the remaining keys", found, keys)
     expect("index i needs more" not in server.log(), "the index was never dropped")
 
 
