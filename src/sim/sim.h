@@ -131,6 +131,9 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(PARTS_IN_SNAPSHOT, "a snapshot with parts of an unfinished write")                           \
     X(LARGE_ELEMENT, "a large element that passed through a list, a hash and a stream")            \
     X(DOCUMENT, "a transaction on a JSON document and a Bloom filter")                             \
+    X(SEARCH, "a search whose hits matched a full scan")                                           \
+    X(SEARCH_ON_FORK, "such a search in a transaction or a script")                                \
+    X(INDEXED_ROLLBACK, "writes to indexed keys that were rolled back")                            \
     X(SCRIPT, "a Redis script that was run")                                                       \
     X(FUNCTION, "a Redis function that was run")                                                   \
     X(MESSAGE, "a message published and received")                                                 \

@@ -87,7 +87,7 @@ static bool nothing_open(struct simulation *simulation)
     return workload_open(simulation->workload) == 0 && operator_is_idle(simulation->operators);
 }
 
-static bool etcd_is_finished(struct simulation *simulation)
+static bool clients_are_finished(struct simulation *simulation)
 {
     return clients_missing(simulation) == NULL;
 }
@@ -388,8 +388,8 @@ void liveness_check(struct simulation *simulation)
         return;
     }
     uint64_t rest_us = ANSWER_ELECTIONS * election_us + liveness_transfers_us(cluster);
-    if (!happens_in_time(simulation, etcd_is_finished, QUIET_US_MAX + rest_us)) {
-        simulation_fail(simulation, "liveness", "for etcd's clients, %s after the last fault",
+    if (!happens_in_time(simulation, clients_are_finished, QUIET_US_MAX + rest_us)) {
+        simulation_fail(simulation, "liveness", "%s after the last fault",
                         clients_missing(simulation));
         return;
     }

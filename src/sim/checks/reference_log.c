@@ -9,6 +9,7 @@
 #include "sim/cluster.h"
 #include "sim/model/unmodelled.h"
 #include "sim/scenarios/crash_faults.h"
+#include "sim/search/search_clients.h"
 #include "sim/uploads/model_uploads.h"
 #include "state/commands/admin/backups.h"
 #include "state/machine/kv.h"
@@ -167,7 +168,8 @@ static void apply(struct reference_log *log, struct committed *committed)
     }
     const bool is_purge = slice_equal(command, command_encoded_purge());
     model_apply(log->model, entry.index, entry.time_ms, command, expected);
-    if (is_purge && unmodelled_client_exists(log->simulation)) {
+    if (is_purge &&
+        (unmodelled_client_exists(log->simulation) || search_clients_had_expiry(log->simulation))) {
         expected->count = reply.count; /* The model does not know all keys that expire. */
     }
     committed->has_uploads = model_uploads_of(log->model)->count > 0;

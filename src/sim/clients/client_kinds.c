@@ -41,6 +41,7 @@ static const struct kind_row {
      .skips_calm = true},
     {&document_kind, .network = 28, .stage = STAGE_CRASH_FAULTS, .skips_calm = true},
     /* The replica must see every entry, so kinds that intercept entries belong above it. */
+    {&search_kind, .network = 30, .stage = STAGE_CRASH_FAULTS, .percent = 80, .skips_calm = true},
     {&replica_kind, .network = 25, .stage = STAGE_CRASH_FAULTS, .period = 11, .remainder = 10,
      .skips_calm = true},
     {&pressure_kind, .network = 27, .stage = STAGE_CRASH_FAULTS},

@@ -64,8 +64,8 @@ struct client_kind {
 
 extern const struct client_kind cache_kind, change_kind, collection_kind, document_kind, etcd_kind,
     generated_kind, job_kind, large_message_kind, lease_kind, lock_kind, login_kind, migration_kind,
-    pressure_kind, redis_kind, replica_kind, rights_kind, script_kind, subscription_kind,
-    upload_kind;
+    pressure_kind, redis_kind, replica_kind, rights_kind, script_kind, search_kind,
+    subscription_kind, upload_kind;
 
 /* The stage of setup at which a kind is created. Kinds in the later stages depend on which faults
  * the run has drawn, and start as soon as they are created. */

@@ -222,9 +222,9 @@ static const char *find_missing(const void *state)
 {
     const struct etcd_clients *clients = state;
     static const char *const missing[] = {
-        [AWAIT_LEASES] = "a lease does not expire",
+        [AWAIT_LEASES] = "an etcd lease does not expire",
         [READ_ALL] = "a Range gets no response",
-        [AWAIT_EVENTS] = "a watch does not get its events",
+        [AWAIT_EVENTS] = "an etcd watch does not get its events",
         [COMPACT_ALL] = "a Compact gets no response",
     };
     for (size_t i = 0; i < CLIENTS; i++) {

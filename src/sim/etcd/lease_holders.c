@@ -307,7 +307,7 @@ static const char *find_missing(const void *state)
 {
     const struct lease_holders *holders = state;
     const struct map *map = kv_map(holders->simulation->reference_log->reference);
-    return etcd_leases_count(map) > 0 ? "a lease does not expire" : NULL;
+    return etcd_leases_count(map) > 0 ? "an etcd lease does not expire" : NULL;
 }
 
 static void init(struct client_group *group)

@@ -12,6 +12,11 @@ enum {
     WORDS_MAX = LIMIT(20000, 24),           /* of one request */
     REQUEST_SIZE = LIMIT(512 * 1024, 4096), /* of those that fill a collection */
     COPIES_MAX = 16,
+    INDEX_COUNT = 4,
+    ARTICLES_MAX = 8000,
+    TAG_COUNT = LIMIT(16, 4), /* of an article */
+    TAG_SIZE = LIMIT(500, 100),
+    EMBEDDING_SIZE = LIMIT(4096, 256),
     LUA_STRING_SIZE = LIMIT(256 * 1024, 4096),
 };
 
@@ -262,6 +267,55 @@ static void put_filter(struct load *load, size_t size)
     put_word(load, "ITEMS");
     for (size_t i = 0; i < count; i++) {
         put_value(load, 0);
+    }
+}
+
+/* ---- search indexes ---- */
+
+/* Every index has its own copy of each tag, so together they outgrow their documents. */
+static void create_index(struct load *load, uint64_t number)
+{
+    load_line(load,
+              "FT._CREATEIFNX index:%" PRIu64 " PREFIX 1 article: SCHEMA tags TAG "
+              "embedding VECTOR FLAT 6 TYPE FLOAT32 DIM %zu DISTANCE_METRIC L2",
+              number, EMBEDDING_SIZE / sizeof(float));
+}
+
+static void put_articles(struct load *load, size_t size)
+{
+    for (size_t done = 0; done < size; done += TAG_COUNT * TAG_SIZE + EMBEDDING_SIZE) {
+        begin_request(load, 6, "HSET");
+        put_number(load, "article:", simulation_draw(load->simulation, 0, ARTICLES_MAX));
+        put_word(load, "tags");
+        buf_print(&load->out, "$%d\r\n", TAG_COUNT * TAG_SIZE);
+        for (size_t i = 0; i < TAG_COUNT; i++) {
+            buf_print(&load->out, "%0*" PRIu64 ",", TAG_SIZE - 1, load->next_member++);
+        }
+        buf_print(&load->out, "\r\n");
+        put_word(load, "embedding");
+        buf_print(&load->out, "$%d\r\n%0*" PRIu64 "\r\n", EMBEDDING_SIZE, EMBEDDING_SIZE,
+                  load->next_member);
+    }
+}
+
+void load_indexed(struct load *load, size_t size)
+{
+    static const char *const searches[][2] = {
+        {"SEARCH", "* LIMIT 0 10000"},
+        {"SEARCH", "@tags:{00*} SORTBY tags"},
+        {"AGGREGATE", "* LOAD * WITHCURSOR COUNT 1 MAXIDLE 2000"},
+        {"AGGREGATE", "* SORTBY 1 @tags MAX 10000 GROUPBY 1 @tags LIMIT 0 1"},
+        {"TAGVALS", "tags"},
+        {"DROPINDEX", ""},
+    };
+    const size_t count = sizeof searches / sizeof searches[0];
+    const uint64_t number = simulation_draw(load->simulation, 0, INDEX_COUNT - 1);
+    const uint64_t choice = simulation_draw(load->simulation, 0, count + 1);
+    create_index(load, number);
+    put_articles(load, size);
+    if (choice < count) {
+        load_line(load, "FT.%s index:%" PRIu64 " %s", searches[choice][0], number,
+                  searches[choice][1]);
     }
 }
 

@@ -50,6 +50,9 @@ void load_add(struct load *load, size_t size);
 /* A script that holds `size` bytes in Lua, and writes nothing. */
 void load_script_holding(struct load *load, size_t size);
 
+/* Adds documents and one of a few indexes on them, and may then search that index or drop it. */
+void load_indexed(struct load *load, size_t size);
+
 /* Deletes all keys but the strings. */
 void load_delete_large_keys(struct load *load);
 

@@ -68,6 +68,11 @@ static size_t draw_size(const struct pressure *pressure, const struct load_kind 
                                              : simulation_draw_wide(simulation, least_size, most);
 }
 
+static bool has_indexes(const struct simulation *simulation)
+{
+    return simulation->options->seed % 3 == 2;
+}
+
 static void put_random(struct pressure *pressure, const struct pressure_client *client)
 {
     struct load *load = &pressure->load;
@@ -86,6 +91,13 @@ static void put_random(struct pressure *pressure, const struct pressure_client *
             pressure->traffic_left = minus(pressure->traffic_left, size / 8);
             left--;
         }
+    }
+    if (has_indexes(simulation) && simulation_chance(simulation, 60)) {
+        const size_t size =
+            simulation_draw_wide(simulation, pressure->room / 64, pressure->room / 8);
+        SIMULATION_TRACE(simulation, sim_host_address(client->link.host),
+                         "sends indexed documents: %zu", size);
+        load_indexed(load, size);
     }
     if (is_transaction) {
         load_line(load, "EXEC");

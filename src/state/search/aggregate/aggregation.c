@@ -103,7 +103,7 @@ static bool add_page_steps(struct aggregation *aggregation, const struct planned
 
 static bool add_steps(struct aggregation *aggregation, const struct aggregate_plan *plan)
 {
-    static bool (*const add[])(struct aggregation *, const struct planned_step *) = {
+    bool (*const add[])(struct aggregation *, const struct planned_step *) = {
         [PLANNED_LOAD] = columns_add_loaded, [PLANNED_LOAD_ALL] = columns_add_loaded,
         [PLANNED_APPLY] = add_formula_step,  [PLANNED_FILTER] = add_formula_step,
         [PLANNED_GROUP] = group_step_add,    [PLANNED_PAGE] = add_page_steps,

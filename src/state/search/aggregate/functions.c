@@ -22,7 +22,7 @@ static double binary_logarithm(double x)
 
 static bool compute_math(struct function_call *call)
 {
-    static double (*const operations[])(double) = {
+    double (*const operations[])(double) = {
         [MATH_ABS] = fabs,    [MATH_CEIL] = ceil,        [MATH_EXP] = exponential,
         [MATH_FLOOR] = floor, [MATH_LOG] = portable_log, [MATH_LOG2] = binary_logarithm,
         [MATH_SQRT] = sqrt,

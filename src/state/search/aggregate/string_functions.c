@@ -15,14 +15,14 @@ struct output {
 };
 
 static bool build(struct function_call *call, enum datum_kind kind,
-                  bool write(const struct function_call *call, struct output *output))
+                  bool produce(const struct function_call *call, struct output *output))
 {
     struct output output = {0};
-    if (!write(call, &output)) {
+    if (!produce(call, &output)) {
         return false;
     }
     output = (struct output){.bytes = evaluation_allocate(call->evaluation, output.size)};
-    if (output.bytes == NULL || !write(call, &output)) {
+    if (output.bytes == NULL || !produce(call, &output)) {
         return false;
     }
     call->result = (struct datum){.kind = kind, .bytes = slice_of(output.bytes, output.size)};
