@@ -40,9 +40,8 @@ static uint32_t unconfirmed_types(const struct replica *replica)
 static bool lacks_indexes(const struct replica *replica)
 {
     const struct kv *kv = view_keys(replica->connection->front->node);
-    struct item room;
     return !replica->takes_indexes && !replica->options.is_rdb_only && kv != NULL &&
-           map_next_stored(kv_map(kv), INDEXES_DATABASE, slice_of(NULL, 0), &room) != NULL;
+           kv_database_counts(kv, INDEXES_DATABASE).stored > 0;
 }
 
 void replica_announces(struct replica *replica, struct slice capability)
