@@ -222,7 +222,8 @@ static void execute_indexes(struct store *store, struct reader *arguments, struc
             buf_clear(&store->value);
             catalog_put_command(kind, &entry, false, &store->value);
             put_words(&store->page, reader_of(buf_slice(&store->value)));
-            if (store->page.size > store->room) {
+            note_work(store, WORK_NAME + store->value.size);
+            if (reply_is_too_large(store)) {
                 reply->status = KV_ERR_REPLY_TOO_LARGE;
                 return;
             }
