@@ -235,8 +235,10 @@ struct schema *schema_extend(const struct schema *schema, struct reader fields,
     }
     struct schema *extended = NULL;
     struct buf definition = {0};
-    buf_append_slice(&definition, schema->definition);
-    put_u64(definition.data, 0);
+    struct reader old = reader_of(schema->definition);
+    (void)reader_u64(&old);
+    buf_put_u64(&definition, 0);
+    buf_append(&definition, old.at, old.left);
     buf_append(&definition, fields.at, fields.left);
     if (keeps_last_field(schema, buf_slice(&definition))) {
         extended = schema_new(buf_slice(&definition), error);
