@@ -21,6 +21,7 @@ bool view_next_index(const struct kvapp_node *node, struct index_view *view)
         .schema = index->schema,
         .is_scanning = index->state == INDEX_SCANNING,
         .is_out_of_memory = index->state == INDEX_OUT_OF_MEMORY,
+        .is_quarantined = index->state == INDEX_QUARANTINED,
     };
     view->counts = (struct index_counts){
         .documents = index->document_count,

@@ -26,6 +26,7 @@ struct index_view {
     const struct schema *schema;
     bool is_scanning;
     bool is_out_of_memory;
+    bool is_quarantined;
     struct index_counts counts;
     /* An example, if there are invalid keys. The reason may quote the key's value. */
     struct slice invalid_key;

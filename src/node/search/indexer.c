@@ -21,10 +21,19 @@ enum {
     REPORT_MS = 5000,
 };
 
+static bool is_suspect(void *context, const struct raw_request *update)
+{
+    const struct quarantine *quarantine = context;
+    return quarantine_has_suspects(quarantine) &&
+           suspects_have(&quarantine->record->suspects, fingerprint_words(update));
+}
+
 void indexer_init(struct kvapp_node *node, uint64_t seed)
 {
     node->indexer = memory_new(1, sizeof *node->indexer);
     node->machine.search = engine_new(seed);
+    node->machine.search->is_suspect = is_suspect;
+    node->machine.search->context = &node->quarantine;
     waiting_searches_init(&node->indexer->searches);
 }
 
@@ -100,6 +109,11 @@ static void report(struct kvapp_node *node, struct search_index *index)
     } else if (index->state == INDEX_READY) {
         TRACE(&node->trace, TRACE_INFO, "index %s is ready, and covers %" PRIu64 " of the keys",
               name.text, index->document_count);
+    } else if (index->state == INDEX_QUARANTINED) {
+        TRACE(&node->trace, TRACE_WARN,
+              "index %s is quarantined, because a key has crashed a server: its queries fail, and "
+              "name the key",
+              name.text);
     } else {
         TRACE(&node->trace, TRACE_WARN,
               "index %s needs more than the %s of memory that are left, so its queries fail: add "

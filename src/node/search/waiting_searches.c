@@ -9,7 +9,7 @@
 enum {
     WAIT_MS_MAX = REQUEST_TIMEOUT_MS - 5000, /* ends before a forwarded read times out */
     RETRY_MS = 500,
-    STACK_SIZE = 512 * 1024,
+    STACK_SIZE = 1024 * 1024,
 };
 
 static void pause(struct pauser *pauser)

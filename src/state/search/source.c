@@ -156,15 +156,18 @@ void source_each_field(struct source *source, const struct schema *schema, enum 
         }
         return;
     }
+    const struct collection *hash = source_collection(source);
+    uint64_t left = collection_length(hash);
     for (size_t i = 0; i < schema->field_count; i++) {
         const struct locator *locator = &schema->fields[i].locator;
-        if (source_text(source, locator, form, &text) &&
-            !is_among(schema, i, locator->identifier) &&
-            !on_field(context, locator->identifier, text)) {
+        if (!source_text(source, locator, form, &text) ||
+            is_among(schema, i, locator->identifier)) {
+            continue;
+        }
+        if (!on_field(context, locator->identifier, text) || --left == 0) {
             return;
         }
     }
-    const struct collection *hash = source_collection(source);
     struct elements_place place;
     struct element field;
     elements_seek(&hash->elements, 0, &place);

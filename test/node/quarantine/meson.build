@@ -5,7 +5,7 @@ kvapp_planted = executable(
     objects: kvapp.extract_all_objects(recursive: false),
     include_directories: inc,
     dependencies: kvapp_dependencies,
-    link_args: ['-Wl,--wrap=call_execute,--wrap=redis_translate,--wrap=redis_render'],
+    link_args: ['-Wl,--wrap=call_execute,--wrap=redis_translate,--wrap=redis_render,--wrap=words_next'],
 )
 test(
     'quarantine',

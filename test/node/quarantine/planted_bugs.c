@@ -3,14 +3,15 @@
  * the unchanged program (--wrap), so the shipped binary has no trace of them.
  *
  * An argument "PLACE:KIND" sets a bug off. PLACE is `execute` (any call of the state machine),
- * `translate` or `render` (the Redis front); the kinds are below. With PLANTED_LEASE_BUG in the
- * environment, lease expiry crashes.
+ * `translate` or `render` (the Redis front), or `index`; the kinds are below. With
+ * PLANTED_LEASE_BUG in the environment, lease expiry crashes.
  */
 #include "base/memory.h"
 #include "base/pause.h"
 #include "state/commands/operations.h"
 #include "state/etcd/calls.h"
 #include "state/redis/translate.h"
+#include "state/search/words.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -79,6 +80,7 @@ static void set_off(struct slice bytes, const char *place)
 __typeof__(call_execute) __real_call_execute, __wrap_call_execute;
 __typeof__(redis_translate) __real_redis_translate, __wrap_redis_translate;
 __typeof__(redis_render) __real_redis_render, __wrap_redis_render;
+__typeof__(words_next) __real_words_next, __wrap_words_next;
 
 /* The bug strikes after the command has changed the state, as a real one may. */
 void __wrap_call_execute(struct store *store, const struct command *command, struct reply *reply)
@@ -106,5 +108,11 @@ int __wrap_redis_render(const struct reply_form *form, struct store_replies *rep
         set_off(slice_of(writer->out->data + before, writer->out->size - before), "render");
     }
     return status;
+}
+
+bool __wrap_words_next(struct slice *text, struct buf *word, struct slice *ret_original)
+{
+    set_off(*text, "index");
+    return __real_words_next(text, word, ret_original);
 }
 /* NOLINTEND(bugprone-reserved-identifier) */

@@ -544,6 +544,28 @@ def a_script_crashes_only_one_server(env: Environment) -> None:
 
 
 @case(timeout=60)
+def a_key_that_crashes_the_indexer_stops_only_its_index(env: Environment) -> None:
+    cluster = start(env)
+
+    def found(server: Server, index: str) -> str:
+        return str(attempt(server, ("FT.SEARCH", index, "*", "LIMIT", 0, 0)))
+
+    with supervised(cluster) as supervisor:
+        for request in (("FT.CREATE", "tags", "SCHEMA", "x", "TAG"), ("HSET", "good", "x", "word"),
+                        ("HSET", "bad", "x", "index:check"),
+                        ("FT.CREATE", "words", "SCHEMA", "x", "TEXT")):
+            attempt(cluster.wait_leader(), request)
+        wait_until(lambda: any(supervisor.deaths.values()), RESUME_S, "a crash")
+        wait_until(lambda: all("the key 'bad' has crashed" in found(server, "words")
+                               and found(server, "tags") == "[[2]]" for server in cluster.servers),
+                   2 * RESUME_S, "all servers name the key, and serve the other index")
+        expect_equal(attempt(cluster.wait_leader(), ("DEL", "bad")), [1])
+        wait_until(lambda: all(found(server, "words") == "[[1]]" for server in cluster.servers),
+                   RESUME_S, "the index returns")
+        expect_equal(max(supervisor.deaths.values()), 1, "the most deaths of a server")
+
+
+@case(timeout=60)
 def a_bug_in_the_translation_crashes_only_one_server(env: Environment) -> None:
     crash_once(start(env), ("SET", "key", "translate:segfault"))
 

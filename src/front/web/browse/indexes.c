@@ -47,6 +47,7 @@ static void put_facts(const struct index_view *index, struct buf *out)
     json_put_text(out, "on", index->schema->key_type == TYPE_JSON ? "JSON" : "HASH");
     json_put_text(out, "state",
                   index->is_out_of_memory        ? "out_of_memory"
+                  : index->is_quarantined        ? "quarantined"
                   : index->is_scanning           ? "scanning"
                   : counts->unlinked_vectors > 0 ? "linking"
                                                  : "ready");

@@ -13,6 +13,8 @@ const STATES = {
     scanning: ['accent', 'building', 'The server is indexing the existing keys. Queries wait ' +
         'until it has finished.'],
     linking: ['accent', 'linking'],
+    quarantined: ['bad', 'quarantined', 'Indexing a key has crashed a server. Queries fail, and ' +
+        'name the key. Delete it, or drop the index.'],
     out_of_memory: ['bad', 'out of memory', 'The index does not fit on this server, so its ' +
         'queries fail. Add memory, delete keys or drop an index. It is then rebuilt ' +
         'automatically.'],

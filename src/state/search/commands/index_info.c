@@ -210,7 +210,6 @@ void index_info_put(struct store *store, const struct search_index *index)
 {
     const struct schema *schema = index->schema;
     const struct index_figures figures = index_figures(index);
-    const bool lacks_memory = index->state == INDEX_OUT_OF_MEMORY;
     const unsigned options = schema->flags & ~(unsigned)(SCHEMA_SKIPINITIALSCAN | SCHEMA_STOPWORDS);
     struct pairs pairs = begin_pairs(&store->page);
     reply_put_bytes(named(&pairs, "index_name"), index->name);
@@ -225,7 +224,7 @@ void index_info_put(struct store *store, const struct search_index *index)
     put_sizes(&pairs, index, &figures);
     put_count(&pairs, "hash_indexing_failures", index->failures.count);
     put_ratio(&pairs, "total_indexing_time", index->work, WORK_PER_MS);
-    put_count(&pairs, "indexing", figures.progress < 1 && !lacks_memory);
+    put_count(&pairs, "indexing", figures.progress < 1 && !index_has_failed(index));
     reply_put_double(named(&pairs, "percent_indexed"), figures.progress);
     put_count(&pairs, "number_of_uses", index->uses);
     put_count(&pairs, "cleaning", !list_empty(&store->search->dropped));
@@ -237,6 +236,8 @@ void index_info_put(struct store *store, const struct search_index *index)
     (void)begin_pairs(named(&pairs, "dialect_stats"));
     struct pairs failures = put_failures(&pairs, &index->failures);
     reply_put_status(named(&failures, "background indexing status"),
-                     lacks_memory ? "OOM failure" : "OK");
+                     index->state == INDEX_OUT_OF_MEMORY ? "OOM failure"
+                     : index->state == INDEX_QUARANTINED ? "quarantined"
+                                                         : "OK");
     put_field_statistics(named(&pairs, "field statistics"), index);
 }

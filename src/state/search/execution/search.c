@@ -13,6 +13,7 @@ enum {
     TIMEOUT_MS_DEFAULT = 5000,
     SEARCH_WORK_PER_MS = 2 * 1000 * 1000, /* as WORK_PER_MS, but also with tiny limits */
     OPEN_WORK = 2000,
+    PREFETCHED_HITS = 10,
 };
 
 static void set_timeout(struct search *search, uint32_t timeout_ms)
@@ -201,7 +202,23 @@ bool search_open_document(struct search *search, uint32_t id)
             search_fail(&search->error, "ERR the index has a key that does not exist"));
 }
 
+/* Hits are opened in order, so the cache misses of the next few can overlap. */
+static void prefetch_hits(struct search *search, size_t first)
+{
+    struct slice keys[PREFETCHED_HITS];
+    const size_t end = search->order == NULL ? search->matches.count : search->hit_count;
+    const size_t count = least(minus(end, first), PREFETCHED_HITS);
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = search_hit_key(search, first + i);
+        __builtin_prefetch(keys[i].data);
+    }
+    elements_prefetch(&search->store->map.databases[0].items.elements, keys, count);
+}
+
 bool search_open_hit(struct search *search, size_t hit)
 {
+    if (hit % PREFETCHED_HITS == 0) {
+        prefetch_hits(search, hit);
+    }
     return search_open_document(search, id_of(search, hit));
 }

@@ -138,7 +138,7 @@ static void rank_all(struct ranking *ranking)
     const uint64_t *key_heads = search->index->key_heads;
     const struct ranked *worst = NULL;
     /* Values often rise with the ids, as times do. The best hits should come first. */
-    const bool is_backward = ranking->order->by == BY_FIELD && ranking->order->is_descending;
+    const bool is_backward = ranking->column != NULL && ranking->order->is_descending;
     for (size_t i = 0; i < count && spend_each(search, i, HIT_WORK); i++) {
         struct ranked hit = {.position = (uint32_t)(is_backward ? count - 1 - i : i)};
         if (i + AHEAD < count && search->scores == NULL) {

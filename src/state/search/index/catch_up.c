@@ -73,9 +73,8 @@ static bool may_continue(const struct catch_up *run)
     return run->store->work.spent < run->work_end;
 }
 
-/* Reads one key. Returns the index, or its replacement if memory has run out. */
-static struct search_index *update(struct catch_up *run, struct search_index *index,
-                                   struct slice key)
+static struct search_index *update_within_room(struct catch_up *run, struct search_index *index,
+                                               struct slice key)
 {
     struct search_engine *engine = run->engine;
     struct store *store = run->store;
@@ -94,6 +93,28 @@ static struct search_index *update(struct catch_up *run, struct search_index *in
     engine->scan_room -= growth;
     index->work += store->work.spent - spent;
     return fits ? index : engine_abandon(engine, index, &store->map);
+}
+
+/* Reads one key. Returns the index, or its replacement if it has failed. Without the quarantine, a
+ * key that crashes the indexer would crash every server again after each restart. */
+static struct search_index *update(struct catch_up *run, struct search_index *index,
+                                   struct slice key)
+{
+    struct slice words[2];
+    const struct raw_request subject = engine_subject(index, key, words);
+    if (engine_suspects(run->engine, &subject)) {
+        index = engine_abandon(run->engine, index, &run->store->map);
+        buf_append_slice(&index->scan.next_key, key);
+        index->state = INDEX_QUARANTINED;
+        return index;
+    }
+    const struct subject request = pausing.subject;
+    subject_set_command(NULL);
+    subject_set_words(&subject);
+    index = update_within_room(run, index, key);
+    subject_set_words(request.words);
+    subject_set_command(request.command);
+    return index;
 }
 
 /* Call it for a key that may differ between a fork and its origin. */
@@ -157,8 +178,7 @@ static void read_backlog(struct catch_up *run)
         uint64_t work = PREFIX_WORK;
         ENGINE_FOR_EACH (index, &engine->indexes) {
             work += PREFIX_WORK * index->schema->prefix_count;
-            if (!is_skipped && index->state != INDEX_OUT_OF_MEMORY &&
-                schema_has_prefix(index->schema, key)) {
+            if (!is_skipped && !index_has_failed(index) && schema_has_prefix(index->schema, key)) {
                 index = update(run, index, key);
             }
         }
@@ -290,10 +310,16 @@ static struct search_index *scan_keys(struct catch_up *run, struct search_index 
 
 /* ---- in the background ---- */
 
+static bool has_work(const struct search_engine *engine, const struct search_index *index,
+                     const struct map *map)
+{
+    return may_scan(engine, index) || first_expired(index, map) != NULL;
+}
+
 bool engine_has_work(const struct search_engine *engine, const struct map *map)
 {
     ENGINE_FOR_EACH (index, &engine->indexes) {
-        if (may_scan(engine, index) || first_expired(index, map) != NULL) {
+        if (has_work(engine, index, map)) {
             return true;
         }
     }
@@ -313,8 +339,13 @@ void engine_step(struct search_engine *engine, struct store *store)
     collect_dirty_keys(engine, store);
     allow_work(&run, engine->step_work);
     read_backlog(&run);
-    allow_work(&run, engine->step_work / 2); /* Writes must not starve a scan. */
+    uint64_t count = 0;
     ENGINE_FOR_EACH (index, &engine->indexes) {
+        count += has_work(engine, index, &store->map);
+    }
+    /* Neither writes nor a large index may starve a scan. */
+    ENGINE_FOR_EACH (index, &engine->indexes) {
+        allow_work(&run, engine->step_work / 2 / larger(count, 1) + 1);
         index = scan_keys(&run, read_expired(&run, index));
     }
     end(&run);
@@ -348,6 +379,20 @@ static bool is_current(const struct store *store, const struct search_index *ind
            first_expired(index, &store->map) == NULL;
 }
 
+/* A script cannot wait for a scan, so it does the rest itself, unless that would take too long. */
+static struct search_index *scan_for_search(struct catch_up *run, struct search_index *index)
+{
+    allow_work(run, run->engine->step_work);
+    index = scan_keys(run, index);
+    const uint64_t work_per_key = index->work / larger(index->scan.done, 1);
+    if (is_fork(run->store) &&
+        minus(index->scan.total, index->scan.done) <= FORK_SCAN_WORK / larger(work_per_key, 1)) {
+        allow_work(run, FORK_SCAN_WORK);
+        index = scan_keys(run, index);
+    }
+    return index;
+}
+
 /* Builds an index for a fork that has defined it, or has replaced the whole database. */
 static struct search_index *build_private(struct store *fork, const struct catalog_entry *entry)
 {
@@ -359,8 +404,7 @@ static struct search_index *build_private(struct store *fork, const struct catal
     list_push(&engine->indexes, &index->link);
     struct catch_up run;
     begin(&run, engine, fork);
-    allow_work(&run, FORK_SCAN_WORK);
-    index = scan_keys(&run, index);
+    index = scan_for_search(&run, index);
     end(&run);
     return index;
 }
@@ -381,9 +425,7 @@ static struct search_index *catch_up(struct store *store, const struct catalog_e
         begin(&run, engine, store);
         allow_work(&run, is_fork(store) ? UINT64_MAX / 4 : engine->step_work);
         read_backlog(&run);
-        index = read_expired(&run, find(engine, entry));
-        allow_work(&run, is_fork(store) ? FORK_SCAN_WORK : engine->step_work);
-        index = scan_keys(&run, index);
+        index = scan_for_search(&run, read_expired(&run, find(engine, entry)));
         end(&run);
     }
     return index;
@@ -393,6 +435,14 @@ static void explain_delay(struct store *store, const struct search_index *index,
                           struct search_error *error)
 {
     char size[SIZE_TEXT];
+    if (index->state == INDEX_QUARANTINED) {
+        const struct buf *key = &index->scan.next_key;
+        search_error_set(error,
+                         "ERR indexing the key '%.*s' has crashed a server: delete that key, or "
+                         "drop the index, and please report this bug",
+                         (int)least(key->size, 100), key->size == 0 ? "" : (const char *)key->data);
+        return;
+    }
     if (index->state == INDEX_OUT_OF_MEMORY) {
         search_error_set(error,
                          "OOM the index needs more than the %s that this server has for it: add "

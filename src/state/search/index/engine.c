@@ -133,14 +133,27 @@ struct search_index *engine_abandon(struct search_engine *engine, struct search_
     return empty;
 }
 
+static bool may_recover(const struct search_engine *engine, const struct search_index *index,
+                        const struct map *map)
+{
+    if (index->state == INDEX_OUT_OF_MEMORY) {
+        const uint64_t room = engine->scan_room > 0 ? (uint64_t)engine->scan_room : 0;
+        return room / 9 * 8 >= index->memory_wanted ||
+               map->databases[0].items.weight < index->weight_then / 8 * 7;
+    }
+    const struct slice key = buf_slice(&index->scan.next_key);
+    struct slice words[2];
+    struct item item;
+    const struct raw_request subject = engine_subject(index, key, words);
+    return !engine_suspects(engine, &subject) || map_find_stored(map, 0, key, &item) == NULL;
+}
+
 void engine_retry(struct search_engine *engine, const struct map *map)
 {
-    const uint64_t room = engine->scan_room > 0 ? (uint64_t)engine->scan_room : 0;
     ENGINE_FOR_EACH (index, &engine->indexes) {
-        if (index->state == INDEX_OUT_OF_MEMORY &&
-            (room / 9 * 8 >= index->memory_wanted ||
-             map->databases[0].items.weight < index->weight_then / 8 * 7)) {
+        if (index_has_failed(index) && may_recover(engine, index, map)) {
             index->state = INDEX_SCANNING;
+            buf_done(&index->scan.next_key);
             return; /* Several indexes would compete for the same room. */
         }
     }

@@ -42,6 +42,10 @@ struct search_engine {
      * so that the node can repeat it on a fork. */
     uint64_t blocking_work;
     bool is_slow;
+
+    /* Whether an update has recently crashed a server (node/quarantine); or NULL. */
+    bool (*is_suspect)(void *context, const struct raw_request *update);
+    void *context;
 };
 
 #define ENGINE_FOR_EACH(index, list)                                                               \
@@ -75,7 +79,22 @@ void engine_drop_all(struct search_engine *engine);
 struct search_index *engine_abandon(struct search_engine *engine, struct search_index *index,
                                     const struct map *map);
 
-/* Scans such an index again if there is more memory, or less data. */
+/* Describes an update for the quarantine. The result refers to `words`. */
+static inline struct raw_request engine_subject(const struct search_index *index, struct slice key,
+                                                struct slice words[2])
+{
+    words[0] = index->schema->definition;
+    words[1] = key;
+    return (struct raw_request){.name = "an index update", .at = words, .count = 2};
+}
+
+static inline bool engine_suspects(const struct search_engine *engine,
+                                   const struct raw_request *subject)
+{
+    return engine->is_suspect != NULL && engine->is_suspect(engine->context, subject);
+}
+
+/* Scans a failed index again if the cause may be gone. */
 void engine_retry(struct search_engine *engine, const struct map *map);
 
 /* Frees a part of the dropped indexes, even if the engine is busy. Returns true if none is left. */

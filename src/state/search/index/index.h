@@ -20,6 +20,7 @@ enum index_state {
     INDEX_SCANNING, /* It lacks some of the keys that existed when it was opened. */
     INDEX_READY,
     INDEX_OUT_OF_MEMORY, /* It is empty, and is scanned again when it may fit. */
+    INDEX_QUARANTINED,   /* It is empty, because reading `scan.next_key` has crashed a server. */
 };
 
 /* How often a key could not be indexed, and the last such case. */
@@ -88,6 +89,11 @@ struct search_index {
     uint64_t memory_wanted; /* After a lack of memory: a size that did not fit, */
     uint64_t weight_then;   /* and the weight of database 0 at that time. */
 };
+
+static inline bool index_has_failed(const struct search_index *index)
+{
+    return index->state == INDEX_OUT_OF_MEMORY || index->state == INDEX_QUARANTINED;
+}
 
 /* Returns an empty index that has to be scanned. */
 struct search_index *index_new(const struct catalog_entry *entry, struct vector_pool *pool,

@@ -22,6 +22,7 @@ SCHEMA = ("FT.CREATE i ON JSON PREFIX 1 d: SCHEMA $.title AS title TEXT WEIGHT 2
           "$.body AS body TEXT $.tags AS tags TAG INDEXMISSING $.price AS price NUMERIC "
           "$.sizes AS sizes NUMERIC $.name AS name TAG $.at AS at GEO "
           "$.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2")
+UNSCORED = "=>{$weight: 0}"
 ORIGIN = ("PARAMS", 2, "origin", struct.pack("<2f", 0, 0), "DIALECT", 2)
 
 Document = dict[str, Any]
@@ -98,8 +99,9 @@ class Queries:
         low, high = sorted(random.sample(range(-26, 26), 2))
         longitude, degrees = random.choice([-180, -179, 178, 180]), random.randrange(4)
         text, holds = random.choice([
-            (f"@tags:{{{tag}|{other}}}", lambda one: {tag, other} & set(one.get("tags", []))),
-            (f"@name:{{{tag}*}}", lambda one: one.get("name", "").startswith(tag)),
+            (f"@tags:{{{tag}|{other}}}{UNSCORED}",
+             lambda one: {tag, other} & set(one.get("tags", []))),
+            (f"@name:{{{tag}*}}{UNSCORED}", lambda one: one.get("name", "").startswith(tag)),
             ("ismissing(@tags)", lambda one: "tags" not in one),
             (f"@price:[({low} {high}]", lambda one: low < one.get("price", low) <= high),
             (f"@sizes:[{low} ({high}]",
@@ -108,7 +110,7 @@ class Queries:
              lambda one: degrees_from(one, longitude) <= degrees),
             (f"@v:[VECTOR_RANGE {high - low} $origin]", lambda one: distance(one) <= high - low),
         ])
-        return text, lambda one: 0 if holds(one) else None
+        return f"({text})", lambda one: 0 if holds(one) else None
 
     def clause(self, depth: int) -> Clause:
         if depth == 0:
