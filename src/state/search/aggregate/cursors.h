@@ -12,7 +12,7 @@ struct cursors *cursors_new(uint64_t seed);
 void cursors_free(struct cursors *cursors);
 
 /* Sets the time and the memory limit of all cursors, and closes the idle ones. It is not called
- * between search_begin and search_end. */
+ * between search_begin and search_done. */
 void cursors_step(struct cursors *cursors, uint64_t now_ms, uint64_t memory_max);
 
 uint64_t cursors_memory(const struct cursors *cursors);

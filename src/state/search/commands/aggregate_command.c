@@ -146,7 +146,7 @@ static void execute_aggregate(struct store *store, struct reader *arguments, str
         }
     }
     row_queue_done(&result.rows);
-    search_end(&search);
+    search_done(&search);
     query_done(&query);
     arena_done(&plan.arena);
 }
@@ -213,7 +213,7 @@ static void execute_cursor(struct store *store, struct reader *arguments, struct
     if (search_begin_incomplete(&search, store, reader_sized(arguments), reply)) {
         (void)use_cursor(&search, slice_is_word(action, "read"), arguments);
     }
-    search_end(&search);
+    search_done(&search);
 }
 
 static const struct command_row rows[] = {

@@ -14,7 +14,7 @@ static void execute_info(struct store *store, struct reader *arguments, struct r
     if (search_begin_incomplete(&search, store, reader_sized(arguments), reply)) {
         index_info_put(store, search.index);
     }
-    search_end(&search);
+    search_done(&search);
 }
 
 static int compare_tags(const void *a, const void *b, void *context)
@@ -57,7 +57,7 @@ static void execute_tagvals(struct store *store, struct reader *arguments, struc
             put_tags(&search, field);
         }
     }
-    search_end(&search);
+    search_done(&search);
 }
 
 static const struct command_row rows[] = {

@@ -84,7 +84,7 @@ static void execute_query(struct store *store, struct reader *arguments, struct 
         query_parse(&query, text, &request.query, search.schema, search.analyzer, &search.error)) {
         answer(&search, &query, &request);
     }
-    search_end(&search);
+    search_done(&search);
     query_done(&query);
 }
 

@@ -37,7 +37,7 @@ static inline bool search_is_running(const struct search *search)
     return search->reply->status == 0 && !search_has_failed(&search->error);
 }
 
-/* Returns zeroed memory that lasts until search_end, or NULL. */
+/* Returns zeroed memory that lasts until search_done, or NULL. */
 void *search_allocate(struct search *search, size_t count, size_t size);
 
 bool search_open_document(struct search *search, uint32_t id);

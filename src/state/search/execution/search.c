@@ -74,7 +74,7 @@ bool search_begin_incomplete(struct search *search, struct store *store, struct 
     return begin(search, store, name, reply, false);
 }
 
-void search_end(struct search *search)
+void search_done(struct search *search)
 {
     struct store *store = search->store;
     for (size_t i = 0; search->distances != NULL && i < search->query_vector_count; i++) {

@@ -1,8 +1,8 @@
 /*
- * One command's use of an index. From search_begin to search_end, the index describes exactly the
+ * One command's use of an index. From search_begin to search_done, the index describes exactly the
  * command's store, and neither of them changes, even if the command pauses.
  *
- *     search_begin ─► query_parse ─► search_match ─► [search_sort] ─► read hits ─► search_end
+ *     search_begin ─► query_parse ─► search_match ─► [search_sort] ─► read hits ─► search_done
  *
  * A function that returns false has set `error`, or the status of the reply.
  */
@@ -64,7 +64,7 @@ bool search_begin_incomplete(struct search *search, struct store *store, struct 
                              struct reply *reply);
 
 /* Call it even if search_begin has failed. If `error` is set, it replaces the reply. */
-void search_end(struct search *search);
+void search_done(struct search *search);
 
 /* Counts work against the time limit, and may pause. */
 bool search_spend(struct search *search, uint64_t work);
