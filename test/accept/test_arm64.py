@@ -83,6 +83,7 @@ def run_folder(folder):
 def unit_tests_pass(env):
     del env
     run_folder("test")
+    run_folder("test/state/search/vector")
 
 
 @case(timeout=1800)
