@@ -2,6 +2,7 @@
 #include "base/assert.h"
 #include "state/tree/elements_node.h"
 #include "state/tree/large_element.h"
+#include "state/tree/wide_leaf.h"
 
 /* Asserts the invariants of a leaf, whose first key comes after the last one before it. Returns the
  * number of its elements. */
@@ -18,7 +19,9 @@ static uint64_t check_leaf(const struct elements *elements, const struct element
         *has_last = true;
     }
     CHECK(at == leaf->bytes + leaf->size);
-    CHECK(leaf->size <= RUN_SIZE_MAX || count == 1);
+    CHECK(leaf->size <= RUN_SIZE_MAX || count == 1 ||
+          (elements->has_values && !elements->has_items && leaf->size <= WIDE_LEAF_SIZE_MAX &&
+           count <= WIDE_LEAF_COUNT_MAX));
     CHECK(count == leaf->node.count);
     return count;
 }

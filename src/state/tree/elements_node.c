@@ -130,7 +130,7 @@ uint64_t run_earliest(struct slice run, bool has_values, bool has_items)
 
 /* Returns the size of the allocation for a leaf with so many bytes. It grows in steps, so that most
  * writes need no new memory. Together with the allocator's overhead it is a multiple of the step.
- * An oversized leaf never gets a second element, so it needs no spare room. */
+ * An oversized leaf rarely gets more elements, so it needs no spare room. */
 static size_t leaf_allocation(size_t size)
 {
     enum { STEP = 64, OVERSIZED_STEP = 16, OVERHEAD = 8 };

@@ -17,6 +17,7 @@
 #include "state/tree/elements_node.h"
 #include "state/tree/item_record.h"
 #include "state/tree/large_element.h"
+#include "state/tree/wide_leaf.h"
 
 enum {
     LARGE_SIZE = RUN_SIZE_MAX / 2, /* An element of more bytes gets a leaf of its own. */
@@ -54,7 +55,7 @@ static inline void own_path(struct elements *elements, struct elements_place *pa
     /* A copied node has the same children, which then have one more reference. */
     for (unsigned depth = 0; depth <= path->leaf; depth++) {
         if (path->nodes[depth]->references > 1 &&
-            !(is_insertion && depth == path->leaf &&
+            !(is_insertion && depth == path->leaf && path->nodes[depth]->count == 1 &&
               leaf_of(path->nodes[depth])->size > RUN_SIZE_MAX)) {
             elements_set_node(elements, path, depth, elements_node_own(path->nodes[depth]));
         }
@@ -337,8 +338,15 @@ static void split_leaf(struct elements *elements, struct elements_place *path,
     replace_leaf(elements, path, &parts);
 }
 
-void elements_insert(struct elements *elements, struct elements_place *place,
-                     const struct element *element)
+static bool fits_wide_leaf(const struct elements_place *place, size_t size)
+{
+    const struct elements_leaf *leaf = leaf_of(place->nodes[place->leaf]);
+    return place->leaf == 0 && leaf->node.count < WIDE_LEAF_COUNT_MAX &&
+           leaf->size + size <= WIDE_LEAF_SIZE_MAX;
+}
+
+static void insert(struct elements *elements, struct elements_place *place,
+                   const struct element *element, bool may_widen)
 {
     pause_point(element->key.size + element->value.size); /* to hash it, and for page faults */
     own_path(elements, place, true);
@@ -353,11 +361,14 @@ void elements_insert(struct elements *elements, struct elements_place *place,
     const size_t size = element_size(element, elements->has_values);
     elements->bytes += size;
     if (leaf->count > 0 && leaf_of(leaf)->size + size > RUN_SIZE_MAX) {
-        const bool is_alone = size > LARGE_SIZE || leaf_of(leaf)->size > RUN_SIZE_MAX ||
-                              is_at_edge(place, true) || is_at_edge(place, false);
-        elements->count++;
-        (is_alone ? insert_leaf : split_leaf)(elements, place, element);
-        return;
+        if (!may_widen || !fits_wide_leaf(place, size)) {
+            const bool is_alone = size > LARGE_SIZE || leaf_of(leaf)->size > RUN_SIZE_MAX ||
+                                  is_at_edge(place, true) || is_at_edge(place, false);
+            elements->count++;
+            (is_alone ? insert_leaf : split_leaf)(elements, place, element);
+            return;
+        }
+        elements_own(elements, place);
     }
     uint8_t *at = splice(elements, place, place->offset, 0, size);
     (void)element_write(at, element, elements->has_values);
@@ -365,6 +376,18 @@ void elements_insert(struct elements *elements, struct elements_place *place,
     note_value(elements, place->nodes[place->leaf], element);
     add_count(elements, place, 1);
     note_earliest(place);
+}
+
+void elements_insert(struct elements *elements, struct elements_place *place,
+                     const struct element *element)
+{
+    insert(elements, place, element, false);
+}
+
+void elements_insert_wide(struct elements *elements, struct elements_place *place,
+                          const struct element *element)
+{
+    insert(elements, place, element, true);
 }
 
 void elements_append_leaf(struct elements *elements, struct slice bytes, size_t count,
@@ -385,92 +408,6 @@ void elements_append_leaf(struct elements *elements, struct slice bytes, size_t 
 }
 
 /* ---- removing ---- */
-
-static bool is_small(const struct elements_node *node)
-{
-    return node->level == 0 ? leaf_of(node)->size < RUN_SIZE_MAX / 4
-                            : node->count < INNER_SLOTS / 4;
-}
-
-static bool can_merge(const struct elements_node *left, const struct elements_node *right)
-{
-    if (left->level == 0) {
-        return leaf_of(left)->size + leaf_of(right)->size <= RUN_SIZE_MAX / 4 * 3;
-    }
-    return left->count + right->count <= INNER_SLOTS / 4 * 3;
-}
-
-/* Moves everything from the right node into the left one. Both may be changed. Returns the left
- * one, which may have moved. */
-static struct elements_node *merge_nodes(struct elements *elements, struct elements_node *left,
-                                         struct elements_node *right)
-{
-    elements->memory -= elements_node_footprint(left);
-    if (left->level == 0) {
-        const size_t before = leaf_of(left)->size;
-        const size_t size = leaf_of(right)->size;
-        left = leaf_splice(left, before, 0, size);
-        memcpy(leaf_of(left)->bytes + before, leaf_of(right)->bytes, size);
-        left->count = (uint16_t)(left->count + right->count);
-        left->holds |= right->holds;
-    } else {
-        struct elements_node *children[INNER_SLOTS];
-        const size_t count = left->count + right->count;
-        memcpy(children, inner_of(left)->children, left->count * sizeof children[0]);
-        memcpy(&children[left->count], inner_of(right)->children,
-               right->count * sizeof children[0]);
-        const unsigned level = left->level;
-        elements_node_free(left);
-        left = inner_new(level, children, count, elements->is_sorted);
-    }
-    elements->memory += elements_node_footprint(left);
-    elements_free_node(elements, right);
-    return left;
-}
-
-/* Merges the node at this depth with a neighbour if possible. */
-static void merge(struct elements *elements, const struct elements_place *path, unsigned depth)
-{
-    struct elements_inner *parent = inner_of(path->nodes[depth - 1]);
-    const unsigned slot = path->slots[depth - 1];
-    for (unsigned left = slot == 0 ? 0 : slot - 1; left <= slot && left + 1u < parent->node.count;
-         left++) {
-        if (can_merge(parent->children[left], parent->children[left + 1])) {
-            struct elements_node *right = elements_node_own(parent->children[left + 1]);
-            parent->counts[left] += parent->counts[left + 1];
-            parent->children[left] =
-                merge_nodes(elements, elements_node_own(parent->children[left]), right);
-            if (has_earliest(&parent->node)) {
-                parent->earliest[left] = node_earliest(parent->children[left]);
-            }
-            inner_remove(parent, left + 1);
-            return;
-        }
-    }
-}
-
-void elements_tidy_path(struct elements *elements, struct elements_place *path)
-{
-    for (unsigned depth = path->leaf; depth > 0; depth--) {
-        struct elements_node *node = path->nodes[depth];
-        if (node->count == 0) {
-            inner_remove(inner_of(path->nodes[depth - 1]), path->slots[depth - 1]);
-            elements_free_node(elements, node);
-        } else if (is_small(node)) {
-            merge(elements, path, depth);
-        } else {
-            break;
-        }
-    }
-    while (elements->root->level > 0 && elements->root->count <= 1) {
-        struct elements_node *root = elements->root;
-        elements->root = root->count == 1
-                             ? inner_of(root)->children[0]
-                             : leaf_new(slice_of(NULL, 0), 0, root->holds & HOLDS_ITEMS);
-        elements->memory += root->count == 1 ? 0 : elements_node_footprint(elements->root);
-        elements_free_node(elements, root);
-    }
-}
 
 /* Removes elements from the place on, at most `count` and those of one leaf. Returns how many. */
 static uint64_t remove_from_leaf(struct elements *elements, struct elements_place *place,
@@ -550,7 +487,8 @@ void elements_set_value_until(struct elements *elements, struct elements_place *
                                   .expires_ms = expires_ms,
                                   .is_large = value.is_large};
     const size_t size = element_size(&after, elements->has_values);
-    if (bytes.size - old_size + size > RUN_SIZE_MAX && place->nodes[place->leaf]->count > 1) {
+    const size_t size_max = bytes.size > RUN_SIZE_MAX ? WIDE_LEAF_SIZE_MAX : RUN_SIZE_MAX;
+    if (bytes.size - old_size + size > size_max && place->nodes[place->leaf]->count > 1) {
         insert_again(elements, place, &after);
         return;
     }

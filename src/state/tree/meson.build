@@ -3,6 +3,7 @@ tree_sources = files(
     'elements_check.c',
     'elements_diff.c',
     'elements_digest.c',
+    'elements_merge.c',
     'elements_node.c',
     'elements_pack.c',
     'elements_words.c',

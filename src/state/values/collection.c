@@ -5,6 +5,7 @@
 #include "state/values/collection.h"
 
 #include "base/assert.h"
+#include "state/tree/wide_leaf.h"
 #include "state/values/element_value.h"
 #include "state/values/map.h"
 #include "state/values/string_value.h"
@@ -321,7 +322,8 @@ static bool append(struct collection *collection, struct elements *elements,
     if (shape_of(collection)->second_tree == SECOND_TREE_INDEX) {
         return value_kinds[collection->type]->append(collection, element);
     }
-    elements_insert(elements, &place, element);
+    (collection->type == TYPE_HASH ? elements_insert_wide : elements_insert)(elements, &place,
+                                                                             element);
     return true;
 }
 

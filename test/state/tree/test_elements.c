@@ -6,6 +6,7 @@
 #include "base/prng.h"
 #include "base/relocation.h"
 #include "state/tree/elements.h"
+#include "state/tree/wide_leaf.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -108,6 +109,7 @@ struct test {
     struct elements elements;
     struct model *model;
     struct elements_garbage garbage;
+    bool may_widen;
     uint8_t key[ELEMENT_SIZE_MAX];
     uint8_t value[ELEMENT_SIZE_MAX];
 };
@@ -167,7 +169,7 @@ static void change(struct test *test, bool grows, bool may_expire)
         model_remove(model, at);
         model_insert(model, at, &element);
     } else if (model->count < ELEMENTS_MAX) {
-        elements_insert(elements, &place, &element);
+        (test->may_widen ? elements_insert_wide : elements_insert)(elements, &place, &element);
         model_insert(model, at, &element);
     }
 }
@@ -272,6 +274,37 @@ static void fields_with_values_behave_as_an_array(void **state)
 {
     (void)state;
     behaves_as_an_array(1, true, true);
+}
+
+/* Each tree begins with one long field, and most outgrow their wide leaf. */
+static void wide_leaves_behave_as_an_array(void **state)
+{
+    (void)state;
+    struct test *test = memory_new(1, sizeof *test);
+    test->model = memory_new(1, sizeof *test->model);
+    test->may_widen = true;
+    prng_init(&test->prng, 4);
+    for (size_t size = 500; size < ELEMENT_SIZE_MAX; size += 20) {
+        test->elements =
+            (struct elements){.is_sorted = true, .has_values = true, .has_digest = true};
+        const struct element field = {.key = slice_of_string("b"),
+                                      .value = slice_of(test->value, size)};
+        assert_true(elements_put(&test->elements, field.key, field.value));
+        model_insert(test->model, 0, &field);
+        for (unsigned i = 0; i < 100 || test->model->count > 0; i++) {
+            const struct elements frozen = test->elements;
+            elements_share(frozen.root);
+            change(test, i < 100, true);
+            elements_check(&frozen);
+            free_elements(test, &frozen);
+            elements_check(&test->elements);
+            expect_equal(&test->elements, test->model);
+            assert_true(i > 0 || test->elements.memory < test->elements.bytes + 100);
+        }
+        free_elements(test, &test->elements);
+    }
+    free(test->model);
+    free(test);
 }
 
 static void members_behave_as_an_array(void **state)
@@ -392,6 +425,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(fields_with_values_behave_as_an_array),
+        cmocka_unit_test(wide_leaves_behave_as_an_array),
         cmocka_unit_test(members_behave_as_an_array),
         cmocka_unit_test(a_list_behaves_as_an_array),
         cmocka_unit_test(a_run_is_read_in_place_and_copied_by_the_first_write),

@@ -2,6 +2,7 @@
 
 #include "state/commands/arguments.h"
 #include "state/commands/large/large_elements.h"
+#include "state/tree/wide_leaf.h"
 #include "state/values/element_value.h"
 
 bool hash_put(struct collection *hash, struct slice field, struct element_value value,
@@ -9,11 +10,11 @@ bool hash_put(struct collection *hash, struct slice field, struct element_value 
 {
     struct elements_place place;
     if (!elements_find(&hash->elements, field, &place)) {
-        elements_insert(&hash->elements, &place,
-                        &(struct element){.key = field,
-                                          .value = value.bytes,
-                                          .expires_ms = expires_ms,
-                                          .is_large = value.is_large});
+        elements_insert_wide(&hash->elements, &place,
+                             &(struct element){.key = field,
+                                               .value = value.bytes,
+                                               .expires_ms = expires_ms,
+                                               .is_large = value.is_large});
         return true;
     }
     struct element before = {.expires_ms = 0};
