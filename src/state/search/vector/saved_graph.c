@@ -303,10 +303,22 @@ static bool load_links(struct graph_transfer *load, struct reader *reader)
     return true;
 }
 
+static bool load_next(struct graph_transfer *load, struct reader *reader)
+{
+    switch (load->phase) {
+    case HEADER:
+        return load_header(load, reader);
+    case FINGERPRINTS:
+        return load_fingerprint(load, reader);
+    case LINKS:
+        return load_links(load, reader);
+    default:
+        return false;
+    }
+}
+
 size_t graph_load_block(struct graph_transfer *load, struct slice bytes)
 {
-    static bool (*const loaders[])(struct graph_transfer *, struct reader *) = {
-        [HEADER] = load_header, [FINGERPRINTS] = load_fingerprint, [LINKS] = load_links};
     CHECK(load->phase >= HEADER && load->phase <= LINKS);
     struct reader block = reader_of(bytes);
     const uint64_t checksum = reader_u64(&block);
@@ -315,7 +327,7 @@ size_t graph_load_block(struct graph_transfer *load, struct slice bytes)
                     checksum == hash_bytes_seeded(payload.data, payload.size, load->checksum);
     load->checksum = checksum;
     for (struct reader reader = reader_of(payload); is_valid && reader.left > 0;) {
-        is_valid = load->phase <= LINKS && loaders[load->phase](load, &reader) && !reader.failed;
+        is_valid = load_next(load, &reader) && !reader.failed;
     }
     if (!is_valid) {
         enter(load, REJECTING);
