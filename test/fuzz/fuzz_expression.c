@@ -13,8 +13,8 @@ struct limited_evaluation {
 
 static bool on_property(struct formula_scope *scope, struct slice name, size_t *ret_column)
 {
-    static const char initials[] = "snmxa";
-    const char *initial = memchr(initials, name.data[0], strlen(initials));
+    static const char initials[] = {'s', 'n', 'm', 'x', 'a'};
+    const char *initial = memchr(initials, name.data[0], sizeof initials);
     if (initial == NULL) {
         return search_fail(scope->error, "no such property");
     }

@@ -53,8 +53,8 @@ static bool on_normalized(struct row_step *step, struct aggregation *aggregation
 
 static bool set_number(const struct loader *loader, struct aggregation *aggregation, double number)
 {
-    aggregation->row[loader->column] =
-        isnan(number) ? (struct datum){.kind = DATUM_ABSENT} : datum_number(number);
+    const struct datum absent = {.kind = DATUM_ABSENT};
+    aggregation->row[loader->column] = isnan(number) ? absent : datum_number(number);
     return true;
 }
 

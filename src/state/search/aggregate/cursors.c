@@ -8,6 +8,8 @@
 
 #include <stdlib.h>
 
+enum { FIRST_MEMORY_MAX = 1024 * 1024 }; /* until the first step */
+
 struct cursors {
     struct cursor *open;
     size_t count;
@@ -19,6 +21,7 @@ struct cursors {
 struct cursors *cursors_new(uint64_t seed)
 {
     struct cursors *cursors = memory_new(1, sizeof *cursors);
+    cursors->memory_max = FIRST_MEMORY_MAX;
     prng_init(&cursors->ids, seed);
     return cursors;
 }

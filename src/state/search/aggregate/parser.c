@@ -193,8 +193,8 @@ static struct formula *parse_call(struct parser *parser, struct slice name)
         search_error_set(parser->scope->error, "Unknown function name '%.*s'", SLICE_ARGS(name));
         return NULL;
     }
-    struct formula *call =
-        add(parser, (struct formula){.kind = FORMULA_CALL, .call = {function, 0}});
+    struct formula *call = add(parser, (struct formula){.kind = FORMULA_CALL});
+    call->call.function = function;
     struct formula **link = &call->operand;
     while (!take(parser, ')')) {
         if (call->call.count++ > 0 && !take(parser, ',')) {

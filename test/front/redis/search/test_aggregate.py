@@ -184,7 +184,7 @@ def reducers_and_sorting_match_a_model_on_every_server(env: Environment) -> None
     chance = random.Random(2)
     documents = [(f"k{key:03}", key % 7, chance.randrange(-40, 40)) for key in range(600)]
     succeed(client, "FT.CREATE i SCHEMA g NUMERIC n NUMERIC",
-            *("HSET %s g %d n %d" % document for document in chance.sample(documents, 600)))
+            *(f"HSET {key} g {g} n {n}" for key, g, n in chance.sample(documents, 600)))
     models: dict[str, Any] = {
         "COUNT 0": len, "SUM 1 n": sum, "MIN 1 n": min, "MAX 1 n": max, "AVG 1 n": statistics.mean,
         "STDDEV 1 n": statistics.stdev, "QUANTILE 2 n 0.5": statistics.median_low,
