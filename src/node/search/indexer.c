@@ -13,8 +13,8 @@
 
 enum {
     BACKLOG_MIN = LIMIT(4 * 1024, 64),
-    BACKLOG_MAX = LIMIT(4 * 1024 * 1024, 1024), /* while a slow search has the engine */
-    BLOCKING_TURNS = 6,                         /* for which a search may block other commands */
+    BACKLOG_MAX = LIMIT(64 * 1024 * 1024, 1024), /* while a slow search has the engine */
+    BLOCKING_TURNS = 6,                          /* for which a search may block other commands */
     CURSOR_SHARES = 4,
     ROOM_WAIT_MS = 10 * 1000,
     RETRY_MS = 1000,
