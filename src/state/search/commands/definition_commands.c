@@ -183,12 +183,15 @@ static void drop_index(struct change *change, struct reader arguments, struct re
     const struct slice option = reader_sized(&arguments);
     const bool deletes =
         option.size == 0 ? has_variant(store, DELETES_BY_DEFAULT) : slice_is_word(option, "dd");
-    const bool is_done = has_variant(store, IS_IDEMPOTENT) && !exists(change, CATALOG_INDEX) &&
-                         !exists(change, CATALOG_ALIAS);
+    const bool is_missing = !exists(change, CATALOG_INDEX) && !exists(change, CATALOG_ALIAS);
     if (arguments.left > 0 ||
         (option.size > 0 && !slice_is_one_of(option, "dd keepdocs _forcekeepdocs"))) {
         search_error_set(&change->error, "Unknown argument: the syntax is %s", store->row->syntax);
-    } else if (!is_done && open_index(change, change->name, deletes ? KEY_READ_WRITE : KEY_READ) &&
+    } else if (is_missing && !has_variant(store, IS_IDEMPOTENT)) {
+        /* Redis OM for Node drops an index before it creates one, and compares the whole text. */
+        search_error_set(&change->error, "Unknown Index name");
+    } else if (!is_missing &&
+               open_index(change, change->name, deletes ? KEY_READ_WRITE : KEY_READ) &&
                (!deletes || drop_documents(store, change->schema, reply))) {
         catalog_remove(&store->map, CATALOG_INDEX, change->index);
     }

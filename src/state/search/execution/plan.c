@@ -45,6 +45,11 @@ static bool expand(struct search *search, struct plan *plan, uint32_t space)
          (entry = sorted_list_next(order, 2, &place)) != NULL && entry[0] <= last;) {
         const struct term *term = term_at(search->index, (uint32_t)entry[1]);
         uint64_t work = VISITED_TERM_WORK;
+        /* A wildcard may take quadratic time, which counts in advance so that TIMEOUT applies. */
+        if (pattern->form == TERM_WILDCARD &&
+            !search_spend(search, (uint64_t)term->size * pattern->text.size)) {
+            return false;
+        }
         const bool matches = term_pattern_matches(pattern, term_text(term), &work);
         if (!search_spend(search, work) || (matches && !add_term(search, plan, term))) {
             return false;

@@ -110,7 +110,7 @@ static bool score_apart(struct search *search, const struct plan *plan, struct s
 static bool add_scores(struct search *search, const struct plan *plan, struct scoring scoring)
 {
     const bool is_dismax = search->query->scorer == SCORER_DISMAX;
-    scoring.weight *= plan->clause->weight;
+    scoring.weight = fmin(scoring.weight * plan->clause->weight, 1e100); /* Scores stay finite. */
     scoring.all_match = scoring.all_match && plan->clause->kind == CLAUSE_AND;
     for (size_t i = 0; i < plan->term_count && search_is_running(search); i++) {
         struct term_join join = {

@@ -114,6 +114,7 @@ def an_alias_lasts_as_long_as_its_index(env: Environment) -> None:
     expect_error(client, "FT.ALIASUPDATE a missing", "no such index")
     expect_equal([fields_of(client, name) for name in "abi"], ["one", "two", "one"])
     succeed(client, "FT.DROPINDEX a")
+    expect_equal(client.ask("FT.DROPINDEX", "a"), b"Unknown Index name")
     expect_equal([fields_of(client, name) for name in "bi"], ["two", "two"])
     for name in "ac":
         expect_error(client, "FT.ALIASDEL " + name, "does not exist")
