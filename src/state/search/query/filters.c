@@ -99,8 +99,10 @@ struct clause *query_parse_comparison(struct query_parser *parser, const struct 
     const struct slice comparison = parser_take_term(parser);
     const uint8_t sign = comparison.data[0];
     const struct bound bound = {query_parse_number(parser), comparison.size == 1};
-    const struct bound low = sign == '<' ? (struct bound){.number = -INFINITY} : bound;
-    const struct bound high = sign == '>' ? (struct bound){.number = INFINITY} : bound;
+    const struct bound lowest = {.number = -INFINITY};
+    const struct bound highest = {.number = INFINITY};
+    const struct bound low = sign == '<' ? lowest : bound;
+    const struct bound high = sign == '>' ? highest : bound;
     struct clause *range = new_range(parser, name, low, high);
     return sign == '!' ? clause_around(parser, CLAUSE_NOT, range) : range;
 }

@@ -266,7 +266,8 @@ static void put_sort_key(struct results *results, size_t hit)
     if (!isnan(number)) {
         char digits[DOUBLE_TEXT_SIZE_MAX];
         buf_put_u8(&key, '#');
-        buf_append(&key, digits, number_format_double(number, digits));
+        const size_t size = number_format_double(number, digits);
+        buf_append(&key, digits, size);
     }
     if (key.size > 0) {
         put_bytes(results, buf_slice(&key));
