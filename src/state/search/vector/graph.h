@@ -119,7 +119,7 @@ static inline void graph_write_links(const struct graph *graph, uint32_t slot, u
 static inline void graph_clear_links(const struct graph *graph, uint32_t slot)
 {
     for (unsigned level = 0; level <= graph_record(graph, slot)->level; level++) {
-        graph_write_links(graph, slot, level, NULL, 0);
+        graph_write_links(graph, slot, level, &NO_SLOT, 0);
     }
 }
 

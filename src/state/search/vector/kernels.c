@@ -76,6 +76,6 @@ size_t kernels_supported(const struct kernels *ret_sets[KERNEL_SETS_MAX])
 
 const struct kernels *kernels_fastest(void)
 {
-    const struct kernels *sets[KERNEL_SETS_MAX];
+    const struct kernels *sets[KERNEL_SETS_MAX] = {0};
     return sets[kernels_supported(sets) - 1];
 }

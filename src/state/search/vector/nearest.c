@@ -138,7 +138,7 @@ static void scan_samples(struct finder *finder)
 
 static void scan_chunk(struct finder *finder, size_t chunk, uint64_t mask)
 {
-    uint32_t slots[CHUNK_SLOTS];
+    uint32_t slots[CHUNK_SLOTS] = {0};
     size_t count = 0;
     while (mask != 0) {
         const uint32_t slot = take_slot(chunk, &mask);
@@ -167,7 +167,7 @@ static void scan_documents(struct finder *finder)
     const struct vector_search *search = finder->search;
     const struct vector_index *index = finder->index;
     for (size_t at = 0; at < search->filter_count && spend(finder, CHUNK_SLOTS, 0);) {
-        uint32_t slots[CHUNK_SLOTS];
+        uint32_t slots[CHUNK_SLOTS] = {0};
         size_t count = 0;
         for (const size_t end = least(at + CHUNK_SLOTS, search->filter_count); at < end; at++) {
             const uint32_t document = search->filter[at];
@@ -212,7 +212,7 @@ static uint64_t scan_cost(const struct finder *finder)
 static uint64_t expansions(const struct finder *finder, uint64_t ef)
 {
     const struct slots *slots = &finder->index->slots;
-    return ef * (slots->live + slots->deleted) / scan_cost(finder);
+    return ef * (slots->live + slots->deleted) / larger(scan_cost(finder), 1);
 }
 
 static bool is_walk_cheaper(const struct finder *finder, uint64_t ef)
@@ -252,7 +252,7 @@ static enum walk_result run_walk(struct finder *finder, struct walk *walk)
         return WALK_FAILED;
     }
     for (size_t at = 0; at < walk->found.count;) {
-        uint32_t slots[CHUNK_SLOTS];
+        uint32_t slots[CHUNK_SLOTS] = {0};
         size_t count = 0;
         while (at < walk->found.count && count < CHUNK_SLOTS) {
             slots[count++] = rank_id(~walk->found.at[at++]);

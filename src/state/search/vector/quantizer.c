@@ -70,7 +70,7 @@ static double measure_sample(struct quantizer *quantizer, const uint8_t *const s
     }
     double magnitude = 0;
     for (size_t dimension = 0; dimension < options->dimensions; dimension++) {
-        double sorted[COUNT];
+        double sorted[COUNT] = {0};
         for (size_t i = 0; i < COUNT; i++) {
             double number;
             vector_get(options->type, sample[i], dimension, 1, &number);

@@ -226,23 +226,25 @@ static bool tidy_chunk(struct vector_index *index)
 
 static bool free_dropped(struct vector_pool *pool)
 {
-    if (list_empty(&pool->dropped)) {
+    struct list *node = list_pop(&pool->dropped);
+    if (node == NULL) {
         return false;
     }
-    struct vector_index *index = CONTAINER_OF(pool->dropped.next, struct vector_index, node);
+    struct vector_index *index = CONTAINER_OF(node, struct vector_index, node);
     if (index->is_held) {
+        list_push(&pool->dropped, node);
         return false;
     }
     pool->memory -= vector_index_figures(index).memory;
     for (size_t left = 4 * chunks_per_step(index); left > 0; left--) {
         vector_index_shrink(index);
         if (index->slots.graph.slot_count == 0) {
-            list_pop(&pool->dropped);
             free(index);
             return true;
         }
     }
     pool->memory += vector_index_figures(index).memory;
+    list_push(&pool->dropped, node);
     return true;
 }
 

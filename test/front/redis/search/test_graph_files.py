@@ -46,9 +46,9 @@ def expect_searchable(server: Server, offset: int = 0) -> None:
 
     with connect(server) as client:
         wait_until(is_linked, 30, "all vectors are linked")
-        for i in range(20):
+        for key in range(20):
             expect_equal(client.ask("FT.SEARCH", "i", "*=>[KNN 1 @v $q]", "NOCONTENT", "PARAMS", 2,
-                                    "q", vector(offset + i), "DIALECT", 2), [1, b"k%d" % i])
+                                    "q", vector(offset + key), "DIALECT", 2), [1, b"k%d" % key])
 
 
 def wait_saved(server: Server, count: int = 1) -> None:
