@@ -6,6 +6,7 @@
 #include "base/prefault.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"
+#include "state/commands/executor/fork_notes.h"
 #include "state/commands/operations.h"
 #include "state/machine/kv.h"
 #include "state/scripts/script.h"
@@ -195,6 +196,27 @@ static bool execute(struct execution *execution, struct command_iterator *parts)
     return true;
 }
 
+/* A write on a fork is copied into the keys, the effects and the log. Gives the fork a refusal if
+ * the next part is a write, and its copies would leave no memory to log the effects. */
+static bool has_memory_for_next(const struct execution *execution, struct command_iterator parts)
+{
+    enum { WRITE_COPIES = 3, UNCHECKED_SIZE = 2 * 1024 * 1024 };
+    const struct lua_limit *limit = &execution->interpreter->limit;
+    struct kv *fork = execution->state->kv;
+    struct slice part;
+    CHECK(command_next_encoded(&parts, &part));
+    const size_t needed = WRITE_COPIES * part.size + kv_fork_effects(fork).size;
+    if (needed <= UNCHECKED_SIZE || script_is_request(part) || !operation_is_write(part.data[0]) ||
+        limit->get == NULL || needed <= limit->get(limit->context, 0, needed)) {
+        return true;
+    }
+    struct store *store = kv_store(fork);
+    const size_t wanted = needed + WRITE_COPIES * command_iterator_rest(&parts).size;
+    store->notes->refusal = (struct reply){
+        .status = wanted <= store->budget.evictable ? KV_ERR_BUSY : KV_ERR_FULL, .count = wanted};
+    return false;
+}
+
 /* Returns false if the transaction has failed half way, so that its changes must not be logged. */
 static bool run_transaction(struct execution *execution, struct slice request)
 {
@@ -207,7 +229,7 @@ static bool run_transaction(struct execution *execution, struct slice request)
     int status = 0;
     while (!command_iterator_is_done(&parts) && status == 0) {
         const size_t at = replies->size;
-        if (!execute(execution, &parts)) {
+        if (has_memory_for_next(execution, parts) && !execute(execution, &parts)) {
             buf_append(&stopped, replies->data + at, replies->size - at);
             number = reader_count_sized(parts_of(request)) -
                      command_batch_count(command_iterator_rest(&parts)) - 1;
