@@ -136,7 +136,7 @@ static void execute_aggregate(struct store *store, struct reader *arguments, str
     struct aggregate_result result = {0};
     if (search_begin(&search, store, name, reply) &&
         aggregate_plan_parse(&plan, *arguments, &search.error) &&
-        query_parse(&query, text, &plan.options, search.schema, search.analyzer, &search.error) &&
+        search_parse(&search, &query, text, &plan.options) &&
         aggregation_run(&search, &query, &plan, &result)) {
         if (plan.has_cursor) {
             open_cursor(&search, &plan, &result);

@@ -81,7 +81,7 @@ static void execute_query(struct store *store, struct reader *arguments, struct 
     struct search_request request = {.count = 10, .has_content = true};
     struct query query = {0};
     if (search_begin(&search, store, name, reply) && take_options(&search, &request, arguments) &&
-        query_parse(&query, text, &request.query, search.schema, search.analyzer, &search.error)) {
+        search_parse(&search, &query, text, &request.query)) {
         answer(&search, &query, &request);
     }
     search_done(&search);

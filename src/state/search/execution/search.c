@@ -135,6 +135,20 @@ void *search_allocate(struct search *search, size_t count, size_t size)
     return search_reserve(search, count * size) ? arena_new(&search->arena, count, size) : NULL;
 }
 
+bool search_parse(struct search *search, struct query *query, struct slice text,
+                  const struct query_options *options)
+{
+    enum { TEXT_COPIES = 3 };
+    const uint64_t clauses = least((text.size + options->keys.left) / 2, QUERY_CLAUSES_MAX);
+    const uint64_t size = clauses * sizeof(struct clause) +
+                          TEXT_COPIES * least(text.size + options->parameters.left, QUERY_SIZE_MAX);
+    const bool is_parsed =
+        search_reserve(search, size) &&
+        query_parse(query, text, options, search->schema, search->analyzer, &search->error);
+    search_release(search, size);
+    return is_parsed && search_reserve(search, query->arena.memory);
+}
+
 /* ---- hits ---- */
 
 bool search_match(struct search *search, const struct query *query, bool needs_scores)

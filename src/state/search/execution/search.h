@@ -2,14 +2,14 @@
  * One command's use of an index. From search_begin to search_done, the index describes exactly the
  * command's store, and neither of them changes, even if the command pauses.
  *
- *     search_begin ─► query_parse ─► search_match ─► [search_sort] ─► read hits ─► search_done
+ *     search_begin ─► search_parse ─► search_match ─► [search_sort] ─► read hits ─► search_done
  *
  * A function that returns false has set `error`, or the status of the reply.
  */
 #ifndef STATE_SEARCH_EXECUTION_SEARCH_H
 #define STATE_SEARCH_EXECUTION_SEARCH_H
 
-#include "state/search/query/query.h"
+#include "state/search/query/request.h"
 
 struct analyzer;
 struct search_index;
@@ -72,6 +72,10 @@ bool search_spend(struct search *search, uint64_t work);
 /* Counts scratch memory, before it is allocated and after it is freed. */
 bool search_reserve(struct search *search, uint64_t size);
 void search_release(struct search *search, uint64_t size);
+
+/* As query_parse, within the search's memory. */
+bool search_parse(struct search *search, struct query *query, struct slice text,
+                  const struct query_options *options);
 
 /* Finds all hits, in an order that differs between servers. The query must outlive their use. */
 bool search_match(struct search *search, const struct query *query, bool needs_scores);

@@ -174,7 +174,7 @@ static void read_backlog(struct catch_up *run)
     for (struct slice last = {0}; keys.left > 0 && may_continue(run);) {
         const struct slice key = reader_sized(&keys);
         const bool is_skipped = (last.data != NULL && slice_equal(key, last)) ||
-                                (MUTATION(skip_dirty_key) && run->store->index % 64 == 0);
+                                (MUTATION(skip_dirty_key) && run->store->index % 8 == 0);
         uint64_t work = PREFIX_WORK;
         ENGINE_FOR_EACH (index, &engine->indexes) {
             work += PREFIX_WORK * index->schema->prefix_count;
