@@ -273,6 +273,7 @@ static void put_upload(struct script_state *state, struct slice effects, struct 
 {
     uint32_t count = 0;
     uint32_t level = 0;
+    (void)buf_reserve(&state->upload_bytes, effects.size + effects.size / 128); /* with headers */
     for (struct reader batches = reader_of(effects); batches.left > 0; count++) {
         const struct command batch = command_batch(reader_sized(&batches), true);
         const uint32_t needed = command_level(&batch);

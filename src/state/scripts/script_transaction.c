@@ -196,18 +196,19 @@ static bool execute(struct execution *execution, struct command_iterator *parts)
     return true;
 }
 
-/* A write on a fork is copied into the keys, the effects and the log. Gives the fork a refusal if
- * the next part is a write, and its copies would leave no memory to log the effects. */
-static bool has_memory_for_next(const struct execution *execution, struct command_iterator parts)
+/* Whether there is memory to log the effects so far, and for the next part if that is a write,
+ * which is copied into the keys, the effects and the log. Otherwise gives the fork a refusal. */
+static bool has_memory_to_log(const struct execution *execution, struct command_iterator parts)
 {
     enum { WRITE_COPIES = 3, UNCHECKED_SIZE = 2 * 1024 * 1024 };
     const struct lua_limit *limit = &execution->interpreter->limit;
     struct kv *fork = execution->state->kv;
     struct slice part;
-    CHECK(command_next_encoded(&parts, &part));
-    const size_t needed = WRITE_COPIES * part.size + kv_fork_effects(fork).size;
-    if (needed <= UNCHECKED_SIZE || script_is_request(part) || !operation_is_write(part.data[0]) ||
-        limit->get == NULL || needed <= limit->get(limit->context, 0, needed)) {
+    const bool is_write = command_next_encoded(&parts, &part) && !script_is_request(part) &&
+                          operation_is_write(part.data[0]);
+    const size_t needed = (is_write ? WRITE_COPIES * part.size : 0) + kv_fork_effects(fork).size;
+    if (needed <= UNCHECKED_SIZE || limit->get == NULL ||
+        needed <= limit->get(limit->context, 0, needed)) {
         return true;
     }
     struct store *store = kv_store(fork);
@@ -226,17 +227,17 @@ static bool run_transaction(struct execution *execution, struct slice request)
     struct command_iterator parts = transaction_parts(request);
     struct buf stopped = {0};
     size_t number = 0;
-    int status = 0;
+    int status = has_memory_to_log(execution, parts) ? 0 : kv_fork_refusal(state->kv)->status;
     while (!command_iterator_is_done(&parts) && status == 0) {
         const size_t at = replies->size;
-        if (has_memory_for_next(execution, parts) && !execute(execution, &parts)) {
+        if (!execute(execution, &parts)) {
             buf_append(&stopped, replies->data + at, replies->size - at);
             number = reader_count_sized(parts_of(request)) -
                      command_batch_count(command_iterator_rest(&parts)) - 1;
             status = KV_ERR_REFUSED;
         } else if (execution->lacks_upload) {
             status = KV_ERR_UPLOAD_GONE;
-        } else if (kv_fork_refusal(state->kv) != NULL) {
+        } else if (kv_fork_refusal(state->kv) != NULL || !has_memory_to_log(execution, parts)) {
             status = kv_fork_refusal(state->kv)->status;
         } else if (!script_time_check(state, 0)) {
             status = KV_ERR_TOO_MUCH_WORK;
