@@ -28,8 +28,8 @@ TABLES = """
     CREATE VIRTUAL TABLE words USING fts5(body, content=d, content_rowid=id, tokenize=porter);
     INSERT INTO words (words) VALUES ('rebuild'); INSERT INTO words (words) VALUES ('optimize');
     ANALYZE"""
-RANKED = """SELECT d.* FROM (SELECT rowid FROM words WHERE words MATCH ? ORDER BY rank LIMIT 10) AS r
-    JOIN d ON d.id = r.rowid"""
+RANKED = """SELECT d.* FROM (SELECT rowid FROM words WHERE words MATCH ? ORDER BY rank LIMIT 10)
+    AS ranked JOIN d ON d.id = ranked.rowid"""
 
 # The arguments of FT.SEARCH, the SQL for the count and for the documents, and its parameters.
 Query = tuple[list[str], str, str, tuple[Any, ...]]
