@@ -234,7 +234,7 @@ def a_full_cluster_accepts_writes_again(env: Environment) -> None:
         health, info, delete, compact, trim, clients, limit = site.procedure(
             "MEMORY.md", "Writes fail with OOM")
         fill()
-        expect_equal(len(site.paste(info).splitlines()), 4, "fields")
+        expect_equal(len(site.paste(info).splitlines()), 5, "fields")
         expect("tot-mem=" in site.paste(clients), "the list of clients")
         expect(admin.ask("XLEN", "changes") > 10_500, "the stream is long")
         site.paste(trim)
