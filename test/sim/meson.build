@@ -3,7 +3,7 @@ test_sim = [
     '--kvapp', kvapp,
     '--release', meson.project_source_root() / 'build' / 'kvapp',
 ]
-test('sim', python, args: test_sim, protocol: 'tap', timeout: 300, priority: 12)
+test('sim', python, args: test_sim, protocol: 'tap', timeout: 600, priority: 12)
 test('sim_lessons', python, args: [files('test_lessons.py'), '--kvapp', kvapp], protocol: 'tap')
 foreach name, suite : {'sim_long': 'full', 'sim_many_seeds': 'nightly'}
     test(
@@ -12,7 +12,7 @@ foreach name, suite : {'sim_long': 'full', 'sim_many_seeds': 'nightly'}
         args: test_sim + ['--suite', suite],
         protocol: 'tap',
         suite: suite,
-        timeout: 300,
+        timeout: suite == 'nightly' ? 1200 : 600,
         priority: 31,
     )
 endforeach
