@@ -116,7 +116,7 @@ def times_that_overflow_are_refused_and_keep_the_key(env):
 @case()
 def info_selects_sections_as_redis(env):
     redis = differential.RedisServer(env.ports.take(), env.folder)
-    own = {b"# Raft", b"# Kvapp", b"# Etcd", b"# Migration"}
+    own = {b"# Raft", b"# Kvapp", b"# Etcd", b"# Migration", b"# Search"}
     address = env.cluster(size=1).wait_leader().client_address
     try:
         for words in ([], ["default"], ["ALL"], ["everything"], ["cpu", "Server"], ["nosuch"],

@@ -115,13 +115,14 @@ class Queries:
     def clause(self, depth: int) -> Clause:
         if depth == 0:
             return random.choice([self.text, self.condition])()
-        (a, first), (b, second) = self.clause(depth - 1), self.clause(random.randrange(depth))
+        left, first = self.clause(depth - 1)
+        right, second = self.clause(random.randrange(depth))
         text, combine = random.choice([
-            (f"({a} {b})", lambda x, y: None if x is None or y is None else x + y),
-            (f"({a} | {b})", lambda x, y: y if x is None else x + (y or 0)),
-            (f"({a} -{b})", lambda x, y: x if y is None else None),
-            (f"({a} | -{b})", lambda x, y: (x or 0) if y is None else x),
-            (f"({a} ~{b})", lambda x, y: None if x is None else x + (y or 0)),
+            (f"({left} {right})", lambda x, y: None if x is None or y is None else x + y),
+            (f"({left} | {right})", lambda x, y: y if x is None else x + (y or 0)),
+            (f"({left} -{right})", lambda x, y: x if y is None else None),
+            (f"({left} | -{right})", lambda x, y: (x or 0) if y is None else x),
+            (f"({left} ~{right})", lambda x, y: None if x is None else x + (y or 0)),
         ])
         return text, lambda one: combine(first(one), second(one))
 
