@@ -6,16 +6,20 @@
 #define BASE_PREFAULT_H
 
 #include "base/bytes.h"
+#include "base/memory.h"
 #include "base/pause.h"
 
 enum { PREFAULT_SIZE_MIN = 4 * 1024 * 1024 };
 
-/* Touches each page of a large block, whose content becomes undefined. May pause. */
+/* Touches each page of a large block, whose content becomes undefined. May pause. The kernel
+ * charges for a page only now, so a reading of the memory account during a pause misses the later
+ * pages unless they are counted again. */
 static inline void prefault(void *block, size_t size)
 {
     enum { PAGE_BYTES = 4096, PAGE_WORK = 2000 };
     for (size_t at = 0; size >= PREFAULT_SIZE_MIN && at < size; at += PAGE_BYTES) {
         ((volatile uint8_t *)block)[at] = 0;
+        memory_add_to_count(PAGE_BYTES);
         pause_point(PAGE_WORK);
     }
 }

@@ -532,6 +532,16 @@ def stalled_clients_are_named_and_disconnected(env: Environment) -> None:
 
 
 @case(timeout=60)
+def a_string_that_fits_only_once_is_not_copied(env: Environment) -> None:
+    """Lua copies the buffer of string.rep, whose pages are touched over several turns."""
+    with full_cache(env, 1, False) as cache:
+        for megabytes in 64, 70, 80:
+            reply = cache.ask("EVAL", f"return #string.rep('x', {megabytes}e6)", 0)
+            expect(isinstance(reply, resp.Error) and b"memory" in reply, "the error", reply)
+        expect_equal(cache.ask("EVAL", "return #string.rep('x', 30e6)", 0), 30 * MB, "the size")
+
+
+@case(timeout=60)
 def the_kernel_keeps_little_for_stalled_clients(env: Environment) -> None:
     """cgroup v2 charges socket buffers to the container."""
     with full_cache(env, 1, False) as cache:
