@@ -28,8 +28,8 @@ static bool is_redundant(const struct schema *schema, size_t number)
     const struct slice prefix = schema->prefixes[number];
     pause_point(schema->prefix_count * PAUSE_COMPARE);
     for (size_t i = 0; i < schema->prefix_count; i++) {
-        if (slice_has_prefix(prefix, schema->prefixes[i]) &&
-            (i < number || schema->prefixes[i].size < prefix.size)) {
+        if ((i < number || schema->prefixes[i].size < prefix.size) &&
+            slice_has_prefix(prefix, schema->prefixes[i])) {
             return true;
         }
     }

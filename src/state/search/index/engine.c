@@ -106,11 +106,12 @@ void engine_open_indexes(struct search_engine *engine, struct map *map)
             continue;
         }
         if (order > 0) {
+            struct list *following = index == NULL ? &engine->indexes : &index->link;
             index = index_new(&entry, engine->vectors, engine->seed, false);
-            list_push(last->next, &index->link);
+            list_push(following, &index->link);
             pause_point(OPENING_WORK + 20 * entry.definition.size);
         }
-        last = last->next;
+        last = &index->link;
         has_entry = catalog_next(map, &entry);
     }
     engine->catalog_digest = map_items_digest(map, INDEXES_DATABASE);
