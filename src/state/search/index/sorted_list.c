@@ -65,8 +65,10 @@ struct sorted_place sorted_list_seek(const struct sorted_list *list, unsigned wi
         return (struct sorted_place){0};
     }
     const struct sorted_place place = locate(list, width, entry);
-    const bool is_at_end = place.offset == sorted_list_blocks(list)[place.block].size;
-    return is_at_end ? (struct sorted_place){.block = place.block + 1} : place;
+    if (place.offset < sorted_list_blocks(list)[place.block].size) {
+        return place;
+    }
+    return (struct sorted_place){.block = place.block + 1};
 }
 
 uint64_t sorted_list_distance_max(unsigned width, struct sorted_place from, struct sorted_place to)

@@ -9,10 +9,8 @@ enum { NEW_TERM_WORK = 2000, STEMMING_WORK = 2000 };
 
 struct sorted_list *terms_in_order(struct search_index *index, uint32_t space)
 {
-    if (space < SPACE_WORDS) {
-        return &index->fields[space].sorted;
-    }
-    return space == SPACE_WORDS ? &index->words : NULL;
+    CHECK(space <= SPACE_WORDS);
+    return space == SPACE_WORDS ? &index->words : &index->fields[space].sorted;
 }
 
 static uint64_t hash_of(const struct search_index *index, uint32_t space, struct slice text)
@@ -45,9 +43,9 @@ struct term *term_obtain(struct search_index *index, uint32_t space, struct slic
     }
     term->id =
         id_table_add(&index->terms, &term->node, hash_of(index, space, text), &index->memory);
-    struct sorted_list *order = terms_in_order(index, space);
-    if (order != NULL) {
-        sorted_list_add(order, 2, (uint64_t[]){ordered_of_text(text, 0), term->id}, &index->memory);
+    if (space <= SPACE_WORDS) {
+        const uint64_t entry[] = {ordered_of_text(text, 0), term->id};
+        sorted_list_add(terms_in_order(index, space), 2, entry, &index->memory);
     }
     index->word_count += space == SPACE_WORDS || space == SPACE_STEMS;
     index_note_work(index, NEW_TERM_WORK);
@@ -85,10 +83,9 @@ static void remove_if_unused(struct search_index *index, struct term *term)
 {
     while (term != NULL && term->documents == 0 && term->words == 0) {
         struct term *stem = term->stem == term ? NULL : term->stem;
-        struct sorted_list *order = terms_in_order(index, term->space);
-        if (order != NULL) {
+        if (term->space <= SPACE_WORDS) {
             const uint64_t entry[] = {ordered_of_text(term_text(term), 0), term->id};
-            sorted_list_remove(order, 2, entry, &index->memory);
+            sorted_list_remove(terms_in_order(index, term->space), 2, entry, &index->memory);
         }
         index->word_count -= term->space == SPACE_WORDS || term->space == SPACE_STEMS;
         id_table_remove(&index->terms, term->id);

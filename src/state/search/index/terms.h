@@ -70,8 +70,7 @@ void term_post(struct search_index *index, struct term *term, uint32_t document,
 /* Removes all postings of a document, and the term if nothing else uses it. */
 void term_unpost(struct search_index *index, struct term *term, uint32_t document);
 
-/* Returns the words, or the tags of a field, as pairs of ordered_of_text and the term's id. Returns
- * NULL for other spaces. */
+/* Returns the words, or the tags of a field, as pairs of ordered_of_text and the term's id. */
 struct sorted_list *terms_in_order(struct search_index *index, uint32_t space);
 
 /* As sorted_list_free_step, for all terms of a dropped index. */
