@@ -59,6 +59,11 @@ static bool spend(struct vector_search *base, uint64_t work, uint64_t scratch_si
            (scratch_size == 0 || search_reserve(search, scratch_size));
 }
 
+static void prefetch(struct vector_search *base, const uint32_t ids[], size_t count)
+{
+    search_prefetch(CONTAINER_OF(base, struct collector, base)->search, ids, count);
+}
+
 static int compare_ids(const void *a, const void *b, void *context)
 {
     (void)context;
@@ -86,7 +91,10 @@ static bool find_distances(struct search *search, const struct vector_clause *ve
     const bool is_nearest = vector == search->query->nearest;
     struct vector_index *vectors = search->index->fields[vector->field->number].vectors;
     struct collector collector = {
-        .base = {.query = &vector->query, .on_candidate = on_candidate, .spend = spend},
+        .base = {.query = &vector->query,
+                 .on_candidate = on_candidate,
+                 .spend = spend,
+                 .prefetch = prefetch},
         .search = search,
         .vector = vector,
         .distance_max = is_nearest ? INFINITY : vector->query.radius,

@@ -42,6 +42,9 @@ void *search_allocate(struct search *search, size_t count, size_t size);
 
 bool search_open_document(struct search *search, uint32_t id);
 
+/* Prefetches the keys of up to PREFETCH_MAX documents that are about to be opened. */
+void search_prefetch(const struct search *search, const uint32_t ids[], size_t count);
+
 /* ---- id_list.c ---- */
 
 /* Makes room for `count` more ids. */

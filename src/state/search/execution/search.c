@@ -216,17 +216,29 @@ bool search_open_document(struct search *search, uint32_t id)
             search_fail(&search->error, "ERR the index has a key that does not exist"));
 }
 
-/* Hits are opened in order, so the cache misses of the next few can overlap. */
-static void prefetch_hits(struct search *search, size_t first)
+void search_prefetch(const struct search *search, const uint32_t ids[], size_t count)
 {
-    struct slice keys[PREFETCHED_HITS];
-    const size_t end = search->order == NULL ? search->matches.count : search->hit_count;
-    const size_t count = least(minus(end, first), PREFETCHED_HITS);
+    struct slice keys[PREFETCH_MAX];
+    if (count == 0) {
+        return;
+    }
     for (size_t i = 0; i < count; i++) {
-        keys[i] = search_hit_key(search, first + i);
+        keys[i] = record_key(record_at(search->index, ids[i]));
         __builtin_prefetch(keys[i].data);
     }
     elements_prefetch(&search->store->map.databases[0].items.elements, keys, count);
+}
+
+/* Hits are opened in order, so the cache misses of the next few can overlap. */
+static void prefetch_hits(const struct search *search, size_t first)
+{
+    uint32_t ids[PREFETCHED_HITS] = {0};
+    const size_t end = search->order == NULL ? search->matches.count : search->hit_count;
+    const size_t count = least(minus(end, first), PREFETCHED_HITS);
+    for (size_t i = 0; i < count; i++) {
+        ids[i] = id_of(search, first + i);
+    }
+    search_prefetch(search, ids, count);
 }
 
 bool search_open_hit(struct search *search, size_t hit)

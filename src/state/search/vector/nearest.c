@@ -69,12 +69,28 @@ static void report(struct finder *finder, uint32_t document)
     }
 }
 
+static bool has_promising_offer(const struct finder *finder)
+{
+    return finder->offers.count > 0 && rank_distance(finder->offers.at[0]) <= finder->limit;
+}
+
 static void rescore(struct finder *finder)
 {
     struct rank_heap *offers = &finder->offers;
-    while (offers->count > 0 && rank_distance(offers->at[0]) <= finder->limit &&
-           !finder->is_stopped) {
-        report(finder, rank_id(rank_heap_pop(offers)));
+    while (has_promising_offer(finder) && !finder->is_stopped) {
+        uint64_t ranks[VECTOR_PREFETCH_MAX];
+        uint32_t documents[VECTOR_PREFETCH_MAX];
+        size_t count = 0;
+        do {
+            ranks[count] = rank_heap_pop(offers);
+            documents[count] = rank_id(ranks[count]);
+        } while (++count < VECTOR_PREFETCH_MAX && has_promising_offer(finder));
+        if (finder->search->prefetch != NULL) {
+            finder->search->prefetch(finder->search, documents, count);
+        }
+        for (size_t i = 0; i < count && rank_distance(ranks[i]) <= finder->limit; i++) {
+            report(finder, documents[i]);
+        }
     }
     offers->count = 0;
 }

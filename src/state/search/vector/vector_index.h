@@ -45,6 +45,8 @@ struct vector_figures {
 /* Takes constant time, and may be called while another function is paused. */
 struct vector_figures vector_index_figures(const struct vector_index *index);
 
+enum { VECTOR_PREFETCH_MAX = 12 };
+
 /* The caller embeds this struct. */
 struct vector_search {
     const struct vector_query *query;
@@ -56,6 +58,8 @@ struct vector_search {
     /* Counts work (work_budget.h) and scratch memory that is about to be allocated, and may pause.
      * Returns false if the search must stop. */
     bool (*spend)(struct vector_search *search, uint64_t work, uint64_t scratch_size);
+    /* Announces up to VECTOR_PREFETCH_MAX likely candidates; or NULL. */
+    void (*prefetch)(struct vector_search *search, const uint32_t documents[], size_t count);
 };
 
 /* Reports at least `k` candidates if there are that many. In an exact search, they include the `k`

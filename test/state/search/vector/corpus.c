@@ -213,9 +213,10 @@ double corpus_search(struct corpus *corpus, struct vector_query query, unsigned 
 {
     uint8_t *blob = memory_new(1, vector_size(&corpus->options));
     uint32_t *filter = memory_new(corpus->size, sizeof *filter);
-    struct trial trial = {.search = {&query, percent < 100 ? filter : NULL, 0, on_candidate, spend},
-                          .corpus = corpus,
-                          .distances = memory_new(corpus->size, sizeof(double))};
+    struct trial trial = {
+        .search = {&query, percent < 100 ? filter : NULL, 0, on_candidate, spend, NULL},
+        .corpus = corpus,
+        .distances = memory_new(corpus->size, sizeof(double))};
     generate(corpus, blob);
     for (uint32_t document = corpus->size; document-- > 0;) {
         trial.distances[document] = NAN;
