@@ -144,7 +144,7 @@ graph_prefetch(const struct graph *graph, const uint32_t *slots, size_t count, s
     for (size_t i = at == 0 ? 0 : at + AHEAD; i <= at + AHEAD && i < count; i++) {
         const uint8_t *record = (const uint8_t *)graph_record(graph, slots[i]);
         for (size_t offset = CACHE_LINE; offset < size; offset += CACHE_LINE) {
-            __builtin_prefetch(record + offset, 0, 2);
+            __builtin_prefetch(record + offset);
         }
         __builtin_prefetch(record + size - 1, 0, 2);
     }
