@@ -287,8 +287,8 @@ static void a_search_can_be_stopped_at_any_point(void **state)
     const struct vector_query query = {
         .blob = slice_of(corpus.blobs, vector_size(&GRAPH)), .k = 3, .ef = 1, .radius = 9};
     for (int i = 0; i < 200; i++) {
-        struct limited_search limited = {{&query, NULL, 0, on_limited_candidate, spend_limited},
-                                         i / 2};
+        struct limited_search limited = {
+            {&query, NULL, 0, on_limited_candidate, spend_limited, NULL}, i / 2};
         (i % 2 == 0 ? vector_index_nearest : vector_index_within)(corpus.index, &limited.search);
     }
     corpus_done(&corpus);
