@@ -93,8 +93,8 @@ enum command_trait {
     USES_PROTOCOL = 1 << 15,
     /* It reads a search index, which each server derives, so it never runs in a log entry. */
     READS_INDEX = 1 << 16,
-    USES_USER =
-        1 << 17, /* It does not name its keys, so it checks the user's permissions itself. */
+    /* It does not name its keys, so it checks the user's permissions itself. */
+    USES_USER = 1 << 17,
 };
 
 typedef void operation_function(struct store *store, const struct command *command,

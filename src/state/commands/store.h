@@ -61,7 +61,7 @@ struct store {
     struct following following;
     struct search_engine *search; /* of this server; NULL in a log entry, and in tools */
     bool awaits_index;            /* A search has failed only because its index is not ready. */
-    struct slice user;            /* of a call with USES_USER: catalog_may_read */
+    struct slice user;            /* the caller's key rules, with USES_USER: catalog_may_read */
 };
 
 /* Whether a command may use `size` bytes of scratch memory, for example to sort. If not, it must

@@ -43,7 +43,7 @@ struct value_shape {
 struct load_form {
     const char *word; /* the call's argument "type"; NULL: the form is unused */
     uint8_t width;
-    bool is_single; /* The whole value is one element. */
+    bool is_single; /* Each call carries one element. */
     uint8_t large;  /* a bit for each string that may have STRING_SIZE_MAX bytes */
     /* Optional. Replaces the size limits that follow from `large`. */
     bool (*fits)(struct slice string, size_t member_max);
