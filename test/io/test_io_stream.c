@@ -249,10 +249,11 @@ static void an_echo_returns_a_randomly_split_stream(void **state)
     }
     assert_int_equal(client.got.size, SIZE);
     assert_memory_equal(client.got.data, bytes, SIZE);
-    buf_done(&sending);
-    free(bytes);
+    /* The bytes can arrive before their send completes. Closing waits for that. */
     end_close(&client);
     end_close(&server);
+    buf_done(&sending);
+    free(bytes);
 }
 
 static void parts_are_sent_in_order(void **state)
