@@ -30,7 +30,7 @@ static struct rank rank_of(const struct selection *selection, const struct pair 
 
 static bool is_before(const struct selection *selection, const struct rank *a, const struct rank *b)
 {
-    pause_point(PAUSE_COMPARE);
+    pause_point(PAUSE_COMPARE + (a->key.size + a->value.size) / PAUSE_COPIED_BYTES);
     int order = (a->number > b->number) - (a->number < b->number);
     if (selection->target == BY_VALUE) {
         order = slice_compare(a->value, b->value);
@@ -51,6 +51,7 @@ static size_t memory_of(const struct rank *rank)
 
 static struct candidate *candidate_new(const struct rank *rank)
 {
+    pause_point(memory_of(rank) / PAUSE_COPIED_BYTES);
     struct candidate *candidate =
         memory_grow(NULL, sizeof *candidate + rank->key.size + rank->value.size);
     uint8_t *value = candidate->bytes + rank->key.size;

@@ -229,6 +229,23 @@ def a_txn_with_too_much_work_fails_and_changes_nothing(env):
 
 
 @case(timeout=60)
+def the_server_responds_while_a_txn_sorts_large_values(env: Environment) -> None:
+    server = env.cluster(1, binary=release_of(env)).wait_settled()
+    client = Client(server)
+    for number in range(8):
+        client.put(b"k/%d" % number, VALUE * 15 + b"%d" % number)
+    sorted_range = {1: {**prefix(b"k/"), 3: 1, 5: ASCEND, 6: BY_VALUE, 8: True}}
+    used = [server.cpu_seconds()]
+    txn = client.begin("KV/Txn", {2: [{2: {1: b"new"}}] + [{4: {2: [sorted_range] * 60}}] * 30})
+    while not txn.done():
+        server.status()
+        used.append(server.cpu_seconds())
+    expect_equal(error_of(txn.result), None, "the error")
+    longest = max(after - before for before, after in zip(used, used[1:]))
+    expect(longest < (used[-1] - used[0]) / 2, "the longest CPU time between replies", longest)
+
+
+@case(timeout=60)
 def a_recovered_server_never_repeats_a_revision(env):
     cluster = env.cluster()
     survivor = cluster.followers()[0]

@@ -41,7 +41,7 @@ static inline void member_heap_sift_down(struct member_heap *heap, struct next_m
     struct next_member *members = heap->first;
     size_t place = 0;
     for (;;) {
-        pause_point(PAUSE_COMPARE);
+        pause_point(PAUSE_COMPARE + next.member.size / PAUSE_COPIED_BYTES);
         size_t child = 2 * place + 1;
         if (child + 1 < heap->count &&
             next_member_is_before(&members[child + 1], &members[child])) {
