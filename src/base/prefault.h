@@ -11,9 +11,8 @@
 
 enum { PREFAULT_SIZE_MIN = 4 * 1024 * 1024 };
 
-/* Touches each page of a large block, whose content becomes undefined. May pause. The kernel
- * charges for a page only now, so a reading of the memory account during a pause misses the later
- * pages unless they are counted again. */
+/* Touches each page of a large block, whose content becomes undefined. May pause. Each page is
+ * added to the memory count, because a measurement during a pause includes only resident pages. */
 static inline void prefault(void *block, size_t size)
 {
     enum { PAGE_BYTES = 4096, PAGE_WORK = 2000 };

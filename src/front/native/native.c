@@ -209,42 +209,30 @@ static void reply_status(struct client_connection *connection, uint64_t request_
 
 /* ---- requests ---- */
 
-/* Returns the traits of a call, or those of all calls in a batch. */
-static uint32_t call_traits(struct slice bytes)
-{
-    struct command_iterator commands = command_iterator_of_encoded(bytes);
-    uint32_t traits = 0;
-    for (struct slice one; command_next_encoded(&commands, &one);) {
-        traits |= command_is_call(one.data[0]) ? call_row(command_call_number(one))->traits : 0;
-    }
-    return traits;
-}
-
-/* A batch of reads may be executed again, which would skip rows of a cursor. */
-static bool mixes_cursor(const struct command *command)
-{
-    struct command_iterator commands = command_iterator_of(command);
-    for (struct command one; command_next(&commands, &one);) {
-        if (command_has_trait(&one, READS_INDEX) && command_has(&one, ROW_NO_MULTI)) {
-            return command_batch_count(command->commands) > 1;
-        }
-    }
-    return false;
-}
-
 /* Checks the search commands in a request. For a restricted user, `restricted` gets the bytes to
  * submit in place of `bytes`. Returns 0 or a KV_ERR_*. */
 static int prepare_search(const struct client_connection *connection, const struct command *command,
                           struct slice bytes, struct buf *restricted, char error[ERROR_SIZE])
 {
-    const uint32_t traits = call_traits(bytes);
+    struct command_iterator commands = command_iterator_of_encoded(bytes);
+    uint32_t traits = 0;
+    size_t count = 0;
+    bool has_cursor = false;
+    for (struct slice one; command_next_encoded(&commands, &one); count++) {
+        if (command_is_call(one.data[0])) {
+            const struct command_row *row = call_row(command_call_number(one));
+            traits |= row->traits;
+            has_cursor |= (row->traits & READS_INDEX) != 0 && (row->flags & ROW_NO_MULTI) != 0;
+        }
+    }
     if ((traits & READS_INDEX) != 0 && operation_is_write(command->operation)) {
         (void)snprintf(error, ERROR_SIZE,
                        "a batch that writes cannot search: send the search "
                        "separately, or use MULTI on a Redis connection");
         return KV_ERR_INVALID;
     }
-    if ((traits & READS_INDEX) != 0 && mixes_cursor(command)) {
+    /* A batch of reads may be executed again, which would skip rows of a cursor. */
+    if (has_cursor && count > 1) {
         (void)snprintf(error, ERROR_SIZE, "a batch cannot use a cursor: send FT.CURSOR separately");
         return KV_ERR_INVALID;
     }

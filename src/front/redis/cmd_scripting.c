@@ -96,7 +96,7 @@ static bool find_source(struct client_connection *connection, struct slice argum
 static void note_request(struct redis_request *record, struct slice request)
 {
     record->kind = REPLY_SCRIPT;
-    record->traits = TRAIT_SCRIPT;
+    record->traits = TRAIT_ON_FORK;
     record->form.count = 1;
     record->commands_size = (uint32_t)(sizeof(uint32_t) + request.size);
 }

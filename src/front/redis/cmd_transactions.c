@@ -331,7 +331,7 @@ static enum redis_taken queue_request(struct client_connection *connection,
         redis->transaction.guard_count +=
             (form->flags & FORM_HALF_GUARDS) != 0 ? form->count / 2 : 0;
         if ((row->traits & READS_INDEX) != 0 && is_valid) {
-            redis->request.traits |= TRAIT_SCRIPT;
+            redis->request.traits |= TRAIT_ON_FORK;
             redis->transaction.has_search = true;
         }
     } else if (is_valid) {
@@ -350,7 +350,7 @@ static enum redis_taken queue_request(struct client_connection *connection,
  * that it does not allow, or NULL. */
 static const struct command_row *find_unsuited(const struct pipeline_batch *queued)
 {
-    for (size_t i = 0; (queued->traits & TRAIT_SCRIPT) != 0 && i < pipeline_batch_count(queued);
+    for (size_t i = 0; (queued->traits & TRAIT_ON_FORK) != 0 && i < pipeline_batch_count(queued);
          i++) {
         const struct redis_request *request = &pipeline_batch_requests(queued)[i];
         if (request->kind == REPLY_STORE && !script_state_allows(request->form.row)) {
@@ -420,10 +420,10 @@ static enum redis_taken take_exec(struct client_connection *connection,
     exec->form.number = redis->transaction.watched.count;
     exec->form.count = redis->transaction.watched.count + queued->command_count;
     exec->traits = queued->traits;
-    if (exec->form.count > 1 && (queued->traits & (TRAIT_WRITES | TRAIT_SCRIPT)) != 0) {
+    if (exec->form.count > 1 && (queued->traits & (TRAIT_WRITES | TRAIT_ON_FORK)) != 0) {
         exec->traits |= TRAIT_ATOMIC;
     } else if (has_search) {
-        exec->traits &= (uint8_t)~TRAIT_SCRIPT; /* The only command is an ordinary read. */
+        exec->traits &= (uint8_t)~TRAIT_ON_FORK; /* The only command is an ordinary read. */
     }
     if (!redis_batch_has_room(redis, pipeline_batch_commands_size(batch) +
                                          commands_size(&redis->transaction))) {

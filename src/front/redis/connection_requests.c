@@ -149,7 +149,7 @@ static bool leader_runs(const struct front *front, unsigned traits, unsigned oth
         view_of_member(front->node, view_leader(front->node)).level >= LEVEL_MIXED) {
         return ((traits | other) & TRAIT_NO_FORK) == 0;
     }
-    return (traits & ~(unsigned)TRAIT_MESSAGE) == TRAIT_SCRIPT && other == TRAIT_SCRIPT &&
+    return (traits & ~(unsigned)TRAIT_MESSAGE) == TRAIT_ON_FORK && other == TRAIT_ON_FORK &&
            view_level(front->node) >= LEVEL_SERIES;
 }
 

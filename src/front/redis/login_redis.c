@@ -231,7 +231,7 @@ static bool may_use_batch(struct client_connection *connection)
     redis->sent.obstacle =
         is_certain || view_leader(front->node) == 0 ? NULL : login_why_not_ready(front);
     if (!is_certain || (view_is_leader(front->node) &&
-                        (redis->batch.traits & (TRAIT_WRITES | TRAIT_SCRIPT)) != 0 &&
+                        (redis->batch.traits & (TRAIT_WRITES | TRAIT_ON_FORK)) != 0 &&
                         !user_changes_are_known(front->node, login_accounts(connection)->digest))) {
         redis_wait_for_leader(connection);
         return false;

@@ -302,7 +302,7 @@ struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool i
         command.bytes = complete_single(batch, slice_of(at + SIZE_BYTES, size - SIZE_BYTES));
     } else if (command.is_shared && (command.traits & TRAITS_OF_FORK) != 0) {
         command.bytes = nest(batch, at);
-    } else if ((command.traits & TRAIT_SCRIPT) != 0) {
+    } else if ((command.traits & TRAIT_ON_FORK) != 0) {
         at[-1] = SCRIPT_TRANSACTION;
         command.bytes = slice_of(at - 1, size + 1);
     } else {

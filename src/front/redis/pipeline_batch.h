@@ -39,7 +39,7 @@ enum reply_kind {
 /* What the commands of a request mean for their batch. */
 enum batch_trait {
     TRAIT_WRITES = 1 << 0,
-    TRAIT_SCRIPT = 1 << 1, /* A script, or a search in a transaction: the leader uses a fork. */
+    TRAIT_ON_FORK = 1 << 1, /* The leader runs it on a fork: a script, or a search in MULTI. */
     /* Several commands, of which one writes. The store must not stop between them, as it may in a
      * command batch. So they share a batch only if the leader runs it like a script. */
     TRAIT_ATOMIC = 1 << 2,
@@ -50,7 +50,7 @@ enum batch_trait {
     /* A script whose messages would overtake those of the batch, so it begins the next one. */
     TRAIT_OVERTAKES = 1 << 6,
     TRAIT_UPLOADS = 1 << 7, /* The commands refer to uploads, so they need their own batch. */
-    TRAITS_OF_FORK = TRAIT_SCRIPT | TRAIT_ATOMIC,
+    TRAITS_OF_FORK = TRAIT_ON_FORK | TRAIT_ATOMIC,
 };
 
 struct redis_request {

@@ -29,7 +29,7 @@ static void send_batch(struct client_connection *connection);
 
 bool redis_sent_write(const struct redis_connection *redis)
 {
-    return (redis->sent.command.traits & (TRAIT_WRITES | TRAIT_SCRIPT)) != 0;
+    return (redis->sent.command.traits & (TRAIT_WRITES | TRAIT_ON_FORK)) != 0;
 }
 
 /* ---- waiting for a leader ---- */

@@ -267,7 +267,7 @@ static uint64_t without_indexes(const struct memory_account *memory, uint64_t ca
         return capacity;
     }
     const uint64_t keys = state_size(memory->node) - indexer->memory;
-    /* A few keys say little about the future ones. */
+    /* The ratio of indexes to keys is unreliable in a nearly empty store, so dampen it. */
     const uint64_t sample = capacity > keys + indexes ? keys + capacity / 8 : keys;
     const double room = (double)capacity - (double)(keys + indexes);
     return (uint64_t)((double)keys + room * (double)sample / (double)(sample + indexes) + 0.5);

@@ -60,7 +60,7 @@ static bool has_copy(const struct redis_request *request)
 /* EXEC does not count: its requests have records of their own. */
 static bool may_write(const struct redis_request *request)
 {
-    return (request->traits & (TRAIT_WRITES | TRAIT_SCRIPT)) != 0 && request->kind != REPLY_EXEC &&
+    return (request->traits & (TRAIT_WRITES | TRAIT_ON_FORK)) != 0 && request->kind != REPLY_EXEC &&
            (request->form.row->flags & ROW_READS) == 0;
 }
 

@@ -50,7 +50,7 @@ static bool runs_script(const struct client_connection *connection, struct slice
     const struct command_row *row =
         name.size == 0 ? NULL : redis_find(redis_index_of(connection->front), &beginning);
     return (row != NULL && redis_runs_script(row)) ||
-           (redis->transaction.queued.traits & TRAIT_SCRIPT) != 0;
+           (redis->transaction.queued.traits & TRAIT_ON_FORK) != 0;
 }
 
 /* Returns false if the request lacks memory, and then lets the cache evict keys. If it is empty,
