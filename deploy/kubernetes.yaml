@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: e6c67aaf50e9a56ee33bb6a99c4d2e39da2d9f85479f6a179cab38cdce7a1055
+# Checksum of the chart: b9cf7806a264f9af7b85a2954205cae77c526ce17288d17d419df65c1ff88aa0
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

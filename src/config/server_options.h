@@ -274,6 +274,15 @@ SERVER_OPTION(CHANGES_STREAM_LENGTH, "changes-stream-length", OPTION_U64, "N", G
     CLUSTER_WIDE, RANGE(1, INT64_MAX), .initial = "100000",
     .help = "How many entries the change stream keeps.")
 
+SERVER_OPTION(SEARCH_DEFAULT_DIALECT, "search-default-dialect", OPTION_U64, "N", GROUP_REDIS,
+    CLUSTER_WIDE, RANGE(1, 4), .initial = "1",
+    .help = "The dialect of search queries that have no DIALECT option.")
+
+SERVER_OPTION(SEARCH_TIMEOUT, "search-timeout", OPTION_U64, "MS", GROUP_REDIS,
+    CLUSTER_WIDE, RANGE(0, INT32_MAX), .initial = "5000",
+    .help = "The estimated CPU time after which a search query without a TIMEOUT option fails. "
+            "0: no limit.")
+
 SERVER_OPTION(REQUIREPASS, "requirepass", OPTION_TEXT, "PASSWORD", GROUP_SECURITY,
     CLUSTER_WIDE,
     .help = "The password of the default user. An empty value removes it. Other users of the "

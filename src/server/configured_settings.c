@@ -174,17 +174,18 @@ static bool encode(const struct kvapp_node *node, const char *const *words, size
     const struct slice name = slice_of_string(words[0]);
     const struct command_row *subcommand = command_row_of(name, slice_of_string(words[1]));
     const struct command_row *row = subcommand != NULL ? subcommand : command_row_named(name);
-    if (row->level > node->level.used) {
-        return false;
-    }
     struct buf arguments = {0};
     for (size_t i = 1; i < count; i++) {
         buf_put_sized(&arguments, slice_of_string(words[i]));
     }
-    const struct command command = command_call(row, 0, buf_slice(&arguments));
-    command_encode(&command, out);
+    struct command command = command_call(row, 0, buf_slice(&arguments));
+    command.number = call_number(row, reader_of(command.arguments), 0);
+    const bool is_allowed = command_level(&command) <= node->level.used;
+    if (is_allowed) {
+        command_encode(&command, out);
+    }
     buf_done(&arguments);
-    return true;
+    return is_allowed;
 }
 
 static bool encode_setting(const struct kvapp_node *node, size_t id, struct buf *out)

@@ -10,7 +10,7 @@ import samples
 from cluster import Cluster, Environment
 from migrating import Migrate
 from module_values import file_of, payload_of, record, text_document
-from tap import case, expect, expect_equal, run
+from tap import case, expect, expect_equal, run, wait_until
 
 REMEDY = "kvapp client upgrade finish"
 LARGE = b'"%s"' % (b"x" * 1_300_000)
@@ -52,6 +52,24 @@ def an_index_can_be_created_only_after_the_upgrade(env: Environment) -> None:
         expect_equal(connection.ask("FT._LIST"), [], "the indexes")
         env.client(cluster, "upgrade", "finish").check_returncode()
         expect_equal(connection.ask(*create), b"OK", "FT.CREATE")
+
+
+@case(timeout=60)
+def a_search_setting_changes_only_after_the_upgrade(env: Environment) -> None:
+    cluster = start_at_level_9(env)
+    cluster.stop()
+    cluster.servers[0].arguments += ["--search-timeout", "700"]
+    cluster.start()
+    with resp.Connection(cluster.wait_leader().client_address, timeout=30) as connection:
+        expect_equal(connection.ask("FT.CONFIG", "SET", "DEFAULT_DIALECT", 1), b"OK", "no change")
+        for request in ("FT.CONFIG SET DEFAULT_DIALECT 2", "KV.CONFIGURE search-timeout 1",
+                        "CONFIG SET maxmemory-samples 3 search-timeout 1"):
+            reply = connection.ask(*request.split())
+            expect(REMEDY in str(reply), "a refusal of " + request, reply)
+        expect_equal(connection.ask("CONFIG", "GET", "search-timeout")[1], b"5000", "the default")
+        env.client(cluster, "upgrade", "finish").check_returncode()
+        wait_until(lambda: connection.ask("CONFIG", "GET", "search-timeout")[1] == b"700", 10,
+                   "the option applies")
 
 
 @case(timeout=60)

@@ -17,7 +17,8 @@ SETTINGS = {
     "maxmemory": ("8gb", "8589934592"), "maxmemory-policy": ("allkeys-LRU", "allkeys-lru"),
     "maxmemory-samples": ("7", "7"), "lfu-log-factor": ("3", "3"), "lfu-decay-time": ("0", "0"),
     "notify-keyspace-events": ("Ex", "xE"), "changes-stream": ("log", "log"),
-    "changes-stream-length": ("50", "50"),
+    "changes-stream-length": ("50", "50"), "search-default-dialect": ("2", "2"),
+    "search-timeout": ("900", "900"),
 }
 REDIS_CONF = """# Redis configuration file
 bind 0.0.0.0 -::1

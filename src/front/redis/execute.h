@@ -99,6 +99,10 @@ void login_note_denial(struct client_connection *connection, const char *missing
 void search_note_error(struct client_connection *connection, const struct redis_request *request,
                        struct slice error);
 
+/* Translates FT.CONFIG SET into CONFIG SET. Returns false for other subcommands and unknown
+ * options. */
+bool search_translate_config_set(const struct handler_call *call, struct resp_request *ret_request);
+
 /* ---- clients/cmd_client.c, clients/pause.c ---- */
 
 /* Appends what CLIENT INFO tells about a connection, without the end of the line. */

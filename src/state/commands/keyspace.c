@@ -210,6 +210,7 @@ static const struct command_row rows[] = {
     {.name = "kv.config",
      .number = 206,
      .level = LEVEL_SETTINGS,
+     .newer = {.number = 213, .level = LEVEL_SEARCH_SETTINGS, .is_needed = names_search_setting},
      .arity = -3,
      .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT | ROW_CHANGES_SETTINGS,
      .group = "server",

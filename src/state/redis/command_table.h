@@ -43,6 +43,7 @@ enum redis_id {
     REDIS_EVALSHA_RO,
     REDIS_FCALL,
     REDIS_FCALL_RO, /* The last of those that run a script; the first is REDIS_EVAL. */
+    REDIS_FT_CONFIG,
     REDIS_EXEC,
     REDIS_FUNCTION_KILL,
     REDIS_FUNCTION_STATS,

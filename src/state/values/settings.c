@@ -28,6 +28,8 @@ static const struct setting_row {
                                              "allkeys-random, noeviction"},
     [SETTING_MAXMEMORY_SAMPLES] = {"maxmemory-samples", "5", KIND_NUMBER, .min = 1,
                                    .max = INT32_MAX},
+    [SETTING_SEARCH_DIALECT] = {"search-default-dialect", "1", KIND_NUMBER, .min = 1, .max = 4},
+    [SETTING_SEARCH_TIMEOUT] = {"search-timeout", "5000", KIND_NUMBER, .max = INT32_MAX},
 };
 
 enum setting_id setting_find(struct slice name)

@@ -5,7 +5,8 @@
  * in parsed form. From feature level 8 on, the database also stores the values last set by server
  * options (KV.CONFIGURE), under "configured:" plus the name.
  *
- * A new setting needs an id here and a row in settings.c.
+ * A new setting needs an id here and a row in settings.c. Older servers do not know it, so
+ * KV.CONFIG and KV.CONFIGURE also need new call numbers for it.
  */
 #ifndef STATE_VALUES_SETTINGS_H
 #define STATE_VALUES_SETTINGS_H
@@ -22,6 +23,8 @@ enum setting_id {
     SETTING_MAXMEMORY, /* 0: each server has its own limit */
     SETTING_MAXMEMORY_POLICY,
     SETTING_MAXMEMORY_SAMPLES,
+    SETTING_SEARCH_DIALECT,
+    SETTING_SEARCH_TIMEOUT, /* in ms; 0: none */
     SETTINGS,
 };
 

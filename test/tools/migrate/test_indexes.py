@@ -69,6 +69,9 @@ def a_standby_site_copies_and_follows_definitions(env: Environment) -> None:
     migrate = Migrate(env, second, url).wait_for("caught up")
     expect_equal((definitions(second), found(second, "later")), (DEFINITIONS, BOOKS), "the copy")
     expect(b"repl_without" not in send(first, "INFO replication")[0], "no warning")
+    send(first, "FT.CONFIG SET DEFAULT_DIALECT 2")
+    wait_until(lambda: send(second, "CONFIG GET search-default-dialect")[0][1] == b"2", PATIENCE_S,
+               "the standby has the default dialect")
     for lines in (["FT.ALTER books SCHEMA ADD year NUMERIC", "FT.ALIASADD new later"],
                   ["FT.ALIASDEL new", "FT.ALIASUPDATE shelf later", "FT.DROPINDEX books DD"],
                   ["MULTI", DEFINITIONS[0], "FLUSHALL", "FT.CREATE other SCHEMA a TAG", "EXEC"]):
@@ -179,6 +182,17 @@ def export_and_import_keep_definitions(env: Environment) -> None:
     done = env.run("import", "--cluster", cluster.text, "--replace", "-", stdin=file)
     expect(done.returncode == 0 and b"3 search indexes" in done.stdout, "the import", done)
     expect_equal((definitions(cluster), found(cluster, "later")), (DEFINITIONS, BOOKS))
+
+
+@case(timeout=60)
+def an_index_that_import_replaces_keeps_its_aliases(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    send(cluster, DEFINITIONS[0])
+    file = env.run("export", "--cluster", cluster.text, "-").stdout
+    others = [*DEFINITIONS[1:], "FT.ALIASUPDATE unrelated later"]
+    send(cluster, "FT.ALTER books SCHEMA ADD year NUMERIC", *others)
+    done = env.run("import", "--cluster", cluster.text, "--replace", "-", stdin=file)
+    expect_equal((done.returncode, definitions(cluster)), (0, [DEFINITIONS[0], *others]))
 
 
 @case(timeout=60)

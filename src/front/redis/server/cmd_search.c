@@ -72,11 +72,12 @@ static size_t find_name(struct slice name)
     return at;
 }
 
-static const struct parameter *parameter_of(size_t at)
+static const char *value_of(const struct front *front, size_t at)
 {
-    const struct parameter *parameter = find_parameter(slice_of_string(names[at][1]));
-    CHECK(parameter != NULL);
-    return parameter;
+    const struct slice name = slice_of_string(names[at][1]);
+    const struct parameter *fixed = find_parameter(name);
+    return fixed != NULL ? fixed->value
+                         : kv_setting(view_keys(front->node), setting_find(name))->text;
 }
 
 static void config_get(const struct handler_call *call, struct slice name)
@@ -89,30 +90,40 @@ static void config_get(const struct handler_call *call, struct slice name)
         if (call->writer->version < 3) {
             resp_array(call->writer, 2);
         }
-        resp_field_string(call->writer, names[i][0], parameter_of(i)->value);
+        resp_field_string(call->writer, names[i][0], value_of(call->front, i));
     }
 }
 
-static void config_set(const struct handler_call *call, struct slice name, struct slice value)
+static bool is_config_set(const struct resp_request *request)
 {
-    const size_t at = find_name(name);
+    return request->count == 4 && argument_is(request, 1, "set");
+}
+
+bool search_translate_config_set(const struct handler_call *call, struct resp_request *ret_request)
+{
+    const struct slice *arguments = call->request->arguments;
+    const size_t at = is_config_set(call->request) ? find_name(arguments[2]) : NAMES;
     if (at == NAMES) {
-        resp_error(call->writer, "Invalid option: FT.CONFIG GET * lists those that kvapp has");
-    } else if (access_is_same_word(value, slice_of_string(parameter_of(at)->value))) {
-        resp_status(call->writer, "OK");
-    } else {
-        resp_error(call->writer, "ERR %s cannot be changed: %s", names[at][0],
-                   parameter_of(at)->refusal);
+        return false;
     }
+    const struct slice words[] = {slice_of_string("config"), arguments[1],
+                                  slice_of_string(names[at][1]), arguments[3]};
+    *ret_request = redis_prepared_request(call->front, words, 4, slice_of(NULL, 0));
+    return true;
 }
 
 static void cmd_config(const struct handler_call *call)
 {
     const struct resp_request *request = call->request;
+    struct resp_request translated;
     if (request->count == 3 && argument_is(request, 1, "get")) {
         config_get(call, request->arguments[2]);
-    } else if (request->count == 4 && argument_is(request, 1, "set")) {
-        config_set(call, request->arguments[2], request->arguments[3]);
+    } else if (search_translate_config_set(call, &translated)) {
+        struct handler_call config_set = *call;
+        config_set.request = &translated;
+        cmd_config_set(&config_set);
+    } else if (is_config_set(request)) {
+        resp_error(call->writer, "Invalid option: FT.CONFIG GET * lists the supported options");
     } else {
         resp_error(call->writer, "ERR use FT.CONFIG GET option, or FT.CONFIG SET option value");
     }
@@ -121,13 +132,13 @@ static void cmd_config(const struct handler_call *call)
 static const struct command_row rows[] = {
     {.name = "ft.config",
      .arity = -3,
-     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME,
      .group = "search",
      .since = "1.0.0",
      .complexity = "O(1)",
-     .summary = "Returns the search settings. SET accepts only a setting's current value",
+     .summary = "Returns or changes a search setting",
      .syntax = "{GET | SET} option [value]",
-     .redis = HANDLER(.execute = cmd_config)},
+     .redis = HANDLER(.execute = cmd_config, .id = REDIS_FT_CONFIG)},
 };
 
 const struct command_rows redis_search_rows = COMMAND_ROWS(rows);

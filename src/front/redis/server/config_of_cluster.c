@@ -9,6 +9,7 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 
+#include "base/amounts.h"
 #include "state/commands/admin/settings.h"
 #include "state/commands/call.h"
 #include "state/values/events.h"
@@ -24,6 +25,7 @@ struct split {
     size_t count;               /* of these words */
     bool is_wrong;              /* The store will answer with an error. */
     bool changes_state;
+    uint32_t level; /* the feature level that the write needs */
 };
 
 static void add_pair(struct slice *words, size_t *count, struct slice name, struct slice value)
@@ -43,6 +45,7 @@ static void add_for_cluster(struct split *split, const struct kv *kv, struct sli
         split->is_wrong |= id != SETTINGS && setting_find(split->write->words[i]) == id;
     }
     add_pair(split->write->words, &split->count, name, value);
+    split->level = (uint32_t)larger(split->level, cluster_setting_level(name));
     if (id == SETTINGS) {
         split->is_wrong |=
             slice_is_word(name, setting_notify_name) && !event_classes_parse(value, &classes);
@@ -168,15 +171,18 @@ static const char *conflict_of(struct client_connection *connection, const struc
 static enum redis_taken before(struct handler_call *call)
 {
     const struct front *front = call->front;
-    if (redis_id(call->row) != REDIS_CONFIG_SET || call->request->count % 2 != 0 ||
-        call->request->count > 2 + 2 * CONFIG_CHANGES_MAX) {
+    const enum redis_id id = redis_id(call->row);
+    struct resp_request request = *call->request;
+    const bool is_set = id == REDIS_CONFIG_SET ||
+                        (id == REDIS_FT_CONFIG && search_translate_config_set(call, &request));
+    if (!is_set || request.count % 2 != 0 || request.count > 2 + 2 * CONFIG_CHANGES_MAX) {
         return REDIS_NOT_HANDLED;
     }
     struct split split = {.write = &front->redis->config_write, .count = 1};
-    split_request(front, call->request, &split);
+    split_request(front, &request, &split);
     /* Some clients set the initial values when they connect. That must not end an upgrade. */
     const bool is_needless =
-        !split.is_wrong && !split.changes_state && view_level(front->node) < LEVEL_SETTINGS;
+        !split.is_wrong && !split.changes_state && view_level(front->node) < split.level;
     if (split.count == 1 || is_needless) {
         return REDIS_NOT_HANDLED;
     }

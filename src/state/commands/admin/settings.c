@@ -36,6 +36,29 @@ size_t cluster_setting_find(struct slice name)
     return id;
 }
 
+uint32_t cluster_setting_level(struct slice name)
+{
+    const enum setting_id id = setting_find(name);
+    const bool is_for_search = id == SETTING_SEARCH_DIALECT || id == SETTING_SEARCH_TIMEOUT;
+    return is_for_search ? LEVEL_SEARCH_SETTINGS : LEVEL_SETTINGS;
+}
+
+bool names_search_setting(struct reader pairs)
+{
+    for (; pairs.left > 0 && !pairs.failed; (void)reader_sized(&pairs)) {
+        if (cluster_setting_level(reader_sized(&pairs)) == LEVEL_SEARCH_SETTINGS) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An entry with an older call number failed if it named a search setting, and must fail again. */
+static bool is_too_new(const struct store *store, struct slice name)
+{
+    return !store->is_newer && cluster_setting_level(name) == LEVEL_SEARCH_SETTINGS;
+}
+
 static void format_classes(uint32_t classes, char ret_text[SETTING_SIZE_MAX])
 {
     struct buf letters = {0};
@@ -120,7 +143,7 @@ static bool parse_setting(struct store *store, struct slice name, struct slice v
     if (slice_is_word(name, setting_notify_name)) {
         return parse_notify(store, value, &settings->notify);
     }
-    if (id == SETTINGS) {
+    if (id == SETTINGS || is_too_new(store, name)) {
         return fail(store, "ERR no setting of the whole cluster has this name");
     }
     if (settings->is_named[id]) {
@@ -220,10 +243,11 @@ static bool set_value(struct store *store, size_t id, const char *text)
 
 static void execute_kv_configure(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    const size_t id = cluster_setting_find(reader_sized(arguments));
+    const struct slice word = reader_sized(arguments);
+    const size_t id = cluster_setting_find(word);
     char text[SETTING_SIZE_MAX];
     (void)reply;
-    if (id == CLUSTER_SETTINGS) {
+    if (id == CLUSTER_SETTINGS || is_too_new(store, word)) {
         (void)fail(store, "ERR no setting of the whole cluster has this name");
         return;
     }
@@ -259,6 +283,7 @@ static const struct command_row rows[] = {
     {.name = "kv.configure",
      .number = 2801,
      .level = LEVEL_CONFIGURED,
+     .newer = {.number = 2803, .level = LEVEL_SEARCH_SETTINGS, .is_needed = names_search_setting},
      .arity = 3,
      .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT | ROW_CHANGES_SETTINGS | ROW_CHANGES_USERS,
      .group = "server",

@@ -9,7 +9,7 @@
 #include "command/command_row.h"
 #include "state/values/settings.h"
 
-enum { CLUSTER_SETTINGS = SETTINGS + 2 };
+enum { CLUSTER_SETTINGS = SETTINGS + 2, LEVEL_SEARCH_SETTINGS = 10 };
 
 /* The result of KV.CONFIGURE. */
 enum configure_result {
@@ -24,6 +24,12 @@ extern const char setting_password_name[];
 /* Looks up a setting's number by name, ignoring case. Returns CLUSTER_SETTINGS if there is none. */
 size_t cluster_setting_find(struct slice name);
 const char *cluster_setting_name(size_t id);
+
+/* Returns the feature level that KV.CONFIG needs for a setting. */
+uint32_t cluster_setting_level(struct slice name);
+
+/* Whether these names and values need the newer call number of KV.CONFIG or KV.CONFIGURE. */
+bool names_search_setting(struct reader pairs);
 
 /*
  * Checks a value as CONFIG SET does, and writes its canonical form, which KV.CONFIGURE takes. A

@@ -10,7 +10,6 @@
 #include <stdlib.h>
 
 enum {
-    TIMEOUT_MS_DEFAULT = 5000,
     SEARCH_WORK_PER_MS = 2 * 1000 * 1000, /* as WORK_PER_MS, but also with tiny limits */
     OPEN_WORK = 2000,
     PREFETCHED_HITS = 10,
@@ -58,7 +57,8 @@ static bool begin(struct search *search, struct store *store, struct slice name,
     search->schema = search->index->schema;
     search->analyzer = search->index->analyzer;
     search->work_before = store->work.spent;
-    set_timeout(search, TIMEOUT_MS_DEFAULT);
+    const int64_t timeout_ms = store->map.settings[SETTING_SEARCH_TIMEOUT].number;
+    set_timeout(search, timeout_ms == 0 ? UINT32_MAX : (uint32_t)timeout_ms);
     return catalog_may_read(store, search->schema, &search->error);
 }
 
@@ -136,9 +136,12 @@ void *search_allocate(struct search *search, size_t count, size_t size)
 }
 
 bool search_parse(struct search *search, struct query *query, struct slice text,
-                  const struct query_options *options)
+                  struct query_options *options)
 {
     enum { TEXT_COPIES = 3 };
+    if (options->dialect == 0) {
+        options->dialect = (unsigned)search->store->map.settings[SETTING_SEARCH_DIALECT].number;
+    }
     const uint64_t clauses = least((text.size + options->keys.left) / 2, QUERY_CLAUSES_MAX);
     const uint64_t size = clauses * sizeof(struct clause) +
                           TEXT_COPIES * least(text.size + options->parameters.left, QUERY_SIZE_MAX);

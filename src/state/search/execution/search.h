@@ -73,9 +73,9 @@ bool search_spend(struct search *search, uint64_t work);
 bool search_reserve(struct search *search, uint64_t size);
 void search_release(struct search *search, uint64_t size);
 
-/* As query_parse, within the search's memory. */
+/* As query_parse, within the search's memory. Fills in the default dialect. */
 bool search_parse(struct search *search, struct query *query, struct slice text,
-                  const struct query_options *options);
+                  struct query_options *options);
 
 /* Finds all hits, in an order that differs between servers. The query must outlive their use. */
 bool search_match(struct search *search, const struct query *query, bool needs_scores);

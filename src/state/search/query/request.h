@@ -7,7 +7,7 @@
 
 /* A zeroed struct has the defaults. It borrows from the arguments, and owns no memory. */
 struct query_options {
-    unsigned dialect; /* 0: the default, which is 1 */
+    unsigned dialect; /* 0: the default */
     enum scorer scorer;
     uint32_t tanh_factor;
     uint32_t timeout_ms;

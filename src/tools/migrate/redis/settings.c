@@ -18,7 +18,12 @@ static struct response events_in(struct response reply)
     return response_field(reply, "notify-keyspace-events");
 }
 
-static bool has_policy(const char *cluster, const char *source)
+static struct response dialect_in(struct response reply)
+{
+    return response_field(reply, "search-default-dialect");
+}
+
+static bool is_same(const char *cluster, const char *source)
 {
     return strcmp(cluster, source) == 0;
 }
@@ -90,11 +95,15 @@ static bool check_filter_defaults(struct source *source)
 static bool compare_all(struct source *source, bool copies)
 {
     const struct compared_setting policy = {"maxmemory-policy", "noeviction",
-                                            WORDS("INFO", "memory"), policy_in, has_policy};
+                                            WORDS("INFO", "memory"), policy_in, is_same};
     const struct compared_setting events = {"notify-keyspace-events", "",
                                             WORDS("CONFIG", "GET", "notify-keyspace-events"),
                                             events_in, has_events};
-    return compare(source, &policy, copies) && compare(source, &events, copies);
+    const struct compared_setting dialect = {"search-default-dialect", "1",
+                                             WORDS("CONFIG", "GET", "search-default-dialect"),
+                                             dialect_in, is_same};
+    return compare(source, &policy, copies) && compare(source, &events, copies) &&
+           compare(source, &dialect, copies);
 }
 
 bool source_compare_settings(struct source *source)

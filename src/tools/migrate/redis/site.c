@@ -134,7 +134,9 @@ static bool read_users_digest(struct channel *channel, uint64_t *ret_digest)
         return false;
     }
     const uint64_t digest = hash_bytes(users.text.data, users.text.size);
-    if (!channel_call(channel, WORDS("CONFIG", "GET", "maxmemory-policy", "notify-keyspace-events"),
+    if (!channel_call(channel,
+                      WORDS("CONFIG", "GET", "maxmemory-policy", "notify-keyspace-events",
+                            "search-default-dialect"),
                       &settings)) {
         return false;
     }

@@ -219,14 +219,17 @@ def a_drop_is_all_or_nothing_and_works_when_memory_is_full(env: Environment) -> 
 
 
 @case()
-def settings_are_shown_but_cannot_be_changed(env: Environment) -> None:
+def both_config_commands_show_and_check_the_settings(env: Environment) -> None:
     client = connect(env)
     succeed(client, "FT.CONFIG SET DEFAULT_DIALECT 1", "CONFIG SET search-default-scorer BM25STD")
-    expect_error(client, "FT.CONFIG SET DEFAULT_DIALECT 2", "pass DIALECT")
+    expect_error(client, "FT.CONFIG SET DEFAULT_DIALECT 5", "between 1 and 4")
+    expect_error(client, "FT.CONFIG SET DEFAULT_SCORER TFIDF", "pass SCORER")
+    expect_equal(send(client, "MULTI", "FT.CONFIG SET ON_TIMEOUT FAIL", "FT.CONFIG SET TIMEOUT 70",
+                      "EXEC")[-1], [b"OK", b"OK"])
     expect_error(client, "CONFIG SET search-on-timeout return", "partial results")
     expect_error(client, "FT.CONFIG SET NOGC true", "Invalid option")
     expect_reply(client, "FT.CONFIG GET NOGC", [])
-    expect_reply(client, "FT.CONFIG GET timeout", [[b"TIMEOUT", b"5000"]])
+    expect_reply(client, "FT.CONFIG GET timeout", [[b"TIMEOUT", b"70"]])
     succeed(client, "HELLO 3")
     old, new = send(client, "FT.CONFIG GET *", "CONFIG GET search-*")
     expect_equal(sorted(dict(old).values()), sorted(dict(new).values()), "the values")

@@ -119,7 +119,9 @@ def writes_continue_during_a_slow_query_which_sees_one_state(env: Environment) -
     succeed(writer, CREATE)
     write(writer, range(5000), words=10)
     expect_error(slow, SLOW + " TIMEOUT 50", "raise its TIMEOUT")
-    slow.send(resp.encode(*shlex.split(SLOW), "TIMEOUT", 50000))
+    succeed(slow, "FT.CONFIG SET TIMEOUT 40")
+    expect_error(slow, SLOW, "more than 40 ms")
+    slow.send(resp.encode(*shlex.split(SLOW), "TIMEOUT", 0))
     renamed = 0
     while is_waiting(slow) and renamed < 20:
         expect_reply(writer, f"RENAME k:{renamed} k:new{renamed}", b"OK")

@@ -34,6 +34,21 @@ def expect_no_logged_search(env: Environment, cluster: Cluster) -> None:
 
 
 @case(timeout=60)
+def the_default_dialect_applies_at_every_server_and_after_a_restart(env: Environment) -> None:
+    cluster, clients = start(env)
+    query = "FT.SEARCH words '-red tea' NOCONTENT"  # In dialect 1, the minus negates both words.
+    succeed(clients[1], "FT.CREATE words SCHEMA w TEXT", "HSET k w tea", "HSET l w red")
+    expect_equal(send(clients[1], query, "FT.CONFIG SET DEFAULT_DIALECT 2", query),
+                 [[2, b"k", b"l"], b"OK", FOUND])
+    expect_reply(clients[0], query + " DIALECT 1", [2, b"k", b"l"])
+    cluster.stop()
+    cluster.start()
+    cluster.wait_settled()
+    for server in cluster.servers:
+        expect_reply(resp.Connection(server.client_address, timeout=30), query, FOUND)
+
+
+@case(timeout=60)
 def a_search_in_a_pipeline_sees_the_writes_before_it_and_no_others(env: Environment) -> None:
     for reads in "linearizable", "leader":
         cluster, clients = start(env, "--reads", reads)
