@@ -6,6 +6,7 @@
 #include "base/list.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "base/pause.h"
 #include "state/search/aggregate/key_filter.h"
 #include "state/search/words.h"
 #include "state/types/sorted_set/geo/points.h"
@@ -245,6 +246,18 @@ bool extract_field(struct extraction *extraction, struct source *source,
     return read_field(&extractor, field);
 }
 
+bool extract_sort_text(struct extraction *extraction, struct source *source,
+                       const struct schema_field *field, struct slice *ret_text)
+{
+    struct schema_field as_tag = *field;
+    as_tag.type = FIELD_TAG;
+    if (!extract_field(extraction, source, &as_tag) || extraction->count == 0) {
+        return false;
+    }
+    *ret_text = extraction->values[0].bytes;
+    return true;
+}
+
 /* Finds the next expiry. Returns false if all fields of a hash have expired. */
 static bool find_expiry(struct extraction *extraction, struct source *source)
 {
@@ -258,6 +271,7 @@ static bool find_expiry(struct extraction *extraction, struct source *source)
         elements_seek(&hash->elements, 0, &place);
         for (struct element field; elements_next(&hash->elements, &place, &field);) {
             source->matcher.document.work += WORK_ELEMENT_READ;
+            pause_point(PAUSE_COMPARE);
             has_field = has_field || field_exists(hash, &field);
             if (field.expires_ms > hash->expired_ms) {
                 item.fields_ms = least(item.fields_ms, field.expires_ms);

@@ -51,6 +51,14 @@ enum extract_result extract_document(struct extraction *extraction, struct sourc
 bool extract_field(struct extraction *extraction, struct source *source,
                    const struct schema_field *field);
 
+/* Returns the text by which SORTBY orders the open source, or false if the field has no value. */
+bool extract_sort_text(struct extraction *extraction, struct source *source,
+                       const struct schema_field *field, struct slice *ret_text);
 void extraction_done(struct extraction *extraction);
+
+static inline bool field_sorts_in_lowercase(const struct schema_field *field)
+{
+    return (field->flags & (FIELD_SORTABLE | FIELD_UNF | FIELD_CASESENSITIVE)) == FIELD_SORTABLE;
+}
 
 #endif

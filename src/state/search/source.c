@@ -29,6 +29,7 @@ bool source_open(struct source *source, enum value_type type, struct slice key)
     }
     source->key = item->key;
     source->matcher.error = NULL;
+    source->is_null = false;
     source->matcher.document.collection = collection_of_item(item, map_expiry_time(map));
     source->matcher.root = type == TYPE_JSON ? document_root(&source->matcher.document) : NULL;
     return true;
@@ -89,6 +90,7 @@ static bool on_match(struct match_sink *sink, const uint8_t *value)
     struct source *source = to->source;
     const size_t before = source->text.size;
     to->count++;
+    source->is_null = to->form == SOURCE_FIRST && packed_type(value) == IS_NULL;
     if (to->form == SOURCE_ALL) {
         buf_put_u8(&source->text, to->count == 1 ? '[' : ',');
     } else if (packed_type(value) == IS_STRING) {

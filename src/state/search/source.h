@@ -11,6 +11,7 @@ struct source {
     struct item item;
     struct matcher matcher; /* A hash uses only its `document.collection`. */
     struct buf text;        /* a value that is not stored in one piece */
+    bool is_null;           /* The last result of source_text was a JSON null. */
 };
 
 /* The source spends the store's work budget, and sets the reply's status at a limit. */

@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "base/pause.h"
+#include "state/search/extract.h"
 
 #include <math.h>
 
@@ -29,9 +30,12 @@ static struct loader *loader_of(struct row_step *step)
 static bool on_stored(struct row_step *step, struct aggregation *aggregation)
 {
     const struct loader *loader = loader_of(step);
-    return aggregation_open_hit(aggregation) &&
-           property_read(&loader->property, &aggregation->search->source, aggregation->form,
-                         &aggregation->evaluation, &aggregation->row[loader->column]);
+    struct search *search = aggregation->search;
+    const bool is_read = aggregation_open_hit(aggregation) &&
+                         property_read(&loader->property, &search->source, aggregation->form,
+                                       &aggregation->evaluation, &aggregation->row[loader->column]);
+    const char *path_error = search->source.matcher.error;
+    return path_error == NULL ? is_read : search_fail(&search->error, "%s", path_error);
 }
 
 /* Without LOAD, Redis uses its copy of a SORTABLE field, which is in lower case. */
@@ -214,9 +218,8 @@ static bool add_implicit(struct aggregation *aggregation, struct slice name,
     if (field == NULL || (implicit == LOADS_SORTABLE && (field->flags & FIELD_SORTABLE) == 0)) {
         return false;
     }
-    const unsigned flags = field->flags & (FIELD_SORTABLE | FIELD_UNF | FIELD_CASESENSITIVE);
     return add_stored(aggregation, name, name,
-                      is_hash && flags == FIELD_SORTABLE ? on_normalized : on_stored);
+                      is_hash && field_sorts_in_lowercase(field) ? on_normalized : on_stored);
 }
 
 bool column_use(struct aggregation *aggregation, struct slice name, enum implicit_load implicit,

@@ -1,6 +1,8 @@
 /* The index does not record which terms a hit has matched, so they are found in its document. */
 #include "state/search/aggregate/step.h"
 
+#include "base/utf8.h"
+
 enum { TERMS_MAX = 100, WORK_WORD = 400 };
 
 struct finder {
@@ -23,8 +25,9 @@ static bool next_tag(const struct schema_field *field, struct slice *text, struc
         separator == NULL ? *text : slice_of(text->data, (size_t)(separator - text->data));
     *text =
         separator == NULL ? slice_of(NULL, 0) : slice_of(separator + 1, text->size - tag.size - 1);
-    while (tag.size > 0 && (tag.data[0] == ' ' || tag.data[tag.size - 1] == ' ')) {
-        tag = slice_of(tag.data + (tag.data[0] == ' '), tag.size - 1);
+    while (field->separator != 0 && tag.size > 0 &&
+           (ascii_is_space(tag.data[0]) || ascii_is_space(tag.data[tag.size - 1]))) {
+        tag = slice_of(tag.data + ascii_is_space(tag.data[0]), tag.size - 1);
     }
     buf_clear(word);
     if ((field->flags & FIELD_CASESENSITIVE) != 0) {

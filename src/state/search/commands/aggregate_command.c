@@ -4,6 +4,7 @@
  * and on another server, so they cannot read cursors.
  */
 #include "base/hash.h"
+#include "base/pause.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
 #include "state/search/aggregate/aggregation.h"
@@ -58,6 +59,7 @@ static struct row_page page_of(const struct row_queue *queue, uint64_t count_max
     struct row_page page = {.position = queue->first};
     for (; page.count < count_max && page.position.block != NULL; page.count++) {
         (void)row_queue_next(&page.position);
+        pause_point(PAUSE_COMPARE);
     }
     return page;
 }

@@ -147,8 +147,7 @@ bool select_nearest(struct search *search, const struct plan *filter)
 {
     const struct vector_clause *vector = search->query->nearest;
     struct id_list *matches = &search->matches;
-    const bool accepts_all =
-        filter->clause->kind == CLAUSE_ALL || filter->clause->kind == CLAUSE_OPTIONAL;
+    const bool accepts_all = plan_is_trivial(filter);
     if (vector->query.k == 0 ||
         (!accepts_all && (!plan_select(search, filter, matches) || matches->count == 0))) {
         return search_is_running(search);

@@ -134,6 +134,7 @@ static bool plan_children(struct search *search, struct plan *plan)
         plan->children[plan->child_count++] = one;
         plan->has_words = plan->has_words || (one->has_words && kind != CLAUSE_NOT);
         plan->has_terms = plan->has_terms || (one->has_terms && kind != CLAUSE_NOT);
+        plan->yields_distance = plan->yields_distance || one->yields_distance;
         if (kind == CLAUSE_OR) {
             plan->estimate += one->estimate;
         } else if (kind == CLAUSE_AND) {
@@ -168,6 +169,7 @@ static bool fill(struct search *search, struct plan *plan)
         return cover_circle(search, plan);
     case CLAUSE_VECTOR_RANGE:
         plan->estimate = UINT32_MAX; /* It is the most expensive one to select with. */
+        plan->yields_distance = clause->vector->distance_name.size > 0;
         return true;
     default:
         return plan_children(search, plan);

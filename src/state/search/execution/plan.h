@@ -26,9 +26,17 @@ struct plan {
     struct sorted_place (*spans)[2]; /* of a RANGE or CIRCLE: where its numbers begin and end */
     size_t span_count;
     const struct geo_area *area;
-    bool has_words; /* that are not negated */
-    bool has_terms; /* words or tags that are not negated */
+    bool has_words;       /* that are not negated */
+    bool has_terms;       /* words or tags that are not negated */
+    bool yields_distance; /* It is or contains a VECTOR_RANGE whose distance has a name. */
 };
+
+/* Whether the plan matches all documents, and need not run to compute distances. */
+static inline bool plan_is_trivial(const struct plan *plan)
+{
+    return plan->clause->kind == CLAUSE_ALL ||
+           (plan->clause->kind == CLAUSE_OPTIONAL && !plan->yields_distance);
+}
 
 /* ---- search.c ---- */
 

@@ -296,12 +296,14 @@ bool plan_select(struct search *search, const struct plan *plan, struct id_list 
     }
 }
 
-/* Fills `found` with the matches of a plan, or of a NOT's child: at least those among `ids`. */
+/* Fills `found` with the matches of a plan, or of the child of a NOT or OPTIONAL: at least those
+ * among `ids`. */
 static bool find_among(struct search *search, const struct plan *plan, const struct id_list *ids,
                        struct id_list *found)
 {
     switch (plan->clause->kind) {
     case CLAUSE_NOT:
+    case CLAUSE_OPTIONAL:
     case CLAUSE_OR:
         return unite(search, plan, ids, found);
     case CLAUSE_KEY:
@@ -317,7 +319,7 @@ bool plan_narrow(struct search *search, const struct plan *plan, struct id_list 
     if (!search_spend(search, CLAUSE_WORK)) {
         return false;
     }
-    if (ids->count == 0 || kind == CLAUSE_ALL || kind == CLAUSE_OPTIONAL) {
+    if (ids->count == 0 || plan_is_trivial(plan)) {
         return true;
     }
     if (kind == CLAUSE_RANGE || kind == CLAUSE_CIRCLE) {
@@ -330,8 +332,9 @@ bool plan_narrow(struct search *search, const struct plan *plan, struct id_list 
         return narrow_by_distance(search, plan->clause->vector, ids);
     }
     struct id_list found = {0};
-    const bool is_done = ids_sort(search, ids) && find_among(search, plan, ids, &found) &&
-                         ids_keep(search, ids, &found, kind != CLAUSE_NOT);
+    const bool is_done =
+        ids_sort(search, ids) && find_among(search, plan, ids, &found) &&
+        (kind == CLAUSE_OPTIONAL || ids_keep(search, ids, &found, kind != CLAUSE_NOT));
     ids_done(search, &found);
     return is_done;
 }

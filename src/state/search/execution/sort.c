@@ -7,6 +7,7 @@
 
 #include "base/amounts.h"
 #include "base/sorter.h"
+#include "state/search/extract.h"
 #include "state/search/index/record.h"
 #include "state/search/words.h"
 
@@ -68,16 +69,13 @@ static void read_text(struct ranking *ranking, struct ranked *hit)
 {
     struct search *search = ranking->search;
     const struct schema_field *field = ranking->order->field;
-    struct schema_field as_tag = *field;
-    as_tag.type = FIELD_TAG;
+    struct slice text;
     hit->value = VALUE_MISSING;
     if (!search_open_hit(search, hit->position) ||
-        !extract_field(&ranking->extraction, &search->source, &as_tag) ||
-        ranking->extraction.count == 0) {
+        !extract_sort_text(&ranking->extraction, &search->source, field, &text)) {
         return;
     }
-    struct slice text = ranking->extraction.values[0].bytes;
-    if ((field->flags & (FIELD_SORTABLE | FIELD_UNF | FIELD_CASESENSITIVE)) == FIELD_SORTABLE) {
+    if (field_sorts_in_lowercase(field)) {
         if (!search_reserve(search, 2 * minus(text.size, ranking->lowercase.capacity))) {
             return;
         }

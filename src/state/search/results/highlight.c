@@ -160,11 +160,15 @@ static bool find_term(struct highlighter *highlighter, struct slice word, size_t
         word.size >= STEMMED_SIZE_MIN && (highlighter->field->flags & FIELD_NOSTEM) == 0;
     const struct slice stem =
         is_stemmed ? analyzer_stem(search->analyzer, highlighter->language, word) : word;
-    uint64_t work = 0;
-    for (size_t i = 0; i < highlighter->term_count && search_spend(search, work); i++) {
+    for (size_t i = 0; i < highlighter->term_count; i++) {
         const struct term_pattern *term = &highlighter->terms[i];
-        work = 0;
-        if (slice_equal(term->stem, stem) || term_pattern_matches(term, word, &work)) {
+        uint64_t work = 0;
+        const bool matches =
+            slice_equal(term->stem, stem) || term_pattern_matches(term, word, &work);
+        if (!search_spend(search, work)) {
+            return false;
+        }
+        if (matches) {
             *ret_term = i;
             return true;
         }
@@ -305,6 +309,25 @@ static struct slice add_context(struct slice text, const struct fragment *fragme
     return slice_of(text.data + begin, end - begin);
 }
 
+/* Cuts after a word, or after a UTF-8 character if even the first word is too long. */
+static struct slice truncate_text(struct slice text, size_t size_max)
+{
+    if (text.size <= size_max) {
+        return text;
+    }
+    size_t size = 0;
+    for (size_t at = size_max; at > 0; at--) {
+        if (!is_word_byte(text.data[at])) {
+            return slice_of(text.data, at);
+        }
+        if (size == 0 && (text.data[at] & 0xc0) != 0x80) {
+            size = at;
+        }
+        pause_point(2);
+    }
+    return slice_of(text.data, size);
+}
+
 static void append_summary(struct highlighter *highlighter, struct slice text)
 {
     const struct highlight_options *options = highlighter->options;
@@ -314,12 +337,8 @@ static void append_summary(struct highlighter *highlighter, struct slice text)
     sorter_begin(&chosen);
     const struct fragment *next = sorter_next(&chosen);
     if (next == NULL) {
-        size_t size = least(text.size, (options->fragment_count * options->context_words + 1) *
-                                           TYPICAL_WORD_SIZE);
-        while (size > 0 && size < text.size && is_word_byte(text.data[size])) {
-            size--;
-        }
-        append_excerpt(highlighter, slice_of(text.data, size));
+        const size_t words = options->fragment_count * options->context_words + 1;
+        append_excerpt(highlighter, truncate_text(text, words * TYPICAL_WORD_SIZE));
     }
     for (size_t first = 0; next != NULL;) {
         const struct fragment fragment = *next;

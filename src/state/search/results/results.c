@@ -6,6 +6,7 @@
 #include "base/number.h"
 #include "base/pause.h"
 #include "state/commands/arguments.h"
+#include "state/search/extract.h"
 
 #include <math.h>
 
@@ -81,6 +82,18 @@ static int column_rank(const struct results *results, const struct column *colum
                : 2;
 }
 
+static const struct schema_field *find_text_field(const struct schema *schema,
+                                                  struct slice identifier)
+{
+    for (size_t i = 0; i < schema->field_count; i++) {
+        const struct schema_field *field = &schema->fields[i];
+        if (field->type == FIELD_TEXT && slice_equal(field->locator.identifier, identifier)) {
+            return field;
+        }
+    }
+    return NULL;
+}
+
 static void add_column(struct results *results, struct slice identifier, struct slice name)
 {
     const struct schema *schema = results->search->schema;
@@ -91,6 +104,9 @@ static void add_column(struct results *results, struct slice identifier, struct 
     }
     if (column.vector == NULL) {
         column.field = schema_field_named(schema, identifier);
+        if (column.field == NULL) {
+            column.field = find_text_field(schema, identifier); /* for HIGHLIGHT */
+        }
         if (column.field == NULL && !locator_init(&column.locator, schema, identifier)) {
             path_done(&column.locator.path);
             return;
@@ -178,18 +194,6 @@ static bool is_hidden(const struct schema *schema, struct slice name)
                              slice_equal(name, schema->language_field.identifier));
 }
 
-static const struct schema_field *find_text_field(const struct schema *schema,
-                                                  struct slice identifier)
-{
-    for (size_t i = 0; i < schema->field_count; i++) {
-        const struct schema_field *field = &schema->fields[i];
-        if (field->type == FIELD_TEXT && slice_equal(field->locator.identifier, identifier)) {
-            return field;
-        }
-    }
-    return NULL;
-}
-
 static bool on_field(void *context, struct slice name, struct slice value)
 {
     struct results *results = context;
@@ -213,7 +217,14 @@ static void put_content(struct results *results, size_t hit)
             const struct locator *locator =
                 column->field != NULL ? &column->field->locator : &column->locator;
             struct slice value;
-            if (source_text(&search->source, locator, results->form, &value)) {
+            if (!source_text(&search->source, locator, results->form, &value)) {
+                continue;
+            }
+            if (search->source.is_null) {
+                results->field_count++;
+                put_bytes(results, column->name);
+                reply_put_null(results->page);
+            } else {
                 put_field(results, column->field, column->name, value);
             }
         } else if (search_hit_distance(search, hit, column->vector, &distance)) {
@@ -245,6 +256,7 @@ static void put_sort_key(struct results *results, size_t hit)
 {
     struct search *search = results->search;
     const struct schema_field *field = results->order.field;
+    struct extraction extraction = {0};
     struct buf key = {0};
     struct slice text;
     double number = NAN;
@@ -254,10 +266,10 @@ static void put_sort_key(struct results *results, size_t hit)
         }
     } else if (field->type == FIELD_NUMERIC) {
         number = search_hit_number(search, hit, field);
-    } else if (source_text(&search->source, &field->locator, SOURCE_FIRST, &text) &&
+    } else if (extract_sort_text(&extraction, &search->source, field, &text) &&
                has_room(results, text.size)) {
         buf_put_u8(&key, '$');
-        if ((field->flags & (FIELD_SORTABLE | FIELD_UNF)) == FIELD_SORTABLE) {
+        if (field_sorts_in_lowercase(field)) {
             words_lowercase(text, &key);
         } else {
             buf_append_slice(&key, text);
@@ -275,6 +287,7 @@ static void put_sort_key(struct results *results, size_t hit)
         reply_put_null(results->page);
     }
     buf_done(&key);
+    extraction_done(&extraction);
 }
 
 /* RESP3 has a map for each result, and RESP2 has only its values. */

@@ -163,6 +163,20 @@ def json_values_keep_their_types_and_dialect_3_returns_all_matches(env: Environm
 
 
 @case()
+def a_path_that_exceeds_its_limit_fails_instead_of_dropping_the_row(env: Environment) -> None:
+    client = resp.Connection(start(env).client_address, timeout=30)
+    succeed(client, "FT.CREATE i ON JSON SCHEMA $.n NUMERIC", f"JSON.SET k $ {'[' * 60}{']' * 60}")
+    expect_error(client, f"FT.AGGREGATE i * LOAD 1 ${'..*' * 8}.x", "visits too many values")
+
+
+@case()
+def matched_terms_splits_tags_as_the_index_does(env: Environment) -> None:
+    client = open_shop(start(env))
+    client.ask("HSET", "k5", "tags", "x,\ty\n")
+    expect_equal(aggregate(client, "APPLY matched_terms() AS t", "@tags:{y}"), [{"t": ["y"]}])
+
+
+@case()
 def rows_have_scores_and_distances(env: Environment) -> None:
     client = resp.Connection(start(env).client_address)
     succeed(client, "FT.CREATE i SCHEMA t TEXT v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 "

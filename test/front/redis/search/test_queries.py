@@ -143,6 +143,62 @@ def json_values_are_arrays_from_dialect_3_on(env: Environment) -> None:
 
 
 @case()
+def a_json_null_is_returned_as_null(env: Environment) -> None:
+    with connect(env) as client:
+        client.ask(*"FT.CREATE j ON JSON SCHEMA $.a AS a TEXT".split())
+        client.ask("JSON.SET", "k", "$", '{"a":null,"b":"null"}')
+        expect_equal(search(client, "*", "RETURN 2 a $.b", "j")[2], [b"a", None, b"$.b", b"null"])
+        expect_equal(search(client, "*", "RETURN 1 a DIALECT 3", "j")[2], [b"a", b"[null]"])
+
+
+@case()
+def sort_keys_are_the_values_that_were_compared(env: Environment) -> None:
+    with connect(env) as client:
+        client.ask(*"FT.CREATE j ON JSON SCHEMA $.a AS a TAG".split())
+        for key, value in {"k1": "null", "k2": '["b","c"]', "k3": '"a"'}.items():
+            client.ask("JSON.SET", key, "$", f'{{"a":{value}}}')
+        expect_equal(search(client, "*", "NOCONTENT WITHSORTKEYS SORTBY a", "j"),
+                     [3, b"k3", b"$a", b"k2", b"$b", b"k1", None])
+        client.ask(*"FT.CREATE h PREFIX 1 soup SCHEMA name TAG CASESENSITIVE SORTABLE".split())
+        expect_equal(search(client, "*", "WITHSORTKEYS SORTBY name", "h")[2], b"$Onion soup")
+
+
+@case()
+def an_optional_vector_range_yields_its_distances(env: Environment) -> None:
+    near = "~(@taste:[VECTOR_RANGE 4 $v]=>{$YIELD_DISTANCE_AS: d})"
+    with connect(env) as client:
+        expect_equal(search(client, "apple " + near, "RETURN 1 d"),
+                     [2, b"pie", [], b"soup", [b"d", b"4"]])
+        expect_equal(search(client, f"({near})=>[KNN 1 @taste $v]", "RETURN 1 d"),
+                     [1, b"tart", [b"d", b"1"]])
+
+
+@case()
+def a_field_that_is_returned_by_its_path_is_highlighted(env: Environment) -> None:
+    with connect(env) as client:
+        client.ask(*"FT.CREATE j ON JSON SCHEMA $.a AS a TEXT".split())
+        client.ask("JSON.SET", "k", "$", '{"a":"x y"}')
+        expect_equal(search(client, "y", "RETURN 1 $.a HIGHLIGHT", "j")[2][1], b"x <b>y</b>")
+
+
+@case()
+def highlighting_a_pattern_counts_against_the_timeout(env: Environment) -> None:
+    with connect(env) as client:
+        client.ask("HSET", "k", "steps", ("a" * 500 + " ") * 200 + "a" * 100 + "b")
+        query = f"w'*{'a' * 100}b'"
+        expect_keys(client, query, "k", "TIMEOUT 2")
+        reply = search(client, query, "HIGHLIGHT TIMEOUT 2")
+        expect(isinstance(reply, resp.Error) and b"Timeout" in reply, "a timeout", reply[:1])
+
+
+@case()
+def a_summary_of_text_without_spaces_ends_after_a_character(env: Environment) -> None:
+    with connect(env) as client:
+        client.ask("HSET", "k", "name", "tea", "steps", "x" + "茶" * 9)
+        expect_equal(search(client, "tea", "SUMMARIZE FRAGS 1 LEN 1")[2][3], "x茶茶茶".encode())
+
+
+@case()
 def matching_words_are_highlighted_and_summarized(env: Environment) -> None:
     with connect(env) as client:
         expect_equal(search(client, "apple bak* -(butter tin)", "HIGHLIGHT")[2][1:4:2],
