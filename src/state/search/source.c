@@ -8,7 +8,7 @@
 #include "state/values/element_value.h"
 #include "state/values/field_expiry.h"
 
-enum { FIELD_WORK = 200, PRINTED_BYTE_WORK = 12 };
+enum { FIELD_WORK = 200, PRINTED_BYTE_WORK = 12, FEW_FIELDS_MAX = 16 };
 
 void source_init(struct source *source, struct store *store, struct reply *reply)
 {
@@ -147,6 +147,38 @@ static bool is_among(const struct schema *schema, size_t count, struct slice nam
     return false;
 }
 
+/* Decodes a hash of at most FEW_FIELDS_MAX fields once, instead of searching it for each field. */
+static void each_of_few_fields(struct source *source, const struct schema *schema, size_t count,
+                               source_field_function *on_field, void *context)
+{
+    const struct collection *hash = source_collection(source);
+    struct element fields[FEW_FIELDS_MAX];
+    struct elements_place place;
+    unsigned pending = 0; /* a bit for each of `fields` */
+    elements_seek(&hash->elements, 0, &place);
+    for (size_t i = 0; i < count && elements_next(&hash->elements, &place, &fields[i]); i++) {
+        pending |= (unsigned)field_exists(hash, &fields[i]) << i;
+    }
+    source->matcher.document.work += count * (FIELD_WORK + 10 * schema->field_count);
+    /* The last round takes the fields that are not in the schema. */
+    for (size_t round = 0; pending != 0; round++) {
+        const struct slice *name =
+            round < schema->field_count ? &schema->fields[round].locator.identifier : NULL;
+        for (unsigned bits = pending; bits != 0; bits &= bits - 1) {
+            const int i = __builtin_ctz(bits);
+            if (name != NULL &&
+                (name->size != fields[i].key.size || !slice_equal(*name, fields[i].key))) {
+                continue;
+            }
+            struct slice text;
+            if (!field_text(source, &fields[i], &text) || !on_field(context, fields[i].key, text)) {
+                return;
+            }
+            pending &= ~(1U << i);
+        }
+    }
+}
+
 void source_each_field(struct source *source, const struct schema *schema, enum source_form form,
                        source_field_function *on_field, void *context)
 {
@@ -160,6 +192,10 @@ void source_each_field(struct source *source, const struct schema *schema, enum 
     }
     const struct collection *hash = source_collection(source);
     uint64_t left = collection_length(hash);
+    if (left <= FEW_FIELDS_MAX) {
+        each_of_few_fields(source, schema, left, on_field, context);
+        return;
+    }
     for (size_t i = 0; i < schema->field_count; i++) {
         const struct locator *locator = &schema->fields[i].locator;
         if (!source_text(source, locator, form, &text) ||

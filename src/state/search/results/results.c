@@ -31,6 +31,7 @@ struct results {
     struct column *columns;
     size_t column_count;
     bool opens_keys;
+    bool hides_fields;  /* is_hidden may return true */
     size_t field_count; /* of the current result */
 };
 
@@ -179,11 +180,12 @@ static void put_field(struct results *results, const struct schema_field *field,
                       struct slice value)
 {
     results->field_count++;
-    put_bytes(results, name);
     if (results->highlighter != NULL && field != NULL && field->type == FIELD_TEXT) {
+        put_bytes(results, name);
         highlighter_put(results->highlighter, field, value);
-    } else {
-        put_bytes(results, value);
+    } else if (has_room(results, name.size + value.size)) {
+        reply_put_bytes(results->page, name);
+        reply_put_bytes(results->page, value);
     }
 }
 
@@ -198,7 +200,7 @@ static bool on_field(void *context, struct slice name, struct slice value)
 {
     struct results *results = context;
     const struct schema *schema = results->search->schema;
-    if (!has_column(results, name) && !is_hidden(schema, name)) {
+    if (!has_column(results, name) && !(results->hides_fields && is_hidden(schema, name))) {
         put_field(results, results->highlighter == NULL ? NULL : find_text_field(schema, name),
                   name, value);
     }
@@ -374,11 +376,15 @@ static void prepare_content(struct results *results)
 {
     struct search *search = results->search;
     const struct search_request *request = results->request;
+    const struct schema *schema = search->schema;
+    results->hides_fields = schema->payload_field.identifier.size > 0 ||
+                            schema->score_field.identifier.size > 0 ||
+                            schema->language_field.identifier.size > 0;
     choose_columns(results);
     results->highlighter = highlighter_new(search, results->query, &request->highlight,
-                                           query_language(&request->query, search->schema));
+                                           query_language(&request->query, schema));
     /* Tags and cuts would break the JSON text of a document or an array. */
-    if (results->highlighter != NULL && search->schema->key_type == TYPE_JSON &&
+    if (results->highlighter != NULL && schema->key_type == TYPE_JSON &&
         (request->returned.left == 0 || results->form == SOURCE_ALL)) {
         search_error_set(&search->error, "HIGHLIGHT/SUMMARIZE on JSON indexes requires RETURN with "
                                          "explicit field names, and dialect 1 or 2");

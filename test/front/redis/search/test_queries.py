@@ -131,6 +131,17 @@ def both_protocols_have_all_parts_of_a_result(env: Environment) -> None:
 
 
 @case()
+def fields_of_the_schema_come_first_in_hashes_of_any_size(env: Environment) -> None:
+    with connect(env) as client:
+        client.ask(*"FT.CREATE j PREFIX 1 k SCHEMA z TAG none TAG y TAG z AS again TEXT".split())
+        wanted = [b"z", b"1", b"y", b"2"]
+        for number in range(40):
+            client.ask("HSET", "k", *wanted)
+            expect_equal(search(client, "*", "", "j")[2], wanted)
+            wanted += [b"f%02d" % number, b"v" * (100000 if number == 3 else number)]
+
+
+@case()
 def json_values_are_arrays_from_dialect_3_on(env: Environment) -> None:
     with connect(env) as client:
         client.ask(*"FT.CREATE j ON JSON SCHEMA $.a[*] AS a TEXT".split())
