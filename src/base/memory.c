@@ -14,6 +14,7 @@
 /* The program never writes to the reserve, so it takes addresses, but no memory. */
 enum { RESERVE_SIZE = 17 * 1024 * 1024 };
 enum { FREED_KEPT_MAX = 64 * 1024 * 1024, FREED_KEPT_MIN = 256 * 1024, FREED_KEPT_PARTS = 32 };
+enum { MAPPED_SIZE_MIN = 512 * 1024 };
 
 static _Thread_local struct memory_reserve *reserve_in_use;
 static _Thread_local uint64_t *counter_in_use;
@@ -137,6 +138,17 @@ void *memory_grow(void *memory, size_t size)
         }
         memory_find(size);
     }
+}
+
+/* glibc gives a block of FREED_KEPT_MAX bytes its own mapping, and keeps that when it shrinks. */
+void *memory_grow_mapped(void *memory, size_t size)
+{
+    if (size >= MAPPED_SIZE_MIN && size < FREED_KEPT_MAX && pausing.allocations > 0) {
+        observe(memory, 0);
+        void *mapped = realloc(memory, FREED_KEPT_MAX);
+        memory = mapped != NULL ? mapped : memory;
+    }
+    return memory_grow(memory, size);
 }
 
 void *memory_make_room(void *array, size_t count, size_t *capacity, size_t size)

@@ -13,6 +13,8 @@
 
 enum {
     PREFIX_WORK = 30,
+    /* A scan takes a small part of a turn, because a read at a follower waits for several turns. */
+    SCAN_PARTS = 4,
     KEPT_SIZE = 16 * 1024, /* of an empty buffer */
     /* An index may always take this much, because dropping it would gain nothing. */
     FREE_MEMORY = 64 * 1024,
@@ -345,7 +347,7 @@ void engine_step(struct search_engine *engine, struct store *store)
     }
     /* Neither writes nor a large index may starve a scan. */
     ENGINE_FOR_EACH (index, &engine->indexes) {
-        allow_work(&run, engine->step_work / 2 / larger(count, 1) + 1);
+        allow_work(&run, engine->step_work / SCAN_PARTS / larger(count, 1) + 1);
         index = scan_keys(&run, read_expired(&run, index));
     }
     end(&run);

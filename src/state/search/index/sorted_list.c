@@ -18,7 +18,7 @@ void *counted_resize(void *block, size_t size, size_t new_size, uint64_t *memory
         return NULL;
     }
     *memory += allocation_footprint(new_size);
-    return memory_grow(block, new_size);
+    return memory_grow_mapped(block, new_size);
 }
 
 static struct sorted_block *blocks_of(struct sorted_list *list)
