@@ -31,6 +31,7 @@ config_lib = static_library(
     implicit_include_directories: false,
     build_by_default: false,
     dependencies: [base, store, option_table],
+    override_options: cold_options,
 )
 config = declare_dependency(
     link_with: config_lib,

@@ -56,6 +56,7 @@ front_browse_lib = static_library(
     'web/browse/viewer.c',
     include_directories: inc,
     dependencies: [base, store, front, pages, node, kv, protocol, redis, io],
+    override_options: cold_options,
 )
 front_browse = declare_dependency(link_with: front_browse_lib, include_directories: inc)
 

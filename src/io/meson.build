@@ -66,5 +66,6 @@ io_sim_lib = static_library(
     'sim/sim_world.c',
     include_directories: inc,
     dependencies: io,
+    override_options: cold_options,
 )
 io_sim = declare_dependency(link_with: io_sim_lib, include_directories: inc, dependencies: io)

@@ -78,6 +78,7 @@ sim_lib = static_library(
     'uploads/upload_client.c',
     include_directories: inc,
     dependencies: [base, server, client, history, kv, storage, raft, protocol, redis, io_sim, nghttp2],
+    override_options: cold_options,
 )
 sim = declare_dependency(
     link_with: sim_lib,

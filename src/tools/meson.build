@@ -208,6 +208,7 @@ tools_lib = static_library(
     implicit_include_directories: false,
     # Without the client library, which tests replace with a mock.
     dependencies: [base, store, protocol, io, jansson, libedit, lz4, openssl, zstd],
+    override_options: cold_options,
 )
 # The links use the internals of the client library, so tests replace them with a mock, too.
 links_lib = static_library(
@@ -221,6 +222,7 @@ links_lib = static_library(
     include_directories: inc,
     implicit_include_directories: false,
     dependencies: [client],
+    override_options: cold_options,
 )
 tools = declare_dependency(
     link_with: [tools_lib, links_lib],

@@ -18,8 +18,9 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
 import container
-from cluster import HOST, PORT_FIRST
+from cluster import HOST, PORT_FIRST, Environment
 from container import Container, Image
+from index_definitions import send
 from tap import Skip, case, expect, expect_equal, run, wait_until
 from terminal import PROMPT, Terminal
 
@@ -51,6 +52,19 @@ def the_image_has_only_the_program_and_authorities_for_both_processors(env):
         trusted = ssl.create_default_context(cafile=files[1]).get_ca_certs()
         expect("Amazon Root CA 1" in str(trusted), "backups can trust S3")
         expect(os.path.getsize(files[0]) < 12 * MIB, "a small program:", os.path.getsize(files[0]))
+
+
+@case(timeout=60)
+def search_and_backups_need_no_library_code_that_was_omitted(env: Environment) -> None:
+    root = os.path.join(env.folder, "root")
+    image().unpack(root)
+    env.binary = os.path.join(root, "bin", "kvapp")
+    cluster = env.cluster(size=1)
+    replies = send(cluster, "FT.CREATE texts LANGUAGE german SCHEMA text TEXT",
+                   "HSET key text H\u00c4USER", "FT.SEARCH texts haus NOCONTENT")
+    expect_equal(replies[-1], [1, b"key"], "the lowercased and stemmed word")
+    done = env.run("client", "--cluster", cluster.text, "backup", os.path.join(root, "backup"))
+    expect(done.returncode == 0, "a compressed backup", done)
 
 
 @case()

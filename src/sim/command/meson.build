@@ -9,6 +9,7 @@ sim_command_lib = static_library(
     include_directories: inc,
     implicit_include_directories: false,
     dependencies: [base, config, sim, viewer, pages, protocol, jansson],
+    override_options: cold_options,
 )
 sim_command = declare_dependency(
     link_with: sim_command_lib,

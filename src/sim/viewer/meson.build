@@ -9,5 +9,6 @@ viewer_lib = static_library(
     'scenes.c',
     include_directories: inc,
     dependencies: [base, sim, server, client, kv, storage, raft, protocol, io_sim],
+    override_options: cold_options,
 )
 viewer = declare_dependency(link_with: viewer_lib, include_directories: inc, dependencies: [base, sim])

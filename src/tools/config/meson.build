@@ -6,5 +6,6 @@ tools_config_lib = static_library(
     include_directories: inc,
     implicit_include_directories: false,
     dependencies: [process, tools],
+    override_options: cold_options,
 )
 tools_config = declare_dependency(link_with: tools_config_lib, include_directories: inc)
