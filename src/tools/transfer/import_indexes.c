@@ -1,20 +1,69 @@
 #include "tools/transfer/import_indexes.h"
 
+#include "command/reply_value.h"
+
 #include <stdio.h>
 
 static enum import_result create(struct import_keys *keys, const char *verb, struct slice arguments)
 {
-    const enum import_result result = import_call(keys, verb, arguments);
+    struct kvapp_reply reply;
+    const enum import_result result = import_call(keys, verb, arguments, &reply);
     return result == IMPORT_REFUSED && strstr(keys->refusal, "already exists") != NULL
                ? IMPORT_EXISTS
                : result;
 }
 
-enum import_result import_index(struct import_keys *keys, const struct index_command *command)
+static struct slice without_verb(const struct index_command *command)
 {
     struct reader words = reader_of(command->words);
     (void)reader_sized(&words);
-    const struct slice arguments = slice_of(words.at, words.left);
+    return slice_of(words.at, words.left);
+}
+
+/* Adds the aliases of an index to a list. In the reply to KV.INDEXES, only the commands for aliases
+ * have three words. */
+static void list_aliases(struct reader reply, struct slice index, struct buf *list)
+{
+    struct reply_value head;
+    struct reply_value verb;
+    struct reply_value alias;
+    struct reply_value target;
+    (void)reply_value_next(&reply, &head);
+    while (reply_value_next(&reply, &head)) {
+        if (head.kind == VALUE_ARRAY && head.integer == 3 && reply_value_next(&reply, &verb) &&
+            reply_value_next(&reply, &alias) && reply_value_next(&reply, &target) &&
+            slice_equal(target.bytes, index)) {
+            index_list_add_alias(list, alias.bytes, index);
+        }
+    }
+}
+
+/* Dropping an index deletes its aliases, so they are added again. Takes FT.CREATE's arguments. */
+static enum import_result replace(struct import_keys *keys, struct slice arguments)
+{
+    struct reader definition = reader_of(arguments);
+    const struct slice name = reader_sized(&definition);
+    struct kvapp_reply reply;
+    enum import_result result = import_call(keys, "kv.indexes", slice_of("", 0), &reply);
+    if (result != IMPORT_DONE) {
+        return result;
+    }
+    struct buf aliases = {0};
+    list_aliases(reader_of(slice_of(reply.data, reply.size)), name, &aliases);
+    result = import_call(keys, "ft.dropindex",
+                         slice_of(arguments.data, arguments.size - definition.left), &reply);
+    result = result == IMPORT_DONE ? create(keys, "ft.create", arguments) : result;
+    struct slice rest = buf_slice(&aliases);
+    for (struct index_command alias; result == IMPORT_DONE && index_list_next(&rest, &alias);) {
+        result = create(keys, "ft.aliasupdate", without_verb(&alias));
+    }
+    buf_done(&aliases);
+    return result;
+}
+
+enum import_result import_index(struct import_keys *keys, const struct index_command *command)
+{
+    const struct slice arguments = without_verb(command);
     if (index_command_is_alias(command)) {
         return create(keys, keys->replaces ? "ft.aliasupdate" : "ft.aliasadd", arguments);
     }
@@ -27,11 +76,6 @@ enum import_result import_index(struct import_keys *keys, const struct index_com
         (void)snprintf(keys->refusal, sizeof keys->refusal, "%s", error.text);
         return IMPORT_REFUSED;
     }
-    enum import_result result = create(keys, "ft.create", arguments);
-    if (result == IMPORT_EXISTS && keys->replaces) {
-        result = import_call(keys, "ft.dropindex",
-                             slice_of(words.at, words.left - command->arguments.left));
-        result = result == IMPORT_DONE ? create(keys, "ft.create", arguments) : result;
-    }
-    return result;
+    const enum import_result result = create(keys, "ft.create", arguments);
+    return result == IMPORT_EXISTS && keys->replaces ? replace(keys, arguments) : result;
 }

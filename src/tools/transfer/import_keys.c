@@ -538,13 +538,13 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
     return goes_on && keys->left_behind.size == 0;
 }
 
-enum import_result import_call(struct import_keys *keys, const char *name, struct slice arguments)
+enum import_result import_call(struct import_keys *keys, const char *name, struct slice arguments,
+                               struct kvapp_reply *ret_reply)
 {
     const struct command command =
         command_call(command_row_named(slice_of_string(name)), 0, arguments);
-    struct kvapp_reply reply;
-    (void)call(keys, &command, &reply);
-    return result_of(keys, &reply);
+    (void)call(keys, &command, ret_reply);
+    return result_of(keys, ret_reply);
 }
 
 enum import_result import_function(struct import_keys *keys, struct slice library)
@@ -555,7 +555,9 @@ enum import_result import_function(struct import_keys *keys, struct slice librar
         buf_put_sized(&arguments, slice_of_string("REPLACE"));
     }
     buf_put_sized(&arguments, library);
-    const enum import_result result = import_call(keys, "function|load", buf_slice(&arguments));
+    struct kvapp_reply reply;
+    const enum import_result result =
+        import_call(keys, "function|load", buf_slice(&arguments), &reply);
     buf_done(&arguments);
     const bool exists = result == IMPORT_REFUSED && strstr(keys->refusal, "ERR Library '") != NULL;
     return exists ? IMPORT_EXISTS : result;

@@ -81,8 +81,10 @@ bool import_leave_out(struct import_keys *keys, struct rdb_input *input, const s
  * IMPORT_REFUSED, keys->refusal says why. */
 enum import_result import_function(struct import_keys *keys, struct slice library);
 
-/* Sends a call whose arguments are sized words, and waits for its reply. The same results. */
-enum import_result import_call(struct import_keys *keys, const char *name, struct slice arguments);
+/* Sends a call whose arguments are sized words, and waits for its reply, whose data is valid until
+ * the next call. Returns the same results as import_function. */
+enum import_result import_call(struct import_keys *keys, const char *name, struct slice arguments,
+                               struct kvapp_reply *ret_reply);
 
 /* Waits for all pending replies. After an error, waits only briefly and returns false. */
 bool import_finish(struct import_keys *keys);

@@ -193,6 +193,10 @@ def an_index_that_import_replaces_keeps_its_aliases(env: Environment) -> None:
     send(cluster, "FT.ALTER books SCHEMA ADD year NUMERIC", *others)
     done = env.run("import", "--cluster", cluster.text, "--replace", "-", stdin=file)
     expect_equal((done.returncode, definitions(cluster)), (0, [DEFINITIONS[0], *others]))
+    send(cluster, "ACL SETUSER default -kv.indexes")
+    done = env.run("import", "--cluster", cluster.text, "--replace", "-", stdin=file)
+    expect(done.returncode != 0 and b"kv.indexes" in done.stderr, "the missing permission", done)
+    expect_equal(found(cluster, "shelf"), [], "the alias still works")
 
 
 @case(timeout=60)
