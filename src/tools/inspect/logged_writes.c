@@ -303,10 +303,11 @@ static bool drops_documents(const struct command *command)
     struct reader arguments = reader_of(command->arguments);
     (void)reader_sized(&arguments);
     const struct slice option = reader_sized(&arguments);
-    return slice_is_one_of(name, "ft.drop ft._dropifx")
-               ? option.size == 0
-               : slice_is_one_of(name, "ft.dropindex ft._dropindexifx") &&
-                     slice_is_word(option, "dd");
+    if (option.size == 0) {
+        return slice_is_one_of(name, "ft.drop ft._dropifx");
+    }
+    return slice_is_word(option, "dd") &&
+           slice_is_one_of(name, "ft.drop ft._dropifx ft.dropindex ft._dropindexifx");
 }
 
 static bool keys_match(const struct write_filter *filter, const struct command *command)

@@ -53,6 +53,17 @@ def a_search_for_a_key_finds_the_drop_and_restores_only_that_key(env: Environmen
 
 
 @case(timeout=60)
+def a_search_for_a_key_finds_only_the_drops_that_delete_documents(env: Environment) -> None:
+    cluster, shell, data = start(env)
+    for drop, deletes in (("FT.DROP books", True), ("FT.DROP books DD", True),
+                          ("FT.DROP books KEEPDOCS", False), ("FT.DROPINDEX books", False)):
+        first = cluster.servers[0].status().applied + 1
+        send(cluster, drop, DEFINITIONS[0], "HSET book:1 title one")
+        output = shell.run(f"kvapp inspect {data} --from {first} --key book:1")
+        expect(("ft.drop" in output.lower()) == deletes, drop, output)
+
+
+@case(timeout=60)
 def a_later_drop_with_documents_also_deletes_the_lost_ones(env: Environment) -> None:
     cluster, shell, data = start(env)
     send(cluster, "HSET other title three", "DEL book:1 other", "FT.DROPINDEX shelf DD")
