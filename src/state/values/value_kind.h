@@ -52,8 +52,6 @@ struct load_form {
     /* Optional. Checks a call before it changes anything, including whether the value fits the
      * limits. Returns false after it has put an error or set the status. */
     bool (*prepare)(struct store *store, struct load *load, struct reply *reply);
-    /* Optional. Whether these elements together form a new value. */
-    bool (*begin_value)(struct reader elements);
     /* Adds the valid elements. Returns false after it has put an error. */
     bool (*load)(struct store *store, struct load *load);
 };

@@ -106,9 +106,6 @@ static bool are_elements_sound(const struct load *load)
     const struct load_form *form = load->form;
     struct reader reader = load->elements;
     size_t count = 0;
-    if (load->mode != LOAD_MORE && form->begin_value != NULL && !form->begin_value(reader)) {
-        return false;
-    }
     for (; reader.left > 0; count++) {
         const struct slice string = reader_sized(&reader);
         if (form->is_valid != NULL && !form->is_valid(count % form->width, string)) {

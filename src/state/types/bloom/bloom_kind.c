@@ -44,7 +44,7 @@ const struct value_kind bloom_kind = {
     .encoding = ON_SERVER(encoding),
     .forms = {{.word = "mbbloom--",
                .width = 1,
-               .begin_value = ON_SERVER(bloom_parts_begin_value),
+               .prepare = ON_SERVER(bloom_prepare_load),
                .load = ON_SERVER(bloom_load)}},
     .emit_diff = ON_SERVER(bloom_emit_diff),
     .show = ON_SERVER(show),

@@ -37,7 +37,7 @@ uint64_t bloom_dump_size(const struct item *item);
 void bloom_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out);
 bool bloom_read_module(struct rdb_input *input, unsigned version, struct rdb_sink *sink);
 uint64_t bloom_part_fingerprint(struct slice part);
-bool bloom_parts_begin_value(struct reader parts);
+bool bloom_prepare_load(struct store *store, struct load *load, struct reply *reply);
 bool bloom_load(struct store *store, struct load *load);
 
 #endif

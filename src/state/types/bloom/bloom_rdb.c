@@ -319,9 +319,17 @@ uint64_t bloom_part_fingerprint(struct slice part)
     return hash_bytes_seeded(rest.at, rest.left, index);
 }
 
-bool bloom_parts_begin_value(struct reader parts)
+static bool check_parts(struct store *store, struct loading loading, struct reader parts)
 {
-    return load_parts((struct loading){0}, parts);
+    return load_parts(loading, parts) ||
+           fail(store, "ERR the elements are not those of such a value");
+}
+
+/* A new filter is checked before it replaces the key's old value. */
+bool bloom_prepare_load(struct store *store, struct load *load, struct reply *reply)
+{
+    (void)reply;
+    return load->mode == LOAD_MORE || check_parts(store, (struct loading){0}, load->elements);
 }
 
 bool bloom_load(struct store *store, struct load *load)
@@ -338,8 +346,8 @@ bool bloom_load(struct store *store, struct load *load)
         }
         loading.newest = bloom_subfilter(&bloom, i);
     }
-    if (!load_parts(loading, load->elements)) {
-        return fail(store, "ERR the elements are not those of such a value");
+    if (!check_parts(store, loading, load->elements)) {
+        return false;
     }
     loading.elements = &collection.elements;
     CHECK(load_parts(loading, load->elements));
