@@ -163,7 +163,7 @@ void browse_on_result(struct browse *browse, const struct request *request,
     }
     if (browse->phase == PHASE_CALLING) {
         browse->query.call.status = result->reply.status;
-        buf_append_slice(&browse->query.call.bytes, result->reply.data);
+        buf_append_slice(&browse->query.call.reply, result->reply.data);
         browse->phase = PHASE_STEPS;
         browse->deadline_us = io_now_us(front->io) + PATIENCE_US;
     } else {
@@ -176,23 +176,22 @@ void browse_on_result(struct browse *browse, const struct request *request,
 static enum route_step submit_call(struct browse *browse)
 {
     struct client_connection *connection = browse->connection;
-    struct buf command = browse->query.call.bytes;
+    struct route_call *call = &browse->query.call;
     const struct request request = {
         .caller = &connection->caller,
         .id = ++browse->read_id,
         .started_us = io_now_us(connection->front->io),
-        .size = (uint32_t)command.size,
+        .size = (uint32_t)call->command.size,
         .reads = KVAPP_READS_LINEARIZABLE,
         .is_read = true,
         .fails_without_leader = true,
     };
-    browse->query.call = (struct route_call){0};
+    buf_clear(&call->reply);
     browse->phase = PHASE_CALLING;
     browse->deadline_us = request.started_us + CALL_PATIENCE_US;
     (void)wait_until(browse, browse->deadline_us); /* The result may come immediately. */
     connection_accept(connection, &request);
-    submit_anywhere(request, buf_slice(&command));
-    buf_done(&command);
+    submit_anywhere(request, buf_slice(&call->command));
     node_wake(connection->front->node);
     return ROUTE_AGAIN;
 }
@@ -341,7 +340,8 @@ static void forget_query(struct query *query)
     buf_done(&query->scan.position);
     glob_free(query->scan.glob);
     memory_scan_free(query->memory_scan);
-    buf_done(&query->call.bytes);
+    buf_done(&query->call.command);
+    buf_done(&query->call.reply);
     buf_done(&query->search.vector);
     buf_done(&query->out);
     *query = (struct query){0};

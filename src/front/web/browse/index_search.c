@@ -47,10 +47,10 @@ static enum route_step call_search(struct query *query, struct buf *arguments)
         .number = command_row_named(slice_of_string("ft.search"))->number,
         .arguments = buf_slice(arguments),
     };
-    buf_clear(&query->call.bytes);
+    buf_clear(&query->call.command);
     const bool fits = call_add_size_options(&call) == 0 &&
                       key_rules_encode(login_accounts(connection), connection->account, &call,
-                                       &query->call.bytes);
+                                       &query->call.command);
     buf_done(arguments);
     return fits ? ROUTE_CALL : reply_fail(query, 400, "the query is too large");
 }
@@ -238,7 +238,7 @@ static enum route_step take_reply(struct query *query, const struct schema *sche
     if (query->call.status != 0) {
         return reply_fail(query, 503, kvapp_err_sentence(query->call.status));
     }
-    struct reader reply = reader_of(buf_slice(&query->call.bytes));
+    struct reader reply = reader_of(buf_slice(&query->call.reply));
     const struct reply_value head = next_value(&reply);
     if (head.kind == VALUE_ERROR) {
         reply_put_escaped(&query->out, "error", head.bytes); /* It may quote any bytes. */

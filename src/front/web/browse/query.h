@@ -51,11 +51,12 @@ struct key_scan {
 
 /* A read command that a route submits with ROUTE_CALL. */
 struct route_call {
-    struct buf bytes; /* the encoded command; in the next step, the data of its reply */
-    int status;
+    struct buf command; /* encoded */
+    int status;         /* of the reply, which the next step gets */
+    struct buf reply;
 };
 
-/* What index_search.c has asked for last. */
+/* Which FT.SEARCH the route submitted last: see index_search.c. */
 enum search_stage { SEARCH_NEW, SEARCH_VECTOR, SEARCH_FIELDS, SEARCH_KEYS };
 
 struct index_search {
@@ -113,8 +114,7 @@ enum route_step route_document(struct query *query);
 /* indexes.c */
 enum route_step route_indexes(struct query *query);
 enum route_step route_index(struct query *query);
-/* Finds the index of the query, if the user may run the command on it. Otherwise fails the query.
- */
+/* Finds the query's index. Fails the query unless the user may run the command on that index. */
 bool indexes_find(struct query *query, const char *command, struct index_view *ret_index);
 
 /* index_search.c */
