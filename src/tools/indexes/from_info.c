@@ -40,7 +40,7 @@ static void put_option(struct buf *words, const char *option, struct response va
     }
 }
 
-/* Takes the algorithm and its parameters, which only the field's flags follow. */
+/* Consumes the algorithm and its parameters. Only the field's flags can follow them. */
 static void put_vector(struct buf *words, struct response *field)
 {
     struct buf parameters = {0};
@@ -59,7 +59,7 @@ static void put_vector(struct buf *words, struct response *field)
     buf_done(&parameters);
 }
 
-/* FT.CREATE wants some flags last, which FT.INFO lists earlier. */
+/* SORTABLE, UNF and NOINDEX must come last in FT.CREATE, but FT.INFO lists them earlier. */
 static void put_field(struct buf *words, struct response field)
 {
     struct buf last = {0};

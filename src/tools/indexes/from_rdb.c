@@ -18,7 +18,7 @@
 #include <math.h>
 #include <stdio.h>
 
-/* The versions of the encoding, by what each has added. */
+/* Versions of the encoding, named after the field that each added. */
 enum {
     VERSION_FIRST = 17,
     VERSION_PATHS = 18,
@@ -42,9 +42,8 @@ struct flag_word {
 
 static const char languages[] =
     "english arabic basque catalan chinese danish dutch finnish french german greek hindi "
-    "hungarian "
-    "italian indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish "
-    "swedish tamil turkish armenian serbian yiddish tagalog malay";
+    "hungarian italian indonesian irish lithuanian nepali norwegian portuguese romanian russian "
+    "spanish swedish tamil turkish armenian serbian yiddish tagalog malay";
 
 /* ---- values ---- */
 

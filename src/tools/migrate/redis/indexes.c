@@ -214,7 +214,8 @@ static bool create_at_source(struct shard *shard, const struct index_command *co
     return true;
 }
 
-/* Drops no index: it may be one that kvapp lacks, and a TEMPORARY one would take its keys along. */
+/* Never drops an index: kvapp may have skipped it as unsupported, and dropping a TEMPORARY index
+ * deletes its keys. */
 void source_restore_indexes(struct source *source)
 {
     struct both_sides sides = {0};

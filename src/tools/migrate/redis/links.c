@@ -226,10 +226,10 @@ static enum link_end follow_primaries(struct source *source, bool may_replace)
 
 bool source_follow(struct source *source)
 {
-    if (!migration_find_search(source->migration)) {
+    struct migration *migration = source->migration;
+    if (!migration_find_search(migration)) {
         return false;
     }
-    struct migration *migration = source->migration;
     const bool may_replace = migration->replaces || source->link_count == 0;
     struct site_follower *site = NULL;
     if (!may_start(source) || !start_links(source, migration->replaces)) {
