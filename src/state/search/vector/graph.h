@@ -14,6 +14,7 @@
 #ifndef STATE_SEARCH_VECTOR_GRAPH_H
 #define STATE_SEARCH_VECTOR_GRAPH_H
 
+#include "base/assert.h"
 #include "state/search/vector/quantizer.h"
 
 #include <stdatomic.h>
@@ -31,15 +32,24 @@ enum record_state {
     RECORD_DOOMED,  /* A sweep is removing the links to it. Only the worker sets this state. */
 };
 
+struct upper_levels {
+    uint64_t fingerprint;
+    _Atomic uint32_t links[]; /* M for each level above 0 */
+};
+
 struct record {
-    uint64_t fingerprint;    /* a hash of the key, the vector and its position in the document */
-    _Atomic uint32_t *upper; /* M links for each level above 0 */
-    uint32_t next;           /* the slot of the document's next vector */
+    union {
+        uint64_t fingerprint;       /* if `level` is 0 */
+        struct upper_levels *upper; /* otherwise */
+    };
     uint32_t document;
     _Atomic uint8_t state;
     uint8_t level;
-    uint32_t code[];
+    uint8_t code[];
 };
+
+STATIC_CHECK((offsetof(struct record, code) + sizeof(struct code)) % sizeof(uint32_t) == 0,
+             "the links are aligned");
 
 /* A job has its own copy of this struct and of `chunks`. */
 struct graph {
@@ -69,6 +79,14 @@ static inline struct code *graph_code(const struct graph *graph, uint32_t slot)
     return (void *)graph_record(graph, slot)->code;
 }
 
+/* Returns a hash of the key, the vector and its position in the document.
+ * A freed record keeps its fingerprint. */
+static inline uint64_t graph_fingerprint(const struct graph *graph, uint32_t slot)
+{
+    const struct record *record = graph_record(graph, slot);
+    return record->level == 0 ? record->fingerprint : record->upper->fingerprint;
+}
+
 static inline enum record_state graph_state(const struct graph *graph, uint32_t slot)
 {
     return atomic_load_explicit(&graph_record(graph, slot)->state, memory_order_relaxed);
@@ -90,7 +108,7 @@ static inline _Atomic uint32_t *graph_list(const struct graph *graph, uint32_t s
 {
     struct record *record = graph_record(graph, slot);
     return level == 0 ? (_Atomic uint32_t *)((uint8_t *)record + graph->links_offset)
-                      : record->upper + (size_t)(level - 1) * graph->m;
+                      : record->upper->links + (size_t)(level - 1) * graph->m;
 }
 
 static inline void graph_read_links(const struct graph *graph, uint32_t slot, unsigned level,

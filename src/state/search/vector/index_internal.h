@@ -40,9 +40,8 @@ struct vector_index {
 
     bool is_scanned;
     bool is_dropped;
-    bool
-        is_in_use; /* A put or a search may be paused, so the pool must not move or free records. */
-    bool is_held;  /* by a job, or to save or load the graph */
+    bool is_in_use;       /* by a put or a search, so the pool must not move or free records */
+    bool is_held;         /* by a job, or to save or load the graph */
     bool has_linked_last; /* Linking and sweeping take turns. */
     size_t link_chunk;    /* where to look for unlinked records */
     enum sweep_phase sweep;

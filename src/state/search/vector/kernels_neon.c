@@ -25,13 +25,60 @@ static int32_t weigh(const int8_t *code, const int16_t *weights, size_t size)
 }
 
 /* The sum of two products fits into 16 bits, since no number is -128. */
+static inline int32x4_t add_16_products(int32x4_t sums, int8x16_t x, int8x16_t y)
+{
+    return vpadalq_s16(sums, vmlal_high_s8(vmull_s8(vget_low_s8(x), vget_low_s8(y)), x, y));
+}
+
 static int32_t multiply(const int8_t *a, const int8_t *b, size_t size)
 {
     int32x4_t sums = vdupq_n_s32(0);
     for (size_t i = 0; i < size; i += 16) {
-        const int8x16_t x = vld1q_s8(a + i);
-        const int8x16_t y = vld1q_s8(b + i);
-        sums = vpadalq_s16(sums, vmlal_high_s8(vmull_s8(vget_low_s8(x), vget_low_s8(y)), x, y));
+        sums = add_16_products(sums, vld1q_s8(a + i), vld1q_s8(b + i));
+    }
+    return vaddvq_s32(sums);
+}
+
+/* Unpacks 16 numbers of each row of a block. */
+static inline int8x16x4_t unpack(const uint8_t *at)
+{
+    int8x16x4_t rows;
+    uint8x16_t last = vdupq_n_u8(0);
+    for (size_t row = 0; row < 3; row++) {
+        const uint8x16_t bytes = vld1q_u8(at + row * PACKED_ROW);
+        rows.val[row] = vreinterpretq_s8_u8(vandq_u8(bytes, vdupq_n_u8(PACKED_MASK)));
+        last = vsriq_n_u8(bytes, last, 2);
+    }
+    rows.val[3] = vreinterpretq_s8_u8(vshrq_n_u8(last, 2));
+    return rows;
+}
+
+static int32_t weigh_packed(const uint8_t *code, const int8_t *weights, size_t size)
+{
+    int32x4_t sums = vdupq_n_s32(0);
+    for (size_t at = 0; at < size; at += PACKED_BLOCK_SIZE, weights += PACKED_BLOCK_COUNT) {
+        for (size_t i = 0; i < PACKED_ROW; i += 16) {
+            const int8x16x4_t x = unpack(code + at + i);
+            for (size_t row = 0; row < 4; row++) {
+                sums = add_16_products(sums, x.val[row], vld1q_s8(weights + row * PACKED_ROW + i));
+            }
+        }
+    }
+    return vaddvq_s32(sums);
+}
+
+static int32_t multiply_packed(const uint8_t *a, const uint8_t *b, size_t size)
+{
+    const int8x16_t offset = vdupq_n_s8(PACKED_OFFSET);
+    int32x4_t sums = vdupq_n_s32(0);
+    for (size_t at = 0; at < size; at += PACKED_BLOCK_SIZE) {
+        for (size_t i = 0; i < PACKED_ROW; i += 16) {
+            const int8x16x4_t x = unpack(a + at + i);
+            const int8x16x4_t y = unpack(b + at + i);
+            for (size_t row = 0; row < 4; row++) {
+                sums = add_16_products(sums, x.val[row] - offset, y.val[row] - offset);
+            }
+        }
     }
     return vaddvq_s32(sums);
 }
@@ -79,6 +126,8 @@ const struct kernels kernels_neon = {
     .name = "NEON",
     .weigh = weigh,
     .multiply = multiply,
+    .weigh_packed = weigh_packed,
+    .multiply_packed = multiply_packed,
     .add_products = add_products,
     .add_squared_differences = add_squared_differences,
 };

@@ -59,23 +59,76 @@ AVX2 static inline int32_t multiply_avx2(const int8_t *a, const int8_t *b, size_
     return sum_256(sums);
 }
 
+AVX2 static inline void unpack_avx2(const uint8_t *block, __m256i ret_rows[4])
+{
+    ret_rows[3] = _mm256_setzero_si256();
+    for (size_t row = 0; row < 3; row++) {
+        const __m256i bytes = load_256(block + row * PACKED_ROW);
+        ret_rows[row] = bytes & _mm256_set1_epi8(PACKED_MASK);
+        ret_rows[3] = _mm256_srli_epi16(ret_rows[3] | (bytes ^ ret_rows[row]), 2);
+    }
+}
+
+/* The sum of four products fits into 16 bits. */
+AVX2 static int32_t weigh_packed_avx2(const uint8_t *code, const int8_t *weights, size_t size)
+{
+    __m256i sums = _mm256_setzero_si256();
+    for (size_t at = 0; at < size; at += PACKED_BLOCK_SIZE, weights += PACKED_BLOCK_COUNT) {
+        __m256i rows[4];
+        unpack_avx2(code + at, rows);
+        for (size_t row = 0; row < 4; row++) {
+            rows[row] = _mm256_maddubs_epi16(rows[row], load_256(weights + row * PACKED_ROW));
+        }
+        for (size_t row = 0; row < 4; row += 2) {
+            const __m256i products = _mm256_add_epi16(rows[row], rows[row + 1]);
+            sums = _mm256_add_epi32(sums, _mm256_madd_epi16(products, _mm256_set1_epi16(1)));
+        }
+    }
+    return sum_256(sums);
+}
+
+/* `a` keeps its offset to stay unsigned, which adds the offset times the sum of `b`. */
+AVX2 static int32_t multiply_packed_avx2(const uint8_t *a, const uint8_t *b, size_t size)
+{
+    const __m256i offset = _mm256_set1_epi8(PACKED_OFFSET);
+    __m256i sums = _mm256_setzero_si256();
+    for (size_t at = 0; at < size; at += PACKED_BLOCK_SIZE) {
+        __m256i x[4];
+        __m256i y[4];
+        unpack_avx2(a + at, x);
+        unpack_avx2(b + at, y);
+        __m256i products = _mm256_setzero_si256();
+        __m256i b_sums = _mm256_setzero_si256();
+        for (size_t row = 0; row < 4; row++) {
+            const __m256i numbers = _mm256_sub_epi8(y[row], offset);
+            products = _mm256_add_epi16(products, _mm256_maddubs_epi16(x[row], numbers));
+            b_sums = _mm256_add_epi8(b_sums, numbers);
+        }
+        products = _mm256_sub_epi16(products, _mm256_maddubs_epi16(offset, b_sums));
+        sums = _mm256_add_epi32(sums, _mm256_madd_epi16(products, _mm256_set1_epi16(1)));
+    }
+    return sum_256(sums);
+}
+
 AVX2 static void add_products_avx2(const uint8_t *a, const uint8_t *b, size_t count,
                                    struct lane_products *lanes)
 {
-    for (size_t first = 0; first < KERNEL_LANES; first += 4) {
-        __m256d ab = _mm256_loadu_pd(lanes->ab + first);
-        __m256d aa = _mm256_loadu_pd(lanes->aa + first);
-        __m256d bb = _mm256_loadu_pd(lanes->bb + first);
-        for (size_t i = first; i < count; i += KERNEL_LANES) {
-            const __m256d x = load_4_floats(a + i * sizeof(float));
-            const __m256d y = load_4_floats(b + i * sizeof(float));
-            ab += x * y;
-            aa += x * x;
-            bb += y * y;
+    __m256d ab[] = {_mm256_loadu_pd(lanes->ab), _mm256_loadu_pd(lanes->ab + 4)};
+    __m256d aa[] = {_mm256_loadu_pd(lanes->aa), _mm256_loadu_pd(lanes->aa + 4)};
+    __m256d bb[] = {_mm256_loadu_pd(lanes->bb), _mm256_loadu_pd(lanes->bb + 4)};
+    for (size_t i = 0; i < count; i += KERNEL_LANES) {
+        for (size_t half = 0; half < 2; half++) {
+            const __m256d x = load_4_floats(a + (i + 4 * half) * sizeof(float));
+            const __m256d y = load_4_floats(b + (i + 4 * half) * sizeof(float));
+            ab[half] += x * y;
+            aa[half] += x * x;
+            bb[half] += y * y;
         }
-        _mm256_storeu_pd(lanes->ab + first, ab);
-        _mm256_storeu_pd(lanes->aa + first, aa);
-        _mm256_storeu_pd(lanes->bb + first, bb);
+    }
+    for (size_t half = 0; half < 2; half++) {
+        _mm256_storeu_pd(lanes->ab + 4 * half, ab[half]);
+        _mm256_storeu_pd(lanes->aa + 4 * half, aa[half]);
+        _mm256_storeu_pd(lanes->bb + 4 * half, bb[half]);
     }
 }
 
@@ -98,6 +151,8 @@ const struct kernels kernels_avx2 = {
     .name = "AVX2",
     .weigh = weigh_avx2,
     .multiply = multiply_avx2,
+    .weigh_packed = weigh_packed_avx2,
+    .multiply_packed = multiply_packed_avx2,
     .add_products = add_products_avx2,
     .add_squared_differences = add_squared_differences_avx2,
 };
@@ -175,6 +230,8 @@ const struct kernels kernels_avx512 = {
     .name = "AVX-512",
     .weigh = weigh_avx512,
     .multiply = multiply_avx512,
+    .weigh_packed = weigh_packed_avx2,
+    .multiply_packed = multiply_packed_avx2,
     .add_products = add_products_avx512,
     .add_squared_differences = add_squared_differences_avx512,
 };

@@ -95,10 +95,15 @@ static void rescore(struct finder *finder)
     offers->count = 0;
 }
 
-static double lower_bound(const struct finder *finder, uint32_t slot)
+static inline void offer_slot(struct finder *finder, uint32_t slot, double bound)
 {
-    return probe_lower_bound(finder->graph->quantizer, &finder->probe,
-                             graph_code(finder->graph, slot));
+    if (bound <= finder->limit) {
+        const uint32_t document = graph_record(finder->graph, slot)->document;
+        rank_heap_push(&finder->offers, rank_of(round_down(bound), document));
+    }
+    if (finder->offers.count == finder->offers.capacity) {
+        rescore(finder);
+    }
 }
 
 static void offer(struct finder *finder, const uint32_t slots[], size_t count)
@@ -109,14 +114,8 @@ static void offer(struct finder *finder, const uint32_t slots[], size_t count)
     }
     for (size_t i = 0; i < count; i++) {
         graph_prefetch(graph, slots, count, i);
-        const double bound = lower_bound(finder, slots[i]);
-        if (bound <= finder->limit) {
-            const uint32_t document = graph_record(graph, slots[i])->document;
-            rank_heap_push(&finder->offers, rank_of(round_down(bound), document));
-        }
-        if (finder->offers.count == finder->offers.capacity) {
-            rescore(finder);
-        }
+        const struct code *code = graph_code(graph, slots[i]);
+        offer_slot(finder, slots[i], probe_lower_bound(graph->quantizer, &finder->probe, code));
     }
 }
 
@@ -196,7 +195,7 @@ static void scan_documents(struct finder *finder)
             const size_t offered = count;
             count = 0;
             for (size_t i = 0; i < offered; i++) {
-                slots[count] = graph_record(finder->graph, slots[i])->next;
+                slots[count] = slots_next(&index->slots, slots[i]);
                 count += slots[count] != NO_SLOT;
             }
         }
@@ -249,6 +248,13 @@ enum walk_result {
     WALK_FAILED,
 };
 
+static double likely_bound(const struct finder *finder, uint64_t rank)
+{
+    return probe_likely_bound(finder->graph->quantizer, &finder->probe,
+                              graph_code(finder->graph, rank_id(rank)),
+                              round_down(rank_distance(rank)));
+}
+
 static enum walk_result run_walk(struct finder *finder, struct walk *walk)
 {
     const struct graph *graph = finder->graph;
@@ -267,17 +273,13 @@ static enum walk_result run_walk(struct finder *finder, struct walk *walk)
     if (walk->found.count < walk->found.capacity) {
         return WALK_FAILED;
     }
-    for (size_t at = 0; at < walk->found.count;) {
-        uint32_t slots[CHUNK_SLOTS] = {0};
-        size_t count = 0;
-        while (at < walk->found.count && count < CHUNK_SLOTS) {
-            slots[count++] = rank_id(~walk->found.at[at++]);
-        }
-        offer(finder, slots, count);
+    for (size_t i = 0; i < walk->found.count && spend(finder, WORK_RANK, 0); i++) {
+        const uint64_t rank = ~walk->found.at[i];
+        offer_slot(finder, rank_id(rank), likely_bound(finder, rank));
     }
     rescore(finder);
-    const uint32_t farthest = rank_id(rank_heap_limit(&walk->found));
-    return finder->limit < INFINITY && lower_bound(finder, farthest) > finder->nearest
+    const uint64_t farthest = rank_heap_limit(&walk->found);
+    return finder->limit < INFINITY && likely_bound(finder, farthest) > finder->nearest
                ? WALK_COMPLETE
                : WALK_TOO_NARROW;
 }

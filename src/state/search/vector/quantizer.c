@@ -12,7 +12,9 @@
 #include <math.h>
 
 enum {
-    OUTLIER_FACTOR = 4,      /* A precise dimension varies this much more than the average. */
+    OUTLIER_FACTOR = 4, /* A precise dimension varies this much more than the average. */
+    PACKED_DIMENSIONS_MIN = 256,
+    LIKELY_DEVIATIONS = 3,
     UNIT_EXPONENT_MAX = 400, /* Estimates times the squared unit stay finite. */
 };
 
@@ -89,9 +91,26 @@ static double measure_sample(struct quantizer *quantizer, const uint8_t *const s
     return magnitude;
 }
 
-static size_t padded(size_t dimensions)
+static size_t round_up(size_t count, size_t step)
 {
-    return (dimensions + KERNEL_CODE_STEP - 1) / KERNEL_CODE_STEP * KERNEL_CODE_STEP;
+    return (count + step - 1) / step * step;
+}
+
+static size_t packed_size(size_t count)
+{
+    return round_up(count, PACKED_BLOCK_COUNT) / PACKED_BLOCK_COUNT * PACKED_BLOCK_SIZE;
+}
+
+static bool should_pack(const struct vector_options *options)
+{
+    return options->has_graph && options->dimensions >= PACKED_DIMENSIONS_MIN &&
+           packed_size(options->dimensions) < options->dimensions;
+}
+
+static size_t padded(const struct vector_options *options)
+{
+    return round_up(options->dimensions,
+                    should_pack(options) ? PACKED_BLOCK_COUNT : KERNEL_CODE_STEP);
 }
 
 static void choose_precise(struct quantizer *quantizer, double spreads[])
@@ -103,7 +122,10 @@ static void choose_precise(struct quantizer *quantizer, double spreads[])
         }
         return;
     }
-    quantizer->byte_count = (uint32_t)padded(dimensions);
+    quantizer->is_packed = should_pack(&quantizer->options);
+    quantizer->integer_count = (uint32_t)padded(&quantizer->options);
+    quantizer->integers_size =
+        quantizer->is_packed ? (uint32_t)packed_size(dimensions) : quantizer->integer_count;
     for (uint32_t count = 1; count <= PRECISE_MAX; count++) {
         uint32_t widest = 0;
         for (uint32_t i = 0; i < dimensions; i++) {
@@ -124,8 +146,7 @@ static void choose_precise(struct quantizer *quantizer, double spreads[])
 
 size_t quantizer_memory(const struct vector_options *options)
 {
-    return sizeof(struct quantizer) +
-           padded(options->dimensions) * (2 * sizeof(double) + sizeof(int16_t));
+    return sizeof(struct quantizer) + padded(options) * (2 * sizeof(double) + sizeof(int16_t));
 }
 
 struct quantizer *quantizer_new(const struct vector_options *options,
@@ -135,8 +156,8 @@ struct quantizer *quantizer_new(const struct vector_options *options,
     quantizer->options = *options;
     quantizer->kernels = kernels_fastest();
     quantizer->center = (void *)(quantizer + 1);
-    quantizer->numbers = quantizer->center + padded(options->dimensions);
-    quantizer->weights = (void *)(quantizer->numbers + padded(options->dimensions));
+    quantizer->numbers = quantizer->center + padded(options);
+    quantizer->weights = (void *)(quantizer->numbers + padded(options));
     const double magnitude = measure_sample(quantizer, sample);
     choose_precise(quantizer, quantizer->numbers);
     quantizer->unit = options->metric == VECTOR_COSINE || magnitude == 0
@@ -195,7 +216,7 @@ static void round_numbers(struct quantizer *quantizer, double limit, struct prob
     double *numbers = quantizer->numbers;
     double largest = 0;
     double sum = 0;
-    for (size_t i = 0; i < quantizer->byte_count; i++) {
+    for (size_t i = 0; i < quantizer->integer_count; i++) {
         largest = higher(largest, fabs(numbers[i]));
         sum += fabs(numbers[i]);
     }
@@ -204,7 +225,7 @@ static void round_numbers(struct quantizer *quantizer, double limit, struct prob
     double squares = 0;
     double errors = 0;
     double mixed = 0;
-    for (size_t i = 0; i < quantizer->byte_count; i++) {
+    for (size_t i = 0; i < quantizer->integer_count; i++) {
         const double exact = numbers[i] * inverse;
         const double rounded = round_to_integer(exact);
         squares += rounded * rounded;
@@ -222,40 +243,80 @@ static void round_numbers(struct quantizer *quantizer, double limit, struct prob
     probe->bias += quantizer->options.metric == VECTOR_IP ? 0 : squares * scale * scale / 2;
 }
 
+static double integer_max(const struct quantizer *quantizer)
+{
+    return quantizer->is_packed ? PACKED_MAX : INT8_MAX;
+}
+
+/* Returns the sum of the numbers. */
+static int32_t store_bytes(const double *numbers, size_t count, int8_t *ret_bytes)
+{
+    int32_t sum = 0;
+    for (size_t i = 0; i < count; i++) {
+        ret_bytes[i] = (int8_t)numbers[i];
+        sum += ret_bytes[i];
+    }
+    return sum;
+}
+
+static uint16_t round_error_up(float error)
+{
+    uint32_t bits;
+    memcpy(&bits, &error, sizeof bits);
+    return (uint16_t)((bits + UINT16_MAX) >> 16);
+}
+
+static inline float error_of(const struct code *code)
+{
+    const uint32_t bits = (uint32_t)code->error << 16;
+    float error;
+    memcpy(&error, &bits, sizeof error);
+    return error;
+}
+
 void quantizer_encode(struct quantizer *quantizer, const uint8_t *blob, struct code *ret_code)
 {
     struct probe probe = center_vector(quantizer, blob);
-    round_numbers(quantizer, INT8_MAX, &probe);
+    round_numbers(quantizer, integer_max(quantizer), &probe);
     ret_code->scale = (float)probe.scale;
     ret_code->bias = (float)probe.bias;
-    ret_code->error = (float)probe.error;
+    ret_code->error = round_error_up((float)probe.error);
     for (size_t i = 0; i < quantizer->precise_count; i++) {
         ret_code->precise[i] = (float)probe.precise[i];
     }
-    int8_t *bytes = (void *)(ret_code->precise + quantizer->precise_count);
-    const double *numbers = quantizer->numbers;
-    for (size_t i = 0, count = quantizer->byte_count; i < count; i++) {
-        bytes[i] = (int8_t)numbers[i];
+    void *integers = ret_code->precise + quantizer->precise_count;
+    if (!quantizer->is_packed) {
+        store_bytes(quantizer->numbers, quantizer->integer_count, integers);
+        return;
+    }
+    for (size_t i = 0; i < quantizer->integer_count; i += PACKED_BLOCK_COUNT) {
+        kernels_pack_block(quantizer->numbers + i, (uint8_t *)integers + packed_size(i));
     }
 }
 
 void quantizer_probe(struct quantizer *quantizer, const uint8_t *blob, struct probe *ret_probe)
 {
     *ret_probe = center_vector(quantizer, blob);
-    round_numbers(quantizer, INT16_MAX, ret_probe);
+    round_numbers(quantizer, quantizer->is_packed ? INT8_MAX : INT16_MAX, ret_probe);
+    ret_probe->weights = quantizer->weights;
+    if (quantizer->is_packed) {
+        ret_probe->offset =
+            PACKED_OFFSET *
+            store_bytes(quantizer->numbers, quantizer->integer_count, quantizer->weights);
+        return;
+    }
     int16_t *weights = quantizer->weights;
     const double *numbers = quantizer->numbers;
-    for (size_t i = 0, count = quantizer->byte_count; i < count; i++) {
+    for (size_t i = 0, count = quantizer->integer_count; i < count; i++) {
         weights[i] = (int16_t)numbers[i];
     }
-    ret_probe->weights = weights;
 }
 
 /* ---- estimates ---- */
 
-static inline const int8_t *bytes_of(const struct quantizer *quantizer, const struct code *code)
+static inline const void *integers_of(const struct quantizer *quantizer, const struct code *code)
 {
-    return (const void *)(code->precise + quantizer->precise_count);
+    return code->precise + quantizer->precise_count;
 }
 
 static inline double precise_term(const struct quantizer *quantizer, double a, double b)
@@ -265,8 +326,12 @@ static inline double precise_term(const struct quantizer *quantizer, double a, d
 
 float code_estimate(const struct quantizer *quantizer, const struct code *a, const struct code *b)
 {
-    const int32_t product = quantizer->kernels->multiply(
-        bytes_of(quantizer, a), bytes_of(quantizer, b), quantizer->byte_count);
+    const struct kernels *kernels = quantizer->kernels;
+    const void *x = integers_of(quantizer, a);
+    const void *y = integers_of(quantizer, b);
+    const size_t size = quantizer->integers_size;
+    const int32_t product =
+        quantizer->is_packed ? kernels->multiply_packed(x, y, size) : kernels->multiply(x, y, size);
     double estimate = (double)a->bias + b->bias - (double)a->scale * b->scale * product;
     for (size_t i = 0; i < quantizer->precise_count; i++) {
         estimate += precise_term(quantizer, a->precise[i], b->precise[i]);
@@ -277,8 +342,12 @@ float code_estimate(const struct quantizer *quantizer, const struct code *a, con
 double probe_estimate(const struct quantizer *quantizer, const struct probe *probe,
                       const struct code *code)
 {
-    const int32_t product =
-        quantizer->kernels->weigh(bytes_of(quantizer, code), probe->weights, quantizer->byte_count);
+    const struct kernels *kernels = quantizer->kernels;
+    const void *x = integers_of(quantizer, code);
+    const size_t size = quantizer->integers_size;
+    const int32_t product = quantizer->is_packed
+                                ? kernels->weigh_packed(x, probe->weights, size) - probe->offset
+                                : kernels->weigh(x, probe->weights, size);
     double estimate = probe->bias + code->bias - probe->scale * code->scale * product;
     for (size_t i = 0; i < quantizer->precise_count; i++) {
         estimate += precise_term(quantizer, probe->precise[i], code->precise[i]);
@@ -291,30 +360,49 @@ static double product_error(const struct quantizer *quantizer, const struct prob
                             const struct code *code)
 {
     const double center = quantizer->center_norm;
-    const double bytes_norm_max = (double)code->scale * INT8_MAX * sqrt(quantizer->byte_count);
-    const double norm_max = code->error / SINGLE_MARGIN; /* see round_numbers */
-    return probe->norm * code->error + probe->error * bytes_norm_max +
+    const double integers_norm_max =
+        code->scale * integer_max(quantizer) * sqrt(quantizer->integer_count);
+    const double norm_max = error_of(code) / SINGLE_MARGIN; /* see round_numbers */
+    return probe->norm * error_of(code) + probe->error * integers_norm_max +
            DOUBLE_MARGIN * (probe->norm + center) * (norm_max + center);
+}
+
+/* Assumes that the rounding error has at most this cosine with the direction that matters: that of
+ * the other vector for IP, and otherwise that of their difference. */
+static inline double bound_of(const struct quantizer *quantizer, const struct probe *probe,
+                              const struct code *code, double estimate, double cosine)
+{
+    const double errors = probe->error + error_of(code);
+    if (isinf(errors)) {
+        return -INFINITY;
+    }
+    estimate -= SINGLE_MARGIN * (fabs(probe->bias) + fabsf(code->bias)) + FLT_MIN;
+    const double squared_unit = quantizer->unit * quantizer->unit;
+    double bound;
+    if (quantizer->options.metric == VECTOR_IP) {
+        const double product = quantizer->center_norm * quantizer->center_norm - estimate;
+        bound = 1 - (product + cosine * product_error(quantizer, probe, code)) * squared_unit;
+    } else {
+        const double along = cosine * errors;
+        const double squared_across = errors * errors - along * along;
+        const double length = higher(sqrt(higher(2 * estimate - squared_across, 0)) - along, 0);
+        bound = quantizer->options.metric == VECTOR_L2 ? length * length * squared_unit
+                                                       : length * length / 2 - DOUBLE_MARGIN;
+    }
+    return bound - SINGLE_MARGIN * fabs(bound) - DBL_MIN;
 }
 
 double probe_lower_bound(const struct quantizer *quantizer, const struct probe *probe,
                          const struct code *code)
 {
-    const double errors = probe->error + code->error;
-    if (isinf(errors)) {
-        return -INFINITY;
-    }
-    const double estimate = probe_estimate(quantizer, probe, code) -
-                            SINGLE_MARGIN * (fabs(probe->bias) + fabsf(code->bias)) - FLT_MIN;
-    const double squared_unit = quantizer->unit * quantizer->unit;
-    double bound;
-    if (quantizer->options.metric == VECTOR_IP) {
-        const double product = quantizer->center_norm * quantizer->center_norm - estimate;
-        bound = 1 - (product + product_error(quantizer, probe, code)) * squared_unit;
-    } else {
-        const double length = higher(sqrt(higher(2 * estimate, 0)) - errors, 0);
-        bound = quantizer->options.metric == VECTOR_L2 ? length * length * squared_unit
-                                                       : length * length / 2 - DOUBLE_MARGIN;
-    }
-    return bound - SINGLE_MARGIN * fabs(bound) - DBL_MIN;
+    return bound_of(quantizer, probe, code, probe_estimate(quantizer, probe, code), 1);
+}
+
+/* The cosine of a random direction in n dimensions has a standard deviation of 1/sqrt(n). */
+double probe_likely_bound(const struct quantizer *quantizer, const struct probe *probe,
+                          const struct code *code, double estimate)
+{
+    const double cosine =
+        quantizer->is_packed ? LIKELY_DEVIATIONS / sqrt(quantizer->options.dimensions) : 1;
+    return bound_of(quantizer, probe, code, estimate, cosine);
 }

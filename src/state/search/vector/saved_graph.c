@@ -157,7 +157,7 @@ bool graph_save_next(struct graph_transfer *save, struct buf *block)
             enter(save, FINGERPRINTS);
         } else if (save->phase == FINGERPRINTS) {
             const bool is_linked = graph_state(save->graph, save->next) == RECORD_LINKED;
-            buf_put_u64(block, is_linked ? graph_record(save->graph, save->next)->fingerprint : 0);
+            buf_put_u64(block, is_linked ? graph_fingerprint(save->graph, save->next) : 0);
             advance(save, save->slot_count, LINKS);
         } else {
             save_links(save->graph, save->next, block);
@@ -212,7 +212,7 @@ static uint32_t *find_cell(const struct graph_transfer *load, uint64_t fingerpri
 {
     size_t at = fingerprint % load->table_size;
     while (load->table[at] != 0 &&
-           graph_record(load->graph, load->table[at] - 1)->fingerprint != fingerprint) {
+           graph_fingerprint(load->graph, load->table[at] - 1) != fingerprint) {
         at = at + 1 < load->table_size ? at + 1 : 0;
     }
     return &load->table[at];
@@ -229,7 +229,7 @@ static void hash_slot(struct graph_transfer *load, uint32_t slot)
         return;
     }
     if (graph_state(load->graph, slot) == RECORD_UNLINKED) {
-        *find_cell(load, graph_record(load->graph, slot)->fingerprint) = slot + 1;
+        *find_cell(load, graph_fingerprint(load->graph, slot)) = slot + 1;
     }
     advance(load, load->slot_count, HEADER);
 }

@@ -3,8 +3,11 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "state/tree/item.h"
 
 #include <stdlib.h>
+
+enum { CHAIN_SIZE = CHUNK_SLOTS * sizeof(uint32_t) };
 
 void slots_init(struct slots *slots, struct quantizer *quantizer)
 {
@@ -21,9 +24,14 @@ void slots_init(struct slots *slots, struct quantizer *quantizer)
                             .memory = quantizer_memory(options)};
 }
 
+static size_t chunk_size(const struct graph *graph)
+{
+    return (size_t)CHUNK_SLOTS * graph->record_size;
+}
+
 static size_t upper_size(const struct graph *graph, unsigned level)
 {
-    return (size_t)level * graph->m * sizeof(uint32_t);
+    return sizeof(struct upper_levels) + (size_t)level * graph->m * sizeof(uint32_t);
 }
 
 static uint64_t bit_of(uint32_t slot)
@@ -34,8 +42,13 @@ static uint64_t bit_of(uint32_t slot)
 static void free_record(struct slots *slots, uint32_t slot)
 {
     struct record *record = graph_record(&slots->graph, slot);
-    free((void *)record->upper);
-    slots->memory -= upper_size(&slots->graph, record->level);
+    if (record->level > 0) {
+        struct upper_levels *upper = record->upper;
+        slots->memory -= allocation_footprint(upper_size(&slots->graph, record->level));
+        record->fingerprint = upper->fingerprint;
+        record->level = 0;
+        free(upper);
+    }
     graph_set_state(&slots->graph, slot, RECORD_FREE);
     slots->masks[slot / CHUNK_SLOTS].used &= ~bit_of(slot);
     slots->full_chunks = least(slots->full_chunks, slot / CHUNK_SLOTS);
@@ -49,14 +62,17 @@ void slots_free_last_chunk(struct slots *slots)
         for (uint64_t mask = slots->masks[chunk].used; mask != 0;) {
             free_record(slots, take_slot(chunk, &mask));
         }
+        slots->memory -= slots->chains[chunk] == NULL ? 0 : allocation_footprint(CHAIN_SIZE);
+        free(slots->chains[chunk]);
         free(graph->chunks[chunk]);
         graph->slot_count -= CHUNK_SLOTS;
-        slots->memory -= (size_t)CHUNK_SLOTS * graph->record_size;
+        slots->memory -= allocation_footprint(chunk_size(graph));
     }
     if (graph->slot_count == 0) {
         free(graph->quantizer);
         free(graph->chunks);
         free(slots->masks);
+        free(slots->chains);
         *slots = (struct slots){0};
     }
 }
@@ -70,12 +86,15 @@ static void add_chunk(struct slots *slots)
         const size_t capacity = 2 * count + 1;
         graph->chunks = memory_grow(graph->chunks, capacity * sizeof *graph->chunks);
         slots->masks = memory_grow(slots->masks, capacity * sizeof *slots->masks);
-        slots->memory += (capacity - count) * (sizeof *graph->chunks + sizeof *slots->masks);
+        slots->chains = memory_grow(slots->chains, capacity * sizeof *slots->chains);
+        slots->memory += (capacity - count) *
+                         (sizeof *graph->chunks + sizeof *slots->masks + sizeof *slots->chains);
         slots->chunk_capacity = capacity;
     }
-    graph->chunks[count] = memory_new(CHUNK_SLOTS, graph->record_size);
+    graph->chunks[count] = memory_new(1, chunk_size(graph));
     slots->masks[count] = (struct chunk_masks){0};
-    slots->memory += (size_t)CHUNK_SLOTS * graph->record_size;
+    slots->chains[count] = NULL;
+    slots->memory += allocation_footprint(chunk_size(graph));
     graph->slot_count += CHUNK_SLOTS;
 }
 
@@ -96,7 +115,7 @@ uint32_t slots_add(struct slots *slots, uint32_t document, uint64_t fingerprint)
         add_chunk(slots);
     }
     const uint8_t level = level_of(graph, fingerprint);
-    _Atomic uint32_t *upper = level == 0 ? NULL : memory_new(1, upper_size(graph, level));
+    struct upper_levels *upper = level == 0 ? NULL : memory_new(1, upper_size(graph, level));
     while (slots->masks[slots->full_chunks].used == UINT64_MAX) {
         slots->full_chunks++;
     }
@@ -104,9 +123,13 @@ uint32_t slots_add(struct slots *slots, uint32_t document, uint64_t fingerprint)
     uint64_t free_mask = ~masks->used;
     const uint32_t slot = take_slot(slots->full_chunks, &free_mask);
     struct record *record = graph_record(graph, slot);
-    record->fingerprint = fingerprint;
-    record->upper = upper;
-    record->next = NO_SLOT;
+    if (upper == NULL) {
+        record->fingerprint = fingerprint;
+    } else {
+        upper->fingerprint = fingerprint;
+        record->upper = upper;
+        slots->memory += allocation_footprint(upper_size(graph, level));
+    }
     record->document = document;
     record->level = level;
     graph_clear_links(graph, slot);
@@ -116,8 +139,19 @@ uint32_t slots_add(struct slots *slots, uint32_t document, uint64_t fingerprint)
     masks->unlinked |= bit_of(slot);
     slots->live++;
     slots->unlinked++;
-    slots->memory += upper_size(graph, level);
     return slot;
+}
+
+void slots_set_next(struct slots *slots, uint32_t slot, uint32_t next)
+{
+    uint32_t **chain = &slots->chains[slot / CHUNK_SLOTS];
+    if (*chain == NULL && next != NO_SLOT) {
+        *chain = memset(memory_grow(NULL, CHAIN_SIZE), 0xff, CHAIN_SIZE);
+        slots->memory += allocation_footprint(CHAIN_SIZE);
+    }
+    if (*chain != NULL) {
+        (*chain)[slot % CHUNK_SLOTS] = next;
+    }
 }
 
 void slots_mark_linked(struct slots *slots, uint32_t slot)

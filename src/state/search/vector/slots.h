@@ -14,6 +14,7 @@ struct chunk_masks {
 struct slots {
     struct graph graph; /* Its quantizer is NULL before slots_init. */
     struct chunk_masks *masks;
+    uint32_t **chains; /* the successors of each chunk's slots; NULL until there is one */
     size_t chunk_capacity;
     size_t full_chunks; /* No chunk before this one has a free slot. */
     uint64_t live;
@@ -31,7 +32,8 @@ void slots_init(struct slots *slots, struct quantizer *quantizer);
 void slots_free_last_chunk(struct slots *slots);
 
 /* Returns the lowest free slot, which becomes UNLINKED. The caller fills in its code before it
- * pauses. While this function waits for memory, jobs may begin and end. */
+ * pauses, and then sets its successor. While this function waits for memory, jobs may begin and
+ * end. */
 uint32_t slots_add(struct slots *slots, uint32_t document, uint64_t fingerprint);
 
 /* Makes a LINKING record LINKED. Does nothing if it was deleted meanwhile. */
@@ -42,6 +44,16 @@ void slots_remove(struct slots *slots, uint32_t slot);
 
 /* Frees a DELETED or DOOMED record to which no link points. */
 void slots_reclaim(struct slots *slots, uint32_t slot);
+
+/* Returns the slot of the document's next vector, or NO_SLOT. */
+static inline uint32_t slots_next(const struct slots *slots, uint32_t slot)
+{
+    const uint32_t *chain = slots->chains[slot / CHUNK_SLOTS];
+    return chain == NULL ? NO_SLOT : chain[slot % CHUNK_SLOTS];
+}
+
+/* May wait for memory, like slots_add. */
+void slots_set_next(struct slots *slots, uint32_t slot, uint32_t next);
 
 static inline size_t slots_chunk_count(const struct slots *slots)
 {

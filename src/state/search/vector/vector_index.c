@@ -81,32 +81,58 @@ static void add_documents(struct vector_index *index, uint32_t highest)
     index->document_count = count;
 }
 
-/* `place` is a position in a document's chain of slots. */
-static void remove_at(struct vector_index *index, uint32_t *place)
+/* A position in a document's chain of slots. */
+struct place {
+    uint32_t document;
+    uint32_t previous; /* NO_SLOT: the first position */
+};
+
+static uint32_t slot_at(const struct vector_index *index, struct place place)
 {
-    const uint32_t slot = *place;
-    *place = graph_record(&index->slots.graph, slot)->next;
+    return place.previous == NO_SLOT ? index->first_slots[place.document]
+                                     : slots_next(&index->slots, place.previous);
+}
+
+static void set_slot_at(struct vector_index *index, struct place place, uint32_t slot)
+{
+    if (place.previous == NO_SLOT) {
+        index->first_slots[place.document] = slot;
+    } else {
+        slots_set_next(&index->slots, place.previous, slot);
+    }
+}
+
+static void insert_at(struct vector_index *index, struct place place, uint32_t slot)
+{
+    slots_set_next(&index->slots, slot, slot_at(index, place));
+    set_slot_at(index, place, slot);
+}
+
+static void remove_at(struct vector_index *index, struct place place)
+{
+    const uint32_t slot = slot_at(index, place);
+    set_slot_at(index, place, slots_next(&index->slots, slot));
     slots_remove(&index->slots, slot);
 }
 
 /* Replaces or appends the vector at `place`, and returns the next place. */
-static uint32_t *put_at(struct vector_index *index, uint32_t *place, uint32_t document,
-                        uint64_t fingerprint, const uint8_t *blob)
+static struct place put_at(struct vector_index *index, struct place place, uint64_t fingerprint,
+                           const uint8_t *blob)
 {
     const struct graph *graph = &index->slots.graph;
-    if (*place == NO_SLOT || graph_record(graph, *place)->fingerprint != fingerprint) {
-        if (*place != NO_SLOT) {
+    uint32_t slot = slot_at(index, place);
+    if (slot == NO_SLOT || graph_fingerprint(graph, slot) != fingerprint) {
+        if (slot != NO_SLOT) {
             remove_at(index, place);
         }
         /* The pool cannot reclaim records if the index is in use at the end of every turn. */
         vector_index_reclaim(index);
-        const uint32_t slot = slots_add(&index->slots, document, fingerprint);
+        slot = slots_add(&index->slots, place.document, fingerprint);
         quantizer_encode(graph->quantizer, blob, graph_code(graph, slot));
-        graph_record(graph, slot)->next = *place;
-        *place = slot;
+        insert_at(index, place, slot);
     }
     pause_point(PAUSE_RECORD + (uint64_t)PAUSE_DIMENSION * index->options.dimensions);
-    return &graph_record(graph, *place)->next;
+    return (struct place){place.document, slot};
 }
 
 /* Trains the quantizer on the samples and the first blobs, and turns the samples into records. */
@@ -119,13 +145,13 @@ static void train(struct vector_index *index, const struct slice blobs[])
     }
     slots_init(&index->slots, quantizer_new(&index->options, vectors));
     index->sample_count = 0;
-    uint32_t *place = NULL;
+    struct place place = {0, NO_SLOT};
     for (size_t i = 0; i < count; i++) {
         const struct sample *sample = &index->samples[i];
-        if (i == 0 || sample->document != index->samples[i - 1].document) {
-            place = &index->first_slots[sample->document];
+        if (sample->document != place.document) {
+            place = (struct place){sample->document, NO_SLOT};
         }
-        place = put_at(index, place, sample->document, sample->fingerprint, sample->blob);
+        place = put_at(index, place, sample->fingerprint, sample->blob);
         free(sample->blob);
     }
 }
@@ -168,12 +194,12 @@ void vector_index_put(struct vector_index *index, uint32_t document, uint64_t ke
     }
     if (index->slots.graph.quantizer != NULL ||
         !put_samples(index, document, key_hash, blobs, count)) {
-        uint32_t *place = &index->first_slots[document];
+        struct place place = {document, NO_SLOT};
         for (size_t i = 0; i < count; i++) {
             const uint64_t fingerprint = fingerprint_of(key_hash, blobs, i);
-            place = put_at(index, place, document, fingerprint, blobs[i].data);
+            place = put_at(index, place, fingerprint, blobs[i].data);
         }
-        while (*place != NO_SLOT) {
+        while (slot_at(index, place) != NO_SLOT) {
             remove_at(index, place);
             pause_point(PAUSE_RECORD);
         }
@@ -206,15 +232,14 @@ void vector_index_reclaim(struct vector_index *index)
 void vector_index_move(struct vector_index *index, uint32_t document, uint32_t limit)
 {
     const struct graph *graph = &index->slots.graph;
-    for (uint32_t *place = &index->first_slots[document]; *place != NO_SLOT;
-         place = &graph_record(graph, *place)->next) {
-        if (*place >= limit) {
-            const struct record *old = graph_record(graph, *place);
-            const uint32_t slot = slots_add(&index->slots, document, old->fingerprint);
-            memcpy(graph_code(graph, slot), old->code, code_size(graph->quantizer));
-            graph_record(graph, slot)->next = old->next;
-            slots_remove(&index->slots, *place);
-            *place = slot;
+    struct place place = {document, NO_SLOT};
+    for (uint32_t old; (old = slot_at(index, place)) != NO_SLOT;
+         place.previous = slot_at(index, place)) {
+        if (old >= limit) {
+            const uint32_t slot = slots_add(&index->slots, document, graph_fingerprint(graph, old));
+            memcpy(graph_code(graph, slot), graph_code(graph, old), code_size(graph->quantizer));
+            remove_at(index, place);
+            insert_at(index, place, slot);
         }
     }
 }

@@ -59,6 +59,51 @@ static void the_largest_codes_do_not_saturate(void **state)
     }
 }
 
+/* The first rounds have the largest numbers, with each combination of signs. */
+static int choose_number(struct prng *prng, size_t round, size_t sign_bit, int max)
+{
+    if (round < 4) {
+        return (round & sign_bit) == 0 ? max : -max;
+    }
+    return (int)prng_between(prng, 0, 2 * (uint64_t)max) - max;
+}
+
+static void packed_codes_give_the_products_of_their_numbers(void **state)
+{
+    (void)state;
+    enum { BLOCKS = 5 };
+    struct prng prng;
+    prng_init(&prng, 3);
+    const struct kernels *sets[KERNEL_SETS_MAX];
+    const size_t set_count = kernels_supported(sets);
+    for (size_t round = 0; round < 20; round++) {
+        uint8_t a[1 + BLOCKS * PACKED_BLOCK_SIZE];
+        uint8_t b[1 + BLOCKS * PACKED_BLOCK_SIZE];
+        int8_t weights[BLOCKS * PACKED_BLOCK_COUNT];
+        int8_t *weight = weights;
+        int32_t product = 0;
+        int32_t weighted = 0;
+        for (size_t size = 0; size + 1 < sizeof a;) {
+            double x[PACKED_BLOCK_COUNT];
+            double y[PACKED_BLOCK_COUNT];
+            for (size_t i = 0; i < PACKED_BLOCK_COUNT; i++, weight++) {
+                x[i] = choose_number(&prng, round, 1, PACKED_MAX);
+                y[i] = choose_number(&prng, round, 2, PACKED_MAX);
+                *weight = (int8_t)choose_number(&prng, round, 2, INT8_MAX);
+                product += (int32_t)(x[i] * y[i]);
+                weighted += ((int32_t)x[i] + PACKED_OFFSET) * *weight;
+            }
+            kernels_pack_block(x, a + 1 + size);
+            kernels_pack_block(y, b + 1 + size);
+            size += PACKED_BLOCK_SIZE;
+            for (size_t i = 0; i < set_count; i++) {
+                assert_int_equal(sets[i]->multiply_packed(a + 1, b + 1, size), product);
+                assert_int_equal(sets[i]->weigh_packed(a + 1, weights, size), weighted);
+            }
+        }
+    }
+}
+
 /* The numbers begin at offset 1. Their magnitudes differ, so that the order of additions shows. */
 static uint8_t *new_floats(struct prng *prng, size_t count)
 {
@@ -159,6 +204,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(codes_of_every_size_and_alignment_give_the_scalar_result),
         cmocka_unit_test(the_largest_codes_do_not_saturate),
+        cmocka_unit_test(packed_codes_give_the_products_of_their_numbers),
         cmocka_unit_test(floating_point_sums_have_the_scalar_bits),
         cmocka_unit_test(every_type_gives_the_documented_distances),
         cmocka_unit_test(all_finite_16_bit_numbers_are_valid_and_convert_back),

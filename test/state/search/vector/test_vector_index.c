@@ -115,6 +115,39 @@ static void the_graph_has_a_high_recall_for_every_shape(void **state)
     }
 }
 
+static void packed_codes_keep_scans_exact_and_the_recall_high(void **state)
+{
+    (void)state;
+    for (enum shape shape = SHAPE_CLUSTERS; shape <= SHAPE_EXTREMES; shape++) {
+        struct vector_options options = GRAPH;
+        options.metric = (shape + 1) % 3;
+        options.dimensions = shape % 2 == 0 ? 300 : 256;
+        struct corpus corpus;
+        corpus_init(&corpus, options, shape, 900, 1);
+        corpus_fill(&corpus);
+        corpus_settle(&corpus);
+        for (uint64_t k = 0; k < 4; k++) {
+            corpus_search(&corpus, (struct vector_query){.k = 5 * k, .is_exact = true}, 100);
+        }
+        if (shape != SHAPE_EXTREMES) {
+            expect_recall(&corpus, 100);
+        }
+        corpus_done(&corpus);
+    }
+}
+
+static void the_index_of_embeddings_takes_less_than_a_third_of_their_size(void **state)
+{
+    (void)state;
+    const struct vector_options options = {.dimensions = 384, .has_graph = true, .m = 16};
+    struct corpus corpus;
+    corpus_init(&corpus, options, SHAPE_CLUSTERS, 1000, 1);
+    corpus_fill(&corpus);
+    assert_in_range(vector_index_figures(corpus.index).memory, 1,
+                    corpus.size * vector_size(&options) / 3);
+    corpus_done(&corpus);
+}
+
 static void a_search_costs_far_less_than_a_full_scan_with_any_filter(void **state)
 {
     (void)state;
@@ -301,6 +334,8 @@ int main(void)
         cmocka_unit_test(the_longest_vectors_are_searched_exactly),
         cmocka_unit_test(a_scan_rescores_few_vectors_despite_offsets_and_outliers),
         cmocka_unit_test(the_graph_has_a_high_recall_for_every_shape),
+        cmocka_unit_test(packed_codes_keep_scans_exact_and_the_recall_high),
+        cmocka_unit_test(the_index_of_embeddings_takes_less_than_a_third_of_their_size),
         cmocka_unit_test(a_search_costs_far_less_than_a_full_scan_with_any_filter),
         cmocka_unit_test(updates_keep_the_recall_and_the_memory),
         cmocka_unit_test(deletes_keep_the_recall_and_free_the_memory),
