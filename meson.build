@@ -25,7 +25,7 @@ inc = include_directories('include', 'src')
 
 # Whether the program must need no shared libraries, see `./dev static`.
 is_static = get_option('prefer_static')
-# The static program has a size limit, so its libraries without a server's hot paths are optimized for size.
+# In the static program, libraries outside the server's hot paths are optimized for size.
 cold_options = is_static ? ['optimization=s'] : []
 if is_static
     add_project_arguments('-ffunction-sections', language: 'c')
@@ -173,40 +173,19 @@ subdir('src/sim/command')
 subdir('src/tools/manual')
 
 kvapp_dependencies = [process, tools, tools_config, sim_command]
-kvapp_link_args = []
-unused_code = []
-lowercase_table = []
-if is_static
-    unused_code = custom_target(
-        'unused_code',
-        command: [find_program('deploy/unused_code.sh'), cc.cmd_array()],
-        capture: true,
-        output: 'unused_code.ld',
-    )
-    lowercase_table = custom_target(
-        'lowercase_table',
-        command: executable(
-            'write_lowercase_table', 'deploy/lowercase_table.c', dependencies: utf8proc, link_args: '-static-pie',
-        ),
-        capture: true,
-        output: 'lowercase_table.c',
-    )
-    kvapp_link_args = ['-static-pie', '-Wl,--gc-sections,--wrap=utf8proc_tolower', unused_code.full_path()]
-    kvapp_link_args += editor_static_args
-endif
+kvapp_link_args = is_static ? ['-static-pie', '-Wl,--gc-sections'] + editor_static_args : []
 # Tests start thousands of processes, and relocating the sanitizers' tables would slow each start.
 if get_option('b_sanitize') == 'address,undefined'
     kvapp_link_args += '-no-pie'
 endif
 kvapp = executable(
     'kvapp',
-    'src/main.c', 'src/static_program.c', lowercase_table,
+    'src/main.c', 'src/static_program.c',
     include_directories: inc,
     implicit_include_directories: false,
     dependencies: kvapp_dependencies,
     c_args: is_static ? '-DKVAPP_STATIC' : [],
     link_args: kvapp_link_args,
-    link_depends: unused_code,
     install: true,
 )
 

@@ -55,7 +55,7 @@ def the_image_has_only_the_program_and_authorities_for_both_processors(env):
 
 
 @case(timeout=60)
-def search_and_backups_need_no_library_code_that_was_omitted(env: Environment) -> None:
+def search_and_backups_work_with_the_static_libraries(env: Environment) -> None:
     root = os.path.join(env.folder, "root")
     image().unpack(root)
     env.binary = os.path.join(root, "bin", "kvapp")
