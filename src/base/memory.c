@@ -146,7 +146,9 @@ void *memory_grow_mapped(void *memory, size_t size)
     if (size >= MAPPED_SIZE_MIN && size < FREED_KEPT_MAX && pausing.allocations > 0) {
         observe(memory, 0);
         void *mapped = realloc(memory, FREED_KEPT_MAX);
-        memory = mapped != NULL ? mapped : memory;
+        if (mapped != NULL) {
+            return memory_grow(mapped, size);
+        }
     }
     return memory_grow(memory, size);
 }
