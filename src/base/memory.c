@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 
 /* The program never writes to the reserve, so it takes addresses, but no memory. */
 enum { RESERVE_SIZE = 17 * 1024 * 1024 };
@@ -140,10 +141,19 @@ void *memory_grow(void *memory, size_t size)
     }
 }
 
-/* glibc gives a block of FREED_KEPT_MAX bytes its own mapping, and keeps that when it shrinks. */
+static bool has_ulimit(void)
+{
+    struct rlimit limit;
+    return getrlimit(RLIMIT_DATA, &limit) != 0 || limit.rlim_cur != RLIM_INFINITY ||
+           getrlimit(RLIMIT_AS, &limit) != 0 || limit.rlim_cur != RLIM_INFINITY;
+}
+
+/* glibc gives a block of FREED_KEPT_MAX bytes its own mapping, and keeps that when it shrinks.
+ * Under `ulimit`, such a block may not fit, and the array should fill the heap's holes instead. */
 void *memory_grow_mapped(void *memory, size_t size)
 {
-    if (size >= MAPPED_SIZE_MIN && size < FREED_KEPT_MAX && pausing.allocations > 0) {
+    if (size >= MAPPED_SIZE_MIN && size < FREED_KEPT_MAX && pausing.allocations > 0 &&
+        !has_ulimit()) {
         observe(memory, 0);
         void *mapped = realloc(memory, FREED_KEPT_MAX);
         if (mapped != NULL) {
