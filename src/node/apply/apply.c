@@ -357,6 +357,8 @@ void apply_committed(struct kvapp_node *node)
     }
     const int count = entries_max(node);
     struct script_results *results = script_runner_results(node);
+    const bool are_own =
+        node->core.role == RAFT_LEADER && node->apply.term == node->core.leader_term;
     size_t bytes = 0;
     node->apply.has_more = false;
     for (int n = 0;
@@ -365,7 +367,7 @@ void apply_committed(struct kvapp_node *node)
         struct reply reply;
         if (!state_digest_matches(node) ||
             kv_applied_index(node->machine.kv) >= node->core.commit_index ||
-            memory_delays_apply(&node->memory) ||
+            memory_delays_apply(&node->memory, are_own) ||
             (quarantine_is_active(&node->quarantine) && !quarantine_admits(node))) {
             return;
         }

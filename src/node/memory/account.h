@@ -267,11 +267,11 @@ bool memory_admits(struct memory_account *memory, size_t cost);
 void memory_note_large_reply(struct memory_account *memory);
 bool memory_holds_writes(struct memory_account *memory);
 
-/* Whether applying must wait, either after a large reply or because a cache's snapshot keeps
- * evicted keys in memory while a follower catches up. */
-static inline bool memory_delays_apply(struct memory_account *memory)
+/* Whether applying must wait, either after a large reply or because a snapshot keeps deleted
+ * keys in memory. Another leader may have admitted the entries without knowing of that snapshot. */
+static inline bool memory_delays_apply(struct memory_account *memory, bool are_own_entries)
 {
-    return (memory->waits_for_snapshot && memory->is_cache) ||
+    return (memory->waits_for_snapshot && (memory->is_cache || !are_own_entries)) ||
            (memory->large_reply_us != 0 && memory_holds_writes(memory));
 }
 
