@@ -7,6 +7,7 @@
 #include "node/node.h"
 
 #include "command/command_iterator.h"
+#include "node/memory/entry_budget.h"
 #include "node/scripts/script_results.h"
 #include "node/search/indexer.h"
 #include "state/commands/effects/effects.h"
@@ -374,7 +375,8 @@ void apply_committed(struct kvapp_node *node)
         if (adopt_entries(node, results)) {
             continue;
         }
-        if (!next_entry(node, &encoded)) {
+        if (!next_entry(node, &encoded) ||
+            (!are_own && entry_budget_awaits_snapshot(node, first_command(encoded)))) {
             return;
         }
         if (n > 0 && must_begin_turn(first_command(encoded))) {

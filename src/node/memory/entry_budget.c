@@ -132,3 +132,15 @@ struct result entry_budget_exceeded(struct kvapp_node *node, const struct reply 
     return (struct result){
         .reply.status = reply->status, .sentence = sentence, .is_out_of_memory = !is_retried};
 }
+
+bool entry_budget_awaits_snapshot(struct kvapp_node *node, struct slice bytes)
+{
+    struct command command;
+    /* The reserve covers a snapshot that holds little. */
+    if (node->memory.held <= node->memory.kept / 2 || command_decode(bytes, &command) != 0) {
+        return false;
+    }
+    const uint64_t growth = minus(command.budget.weight_max, kv_weight(node->machine.kv));
+    const uint64_t needed = growth + command.budget.scratch + 2 * memory_joined_size(bytes);
+    return needed > memory_request_room(&node->memory);
+}
