@@ -53,7 +53,8 @@ static void count_memory(struct kvapp_node *node)
 {
     struct indexer *indexer = node->indexer;
     const struct engine_memory memory = engine_memory(node->machine.search);
-    node->memory.trees += memory.total - indexer->memory;
+    /* The count may be too low, because the simulator loads snapshots outside a turn. */
+    node->memory.trees = minus(node->memory.trees + memory.total, indexer->memory);
     indexer->memory = memory.total;
     indexer->provisional_memory = memory.provisional;
 }
