@@ -294,6 +294,9 @@ struct kvapp_node_options {
      * gets this user with all permissions, and its `default` user is disabled. The node requires a
      * login from startup [NULL: none]. */
     const char *initial_admin;
+    /* The node votes and stores the log and snapshots, but never loads the data or serves clients.
+     * It refuses proposals, and its applied index stays 0 [false]. */
+    bool witness;
 };
 
 /* ---- changing options while the node runs ---- */

@@ -71,9 +71,12 @@ enum mutation {
     MUTATION_failover_forgets_renewals = 57, /* a new leader drops early renewals of leases */
     MUTATION_failover_restarts_leases = 58,  /* each new leader gives all leases their TTL again */
     MUTATION_renew_despite_expiry = 59,      /* renew a lease whose expiry is already logged */
-    MUTATION_discard_needed_log = 60,   /* a full follower discards entries that a quorum needs */
-    MUTATION_log_without_snapshot = 61, /* it accepts entries before its next snapshot */
-    MUTATION_skip_dirty_key = 62,       /* the indexer sometimes ignores a changed key */
+    MUTATION_discard_needed_log = 60,     /* a full follower discards entries that a quorum needs */
+    MUTATION_log_without_snapshot = 61,   /* it accepts entries before its next snapshot */
+    MUTATION_skip_dirty_key = 62,         /* the indexer sometimes ignores a changed key */
+    MUTATION_witness_takes_snapshot = 63, /* a witness snapshots its empty state */
+    MUTATION_witness_keeps_leading = 64,  /* a witness never hands over */
+    MUTATION_witness_serves_reads = 65,   /* a witness replies to reads from its empty state */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

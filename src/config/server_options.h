@@ -77,6 +77,11 @@ SERVER_OPTION(REPLACE_LOST, "replace-lost", OPTION_FLAG, NULL, GROUP_CLUSTER,
             "new id, as soon as all other members are healthy. A new cluster is bootstrapped only "
             "if no server in --cluster has data.")
 
+SERVER_OPTION(WITNESS, "witness", OPTION_FLAG, NULL, GROUP_CLUSTER,
+    .help = "Run as a witness: a member that votes and stores the log and snapshots, but never "
+            "loads the data or serves clients. It needs as much disk space as other members, but "
+            "only 64 MiB of memory. To convert a member, restart it with or without this option.")
+
 SHARED_OPTION(DATA_DIR, "data-dir", OPTION_PATH, "PATH", GROUP_COMMON,
     OWNER_RESTORE | OWNER_RECOVER | OWNER_RESET_ADMIN,
     FIELD(data_dir), .gathered = OWNER_RECOVER, .initial = "./data",

@@ -244,15 +244,24 @@ static void transfer(struct kvapp_node *node, struct admin_wait *wait)
         answer(node, wait, 0, "", NULL);
         return;
     }
-    int err = step_transfer(node, target);
+    char sentence[100] = "there is no other voter";
+    if (member_is_witness(node, target)) {
+        (void)snprintf(
+            sentence, sizeof sentence,
+            "node %" PRIu64 " is a witness, which serves no clients: choose a data member", target);
+        answer(node, wait, KV_ERR_INVALID, sentence, NULL);
+        return;
+    }
+    int err = target == 0 ? leadership_transfer_to_any(node) : step_transfer(node, target);
     if (err == 0) {
         begin(&node->core, wait, ADMIN_TRANSFERRING, 0);
     } else if (err == KV_ERR_NOT_LEADER) {
         redirect(wait);
     } else if (err == KV_ERR_BUSY) {
         answer(node, wait, err, "a leadership transfer is already in progress", NULL);
+    } else if (target == 0 && witness_voter_count(node) > 0) {
+        answer(node, wait, err, "no other data member is reachable", NULL);
     } else {
-        char sentence[64] = "there is no other voter";
         if (target != 0) {
             (void)snprintf(sentence, sizeof sentence, "node %" PRIu64 " is not a voter", target);
         }
@@ -344,7 +353,8 @@ static void execute(struct kvapp_node *node, struct admin_wait *wait)
 {
     enum admin_verb verb = wait->request.verb;
     bool is_for_leader = verb == ADMIN_CHANGE || verb == ADMIN_TRANSFER || verb == ADMIN_UPGRADE;
-    if (is_for_leader && node->core.role != RAFT_LEADER) {
+    if ((is_for_leader && node->core.role != RAFT_LEADER) ||
+        (node->config.is_witness && verb != ADMIN_HEALTH)) {
         redirect(wait);
         return;
     }

@@ -207,7 +207,9 @@ void cluster_clock_start(struct kvapp_node *node)
 {
     const uint64_t now_us = io_now_us(node->io);
     struct slice newest;
-    cluster_clock_set(&node->clock, now_us, kv_time_ms(node->machine.kv));
+    if (!node->config.is_witness || storage_snapshot_newest(node->core.storage) == 0) {
+        cluster_clock_set(&node->clock, now_us, kv_time_ms(node->machine.kv));
+    }
     if (storage_get(node->core.storage, storage_last_index(node->core.storage), &newest) == 0) {
         cluster_clock_reach(&node->clock, now_us, get_u64(newest.data + ENTRY_TIME_OFFSET));
     }

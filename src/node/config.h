@@ -17,6 +17,7 @@ struct node_config {
     /* The id and the cluster come from the data directory. If it is empty, this server asks its
      * peers. */
     bool replace_lost;
+    bool is_witness;                       /* node/witness/witness.h */
     char address[ADDRESS_SIZE_MAX];        /* raft address of this server */
     char client_address[ADDRESS_SIZE_MAX]; /* raft port + offset */
     char listen[ADDRESS_SIZE_MAX]; /* the local address on which to accept peers; `address` is what

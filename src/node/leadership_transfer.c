@@ -1,7 +1,8 @@
 /*
  * A leader transfers leadership automatically (Ongaro's thesis, 3.10) when it stops, so that
  * clients need not wait for an election timeout, and when a member with a higher priority could
- * lead.
+ * lead. A witness transfers it as soon as a data member has its whole log, and is never chosen as a
+ * successor.
  *
  * A member is caught up when it has everything that was committed one heartbeat ago. Newer entries
  * may still be in flight.
@@ -13,6 +14,8 @@
  * yet then learn immediately that their forwarded writes were not accepted.
  */
 #include "node/node.h"
+
+#include "base/mutation.h"
 
 #include <inttypes.h>
 
@@ -77,6 +80,12 @@ static bool may_try(const struct leadership_transfer *transfer, uint64_t id)
     return transfer->tried_count < MEMBERS_MAX;
 }
 
+static bool could_lead(const struct kvapp_node *node, const struct raft_member *member)
+{
+    return member->voter && member->id != node->config.id && peer_is_reachable(node, member->id) &&
+           !member_is_witness(node, member->id);
+}
+
 /* Returns the voter that should lead next: the one with the highest priority, then with the longest
  * log. Returns 0 if no other voter is ready. */
 static uint64_t successor(const struct kvapp_node *node)
@@ -85,8 +94,7 @@ static uint64_t successor(const struct kvapp_node *node)
     uint64_t best = 0;
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
-        if (member->voter && member->id != node->config.id && peer_is_reachable(node, member->id) &&
-            leadership_transfer_is_caught_up(node, member->id) &&
+        if (could_lead(node, member) && leadership_transfer_is_caught_up(node, member->id) &&
             may_try(&node->transfer, member->id) &&
             (best == 0 || is_better(node, member->id, best))) {
             best = member->id;
@@ -124,6 +132,41 @@ static void transfer_to_higher_priority(struct kvapp_node *node)
     }
 }
 
+int leadership_transfer_to_any(struct kvapp_node *node)
+{
+    if (witness_voter_count(node) == 0) {
+        return step_transfer(node, 0);
+    }
+    const struct raft *raft = node->core.raft;
+    const struct raft_membership *membership = newest_members(node);
+    uint64_t best = 0;
+    for (size_t i = 0; i < membership->count; i++) {
+        const uint64_t id = membership->members[i].id;
+        if (could_lead(node, &membership->members[i]) &&
+            (best == 0 || raft_match_index(raft, id) > raft_match_index(raft, best))) {
+            best = id;
+        }
+    }
+    return best == 0 ? KV_ERR_INVALID : step_transfer(node, best);
+}
+
+/* A witness tries the data members in turn, since one may be unable to campaign. */
+static void hand_over(struct kvapp_node *node)
+{
+    const struct raft *raft = node->core.raft;
+    const struct raft_membership *membership = newest_members(node);
+    for (size_t i = 0; i < membership->count && !MUTATION(witness_keeps_leading); i++) {
+        const size_t at = (node->transfer.next_position + i) % membership->count;
+        const struct raft_member *member = &membership->members[at];
+        if (could_lead(node, member) &&
+            raft_match_index(raft, member->id) == raft_last_index(raft)) {
+            node->transfer.next_position = at + 1;
+            (void)start_transfer(node, member->id);
+            return;
+        }
+    }
+}
+
 /* ---- the stage ---- */
 
 static void note_progress(struct kvapp_node *node)
@@ -154,6 +197,10 @@ void leadership_transfer_step(struct kvapp_node *node)
     note_progress(node);
     node->transfer.leave_ms = shared_now_ms(&node->shared) + LEAVE_MS;
     if (raft_transfer_target(node->core.raft) != 0) {
+        return;
+    }
+    if (node->shared.state == NODE_SERVING && node->config.is_witness) {
+        hand_over(node);
         return;
     }
     if (node->shared.state == NODE_SERVING) {

@@ -17,10 +17,13 @@ struct leadership_transfer {
     uint64_t retry_ms; /* the earliest time of a transfer to a member with a higher priority */
     uint64_t tried[MEMBERS_MAX]; /* the targets of transfers since this server was told to stop */
     size_t tried_count;
-    uint64_t leave_ms; /* By then every other server knows the new leader. */
+    size_t next_position; /* witness: where in the membership to look for a successor first */
+    uint64_t leave_ms;    /* By then every other server knows the new leader. */
 };
 
 void leadership_transfer_step(struct kvapp_node *node);
+/* As step_transfer, to the most up-to-date data member. KV_ERR_INVALID: there is none. */
+int leadership_transfer_to_any(struct kvapp_node *node);
 /* Whether a stopping node can stop waiting for a new leader. */
 bool leadership_transfer_is_over(const struct kvapp_node *node);
 /* Returns the time at which leadership_transfer_is_over has to be checked again, even if nothing

@@ -23,6 +23,12 @@ void shared_stop(struct shared *shared, int err, const char *format, ...)
     shared->stopped_err = err;
 }
 
+uint64_t node_stored_index(const struct kvapp_node *node)
+{
+    const struct raft *raft = node->core.raft;
+    return least(node->core.commit_index, larger(raft_durable_index(raft), raft_base_index(raft)));
+}
+
 /* ---- looking in ---- */
 
 const char *kvapp_node_error(const struct kvapp_node *node)

@@ -45,6 +45,7 @@
 #include "node/step.h"
 #include "node/tls.h"
 #include "node/waits/waits.h"
+#include "node/witness/witness.h"
 #include "node/writes/disk_full.h"
 #include "node/writes/orphaned_writes.h"
 #include "node/writes/pending_writes.h"
@@ -104,6 +105,7 @@ struct kvapp_node {
     struct retention retention;
     struct snapshot snapshot;
     struct snapshot_load load;
+    struct witness witness;
 
     struct state_machine machine;
     struct apply apply;
@@ -135,6 +137,22 @@ struct kvapp_node {
 static inline const struct raft_membership *newest_members(const struct kvapp_node *node)
 {
     return &raft_membership(node->core.raft)->membership;
+}
+
+/* Returns the last committed entry on this server's disk. */
+uint64_t node_stored_index(const struct kvapp_node *node);
+
+/* Returns the last entry that this server has applied or, if it is a witness, stored. */
+static inline uint64_t node_progress(const struct kvapp_node *node)
+{
+    return node->config.is_witness ? node_stored_index(node) : kv_applied_index(node->machine.kv);
+}
+
+/* Returns the bytes that the state takes in memory. A witness learns that from the leader. */
+static inline uint64_t node_state_size(const struct kvapp_node *node)
+{
+    return node->config.is_witness ? node->witness.copies.leader.state_size
+                                   : kv_memory(node->machine.kv);
 }
 
 /* ---- node.c ---- */

@@ -94,33 +94,47 @@ static void stage(struct kvapp_node *node, struct decisions *decisions,
     core->tickets.newest = store->ticket;
 }
 
+static void take_leader(struct kvapp_node *node, uint64_t id)
+{
+    const uint64_t term = node->core.effects.term;
+    if (node->core.leader == 0) {
+        latency_note(&node->latency, LATENCY_ELECTION,
+                     1000 * (shared_now_ms(&node->shared) - node->core.leaderless_ms));
+    }
+    node->core.leader = id;
+    const struct raft_member *leader = node_member(&node->core, id);
+    if (id == 0) {
+        node->core.leaderless_ms = shared_now_ms(&node->shared);
+        TRACE(&node->trace, TRACE_INFO, "no leader is known in term %" PRIu64, term);
+    } else if (leader == NULL) {
+        TRACE(&node->trace, TRACE_INFO, "the leader of term %" PRIu64 " is node %" PRIu64, term,
+              id);
+    } else {
+        TRACE(&node->trace, TRACE_INFO, "the leader of term %" PRIu64 " is node %" PRIu64 " at %s",
+              term, id, leader->address);
+    }
+}
+
 /* Handles a new role, term or leader. */
 static void take_role(struct kvapp_node *node)
 {
     const struct raft_effects *effects = &node->core.effects;
-    bool was_leader = node->core.role == RAFT_LEADER;
+    const bool was_leader = node->core.role == RAFT_LEADER;
+    const uint64_t leader = member_is_witness(node, effects->leader) ? 0 : effects->leader;
     node->core.role = effects->role;
-    if (effects->leader != node->core.leader) {
-        if (node->core.leader == 0) {
-            latency_note(&node->latency, LATENCY_ELECTION,
-                         1000 * (shared_now_ms(&node->shared) - node->core.leaderless_ms));
-        }
-        node->core.leader = effects->leader;
-        const struct raft_member *leader = node_member(&node->core, effects->leader);
-        if (effects->leader == 0) {
-            node->core.leaderless_ms = shared_now_ms(&node->shared);
-            TRACE(&node->trace, TRACE_INFO, "no leader is known in term %" PRIu64, effects->term);
-        } else if (leader == NULL) {
-            TRACE(&node->trace, TRACE_INFO, "the leader of term %" PRIu64 " is node %" PRIu64,
-                  effects->term, effects->leader);
-        } else {
-            TRACE(&node->trace, TRACE_INFO,
-                  "the leader of term %" PRIu64 " is node %" PRIu64 " at %s", effects->term,
-                  leader->id, leader->address);
-        }
+    if (leader != node->core.leader) {
+        take_leader(node, leader);
+    }
+    if (leader != effects->leader) {
+        TRACE(&node->trace, TRACE_INFO,
+              "node %" PRIu64 ", a witness, leads term %" PRIu64
+              " until a data member has caught up",
+              effects->leader, effects->term);
     }
     if (effects->leader != 0) {
         storage_quarantine(node->core.storage);
+    }
+    if (leader != 0) {
         node->core.leader_change_count += effects->term != node->core.leader_term;
         node->core.leader_term = effects->term;
     }
@@ -200,7 +214,7 @@ void step_start(struct kvapp_node *node)
  * a while must not cost a log. */
 static void stop_if_unreadable(struct kvapp_node *node, uint64_t now_ms)
 {
-    if (node->core.leader == 0 && now_ms - node->core.leaderless_ms >= UNREADABLE_MS &&
+    if (raft_leader(node->core.raft) == 0 && now_ms - node->core.leaderless_ms >= UNREADABLE_MS &&
         storage_is_unreadable(node->core.storage)) {
         node_fail(node, KV_ERR_IO,
                   "the log or a snapshot cannot be read, and no leader is reachable to replace it: "

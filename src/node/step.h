@@ -24,7 +24,7 @@ struct core {
     struct tickets tickets;
     struct raft_effects effects; /* of the last event */
     enum raft_role role;
-    uint64_t leader;        /* the id of the present leader, 0: none is known */
+    uint64_t leader;        /* the id of the leader; 0: none is known, or a witness leads */
     uint64_t leaderless_ms; /* when this server last lost its leader */
     uint64_t commit_index;
     uint64_t wake_ms;     /* when the Raft core has to be told the time next */
@@ -50,7 +50,8 @@ int step_message(struct kvapp_node *node, const struct raft_message *message, st
  * error. */
 int step_event(struct kvapp_node *node, struct raft_event event);
 void step_flush(struct kvapp_node *node);
-/* Transfers leadership to a voter, 0: the most up-to-date one. Returns the core's error. */
+/* Transfers leadership to a voter, 0: the most up-to-date one, even a witness. Returns the core's
+ * error. */
 int step_transfer(struct kvapp_node *node, uint64_t to);
 /* Proposes a new membership. Returns the core's error. */
 int step_change_members(struct kvapp_node *node, const struct raft_membership *wanted);

@@ -315,7 +315,7 @@ int admission_receive(struct inbound *inbound, const struct frame *frame)
         respond(inbound, ADMISSION_EMPTY, 0, "");
     } else if (is_new(node)) {
         respond(inbound, ADMISSION_NEW, 0, "");
-    } else if (node->core.role == RAFT_LEADER && admission->inbound == NULL) {
+    } else if (view_is_leader(node) && admission->inbound == NULL) {
         admission->inbound = inbound;
         admission->id = 0;
         memcpy(admission->address, address, sizeof address);

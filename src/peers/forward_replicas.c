@@ -19,7 +19,7 @@ void forward_tell_replicas(struct kvapp_node *node, uint64_t to, uint64_t tag)
 {
     struct buf indexes = {0};
     const struct raft_membership *members = newest_members(node);
-    const bool leads = raft_role(node->core.raft) == RAFT_LEADER;
+    const bool leads = view_is_leader(node);
     for (size_t i = 0; leads && i < members->count; i++) {
         if (members->members[i].id != node->config.id) {
             buf_put_u64(&indexes, raft_match_index(node->core.raft, members->members[i].id));

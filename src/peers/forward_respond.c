@@ -137,8 +137,7 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
     request_accept(&taken);
     const bool is_late = request.term != 0 && request.term != raft_term(node->core.raft);
     const bool is_early = request.term != 0 && node->level.used < LEVEL_FORWARDED;
-    if (node->shared.state != NODE_SERVING || raft_role(node->core.raft) != RAFT_LEADER ||
-        is_late) {
+    if (node->shared.state != NODE_SERVING || !view_is_leader(node) || is_late) {
         request_fail(&taken, KV_ERR_NOT_LEADER, NULL);
     } else if (is_busy || is_early) {
         request_fail(&taken, KV_ERR_BUSY, NULL);

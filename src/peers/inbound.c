@@ -319,7 +319,7 @@ static uint64_t silence_us(const struct inbound *inbound)
  */
 void inbound_expire(struct kvapp_node *node)
 {
-    if (node->core.role == RAFT_FOLLOWER && node->core.leader != 0) {
+    if (node->core.role == RAFT_FOLLOWER && raft_leader(node->core.raft) != 0) {
         return;
     }
     uint64_t timeout_us = SILENT_ELECTIONS * 1000 * (uint64_t)node->config.timing.election_max_ms;

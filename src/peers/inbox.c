@@ -76,12 +76,12 @@ static int take_offer(struct kvapp_node *node, uint64_t from, struct slice paylo
     };
     err = step_message(node, &message, slice_of(NULL, 0));
     if (err == 0) {
-        /* A held server has the entries, but cannot apply them. */
-        const bool skips_held_entry = offer.index <= node->core.commit_index &&
-                                      quarantine_wants_snapshot(node, offer.index) &&
-                                      offer.index > storage_snapshot_newest(node->core.storage);
-        snapshot_receive_offer(node, &offer,
-                               node->core.effects.snapshot_wanted || skips_held_entry);
+        /* A witness and a held server have the entries, but cannot apply them. */
+        const bool needs_copy =
+            offer.index <= node->core.commit_index &&
+            (node->config.is_witness || quarantine_wants_snapshot(node, offer.index)) &&
+            offer.index > storage_snapshot_newest(node->core.storage);
+        snapshot_receive_offer(node, &offer, node->core.effects.snapshot_wanted || needs_copy);
     }
     return err;
 }
@@ -109,6 +109,8 @@ typedef int message_taker(struct kvapp_node *node, uint64_t from, struct slice p
 /* The messages that one function takes. Those of Raft, waits and fronts are in take_message. */
 static message_taker *const takers[UINT8_MAX + 1] = {
     [FRAME_SNAPSHOT_OFFER] = take_offer,
+    [FRAME_COPY_REQUEST] = copies_take_request,
+    [FRAME_COPY_RESPONSE] = copies_take_response,
     [FRAME_STATE_DIGEST] = state_digest_receive,
     [FRAME_CLOCK] = cluster_clock_received,
     [FRAME_MEMORY] = memory_reports_received,
@@ -149,6 +151,9 @@ static int take_message(struct kvapp_node *node, uint64_t from, const struct fra
 {
     if (is_for_raft(frame->type)) {
         return take_raft_message(node, from, frame);
+    }
+    if (node->config.is_witness && (frame->type == FRAME_KEY_USES || is_for_waits(frame->type))) {
+        return 0;
     }
     if (takers[frame->type] != NULL) {
         return takers[frame->type](node, from, frame->payload);

@@ -239,6 +239,7 @@ static void send_hello(struct outbound *outbound)
         .priority = node->options.priority,
         .unheard = !inbound_is_connected(node->peers, outbound->id),
         .lost = !joins && raft_is_repairing(node->core.raft),
+        .witness = node->config.is_witness,
         .term = joins ? 0 : raft_term(node->core.raft),
         .last_index = joins ? 0 : raft_last_index(node->core.raft),
         .address = slice_of_string(node->config.address),

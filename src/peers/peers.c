@@ -180,6 +180,7 @@ void peers_note_hello(struct kvapp_node *node, const struct peer_hello *hello, c
     }
     struct outbound *outbound = &node->peers->outbounds[slot];
     outbound->level = hello->protocol_max;
+    outbound->is_witness = hello->witness;
     bool is_different = strcmp(outbound->member_address, address) != 0;
     (void)snprintf(outbound->reported_address, sizeof outbound->reported_address, "%s",
                    is_different ? address : "");
@@ -431,6 +432,7 @@ bool peers_find(const struct peers *peers, uint64_t id, struct peer_view *ret_vi
     ret_view->failures = outbound->failures;
     ret_view->round_trips = outbound->round_trips;
     ret_view->level = outbound->level;
+    ret_view->is_witness = outbound->is_witness;
     ret_view->protocol = outbound->protocol;
     ret_view->snapshot_index = snapshot_send_index(&peers->snapshot_sends[slot]);
     ret_view->has_transfer = peers->snapshot_sends[slot].state != SNAPSHOT_SEND_IDLE;

@@ -68,9 +68,10 @@ struct outbound {
     uint64_t refusing_cluster; /* the cluster and id of the server that refused this one. It may */
     uint64_t refusing_id;      /* be another server than the member */
     uint32_t level;            /* the feature level that it understands; 0: not known */
-    uint32_t protocol;         /* of this connection */
-    uint64_t clock_sent_us;    /* when this server last sent its clock sample */
-    uint64_t memory_sent_us;   /* when it made the memory report that it last sent */
+    bool is_witness;
+    uint32_t protocol;       /* of this connection */
+    uint64_t clock_sent_us;  /* when this server last sent its clock sample */
+    uint64_t memory_sent_us; /* when it made the memory report that it last sent */
 
     struct io_timer retry; /* its meaning depends on the state: see on_timer */
     struct io_dial dial;
@@ -172,6 +173,7 @@ struct snapshot_send {
     uint64_t offset_max;   /* the highest offset that any transfer of this file has reached, */
     uint64_t progress_us;  /* and when it did */
     struct io_timer rate_timer;
+    bool is_delivered;  /* The member has the file, or does not want it. */
     bool was_refused;   /* The member refused the last offer, so repetitions are not logged. */
     bool ok;            /* the result, once it has ended, */
     uint64_t report_us; /* and when to report it to Raft */

@@ -9,7 +9,8 @@
  *
  * The file stays open until the follower has acknowledged the snapshot's last entry, even if newer
  * snapshots replace it. So a transfer that breaks can continue with the same file. Until then,
- * compaction.c keeps the log entries after the snapshot.
+ * compaction.c keeps the log entries after the snapshot. A witness may have that entry from the
+ * start (node/witness/copies.c), so its file stays open until it has arrived.
  */
 #include "peers/peers.h"
 
@@ -37,6 +38,19 @@ static void close_file(struct snapshot_send *transfer)
 {
     storage_snapshot_file_close(transfer->outbound.node->core.storage, &transfer->file);
     transfer->is_reading = false;
+}
+
+static bool is_to_witness(const struct snapshot_send *transfer)
+{
+    return member_is_witness(transfer->outbound.node, transfer->outbound.id);
+}
+
+/* Whether the member could not continue with the log after it has received the file. */
+static bool leaves_gap(const struct snapshot_send *transfer)
+{
+    const struct raft *raft = transfer->outbound.node->core.raft;
+    return larger(snapshot_send_index(transfer), raft_match_index(raft, transfer->outbound.id)) <
+           raft_base_index(raft);
 }
 
 static enum trace_level level_of_news(const struct snapshot_send *transfer)
@@ -109,9 +123,9 @@ static void connect_to_member(struct snapshot_send *transfer)
 {
     const struct storage_snapshot_offer *offer = &transfer->file.offer;
     TRACE(&transfer->outbound.node->trace, level_of_news(transfer),
-          "node %" PRIu64 " is too far behind: sending the snapshot up to entry %" PRIu64
-          ", %" PRIu64 " bytes",
-          transfer->outbound.id, offer->index, offer->size);
+          "node %" PRIu64 " %s: sending the snapshot up to entry %" PRIu64 ", %" PRIu64 " bytes",
+          transfer->outbound.id, is_to_witness(transfer) ? "is a witness" : "is too far behind",
+          offer->index, offer->size);
     transfer->state = SNAPSHOT_SEND_CONNECTING;
     outbound_connect(&transfer->outbound);
 }
@@ -143,6 +157,7 @@ static void open_newest(struct snapshot_send *transfer)
     close_file(transfer);
     transfer->state = SNAPSHOT_SEND_OPENING;
     transfer->offset_max = 0;
+    transfer->is_delivered = false;
     transfer->progress_us = io_now_us(node->io);
     transfer->file = (struct storage_snapshot_file){.on_done = on_file_done};
     transfer->is_reading = true;
@@ -174,8 +189,7 @@ void snapshot_send_start(struct snapshot_send *transfer, const struct raft_messa
         transfer->report_us = io_now_us(node->io) + RETRY_US;
         return;
     }
-    bool resumes = snapshot_send_index(transfer) != 0 &&
-                   snapshot_send_index(transfer) >= raft_base_index(node->core.raft);
+    bool resumes = snapshot_send_index(transfer) != 0 && !leaves_gap(transfer);
     if (resumes && !transfer->is_reading) {
         connect_to_member(transfer);
     } else {
@@ -241,9 +255,11 @@ int snapshot_send_frame(struct outbound *outbound, const struct frame *frame)
         begin_stream(transfer, status.offset);
         break;
     case SNAPSHOT_INSTALLED:
+        transfer->is_delivered = true;
         end(transfer, true, "installed");
         break;
     case SNAPSHOT_UNWANTED:
+        transfer->is_delivered = true;
         end(transfer, false, "the member does not need it now");
         break;
     case SNAPSHOT_DAMAGED:
@@ -293,9 +309,10 @@ void snapshot_send_leave(struct snapshot_send *transfer)
 static bool is_file_outdated(const struct snapshot_send *transfer)
 {
     const struct kvapp_node *node = transfer->outbound.node;
-    uint64_t index = snapshot_send_index(transfer);
-    return index < raft_base_index(node->core.raft) ||
-           raft_match_index(node->core.raft, transfer->outbound.id) >= index ||
+    const bool has_entries =
+        raft_match_index(node->core.raft, transfer->outbound.id) >= snapshot_send_index(transfer);
+    return leaves_gap(transfer) ||
+           (has_entries && (transfer->is_delivered || !is_to_witness(transfer))) ||
            io_now_us(node->io) - transfer->progress_us > KEEP_FILE_US;
 }
 
@@ -313,7 +330,7 @@ void snapshot_sends_step(struct kvapp_node *node)
             transfer->state != SNAPSHOT_SEND_IDLE && transfer->state != SNAPSHOT_SEND_ENDED;
         if (active && !leads(transfer)) {
             end(transfer, false, "this server is no longer the leader");
-        } else if (active && snapshot_send_index(transfer) < raft_base_index(node->core.raft)) {
+        } else if (active && leaves_gap(transfer)) {
             end(transfer, false, "the log after it was compacted");
         }
         if (snapshot_send_index(transfer) != 0 && !active &&

@@ -445,11 +445,17 @@ int node_config_init(const struct kvapp_node_options *options, struct node_confi
     struct node_config config = {
         .timing = options->timing,
         .client_port_offset = options->client_port_offset,
+        .is_witness = options->witness,
     };
     if (options->replace_lost && (options->cluster == NULL || options->join != NULL)) {
         return EXPLAINED(
             KV_ERR_INVALID, error, error_size,
             "--replace-lost needs --cluster with all servers, and cannot be used with --join");
+    }
+    if (options->witness && options->cluster == NULL && options->join == NULL) {
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "a witness needs two data members: name all three servers with --cluster, "
+                         "or use --join");
     }
     int err = options->join != NULL ? take_join(options, &config, error, error_size)
                                     : take_list(options, &config, error, error_size);

@@ -91,6 +91,7 @@ static const struct part parts[] = {
     {.step = snapshot_compact},
     {.step = snapshot_sends_step},
     {.step = compaction_step},
+    {.step = discard_step},
     {.step = tick},
     {.step = cluster_clock_step},
     {.step = quarantine_step},
@@ -156,34 +157,98 @@ static const struct part parts[] = {
     {.step = peers_update},
 };
 
-enum { PARTS = sizeof parts / sizeof parts[0] };
+/* A witness has no state (node/witness/witness.h). Its own table keeps new parts off by default. */
+static const struct part witness_parts[] = {
+    /* receive */
+    {.step = step_stored},
+    {.step = inbox_step},
+    {.step = snapshot_receive_step},
+    /* maintain */
+    {.step = snapshot_sends_step},
+    {.step = compaction_step},
+    {.step = tick},
+    {.step = cluster_clock_step},
+    {.step = protections_step},
+    {.step = alarm_step},
+    {.step = memory_step},
+    {.step = small_disk_step},
+    {.step = copies_step},
+    {.step = scrub_step, .wake_us = scrub_next_us},
+    {.step = admin_step, .is_drained = admin_is_drained},
+    {.step = leadership_transfer_step, .is_drained = leadership_transfer_is_over},
+    {.step = disk_full_step},
+    {.step = level_step},
+    /* Refuse all requests. Empty read batches tell the witness whether it has caught up. */
+    {.step = propose_batch, .stop = propose_stop},
+    {.step = reads_request_index},
+    {.step = start_io, .wake_us = peers_next_us},
+    {.step = reads_reply_ready},
+    {.step = reads_expire, .stop = reads_stop},
+    /* resume */
+    {.step = client_buffers_step, .wake_us = client_buffers_next_us},
+    {.step = front_resume, .wake_us = front_next_us, .is_drained = front_is_drained},
+    {.step = inbound_resume},
+    {.step = server_check_http_port},
+    {.step = readiness_step},
+    {.step = peers_update},
+};
 
-/* Unrolled, the loops of each turn call the functions directly, and skip the missing ones. */
-void parts_step(struct kvapp_node *node)
+struct table {
+    const struct part *parts;
+    size_t count;
+};
+
+static const struct table of_data_member = {parts, sizeof parts / sizeof parts[0]};
+static const struct table of_witness = {witness_parts,
+                                        sizeof witness_parts / sizeof witness_parts[0]};
+
+/* Inlined and unrolled, the loops of each turn call the functions directly, and skip the missing
+ * ones. */
+__attribute__((always_inline)) static inline void step_all(struct kvapp_node *node,
+                                                           struct table table)
 {
     /* A node that has failed may have a wrong state, so it must not answer reads from it. */
 #pragma GCC unroll 64
-    for (size_t i = 0; i < PARTS; i++) {
-        if (parts[i].step != NULL && node->shared.state != NODE_CLOSING) {
-            parts[i].step(node);
+    for (size_t i = 0; i < table.count; i++) {
+        if (table.parts[i].step != NULL && node->shared.state != NODE_CLOSING) {
+            table.parts[i].step(node);
         }
+    }
+}
+
+__attribute__((always_inline)) static inline uint64_t first_wake_us(struct kvapp_node *node,
+                                                                    struct table table)
+{
+    uint64_t wake_us = UINT64_MAX;
+#pragma GCC unroll 64
+    for (size_t i = 0; i < table.count; i++) {
+        if (table.parts[i].wake_us != NULL) {
+            wake_us = least(wake_us, table.parts[i].wake_us(node));
+        }
+    }
+    return wake_us;
+}
+
+void parts_step(struct kvapp_node *node)
+{
+    if (node->config.is_witness) {
+        step_all(node, of_witness);
+    } else {
+        step_all(node, of_data_member);
     }
 }
 
 uint64_t parts_wake_us(struct kvapp_node *node)
 {
-    uint64_t wake_us = UINT64_MAX;
-#pragma GCC unroll 64
-    for (size_t i = 0; i < PARTS; i++) {
-        wake_us = parts[i].wake_us == NULL ? wake_us : least(wake_us, parts[i].wake_us(node));
-    }
-    return wake_us;
+    return node->config.is_witness ? first_wake_us(node, of_witness)
+                                   : first_wake_us(node, of_data_member);
 }
 
 bool parts_are_drained(const struct kvapp_node *node)
 {
-    for (size_t i = 0; i < PARTS; i++) {
-        if (parts[i].is_drained != NULL && !parts[i].is_drained(node)) {
+    const struct table table = node->config.is_witness ? of_witness : of_data_member;
+    for (size_t i = 0; i < table.count; i++) {
+        if (table.parts[i].is_drained != NULL && !table.parts[i].is_drained(node)) {
             return false;
         }
     }
@@ -192,9 +257,10 @@ bool parts_are_drained(const struct kvapp_node *node)
 
 void parts_stop(struct kvapp_node *node)
 {
-    for (size_t i = 0; i < PARTS; i++) {
-        if (parts[i].stop != NULL) {
-            parts[i].stop(node);
+    const struct table table = node->config.is_witness ? of_witness : of_data_member;
+    for (size_t i = 0; i < table.count; i++) {
+        if (table.parts[i].stop != NULL) {
+            table.parts[i].stop(node);
         }
     }
 }

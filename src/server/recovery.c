@@ -44,7 +44,7 @@ static int start_raft(struct kvapp_node *node, const struct storage_recovered *r
         .first_leader_needs_all = node->config.replace_lost,
         .lease = node->options.reads == KVAPP_READS_LEASE,
         .disk_stall_ms = stall_ms < STALL_MS_MIN ? STALL_MS_MIN : stall_ms,
-        .window_appends = APPEND_WINDOW,
+        .window_appends = node->config.is_witness ? WITNESS_APPEND_WINDOW : APPEND_WINDOW,
         .append_entries_max = 4096,
         .uncommitted_max = UNCOMMITTED_MAX,
         .fit = fit,
@@ -126,9 +126,13 @@ static void on_loaded(struct kvapp_node *node)
     node->shared.state = NODE_SERVING;
     node->serving_us = io_now_us(node->io);
     node->core.leaderless_ms = shared_now_ms(&node->shared);
-    TRACE(&node->trace, TRACE_INFO, "serving clients at %s, members at %s",
-          node->config.client_address, node->config.address);
-    replay_start(node);
+    if (node->config.is_witness) {
+        witness_log_start(node);
+    } else {
+        TRACE(&node->trace, TRACE_INFO, "serving clients at %s, members at %s",
+              node->config.client_address, node->config.address);
+        replay_start(node);
+    }
     step_start(node);
     server_check_http_port(node);
     peers_update(node);
@@ -153,10 +157,15 @@ static void on_opened(void *context, int err, const char *sentence)
     if (node->shared.state != NODE_STARTING) {
         return;
     }
-    if (storage_snapshot_newest(node->core.storage) > 0) {
+    const bool has_snapshot = storage_snapshot_newest(node->core.storage) > 0;
+    if (has_snapshot && !node->config.is_witness) {
         snapshot_load_begin(node, on_loaded);
+        return;
+    }
+    node->machine.kv = kv_new(&kv_options_default);
+    if (has_snapshot) {
+        scrub_start(node, on_loaded);
     } else {
-        node->machine.kv = kv_new(&kv_options_default);
         on_loaded(node);
     }
 }

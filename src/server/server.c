@@ -73,7 +73,7 @@ static void on_proposal_done(struct caller *caller, const struct request *reques
 int kvapp_node_propose(struct kvapp_node *node, const void *command, size_t command_size,
                        struct kvapp_proposal *proposal)
 {
-    if (node->shared.state != NODE_SERVING || raft_role(node->core.raft) != RAFT_LEADER) {
+    if (node->shared.state != NODE_SERVING || !view_is_leader(node)) {
         return KV_ERR_NOT_LEADER;
     }
     struct command decoded;
@@ -155,7 +155,7 @@ static int make_io(struct kvapp_node *node, char *error, size_t error_size)
     }
     node->server->owns_io = true;
     const size_t wanted = node->options.network_threads == KVAPP_NETWORK_THREADS_AUTO
-                              ? io_threads_default()
+                              ? (node->config.is_witness ? 0 : io_threads_default())
                               : node->options.network_threads;
     char failure[160];
     const size_t count =

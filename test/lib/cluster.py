@@ -26,6 +26,7 @@ import sys
 import tempfile
 import threading
 import time
+from typing import Any
 
 import native
 
@@ -170,6 +171,10 @@ class Server:
     @property
     def running(self):
         return self.process is not None and self.process.poll() is None
+
+    @property
+    def is_witness(self) -> bool:
+        return "--witness" in self.arguments
 
     @property
     def has_trapped(self) -> bool:
@@ -329,7 +334,7 @@ class Cluster:
         states = [(server, server.status(POLL_S)) for server in self.running]
         states = [(server, state) for server, state in states if state is not None]
         for server, state in states:
-            if state.role != "leader":
+            if state.role != "leader" or server.is_witness:
                 continue
             agree = [other for _, other in states
                      if other.leader == server.id and other.term == state.term]
@@ -393,19 +398,21 @@ class Cluster:
         return [server for server in self.running if server is not leader]
 
     def wait_equal(self, timeout=15.0):
-        """Until all running members applied the same whole log; their digests must be equal."""
+        """Until all running data members applied the same whole log, and witnesses have received
+        it. Returns the states of the data members, whose digests must be equal."""
         deadline = time.monotonic() + timeout
         while True:
-            states = [server.status(POLL_S) for server in self.running]
-            if None not in states and len({state.applied for state in states}) == 1:
+            states = [server.status(POLL_S) for server in self.running if not server.is_witness]
+            logs = states + [server.status(POLL_S) for server in self.running if server.is_witness]
+            if None not in logs and len({state.applied for state in states}) == 1:
                 digests = {state.digest for state in states}
                 if len(digests) != 1:
                     raise AssertionError("digests differ at index %d: %s" % (
                         states[0].applied, ["%016x" % state.digest for state in states]))
-                if {state.last_index for state in states} == {states[0].applied}:
+                if {state.last_index for state in logs} == {states[0].applied}:
                     return states
             if time.monotonic() > deadline:
-                raise AssertionError("members did not come to agree: %s" % (states,))
+                raise AssertionError("members did not come to agree: %s" % (logs,))
             time.sleep(0.05)
 
     def stop(self, timeout=15.0):
@@ -450,6 +457,13 @@ class Environment:
         if start:
             made.start(wait)
         return made
+
+    def witness_cluster(self, size: int = 3, start: bool = True, **options: Any) -> Cluster:
+        """The last of three servers is a witness, or the last two of five."""
+        made: Cluster = self.cluster(size, start=False, **options)
+        for server in made.servers[size // 2 + 1:]:
+            server.arguments.append("--witness")
+        return made.start() if start else made
 
     def joiner(self, cluster, number, *arguments):
         """A new server for a cluster, of which it is to become a member; not started."""

@@ -31,12 +31,15 @@ bool node_is_overloaded(const struct kvapp_node *node)
 /* ---- commands ---- */
 
 /* Chooses between this server and the leader. A follower answers reads itself, unless its state is
- * old. */
+ * old. A witness cannot check permissions, so it forwards nothing. */
 static bool must_forward(const struct request *request)
 {
     const struct kvapp_node *node = request->caller->node;
-    if (view_is_leader(node) || !request->is_read) {
-        return !view_is_leader(node);
+    if (view_is_leader(node) || node->config.is_witness) {
+        return false;
+    }
+    if (!request->is_read) {
+        return true;
     }
     if (request->read_place == READ_HERE || reads_kind(node, request->reads) == READ_STALE) {
         return false;
@@ -156,7 +159,7 @@ void submit_admin(const struct request *request, const struct admin_request *adm
 {
     struct kvapp_node *node = request->caller->node;
     node->shared.more_work = true;
-    if (!at_leader || view_is_leader(node)) {
+    if (!at_leader || view_is_leader(node) || node->config.is_witness) {
         admin_submit(node, request, admin);
     } else if (!node->shared.callbacks->forward_admin(request, admin)) {
         request_fail(request, KV_ERR_NO_LEADER, NULL);

@@ -10,7 +10,9 @@ struct group_view view_of(const struct kvapp_node *node)
         .state = node->shared.state,
         .is_new_cluster = node->level.founding,
         .role_code = (uint8_t)core_role(&node->core),
-        .has_keys = node->machine.kv != NULL && !node->load.has_dropped_state,
+        .has_keys =
+            node->machine.kv != NULL && !node->load.has_dropped_state && !node->config.is_witness,
+        .is_witness = node->config.is_witness,
         .cluster_id = node->cluster_id,
         .leader_changes = node->core.leader_change_count,
         .leaderless_ms = node->core.leaderless_ms,
@@ -24,6 +26,7 @@ struct group_view view_of(const struct kvapp_node *node)
         view.is_recovered = true;
         view.role = raft_role_name(raft_role(raft));
         view.term = raft_term(raft);
+        view.leading_witness = node->core.leader == 0 ? raft_leader(raft) : 0;
         view.commit_index = node->core.commit_index;
         view.applied_index = kvapp_node_applied_index(node);
         view.last_index = raft_last_index(raft);
@@ -42,7 +45,7 @@ bool view_is_serving(const struct kvapp_node *node)
 
 bool view_is_leader(const struct kvapp_node *node)
 {
-    return core_role(&node->core) == RAFT_LEADER;
+    return core_role(&node->core) == RAFT_LEADER && !node->config.is_witness;
 }
 
 uint64_t view_leader(const struct kvapp_node *node)
@@ -141,6 +144,7 @@ struct member_view view_of_member(const struct kvapp_node *node, uint64_t id)
     (void)shared_find_peer(&node->shared, id, &view.peer);
     view.takes_part = view.peer.is_reached && view.peer.is_connected;
     view.level = id == node->config.id ? node->level.understood : view.peer.level;
+    view.is_witness = member_is_witness(node, id);
     view.speaks = view.peer.is_reached ? view.peer.protocol : 0;
     if (node->core.raft == NULL || id == 0) {
         return view;

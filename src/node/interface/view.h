@@ -31,6 +31,7 @@ struct group_view {
     enum node_state state;
     bool is_recovered; /* Until then, `role` is NULL, and terms and indexes are 0. */
     bool has_keys;     /* The keys are loaded, and have not been dropped for a snapshot. */
+    bool is_witness;   /* It never has keys. */
     const char *role;
     uint8_t role_code; /* as in a status response of the native protocol */
     uint64_t cluster_id;
@@ -43,7 +44,8 @@ struct group_view {
     /* This process co-founded the cluster, which gets the newest feature level. */
     bool is_new_cluster;
     uint64_t leader_changes;
-    uint64_t leaderless_ms; /* when this server last lost its leader */
+    uint64_t leading_witness; /* the id of a witness that is handing over leadership; 0: none */
+    uint64_t leaderless_ms;   /* when this server last lost its leader */
     uint64_t uptime_ms;
     bool is_held;       /* This server is holding an entry that crashes servers. */
     bool drops_entries; /* Its disk is full, so it stores no new entries. */
@@ -56,6 +58,7 @@ struct group_view view_of(const struct kvapp_node *node);
 
 /* Cheap accessors for the request path. */
 bool view_is_serving(const struct kvapp_node *node);
+/* A witness serves no requests, so it never counts as the leader here. */
 bool view_is_leader(const struct kvapp_node *node);
 uint64_t view_leader(const struct kvapp_node *node); /* its id; 0: none is known */
 uint32_t view_level(const struct kvapp_node *node);  /* the feature level that the cluster uses */
@@ -136,6 +139,7 @@ struct peer_view {
     uint32_t priority;    /* --priority of the peer: the highest one should lead */
     uint64_t heard_us;    /* when the peer last sent something */
     uint32_t level;       /* the newest feature level that the peer understands, 0: not known */
+    bool is_witness;      /* as of its last handshake; not known while `level` is 0 */
     uint32_t protocol;    /* version of the peer protocol on the connection to the peer */
     uint64_t snapshot_index; /* the last entry of the snapshot that this server is sending to the
                                 peer, 0: none */
@@ -151,6 +155,7 @@ struct member_view {
     const char *address; /* for peers, borrowed; NULL: the server is not a member */
     bool has_started;    /* The membership records its data directory. */
     bool is_voter;
+    bool is_witness;      /* not known while `level` is 0 */
     bool is_learner;      /* a permanent one, which is never promoted */
     bool takes_part;      /* This server and the member are connected in both directions. */
     bool is_reachable;    /* peer_is_reachable */

@@ -189,7 +189,7 @@ static void note_removal(struct kvapp_node *node)
         /* This is the first such reply since a leader was known. */
         node->membership.told_removed_ms = now_ms;
     }
-    if (node->core.leader == 0 && now_ms - node->membership.told_removed_ms >= wait_ms) {
+    if (kvapp_node_leader(node) == 0 && now_ms - node->membership.told_removed_ms >= wait_ms) {
         node->membership.removed = true;
     }
 }

@@ -296,9 +296,28 @@ static bool has_large_request(struct memory_account *memory)
     return memory->overhead != 0 && io_now_us(memory->node->io) < memory->large_until_us;
 }
 
+/* A witness's memory limits nothing, so it reports only its disk. */
+static void report_disk_if_due(struct memory_account *memory)
+{
+    const struct kvapp_node *node = memory->node;
+    const uint64_t now_us = io_now_us(node->io);
+    memory->is_cache = node->witness.copies.leader.is_cache;
+    memory->share = WITNESS_BUFFER_SIZE;
+    if (now_us >= memory->report_us) {
+        struct peer_memory report = with_disk(memory->own, &node->small_disk);
+        report.kind = PEER_MEMORY_DISK;
+        memory->report_us = now_us + MEMORY_INTERVAL_US;
+        memory_reports_hear(&memory->members, now_us, node->config.id, &report);
+    }
+}
+
 void memory_report_if_due(struct memory_account *memory)
 {
     const struct kvapp_node *node = memory->node;
+    if (node->config.is_witness) {
+        report_disk_if_due(memory);
+        return;
+    }
     const uint64_t now_us = io_now_us(node->io);
     const uint64_t state = measure_state(memory);
     if (!memory_report_is_due(memory, now_us, state)) {

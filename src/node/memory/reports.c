@@ -86,7 +86,8 @@ void memory_reports_send(const struct kvapp_node *node, const struct raft_messag
                 !level_is_spoken_by(&node->shared, message->to, LEVEL_SMALL_DISKS)) {
                 memory.kind = PEER_MEMORY_MACHINE;
             }
-            if (level_is_spoken_by(&node->shared, message->to, LEVEL_WORK)) {
+            if (level_is_spoken_by(&node->shared, message->to, LEVEL_WORK) &&
+                !node->config.is_witness) {
                 memory.system_free = larger(node->memory.free, 1);
             }
             peer_memory_encode(&memory, send_buffer_begin(out));

@@ -27,7 +27,7 @@ bool small_disk_read(const struct kvapp_node *node, uint64_t *ret_free)
 uint64_t small_disk_snapshot_size(const struct kvapp_node *node)
 {
     const struct small_disk *disk = &node->small_disk;
-    const uint64_t state = kv_memory(node->machine.kv);
+    const uint64_t state = node_state_size(node);
     if (node->memory.is_cache || disk->newest_index == 0) {
         return state;
     }
@@ -44,7 +44,7 @@ static void note_snapshots(struct kvapp_node *node)
         disk->older_size = disk->newest_index == 0 ? size : disk->newest_size;
         disk->newest_index = storage_snapshot_newest(storage);
         disk->newest_size = size;
-        disk->newest_state = kv_memory(node->machine.kv);
+        disk->newest_state = node_state_size(node);
         disk->read_us = 0;
     }
     if (storage_snapshot_oldest(storage) == 0) {
@@ -56,7 +56,7 @@ static void warn(struct kvapp_node *node)
 {
     struct small_disk *disk = &node->small_disk;
     const struct peer_memory *memory = &node->memory.own;
-    const uint64_t state = kv_memory(node->machine.kv);
+    const uint64_t state = node_state_size(node);
     /* A machine's whole memory is no size that an operator has chosen for the cache. */
     const bool matters = memory->kind != PEER_MEMORY_MACHINE || state > disk->state_max / 10 * 9;
     if (disk->has_warned || disk->state_max >= memory->state_max || !matters ||
@@ -167,8 +167,9 @@ void small_disk_step(struct kvapp_node *node)
         plan_snapshot(node, &stats);
     }
     /* Pause only during a snapshot or a log write; otherwise no event would resume the log. */
+    const bool awaits_snapshot = node->config.is_witness ? copies_are_pending(node) : !is_idle;
     disk->pauses_log =
-        (!is_idle || stats.unwritten_bytes > 0) && log_crowds_out_snapshot(node, &stats);
+        (awaits_snapshot || stats.unwritten_bytes > 0) && log_crowds_out_snapshot(node, &stats);
 }
 
 bool small_disk_lacks_space(const struct kvapp_node *node)

@@ -18,7 +18,7 @@
 static void transfer(struct kvapp_node *node)
 {
     struct apply_stall *stall = &node->apply.stall;
-    if (step_transfer(node, 0) == 0) {
+    if (leadership_transfer_to_any(node) == 0) {
         stall->asked_ms = shared_now_ms(&node->shared);
         TRACE(&node->trace, TRACE_WARN,
               "entry %" PRIu64 " is committed, but nothing was applied for %" PRIu64

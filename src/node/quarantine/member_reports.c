@@ -178,28 +178,12 @@ int quarantine_received(struct kvapp_node *node, uint64_t from, struct slice pay
 void quarantine_offer_snapshots(struct kvapp_node *node)
 {
     const uint64_t now_ms = shared_now_ms(&node->shared);
-    const uint64_t newest = storage_snapshot_newest(node->core.storage);
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
         struct heard_report *member = &node->quarantine.reports[i];
-        const uint64_t index = member->report.held_index;
-        struct peer_view peer;
-        if (!is_recent(node, member) || !member->report.wants_snapshot ||
-            index > kv_applied_index(node->machine.kv) ||
-            !shared_find_peer(&node->shared, member->id, &peer) || peer.has_transfer) {
-            continue;
-        }
-        if (newest < index && node->snapshot.wanted < index) {
-            (void)snapshot_ask(node);
-        } else if (newest >= index && now_ms >= member->snapshot_ms) {
+        if (is_recent(node, member) && member->report.wants_snapshot &&
+            now_ms >= member->snapshot_ms &&
+            snapshot_offer_to(node, member->id, member->report.held_index)) {
             member->snapshot_ms = now_ms + SNAPSHOT_PERIOD_MS;
-            const struct raft_message request = {
-                .type = RAFT_SNAPSHOT_REQUEST,
-                .from = node->config.id,
-                .to = member->id,
-                .term = raft_term(node->core.raft),
-                .snapshot_request.index = newest,
-            };
-            node->shared.callbacks->send(node, &request);
         }
     }
 }

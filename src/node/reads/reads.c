@@ -106,6 +106,9 @@ static void put_spare(struct reads *reads, struct read_batch *batch)
 
 enum read_kind reads_kind(const struct kvapp_node *node, enum kvapp_reads how)
 {
+    if (node->config.is_witness && !MUTATION(witness_serves_reads)) {
+        return READ_LEADER; /* which reject_reads refuses */
+    }
     switch (how == KVAPP_READS_DEFAULT ? node->options.reads : how) {
     case KVAPP_READS_LINEARIZABLE:
         return READ_LINEARIZABLE;
@@ -266,7 +269,7 @@ static bool waits_for_expiry(const struct kvapp_node *node, const struct read_ba
 
 static bool is_ready(const struct kvapp_node *node, const struct read_batch *batch)
 {
-    return batch->index != 0 && batch->index <= kv_applied_index(node->machine.kv) &&
+    return batch->index != 0 && batch->index <= node_progress(node) &&
            !waits_for_expiry(node, batch);
 }
 
@@ -350,7 +353,7 @@ static void begin_round(struct kvapp_node *node)
 void reads_request_index(struct kvapp_node *node)
 {
     node->reads.delay.until_us = 0;
-    if (raft_role(node->core.raft) == RAFT_LEADER) {
+    if (view_is_leader(node)) {
         use_lease(node);
         use_follower_terms(node);
         if (!is_delayed(node)) {
@@ -524,7 +527,7 @@ uint64_t reads_late_since_ms(const struct kvapp_node *node)
     for (const struct list *at = node->reads.waiting.next; at != &node->reads.waiting;
          at = at->next) {
         const struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
-        if (batch->index > kv_applied_index(node->machine.kv) && batch->asked_ms < since_ms) {
+        if (batch->index > node_progress(node) && batch->asked_ms < since_ms) {
             since_ms = batch->asked_ms;
         }
     }

@@ -39,7 +39,7 @@ enum {
 /* Returns the most bytes of log that are kept for a member. */
 static uint64_t limit(const struct kvapp_node *node)
 {
-    uint64_t state = kv_memory(node->machine.kv);
+    uint64_t state = node_state_size(node);
     uint64_t least = node->options.snapshot_bytes;
     return LIMIT_FACTOR * (state > least ? state : least);
 }
@@ -52,12 +52,10 @@ static uint64_t reached_by(const struct kvapp_node *node, uint64_t id)
     if (!shared_find_peer(&node->shared, id, &peer)) {
         return UINT64_MAX;
     }
-    uint64_t index = peer.snapshot_index;
-    if (index == 0 && peer.is_connected) {
-        index = raft_match_index(node->core.raft, id);
-    } else if (index == 0) {
+    if (peer.snapshot_index == 0 && !peer.is_connected) {
         return UINT64_MAX;
     }
+    const uint64_t index = larger(peer.snapshot_index, raft_match_index(node->core.raft, id));
     /* If the member's next entry was already removed, the member needs a snapshot, so there is no
      * reason to keep the later entries. */
     return index >= raft_base_index(node->core.raft) ? index : UINT64_MAX;
@@ -133,7 +131,7 @@ void compaction_run(struct kvapp_node *node)
     if (storage_snapshot_is_missing(node->core.storage)) {
         return;
     }
-    if (newest > node->core.commit_index) {
+    if (newest > node_stored_index(node)) {
         /* Not committed here yet: this server was elected while saving a received snapshot. */
         node->compaction.withheld = true;
         return;
@@ -204,5 +202,4 @@ void compaction_step(struct kvapp_node *node)
         can_free_needed_space(node)) {
         compaction_run(node);
     }
-    discard_step(node);
 }

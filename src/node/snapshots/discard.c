@@ -2,7 +2,6 @@
 
 #include "base/amounts.h"
 #include "base/mutation.h"
-#include "node/interface/submit.h"
 #include "node/node.h"
 
 #include <inttypes.h>
@@ -16,24 +15,6 @@ enum {
     PAUSE_US_MIN = 2 * 1000 * 1000,
     PAUSE_US_MAX = 16 * 1000 * 1000,
 };
-
-static void on_written(struct caller *caller, const struct request *request,
-                       const struct result *result)
-{
-    (void)caller;
-    (void)request;
-    (void)result;
-}
-
-void discard_init(struct discard *discard, struct kvapp_node *node)
-{
-    caller_init(&discard->caller, node, on_written);
-}
-
-void discard_done(struct discard *discard)
-{
-    caller_done(&discard->caller);
-}
 
 void discard_note_commit(struct discard *discard, uint64_t index)
 {
@@ -91,8 +72,7 @@ static void stand_aside_if_due(struct kvapp_node *node)
     }
     if (discard->pause_us != 0 && !node->disk_full.has_ignored_entries) {
         discard->aside_us = now_us + ASIDE_US;
-        submit_own((struct request){.caller = &discard->caller},
-                   &(struct command){.operation = OPERATION_PURGE});
+        snapshot_log_empty_write(node);
     }
     discard->pause_us = least(larger(2 * discard->pause_us, PAUSE_US_MIN), PAUSE_US_MAX);
     discard->next_aside_us = now_us + ASIDE_US + io_random(node->io) % discard->pause_us;

@@ -19,17 +19,18 @@
  * from time to time a follower *stands aside*: it ignores entries for a moment, and has the leader
  * log an empty write, which the others may commit without it.
  *
- * Nothing is discarded unless the snapshot would fit afterwards.
+ * Nothing is discarded unless the snapshot would fit afterwards. A witness never discards, because
+ * it has no state from which to write a snapshot.
  */
 #ifndef NODE_SNAPSHOTS_DISCARD_H
 #define NODE_SNAPSHOTS_DISCARD_H
 
-#include "node/request.h"
+#include <stdbool.h>
+#include <stdint.h>
 
 struct kvapp_node;
 
 struct discard {
-    struct caller caller;   /* of the empty writes */
     uint64_t aside_us;      /* until when this server stands aside */
     uint64_t next_aside_us; /* when it does so again */
     uint64_t pause_us;      /* the last pause between those times; 0: it has not stood aside */
@@ -42,9 +43,6 @@ struct discard {
     uint64_t needed;     /* size of a snapshot that would not fit even after a discard; 0: none */
     uint64_t room;       /* bytes that discarding would leave for it */
 };
-
-void discard_init(struct discard *discard, struct kvapp_node *node);
-void discard_done(struct discard *discard);
 
 /* Call it once a turn. */
 void discard_step(struct kvapp_node *node);

@@ -26,7 +26,7 @@ bool retention_lacks_space(const struct kvapp_node *node)
         return true;
     }
     return small_disk_read(node, &free) &&
-           free < kv_memory(node->machine.kv) + SPARE_SEGMENTS * node->options.segment_size;
+           free < node_state_size(node) + SPARE_SEGMENTS * node->options.segment_size;
 }
 
 /* Returns why the log after `index` cannot be retained, or NULL. */

@@ -87,13 +87,52 @@ static bool is_due(const struct kvapp_node *node)
 
 uint64_t snapshot_ask(struct kvapp_node *node)
 {
-    node->snapshot.wanted = kv_applied_index(node->machine.kv);
+    node->snapshot.wanted = node_progress(node);
     if (storage_snapshot_newest(node->core.storage) >= node->snapshot.wanted) {
         node->snapshot.taken_ms = io_wall_ms(node->io); /* A new one would be the same. */
     }
     node->snapshot.retry_us = 0; /* Try at once: the disk may have room again. */
     node->shared.more_work = true;
     return node->snapshot.wanted;
+}
+
+bool snapshot_offer_to(struct kvapp_node *node, uint64_t id, uint64_t index)
+{
+    const uint64_t newest = storage_snapshot_newest(node->core.storage);
+    struct peer_view peer;
+    if (index > node_progress(node) || !shared_find_peer(&node->shared, id, &peer) ||
+        peer.has_transfer) {
+        return false;
+    }
+    if (newest < index) {
+        if (node->snapshot.wanted < index) {
+            (void)snapshot_ask(node);
+        }
+        return false;
+    }
+    const struct raft_message request = {
+        .type = RAFT_SNAPSHOT_REQUEST,
+        .from = node->config.id,
+        .to = id,
+        .term = raft_term(node->core.raft),
+        .snapshot_request.index = newest,
+    };
+    node->shared.callbacks->send(node, &request);
+    return true;
+}
+
+static void on_empty_write(struct caller *caller, const struct request *request,
+                           const struct result *result)
+{
+    (void)caller;
+    (void)request;
+    (void)result;
+}
+
+void snapshot_log_empty_write(struct kvapp_node *node)
+{
+    submit_own((struct request){.caller = &node->snapshot.caller},
+               &(struct command){.operation = OPERATION_PURGE});
 }
 
 void snapshot_renew(struct snapshot *snapshot)
@@ -166,7 +205,8 @@ static void on_pause_over(struct io_timer *timer)
 void snapshot_init(struct snapshot *snapshot)
 {
     io_timer_init(&snapshot->pause, on_pause_over);
-    discard_init(&snapshot->discard, CONTAINER_OF(snapshot, struct kvapp_node, snapshot));
+    caller_init(&snapshot->caller, CONTAINER_OF(snapshot, struct kvapp_node, snapshot),
+                on_empty_write);
 }
 
 static void begin(struct kvapp_node *node)
@@ -260,7 +300,7 @@ void snapshot_stop(struct kvapp_node *node)
 
 void snapshot_done(struct kvapp_node *node)
 {
-    discard_done(&node->snapshot.discard);
+    caller_done(&node->snapshot.caller);
     release(node, SNAPSHOT_IDLE);
     if (node->snapshot.releasing != NULL) {
         CHECK(kv_snapshot_free_step(node->snapshot.releasing, SIZE_MAX));

@@ -5,6 +5,7 @@
 #define NODE_SNAPSHOTS_SNAPSHOTS_H
 
 #include "io/io.h"
+#include "node/request.h"
 #include "node/snapshots/discard.h"
 #include "state/machine/kv.h"
 #include "storage/snapshot.h"
@@ -48,7 +49,8 @@ struct snapshot {
     uint64_t received_count;
     /* Wall clock at which this process's newest snapshot was last up to date; 0: there was none. */
     uint64_t taken_ms;
-    bool has_failed; /* The newest attempt failed. */
+    bool has_failed;      /* The newest attempt failed. */
+    struct caller caller; /* of snapshot_log_empty_write */
     struct discard discard;
 };
 
@@ -73,6 +75,12 @@ void snapshot_take(struct kvapp_node *node);
  * or 0. On a full disk, the node tries immediately and then every ten seconds.
  */
 uint64_t snapshot_ask(struct kvapp_node *node);
+/* Leader: offers a snapshot that covers entry `index` to a member that needs one although it has
+ * the log. Returns false if the caller must try again later, for example because the snapshot has
+ * to be taken first. */
+bool snapshot_offer_to(struct kvapp_node *node, uint64_t id, uint64_t index);
+/* Has the leader log an entry that changes nothing. */
+void snapshot_log_empty_write(struct kvapp_node *node);
 /* The newest snapshot seems to be damaged: requests another one. */
 void snapshot_renew(struct snapshot *snapshot);
 /* Restarts the count of log bytes that decides when the next snapshot is due. */

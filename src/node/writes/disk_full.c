@@ -64,12 +64,14 @@ static bool must_pause(const struct kvapp_node *node)
     if (node->small_disk.pauses_log) {
         return true;
     }
-    if (node->memory.free >= 2 * node->memory.kept) {
+    if (node->memory.free >= 2 * node->memory.kept && !node->config.is_witness) {
         return false;
     }
     struct storage_stats stats;
     storage_stats(node->core.storage, &stats);
-    return stats.cache_bytes > node->options.cache_size + UNSYNCED_EXTRA &&
+    const uint64_t usual = node->options.cache_size + UNSYNCED_EXTRA;
+    return stats.cache_bytes >
+               (node->config.is_witness ? larger(usual, WITNESS_UNSYNCED_SIZE) : usual) &&
            stats.durable_index < storage_last_index(node->core.storage);
 }
 
@@ -177,7 +179,7 @@ static void transfer(struct kvapp_node *node)
     full->transfer_us = io_now_us(node->io) + full->pause_us;
     full->pause_us = 2 * full->pause_us < PAUSE_MAX_US ? 2 * full->pause_us : PAUSE_MAX_US;
     /* If there is no other voter, this server continues to lead. */
-    (void)step_transfer(node, 0);
+    (void)leadership_transfer_to_any(node);
 }
 
 void disk_full_step(struct kvapp_node *node)
@@ -205,7 +207,7 @@ void disk_full_step(struct kvapp_node *node)
     node->disk_full.has_ignored_entries = node->disk_full.has_ignored_entries && is_full;
     node->disk_full.quorum =
         node->core.role == RAFT_LEADER ? look_at_quorum(node) : PEER_DISK_HAS_SPACE;
-    if (is_full && node->core.role == RAFT_LEADER && disk_full_has_room(&node->disk_full, 0) &&
+    if (is_full && view_is_leader(node) && disk_full_has_room(&node->disk_full, 0) &&
         now_us >= node->disk_full.transfer_us) {
         transfer(node);
     }

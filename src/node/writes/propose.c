@@ -481,7 +481,7 @@ void propose_batch(struct kvapp_node *node)
         CHECK(other_cluster_explain(node, sentence));
         reject_writes(node, KV_ERR_REFUSED, sentence); /* Keys still expire, by the batch below. */
     }
-    if (raft_role(node->core.raft) != RAFT_LEADER) {
+    if (!view_is_leader(node)) {
         reject_writes(node, KV_ERR_NOT_LEADER, NULL);
     } else if (quarantine_is_held(&node->quarantine)) {
         reject_writes(node, KV_ERR_BUSY,

@@ -50,7 +50,7 @@ static bool answers(const struct kvapp_node *node, uint64_t id)
 {
     struct peer_view peer;
     return node->shared.callbacks->find_peer(node->peers, id, &peer) && peer.is_connected &&
-           level_is_spoken_by(&node->shared, id, LEVEL_RIGHTS) &&
+           !peer.is_witness && level_is_spoken_by(&node->shared, id, LEVEL_RIGHTS) &&
            io_now_us(node->io) - peer.heard_us <
                1000 * (uint64_t)node->config.timing.election_max_ms;
 }

@@ -87,6 +87,9 @@ enum frame_type {
     FRAME_RENEW_RESPONSE = 51,
     FRAME_RENEWAL_SET = 52,
     FRAME_PROTECTIONS = 53, /* Between servers: protocol/peer/protections.h. */
+    /* Between servers: protocol/peer/peer.h. */
+    FRAME_COPY_REQUEST = 54,
+    FRAME_COPY_RESPONSE = 55,
 };
 
 struct frame {

@@ -64,7 +64,7 @@ static void peer_hello_fields(struct codec *codec, struct peer_hello *hello)
     codec_u64(codec, &hello->incarnation);
     codec_u64(codec, &hello->membership_index);
     codec_u32(codec, &hello->priority);
-    codec_flags(codec, &hello->unheard, &hello->lost, NULL);
+    codec_flags(codec, &hello->unheard, &hello->lost, &hello->witness);
     codec_u64(codec, &hello->term);
     codec_u64(codec, &hello->last_index);
     codec_sized(codec, &hello->address);
@@ -134,6 +134,23 @@ static void snapshot_status_fields(struct codec *codec, struct snapshot_status *
 }
 
 DEFINE_MESSAGE(snapshot_status, FRAME_SNAPSHOT_STATUS)
+
+static void copy_request_fields(struct codec *codec, struct copy_request *request)
+{
+    codec_u64(codec, &request->index);
+    codec_flags(codec, &request->is_urgent, NULL, NULL);
+    codec_require(codec, request->index != 0 || !request->is_urgent);
+}
+
+DEFINE_MESSAGE(copy_request, FRAME_COPY_REQUEST)
+
+static void copy_response_fields(struct codec *codec, struct copy_response *response)
+{
+    codec_u64(codec, &response->state_size);
+    codec_flags(codec, &response->is_cache, &response->is_coming, NULL);
+}
+
+DEFINE_MESSAGE(copy_response, FRAME_COPY_RESPONSE)
 
 /* ---- digests ---- */
 

@@ -43,6 +43,7 @@ struct peer_hello {
     uint32_t priority;         /* the sender's priority for leadership: see kvapp_node_options */
     bool unheard;              /* the receiver is not connected to the sender */
     bool lost;                 /* the sender lost its log and has not repaired it yet */
+    bool witness;              /* the sender is a witness */
     uint64_t term;             /* the sender's term */
     uint64_t last_index;       /* the last index in the sender's log */
     struct slice address;      /* the sender's address, in case the receiver does not know it */
@@ -125,6 +126,23 @@ void snapshot_bytes_encode(const struct snapshot_bytes *piece, struct buf *out);
 int snapshot_bytes_decode(struct slice payload, struct snapshot_bytes *ret_piece);
 void snapshot_status_encode(const struct snapshot_status *status, struct buf *out);
 int snapshot_status_decode(struct slice payload, struct snapshot_status *ret_status);
+
+/* A witness asks the leader for a snapshot: node/witness/copies.c. */
+struct copy_request {
+    uint64_t index; /* an entry that the snapshot must cover; 0: it needs no snapshot */
+    bool is_urgent; /* The leader takes a snapshot if it has none with that entry. */
+};
+
+struct copy_response {
+    uint64_t state_size; /* in the leader's memory; its next snapshot is no larger */
+    bool is_cache;       /* The cluster has an eviction policy. */
+    bool is_coming;      /* The urgent snapshot will arrive even if nothing more is committed. */
+};
+
+void copy_request_encode(const struct copy_request *request, struct buf *out);
+int copy_request_decode(struct slice payload, struct copy_request *ret_request);
+void copy_response_encode(const struct copy_response *response, struct buf *out);
+int copy_response_decode(struct slice payload, struct copy_response *ret_response);
 
 /* The digest of the leader's state (kv.h) after a committed entry. A follower whose digest differs
  * at that index has diverged. */

@@ -406,4 +406,7 @@ uint64_t kv_etcd_users_digest(const struct map *map);
 /* Whether the reply to an internal call, with status 0, says that the response was too large. */
 bool kv_internal_reply_is_cut_off(const struct reply *reply);
 
+/* Returns the cluster time of a snapshot, given its first chunk; 0 if that is malformed. */
+uint64_t snapshot_time_ms(struct slice first_chunk);
+
 #endif

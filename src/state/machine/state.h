@@ -104,9 +104,6 @@ enum {
 /* Returns the format in which a snapshot of the state is written. */
 uint32_t snapshot_format(const struct kv *kv);
 
-/* Returns the cluster time of a snapshot, given its first chunk; 0 if that is malformed. */
-uint64_t snapshot_time_ms(struct slice first_chunk);
-
 STATIC_CHECK((int)KV_CHUNK_SIZE_MAX >=
                  (int)PIECE_HEADER_SIZE + ITEM_HEADER_SIZE + KEY_SIZE_MAX + VALUE_SIZE_MAX,
              "the largest string fits a chunk");

@@ -1,0 +1,136 @@
+/*
+ * A witness cannot take snapshots, so it copies the leader's in order to compact its log.
+ *
+ *     witness ── CopyRequest, with each heartbeat ──► leader
+ *             ◄─ CopyResponse: the size of the state ─┤
+ *             ◄─ a snapshot, if one was requested ────┘
+ *
+ * A copy is due when the log after the newest snapshot is larger than that file, so copies at most
+ * double the traffic. The witness then waits for the leader's next regular snapshot. If disk space
+ * is short or a file is damaged, the request is urgent, and the leader takes a snapshot for it.
+ */
+#include "base/amounts.h"
+#include "node/node.h"
+
+/* ---- the witness ---- */
+
+static void await_copy(struct kvapp_node *node)
+{
+    node->witness.copies.awaited_ms =
+        shared_now_ms(&node->shared) + node->config.timing.election_max_ms;
+}
+
+static void ask_if_space_is_short(struct kvapp_node *node)
+{
+    const uint64_t newest = storage_snapshot_newest(node->core.storage);
+    const uint64_t stored = node_stored_index(node);
+    if ((node->disk_full.is_full || node->small_disk.needs_snapshot) &&
+        node->snapshot.wanted <= newest && stored > newest &&
+        storage_compact_frees(node->core.storage, stored)) {
+        (void)snapshot_ask(node);
+        node->witness.copies.request_ms = 0;
+        await_copy(node);
+    }
+}
+
+static struct copy_request next_request(const struct kvapp_node *node)
+{
+    const struct storage *storage = node->core.storage;
+    const uint64_t newest = storage_snapshot_newest(storage);
+    const bool is_damaged = newest > 0 && node->witness.scrub.damaged_index == newest;
+    if (is_damaged || node->snapshot.wanted > newest) {
+        return (struct copy_request){.index = larger(node->snapshot.wanted, newest + 1),
+                                     .is_urgent = true};
+    }
+    const bool is_due = storage_log_size(storage, newest + 1) >=
+                        larger(node->options.snapshot_bytes, storage_snapshot_newest_size(storage));
+    return (struct copy_request){.index = is_due ? newest + 1 : 0};
+}
+
+static void compact_after_copy(struct kvapp_node *node)
+{
+    const uint64_t newest = storage_snapshot_newest(node->core.storage);
+    const uint64_t unreadable = node->compaction.unreadable;
+    if (newest != node->witness.copies.compacted_index ||
+        (unreadable > 0 && unreadable <= newest)) {
+        node->witness.copies.compacted_index = newest;
+        compaction_run(node);
+    }
+}
+
+void copies_step(struct kvapp_node *node)
+{
+    struct snapshot_copies *copies = &node->witness.copies;
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    if (node->shared.callbacks->is_receiving_snapshot(node)) {
+        return;
+    }
+    compact_after_copy(node);
+    ask_if_space_is_short(node);
+    if (now_ms < copies->request_ms) {
+        return;
+    }
+    struct send_buffer *out = level_send_buffer(&node->shared, node->core.leader, LEVEL_WITNESS);
+    if (out != NULL) {
+        const struct copy_request request = next_request(node);
+        copy_request_encode(&request, send_buffer_begin(out));
+        send_buffer_end(out);
+        copies->request_ms = now_ms + node->config.timing.heartbeat_ms;
+    }
+}
+
+int copies_take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
+{
+    (void)from;
+    const int err = copy_response_decode(payload, &node->witness.copies.leader);
+    if (err == 0 && node->witness.copies.leader.is_coming) {
+        await_copy(node);
+    }
+    return err;
+}
+
+bool copies_are_pending(const struct kvapp_node *node)
+{
+    return node->shared.callbacks->is_receiving_snapshot(node) ||
+           shared_now_ms(&node->shared) < node->witness.copies.awaited_ms;
+}
+
+/* ---- the leader ---- */
+
+/* Whether this server has a snapshot with the entry, or can take one without a further commit. If
+ * not, the witness must keep accepting entries, because the quorum may depend on it. */
+static bool can_provide(const struct kvapp_node *node, uint64_t index)
+{
+    const struct snapshot *snapshot = &node->snapshot;
+    return storage_snapshot_newest(node->core.storage) >= index ||
+           (!snapshot->has_failed &&
+            (snapshot->state != SNAPSHOT_IDLE || snapshot->releasing != NULL));
+}
+
+int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice payload)
+{
+    struct copy_request request;
+    const int err = copy_request_decode(payload, &request);
+    struct send_buffer *out = shared_send_buffer(&node->shared, from);
+    if (err != 0 || !view_is_leader(node) || node->shared.state != NODE_SERVING ||
+        node_member(&node->core, from) == NULL) {
+        return err;
+    }
+    if (request.is_urgent && request.index > raft_last_index(node->core.raft)) {
+        snapshot_log_empty_write(node); /* Only a newer snapshot can replace a damaged one. */
+    } else if (request.is_urgent ||
+               (request.index > 0 &&
+                request.index <= storage_snapshot_newest(node->core.storage))) {
+        (void)snapshot_offer_to(node, from, request.index);
+    }
+    if (out != NULL && !node->load.has_dropped_state) {
+        const struct copy_response response = {
+            .state_size = kv_memory(node->machine.kv),
+            .is_cache = node->memory.is_cache,
+            .is_coming = request.is_urgent && can_provide(node, request.index),
+        };
+        copy_response_encode(&response, send_buffer_begin(out));
+        send_buffer_end(out);
+    }
+    return 0;
+}

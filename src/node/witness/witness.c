@@ -1,0 +1,40 @@
+#include "node/witness/witness.h"
+
+#include "node/node.h"
+
+#include <inttypes.h>
+
+bool member_is_witness(const struct kvapp_node *node, uint64_t id)
+{
+    struct peer_view peer;
+    if (id == node->config.id) {
+        return node->config.is_witness;
+    }
+    return shared_find_peer(&node->shared, id, &peer) && peer.is_witness;
+}
+
+size_t witness_voter_count(const struct kvapp_node *node)
+{
+    const struct raft_membership *membership = newest_members(node);
+    size_t count = 0;
+    for (size_t i = 0; i < membership->count; i++) {
+        count += membership->members[i].voter && member_is_witness(node, membership->members[i].id);
+    }
+    return count;
+}
+
+/* A low level is no reason to exit: the entry that raises it may not have arrived yet. */
+void witness_log_start(struct kvapp_node *node)
+{
+    TRACE(&node->trace, TRACE_INFO,
+          "running as a witness at %s: this server votes and stores the log, but serves no clients",
+          node->config.address);
+    const uint32_t level = level_of(newest_members(node));
+    if (level < LEVEL_WITNESS && !node->level.founding && raft_last_index(node->core.raft) > 0) {
+        TRACE(&node->trace, TRACE_WARN,
+              "the cluster was last at feature level %" PRIu32
+              ", and servers below level %d refuse a witness: upgrade all servers, and run `kvapp "
+              "client upgrade finish`",
+              level, LEVEL_WITNESS);
+    }
+}

@@ -1,0 +1,75 @@
+/*
+ * A witness is a member that votes and stores the log and snapshots, but never loads the state. Its
+ * data directory is an ordinary one, and Raft does not know the role: a server announces it in its
+ * handshake. Other members are called data members.
+ *
+ *   - It runs only the parts of a turn that need no state (server/parts.c). Its state machine stays
+ *     empty, and no reply may depend on that.
+ *   - It copies snapshots from the leader (copies.c), and never deletes its only one. Nothing loads
+ *     them, so it verifies them daily (scrub.c).
+ *   - It campaigns like any voter, because it may be the only survivor with a committed entry. As
+ *     leader it only replicates its log, and then hands over (node/leadership_transfer.c).
+ *     Meanwhile `core.leader` is 0 on all servers, so requests wait as they do in an election.
+ */
+#ifndef NODE_WITNESS_WITNESS_H
+#define NODE_WITNESS_WITNESS_H
+
+#include "protocol/peer/peer.h"
+#include "storage/snapshot.h"
+
+struct kvapp_node;
+
+/* These keep a witness below 64 MiB. */
+enum {
+    WITNESS_BUFFER_SIZE = 4 * 1024 * 1024,    /* for the inbox, and for each send buffer */
+    WITNESS_UNSYNCED_SIZE = 18 * 1024 * 1024, /* of entries; more than a usual window of appends */
+    WITNESS_APPEND_WINDOW = 4,
+};
+
+struct snapshot_copies {
+    struct copy_response leader; /* the newest one; zeroed until there is one */
+    uint64_t request_ms;         /* when to send the next request */
+    uint64_t awaited_ms;         /* until when an urgent copy counts as being on its way */
+    uint64_t compacted_index;    /* of the snapshot after which the log was last compacted */
+};
+
+struct snapshot_scrub {
+    struct storage_snapshot_read read;
+    void (*on_started)(struct kvapp_node *node); /* set until startup has read the first chunk */
+    uint64_t index;                              /* of the snapshot that is being read */
+    uint64_t due_us;        /* of the next chunk or scrub; UINT64_MAX: a chunk is being read */
+    uint64_t damaged_index; /* of the last snapshot that was found damaged; 0: none */
+};
+
+struct witness {
+    struct snapshot_copies copies;
+    struct snapshot_scrub scrub;
+};
+
+/* ---- witness.c ---- */
+
+/* Whether a server, which may be this one, is a witness. A server that has not connected since this
+ * one started counts as a data member. */
+bool member_is_witness(const struct kvapp_node *node, uint64_t id);
+/* Returns the number of voters for which member_is_witness holds. */
+size_t witness_voter_count(const struct kvapp_node *node);
+/* Logs that the witness has started. */
+void witness_log_start(struct kvapp_node *node);
+
+/* ---- copies.c ---- */
+
+/* Witness: requests a snapshot when one is due, and compacts the log when it has arrived. */
+void copies_step(struct kvapp_node *node);
+/* Witness: whether a copy will arrive even if the log takes no more entries. */
+bool copies_are_pending(const struct kvapp_node *node);
+int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice payload);
+int copies_take_response(struct kvapp_node *node, uint64_t from, struct slice payload);
+
+/* ---- scrub.c ---- */
+
+/* At startup: reads the cluster time from the newest snapshot, and then calls `on_started`. */
+void scrub_start(struct kvapp_node *node, void (*on_started)(struct kvapp_node *node));
+void scrub_step(struct kvapp_node *node);
+uint64_t scrub_next_us(struct kvapp_node *node);
+
+#endif
