@@ -328,6 +328,7 @@ static void hello_text(const struct peer_hello *hello, struct buf *out)
     NUMBER(hello, priority);
     NUMBER(hello, unheard);
     NUMBER(hello, lost);
+    NUMBER(hello, witness);
     NUMBER(hello, term);
     NUMBER(hello, last_index);
     BYTES(hello, address);
@@ -626,6 +627,18 @@ static void protections_text(const struct peer_protections *protections, struct 
     }
 }
 
+static void copy_text(const struct message *message, struct buf *out)
+{
+    if (message->kind == MESSAGE_COPY_REQUEST) {
+        NUMBER(&message->copy, index);
+        NUMBER(&message->copy, is_urgent);
+    } else {
+        NUMBER(&message->copy_answer, state_size);
+        NUMBER(&message->copy_answer, is_cache);
+        NUMBER(&message->copy_answer, is_coming);
+    }
+}
+
 void message_text(const struct message *message, struct buf *out)
 {
     switch (message->kind) {
@@ -687,6 +700,10 @@ void message_text(const struct message *message, struct buf *out)
         return;
     case MESSAGE_PROTECTIONS:
         protections_text(&message->protections, out);
+        return;
+    case MESSAGE_COPY_REQUEST:
+    case MESSAGE_COPY_RESPONSE:
+        copy_text(message, out);
         return;
     case MESSAGE_LOG_REQUEST:
         log_request_text(&message->log, out);

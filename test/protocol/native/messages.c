@@ -17,7 +17,7 @@ STATIC_CHECK((int)MESSAGE_WAIT_OFFER == (int)FRAME_WAIT_OFFER, "kinds are frame 
 STATIC_CHECK((int)MESSAGE_REPORT_RESPONSE == (int)FRAME_REPORT_RESPONSE, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_TIMELINE == (int)FRAME_TIMELINE, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_LOG_RESPONSE == (int)FRAME_LOG_RESPONSE, "kinds are frame types");
-STATIC_CHECK((int)MESSAGE_PROTECTIONS == (int)FRAME_PROTECTIONS, "kinds are frame types");
+STATIC_CHECK((int)MESSAGE_COPY_RESPONSE == (int)FRAME_COPY_RESPONSE, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_ADMISSION_RESPONSE == (int)FRAME_ADMISSION_RESPONSE,
              "kinds are frame types");
 
@@ -184,6 +184,7 @@ static void any_hello(struct prng *prng, struct buf *arena, struct peer_hello *h
     hello->priority = (uint32_t)any_u64(prng);
     hello->unheard = any_bool(prng);
     hello->lost = any_bool(prng);
+    hello->witness = any_bool(prng);
     hello->term = any_u64(prng);
     hello->last_index = any_u64(prng);
     hello->address = any_address(prng, arena);
@@ -733,6 +734,15 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
     case MESSAGE_PROTECTIONS:
         any_protections(prng, arena, &message->protections);
         return;
+    case MESSAGE_COPY_REQUEST:
+        message->copy.index = any_u64(prng);
+        message->copy.is_urgent = any_bool(prng) && message->copy.index != 0;
+        return;
+    case MESSAGE_COPY_RESPONSE:
+        message->copy_answer.state_size = any_u64(prng);
+        message->copy_answer.is_cache = any_bool(prng);
+        message->copy_answer.is_coming = any_bool(prng);
+        return;
     case MESSAGE_QUARANTINE_REPORT:
         any_quarantine(prng, &message->quarantine);
         return;
@@ -943,6 +953,10 @@ static void encode_newest(const struct message *message, struct buf *out)
         renewal_set_encode(&message->renewals, out);
     } else if (message->kind == MESSAGE_PROTECTIONS) {
         peer_protections_encode(&message->protections, out);
+    } else if (message->kind == MESSAGE_COPY_REQUEST) {
+        copy_request_encode(&message->copy, out);
+    } else if (message->kind == MESSAGE_COPY_RESPONSE) {
+        copy_response_encode(&message->copy_answer, out);
     } else if (message->kind == MESSAGE_ADMISSION_REQUEST) {
         admission_request_encode(&message->admission, out);
     } else if (message->kind == MESSAGE_ADMISSION_RESPONSE) {
@@ -1086,6 +1100,10 @@ static int decode_peer_message(const struct frame *frame, struct message *ret_me
         return renewal_set_decode(frame->payload, &ret_message->renewals);
     case MESSAGE_PROTECTIONS:
         return peer_protections_decode(frame->payload, &ret_message->protections);
+    case MESSAGE_COPY_REQUEST:
+        return copy_request_decode(frame->payload, &ret_message->copy);
+    case MESSAGE_COPY_RESPONSE:
+        return copy_response_decode(frame->payload, &ret_message->copy_answer);
     case MESSAGE_REPORT_REQUEST:
         return report_request_decode(frame->payload, &ret_message->report_tag);
     case MESSAGE_QUARANTINE_REPORT:

@@ -78,6 +78,8 @@ enum message_kind {
     MESSAGE_RENEW_RESPONSE,
     MESSAGE_RENEWAL_SET,
     MESSAGE_PROTECTIONS,
+    MESSAGE_COPY_REQUEST,
+    MESSAGE_COPY_RESPONSE,
     MESSAGE_KIND_COUNT,
 };
 
@@ -122,6 +124,8 @@ struct message {
         struct renew_response renewed;
         struct renewal_set renewals;
         struct peer_protections protections;
+        struct copy_request copy;
+        struct copy_response copy_answer;
         uint64_t report_tag;
         struct report_response report;
         struct peer_key_uses key_uses;

@@ -543,6 +543,10 @@ static void record_snapshot(struct buf *out)
     message.protections.at[0] =
         (struct peer_protection){slice_of_string("tls"), slice_of_string("require")};
     record(out, "protections", "a server requires TLS", &message);
+    message = (struct message){.kind = MESSAGE_COPY_REQUEST, .copy = {1000, true}};
+    record(out, "copy_request", "a witness urgently needs a snapshot with entry 1000", &message);
+    message = (struct message){.kind = MESSAGE_COPY_RESPONSE, .copy_answer = {4096, false, true}};
+    record(out, "copy_response", "the state takes 4 KiB, and the snapshot is coming", &message);
     static const uint8_t use[] = {6, 0x40, 0x42, 0x0f, 0x78, 0x56, 0x34, 0x12};
     message = (struct message){.kind = MESSAGE_KEY_USES};
     message.key_uses = (struct peer_key_uses){77, 4096, slice_of(use, sizeof use)};
