@@ -416,6 +416,7 @@ struct kvapp_member {
     uint64_t id;
     char address[264]; /* its peer address */
     bool reachable;    /* false: only id and address are set */
+    bool witness;      /* It has no state: applied_index, digest and key_count are 0. */
     const char *role;  /* "follower", "pre-candidate", "candidate", "leader" or "unknown" */
     uint64_t cluster_id;
     uint64_t term;
@@ -450,6 +451,7 @@ struct kvapp_peer {
     bool keep_learner;    /* a permanent learner: is never promoted automatically */
     uint64_t incarnation; /* of its data directory; 0: not known yet */
     bool connected;
+    bool witness; /* false until it has connected to the server that replied */
     uint32_t priority;
     uint64_t match; /* its match index; 0 unless the leader replied */
 };
@@ -656,6 +658,7 @@ struct kvapp_activity_entry {
 struct kvapp_activity {
     const char *address; /* of the server */
     int status;          /* 0, or an error, in which case only `error` and `address` are set */
+    uint32_t witnesses;  /* in the cluster; they have no clients, and are not asked */
     const char *error;
     uint64_t id;
     uint64_t time_us;   /* on the server's own clock, for comparing two reports */

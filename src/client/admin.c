@@ -112,6 +112,7 @@ static struct kvapp_peers peers_of(const struct admin_response *response)
     fill_peers(&response->membership, &peers);
     for (size_t i = 0; i < peers.count; i++) {
         peers.at[i].connected = response->members[i].connected;
+        peers.at[i].witness = admin_lists_witness(response, i);
         peers.at[i].priority = response->members[i].priority;
         peers.at[i].match = response->members[i].match;
     }
@@ -189,6 +190,7 @@ static void copy_member_state(struct kvapp_peers *wanted, const struct kvapp_pee
         for (size_t j = 0; j < present->count; j++) {
             if (present->at[j].id == peer->id) {
                 peer->connected = present->at[j].connected;
+                peer->witness = present->at[j].witness;
                 peer->priority = present->at[j].priority;
                 peer->match = present->at[j].match;
             }

@@ -18,6 +18,7 @@ static void fill_member(struct kvapp_member *member, const struct status_respons
 {
     member->id = status->id;
     member->reachable = true;
+    member->witness = status_is_of_witness(status);
     member->role = role_name(status->role);
     member->cluster_id = status->cluster_id;
     member->term = status->term;

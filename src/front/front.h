@@ -78,6 +78,7 @@ struct front {
     struct peers *peers;                   /* for peers/messages.h */
     struct reports *reports;               /* of the other members, for /cluster */
     struct reports *histories;             /* the same for /history */
+    struct reports *witness_metrics;       /* the same for /metrics */
     void (*stop)(struct kvapp_node *node); /* kvapp_node_stop, for SHUTDOWN */
     /* io_process, or NULL in the simulator, where the process is not this server */
     void (*process)(struct io_process *ret_process);

@@ -49,6 +49,18 @@ static void fill_levels(const struct kvapp_node *node, struct admin_response *re
     }
 }
 
+static struct slice list_roles(const struct kvapp_node *node, char letters[RAFT_MEMBERS_MAX])
+{
+    const struct raft_membership *membership = newest_members(node);
+    bool has_witness = false;
+    for (size_t i = 0; i < membership->count; i++) {
+        const bool is_witness = member_is_witness(node, membership->members[i].id);
+        letters[i] = is_witness ? ADMIN_WITNESS : ADMIN_DATA_MEMBER;
+        has_witness = has_witness || is_witness;
+    }
+    return slice_of(letters, has_witness ? membership->count : 0);
+}
+
 static void finish(struct admin_wait *wait, const struct admin_response *response)
 {
     const struct result result = {.admin = response};
@@ -72,6 +84,10 @@ static void answer(struct kvapp_node *node, struct admin_wait *wait, int status,
         fill_levels(node, &response);
     } else if (wait->request.verb != ADMIN_TRANSFER && wait->request.verb != ADMIN_HEALTH) {
         fill_members(node, &response);
+    }
+    char letters[RAFT_MEMBERS_MAX] = {0};
+    if (status == 0 && response.has_membership) {
+        response.text = list_roles(node, letters);
     }
     if (plan != NULL) {
         response.has_plan = true;
@@ -156,6 +172,7 @@ struct plan_question admin_plan_question(const struct kvapp_node *node)
         question.views[i] = (struct plan_view){
             .reachable = peer_is_reachable(node, id),
             .caught_up = leadership_transfer_is_caught_up(node, id),
+            .is_witness = member_is_witness(node, id),
             .address = id == node->config.id ? node->config.address : NULL,
         };
     }

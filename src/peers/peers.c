@@ -369,6 +369,7 @@ void peers_stop(struct peers *peers)
     snapshot_sends_stop(peers);
     reports_stop(&peers->reports);
     reports_stop(&peers->histories);
+    reports_stop(&peers->witness_metrics);
     for (size_t i = 0; i < peers->outbound_count; i++) {
         if (peers->outbounds[i].id != 0) {
             stop(&peers->outbounds[i]);
@@ -403,6 +404,7 @@ void peers_free(struct peers *peers)
     forwards_done(&peers->forwards);
     reports_forget(&peers->reports);
     reports_forget(&peers->histories);
+    reports_forget(&peers->witness_metrics);
     buf_done(&peers->protections);
     inbox_clear(peers, 0);
     free(peers);
@@ -415,6 +417,7 @@ struct peers *peers_new(struct kvapp_node *node)
     list_init(&peers->inbound);
     reports_init(&peers->reports, node, REPORT_STATUS);
     reports_init(&peers->histories, node, REPORT_HISTORY);
+    reports_init(&peers->witness_metrics, node, REPORT_METRICS);
     return peers;
 }
 

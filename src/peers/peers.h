@@ -430,6 +430,7 @@ struct peers {
     struct forwards forwards;
     struct reports reports;
     struct reports histories;
+    struct reports witness_metrics;
     struct buf protections;       /* a frame with this server's protections */
     uint64_t protections_version; /* the `tls.version` that the frame describes */
 };

@@ -11,12 +11,15 @@ enum {
     FRESH_US = 300 * 1000,
 };
 
-/* This bit of a tag asks for the history instead of the status. */
+/* These bits of a tag ask for the history or the metrics instead of the status. */
 static const uint64_t TAG_HISTORY = UINT64_C(1) << 63;
+static const uint64_t TAG_METRICS = UINT64_C(1) << 62;
 
 static struct reports *reports_for(struct kvapp_node *node, uint64_t tag)
 {
-    return (tag & TAG_HISTORY) != 0 ? &node->peers->histories : &node->peers->reports;
+    return (tag & TAG_HISTORY) != 0   ? &node->peers->histories
+           : (tag & TAG_METRICS) != 0 ? &node->peers->witness_metrics
+                                      : &node->peers->reports;
 }
 
 void reports_forget(struct reports *reports)
@@ -69,6 +72,13 @@ static bool ask(const struct reports *reports, uint64_t id)
     return true;
 }
 
+/* A witness has no clients, and therefore no history of their load. */
+static bool is_wanted(const struct reports *reports, uint64_t id)
+{
+    return reports->kind !=
+           (member_is_witness(reports->node, id) ? REPORT_HISTORY : REPORT_METRICS);
+}
+
 bool reports_collect(struct reports *reports)
 {
     struct kvapp_node *node = reports->node;
@@ -82,7 +92,7 @@ bool reports_collect(struct reports *reports)
     reports->tag++;
     for (size_t i = 0; i < membership->count; i++) {
         const uint64_t id = membership->members[i].id;
-        if (id != node->config.id) {
+        if (id != node->config.id && is_wanted(reports, id)) {
             reports->members[reports->count] =
                 (struct member_report){.id = id, .is_missing = ask(reports, id)};
             reports->count++;
@@ -161,7 +171,7 @@ void reports_init(struct reports *reports, struct kvapp_node *node, enum report_
 {
     reports->node = node;
     reports->kind = kind;
-    reports->tag = kind == REPORT_HISTORY ? TAG_HISTORY : 0;
+    reports->tag = kind == REPORT_HISTORY ? TAG_HISTORY : kind == REPORT_METRICS ? TAG_METRICS : 0;
     io_timer_init(&reports->timer, on_timer);
 }
 

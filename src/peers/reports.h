@@ -21,13 +21,17 @@ struct kvapp_node;
 
 enum reports_state { REPORTS_IDLE, REPORTS_ASKING, REPORTS_READY };
 
-enum report_kind { REPORT_STATUS, REPORT_HISTORY };
+enum report_kind {
+    REPORT_STATUS,
+    REPORT_HISTORY,
+    REPORT_METRICS, /* only from witnesses, which cannot authenticate a scraper */
+};
 
 /* The report of one member. */
 struct member_report {
     uint64_t id;     /* of the member */
     bool is_missing; /* It was asked, and has not replied yet. */
-    struct buf text; /* an object in JSON, or empty */
+    struct buf text; /* an object in JSON, metrics in Prometheus's format, or empty */
 };
 
 struct reports {

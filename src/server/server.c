@@ -268,6 +268,7 @@ static void init_rooms(struct kvapp_node *node)
                                             .peers = node->peers,
                                             .reports = &node->peers->reports,
                                             .histories = &node->peers->histories,
+                                            .witness_metrics = &node->peers->witness_metrics,
                                             .stop = kvapp_node_stop});
     port_add_protocol(node->front->clients, &native_protocol);
     redis_server_init(node->front);
@@ -281,6 +282,7 @@ static void init_rooms(struct kvapp_node *node)
     node->peers->on_lease_frame = renewals_take_frame;
     node->peers->reports.write_own = http_cluster_write_own;
     node->peers->histories.write_own = history_write_own;
+    node->peers->witness_metrics.write_own = statistics_write_metrics;
     if (node->server->owns_io) {
         node->front->process = io_process;
         node->small_disk.read_space = read_free_space;

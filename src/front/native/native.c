@@ -193,14 +193,15 @@ static void reply_status(struct client_connection *connection, uint64_t request_
         .commit_index = view_of(front->node).commit_index,
         .applied_index = kv_applied_index(view_keys(front->node)),
         .last_index = view_of(front->node).last_index,
-        .digest = kv_digest(view_keys(front->node)),
+        .digest = front->config->is_witness ? 0 : kv_digest(view_keys(front->node)),
         .key_count = kv_key_count(view_keys(front->node)),
         .uptime_ms = view_of(front->node).uptime_ms,
         .log_writes = stats.writes,
         .log_syncs = stats.syncs,
         .log_entries = stats.entries,
         .log_bytes = stats.bytes,
-        .io_backend = slice_of_string(io_backend_name(front->io)),
+        .io_backend = slice_of_string(front->config->is_witness ? STATUS_WITNESS
+                                                                : io_backend_name(front->io)),
         .version = slice_of_string(KVAPP_VERSION),
     };
     status_response_encode(&status, send_buffer_begin(&connection->out));
@@ -392,7 +393,12 @@ static int take_activity(struct client_connection *connection, struct slice payl
 static void put_refusal(struct client_connection *connection, const struct login_refusal *refusal)
 {
     const struct result result = {.reply.status = refusal->status, .sentence = refusal->sentence};
-    put_reply(refusal->request_id, &result, send_buffer_begin(&connection->out));
+    struct buf *out = send_buffer_begin(&connection->out);
+    if (refusal->status == KV_ERR_NOT_LEADER) {
+        put_redirect(connection->front, refusal->request_id, out);
+    } else {
+        put_reply(refusal->request_id, &result, out);
+    }
     connection_reply_end(connection);
 }
 
@@ -526,6 +532,7 @@ static void shrink(struct client_connection *connection)
 const struct protocol native_protocol = {
     .name = "native",
     .begins_with = begins_with,
+    .runs_on_witness = true, /* login_check_frame redirects its requests. */
     .open = open_state,
     .close = close_state,
     .take = take,

@@ -23,9 +23,13 @@ static void write_live(struct front *front, struct http_page *page)
     buf_print(&page->body, "ok\n");
 }
 
-static void write_findings(const struct health *health, struct http_page *page)
+static void write_findings(const struct front *front, const struct health *health,
+                           struct http_page *page)
 {
     page->status = 503;
+    if (front->config->is_witness) {
+        buf_print(&page->body, "this server is a witness, which serves no clients\n");
+    }
     for (size_t i = 0; i < health->count; i++) {
         buf_print(&page->body, "%s\n", health->findings[i].sentence);
     }
@@ -43,7 +47,7 @@ static void write_ready(struct front *front, struct http_page *page)
     if (passes(&health, page)) {
         buf_print(&page->body, "ok\n");
     } else {
-        write_findings(&health, page);
+        write_findings(front, &health, page);
     }
 }
 
@@ -59,7 +63,7 @@ static void write_leader(struct front *front, struct http_page *page)
         page->status = 503;
         buf_print(&page->body, "the leader is node %" PRIu64 " at %s\n", leader, address);
     } else {
-        write_findings(&health, page);
+        write_findings(front, &health, page);
     }
 }
 
@@ -116,6 +120,7 @@ static void write_index(struct front *front, struct http_page *page);
 static const char activity_path[] = "/activity";
 static const char cluster_path[] = "/cluster";
 static const char history_path[] = "/history";
+static const char metrics_path[] = "/metrics";
 
 /* Load balancers and service managers, which cannot log in, ask for the health. */
 static const struct page {
@@ -126,7 +131,7 @@ static const struct page {
     bool needs_login;
 } pages[] = {
     {"/", "text/html; charset=utf-8", "the console", write_index, true},
-    {"/metrics", "text/plain; version=0.0.4; charset=utf-8", "metrics for Prometheus",
+    {metrics_path, "text/plain; version=0.0.4; charset=utf-8", "metrics for Prometheus",
      write_metrics, true},
     {"/health/live", plain, "whether the server is running", write_live, false},
     {"/health/ready", plain, "whether the server serves reads and writes", write_ready, false},
@@ -196,7 +201,9 @@ const struct reports *http_page_awaits(struct front *front, struct slice path)
 {
     struct reports *reports = slice_equal(path, slice_of_string(cluster_path))   ? front->reports
                               : slice_equal(path, slice_of_string(history_path)) ? front->histories
-                                                                                 : NULL;
+                              : slice_equal(path, slice_of_string(metrics_path))
+                                  ? front->witness_metrics
+                                  : NULL;
     return reports == NULL || reports_collect(reports) ? NULL : reports;
 }
 
@@ -237,6 +244,12 @@ bool http_page_needs_login(const struct http_request *request)
     const struct page *page = find_page(request->path);
     return page != NULL && page->needs_login &&
            !(page->write == write_index && request->accepts_html);
+}
+
+bool http_page_is_probe(struct slice path)
+{
+    const struct page *page = find_page(path);
+    return page != NULL && !page->needs_login;
 }
 
 void http_page_refuse(int status, const char *sentence, struct http_page *ret_page)

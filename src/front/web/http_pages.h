@@ -25,6 +25,9 @@ struct http_page {
 /* Whether a client has to log in to see this page, once the cluster has users. */
 bool http_page_needs_login(const struct http_request *request);
 
+/* Whether the page is a health check, which never needs a login. */
+bool http_page_is_probe(struct slice path);
+
 /* Makes the page an error with this status and one line of text. */
 void http_page_refuse(int status, const char *sentence, struct http_page *ret_page);
 

@@ -27,8 +27,9 @@ enum {
 
 /* Each other member has at most one finding. The six problems that are not counted here are
  * member_away and member_behind, and those of indexes and protections, which only get the room that
- * is left. */
-STATIC_CHECK(HEALTH_PROBLEM_COUNT - 6 + MEMBERS_MAX <= HEALTH_FINDINGS_MAX, "all findings fit");
+ * is left. Eight more never add to a leader's findings, which are the most: starting, stopping, the
+ * four that begin with witness_, and one each of the two for memory and for a migration. */
+STATIC_CHECK(HEALTH_PROBLEM_COUNT - 6 - 8 + MEMBERS_MAX <= HEALTH_FINDINGS_MAX, "all findings fit");
 
 __attribute__((format(printf, 4, 5))) static void
 add(struct health *health, enum health_problem problem, uint64_t member, const char *format, ...)
@@ -549,14 +550,17 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
         add(health, HEALTH_STOPPING, node->config.id, "node %" PRIu64 " is stopping",
             node->config.id);
     }
+    if (node->config.is_witness) {
+        detail = HEALTH_PUBLIC; /* It has no users, so all its clients are anonymous. */
+    }
     if (detail != HEALTH_PUBLIC) {
         check_indexes(node, health);
         check_protections(node, health);
     }
     const bool leads = node->core.role == RAFT_LEADER;
-    health->serves_reads = node->shared.state == NODE_SERVING && reaches_leader(node) &&
-                           !health->has[HEALTH_NO_MEMBER] && !health->has[HEALTH_HELD] &&
-                           !state_machine_lacks_memory(&node->machine);
+    health->serves_reads = node->shared.state == NODE_SERVING && !node->config.is_witness &&
+                           reaches_leader(node) && !health->has[HEALTH_NO_MEMBER] &&
+                           !health->has[HEALTH_HELD] && !state_machine_lacks_memory(&node->machine);
     health->takes_clients = health->serves_reads && !other_cluster_refuses_writes(node);
     health->serves_writes = health->takes_clients && !health->has[HEALTH_MEMORY_FULL] &&
                             !quarantine_blocks_maintenance(&node->quarantine) &&

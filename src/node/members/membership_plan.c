@@ -189,6 +189,19 @@ static struct admin_voters count_voters(const struct draft *draft,
     return voters;
 }
 
+/* A new member counts as a data member, because its role is not known yet. */
+static uint32_t count_data_voters(const struct draft *draft,
+                                  const struct raft_membership *membership)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < membership->count; i++) {
+        const size_t place = place_of(draft->question->present, membership->members[i].id);
+        count += membership->members[i].voter &&
+                 (place == nowhere || !draft->question->views[place].is_witness);
+    }
+    return count;
+}
+
 /* Whether a voter in `from` is no voter in `to`. */
 static bool some_leave(const struct raft_membership *from, const struct raft_membership *to)
 {
@@ -207,6 +220,10 @@ static int check_members(struct draft *draft, const struct admin_plan *plan)
     size_t meanwhile = draft->wanted.count;
     if (plan->after.count == 0) {
         return say(draft, KV_ERR_INVALID, "no voter would be left: a cluster needs at least one");
+    }
+    if (count_data_voters(draft, &draft->wanted) == 0) {
+        return say(draft, KV_ERR_INVALID,
+                   "only witnesses would be left to vote: a cluster needs a data member");
     }
     for (size_t i = 0; i < present->count; i++) {
         const struct raft_member *before = &present->members[i];
@@ -265,6 +282,13 @@ static int check_quorums(struct draft *draft, const struct admin_plan *plan)
     }
     if (plan->joint && old.ready < old.quorum) {
         return refuse(draft, "during the change", present, &old);
+    }
+    /* `member replace` at the same address removes the old member while it adds the new one. */
+    if (draft->wanted.count < present->count && plan->after.count > 1 &&
+        count_data_voters(draft, &draft->wanted) == 1 && count_data_voters(draft, present) > 1) {
+        return say(draft, KV_ERR_REFUSED,
+                   "only one data voter would be left, and a witness cannot take over from it: add "
+                   "a data member first, or use `member replace`");
     }
     return 0;
 }

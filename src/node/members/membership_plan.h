@@ -13,6 +13,7 @@ enum { PLAN_SENTENCE_SIZE = 512 };
 struct plan_view {
     bool reachable;
     bool caught_up;
+    bool is_witness;
     const char *address; /* where the member is known to respond; NULL: not known */
 };
 
@@ -28,10 +29,11 @@ struct plan_question {
 /*
  * Returns 0 with the plan, or an error with a sentence for the operator:
  *
- * - KV_ERR_INVALID: an edit does not fit the members, or there would be no voter or too many
+ * - KV_ERR_INVALID: an edit does not fit the members, or there would be no data voter or too many
  *   members. There is no plan.
  * - KV_ERR_REFUSED, with the plan: during or after the change too few voters would be reachable and
- *   caught up for a quorum, or a learner would vote before it is caught up.
+ *   caught up for a quorum, a learner would vote before it is caught up, or a single data voter
+ *   would be left beside a witness.
  */
 int membership_plan_make(const struct plan_question *question, struct admin_plan *ret_plan,
                          char sentence[PLAN_SENTENCE_SIZE]);

@@ -108,6 +108,16 @@ struct admin_response {
     struct admin_health health;
 };
 
+/* Released clients reject new flags. So if a member is a witness, a successful response with a
+ * membership has one of these letters for each member in `text`. */
+enum { ADMIN_DATA_MEMBER = 'd', ADMIN_WITNESS = 'w' };
+
+static inline bool admin_lists_witness(const struct admin_response *response, size_t position)
+{
+    return response->status == 0 && position < response->text.size &&
+           response->text.data[position] == ADMIN_WITNESS;
+}
+
 /* These follow the rules of native.h. Decoding a membership of a newer version also returns
  * KV_ERR_MALFORMED. */
 void admin_request_encode(const struct admin_request *request, struct buf *out);

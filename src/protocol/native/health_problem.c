@@ -29,6 +29,14 @@ static const char *const names[HEALTH_PROBLEM_COUNT] = {
     [HEALTH_INDEX_MEMORY] = "index_out_of_memory",
     [HEALTH_INDEX_BUILDING] = "index_building",
     [HEALTH_INDEX_KEYS] = "index_invalid_keys",
+    [HEALTH_DIVERGED] = "diverged",
+    [HEALTH_NO_REDUNDANCY] = "no_redundancy",
+    [HEALTH_ONE_DATA_VOTER] = "one_data_voter",
+    [HEALTH_SLOW_FAILOVER] = "slow_failover",
+    [HEALTH_WITNESS_LEADS] = "witness_leading",
+    [HEALTH_WITNESS_DAMAGED] = "witness_damaged",
+    [HEALTH_WITNESS_DISK] = "witness_disk_low",
+    [HEALTH_WITNESS_LEVEL] = "witness_level",
 };
 
 const char *health_problem_name(enum health_problem problem)

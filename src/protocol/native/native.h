@@ -70,9 +70,18 @@ struct status_response {
     uint64_t log_syncs;
     uint64_t log_entries;
     uint64_t log_bytes;
-    struct slice io_backend; /* "io_uring" or "portable" */
+    struct slice io_backend; /* "io_uring", "portable" or STATUS_WITNESS */
     struct slice version;
 };
+
+/* Released clients reject new fields, but display this text. A witness has no state, so its applied
+ * index, digest and key count are 0. */
+#define STATUS_WITNESS "witness"
+
+static inline bool status_is_of_witness(const struct status_response *status)
+{
+    return slice_equal(status->io_backend, slice_of_string(STATUS_WITNESS));
+}
 
 /* Encoders append a whole frame. Decoders read a frame's payload, from which the result borrows,
  * and return 0 or KV_ERR_MALFORMED. */

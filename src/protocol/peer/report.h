@@ -9,7 +9,7 @@
 
 struct report_response {
     uint64_t tag;        /* of the request */
-    struct slice report; /* an object in JSON, never empty */
+    struct slice report; /* an object in JSON, or a witness's metrics; never empty */
 };
 
 /* These follow the rules of native.h. The tag is not 0. */

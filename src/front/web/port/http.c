@@ -180,6 +180,13 @@ static bool write_page(struct client_connection *connection, const struct http_r
                          ret_page);
     } else if (request->method == HTTP_OTHER) {
         http_page_refuse(405, "this port is read-only: use GET, HEAD or OPTIONS", ret_page);
+    } else if (connection->front->config->is_witness && !http_page_is_probe(request->path)) {
+        /* The users are part of the state, so a witness cannot check a login. */
+        http_page_refuse(
+            403,
+            "this server is a witness, and serves only health checks such as /health/voter. The "
+            "console and /metrics of each data member include the witness",
+            ret_page);
     } else if (request->path.size == 0) {
         /* Without the slash, a browser would look for the files of the page one level up. */
         http_page_refuse(307, "the page's URL must end with a slash", ret_page);
