@@ -150,7 +150,8 @@ int leadership_transfer_to_any(struct kvapp_node *node)
     return best == 0 ? KV_ERR_INVALID : step_transfer(node, best);
 }
 
-/* A witness tries the data members in turn, since one may be unable to campaign. */
+/* A witness tries the data members in turn, since one may be unable to campaign. A held member
+ * first gets the snapshot that it needs. */
 static void hand_over(struct kvapp_node *node)
 {
     const struct raft *raft = node->core.raft;
@@ -158,7 +159,7 @@ static void hand_over(struct kvapp_node *node)
     for (size_t i = 0; i < membership->count && !MUTATION(witness_keeps_leading); i++) {
         const size_t at = (node->transfer.next_position + i) % membership->count;
         const struct raft_member *member = &membership->members[at];
-        if (could_lead(node, member) &&
+        if (could_lead(node, member) && !quarantine_has_snapshot_for(node, member->id) &&
             raft_match_index(raft, member->id) == raft_last_index(raft)) {
             node->transfer.next_position = at + 1;
             (void)start_transfer(node, member->id);

@@ -17,6 +17,7 @@
 #include "kvapp/node.h"
 #include "node/admin.h"
 #include "node/apply/apply.h"
+#include "node/apply/dispute.h"
 #include "node/apply/replay.h"
 #include "node/apply/state_digest.h"
 #include "node/apply/state_machine.h"
@@ -112,6 +113,7 @@ struct kvapp_node {
     struct replay replay;
     struct quarantine quarantine;
     struct digests digest;
+    struct dispute dispute;
     struct cluster_clock clock;
     struct memory_account memory;
     struct small_disk small_disk;

@@ -168,11 +168,13 @@ static const struct part witness_parts[] = {
     {.step = compaction_step},
     {.step = tick},
     {.step = cluster_clock_step},
+    {.step = quarantine_step_witness},
     {.step = protections_step},
     {.step = alarm_step},
     {.step = memory_step},
     {.step = small_disk_step},
     {.step = copies_step},
+    {.step = admin_reset_step}, /* only refuses */
     {.step = scrub_step, .wake_us = scrub_next_us},
     {.step = admin_step, .is_drained = admin_is_drained},
     {.step = leadership_transfer_step, .is_drained = leadership_transfer_is_over},

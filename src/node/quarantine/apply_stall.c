@@ -12,13 +12,24 @@
  * restarts. A cluster of one server cannot transfer leadership.
  */
 #include "node/node.h"
+#include "node/quarantine/voiding.h"
 
 #include <inttypes.h>
+
+/* Only a leader sends snapshots, and a witness may have the only one past the held entry. */
+static bool transfer_to_witness(struct kvapp_node *node)
+{
+    if (!quarantine_own_report(node).wants_snapshot) {
+        return false;
+    }
+    const uint64_t id = voiding_testimony(node, quarantine_own_hold(node), 0).applied_by;
+    return member_is_witness(node, id) && step_transfer(node, id) == 0;
+}
 
 static void transfer(struct kvapp_node *node)
 {
     struct apply_stall *stall = &node->apply.stall;
-    if (leadership_transfer_to_any(node) == 0) {
+    if (transfer_to_witness(node) || leadership_transfer_to_any(node) == 0) {
         stall->asked_ms = shared_now_ms(&node->shared);
         TRACE(&node->trace, TRACE_WARN,
               "entry %" PRIu64 " is committed, but nothing was applied for %" PRIu64

@@ -78,7 +78,8 @@ void crash_record_open(struct crash_record *record, const struct crash_record_st
         record->suspects.count > SUSPECTS_MAX) {
         record->owner = 0; /* In case this process is killed half way. */
         __atomic_signal_fence(__ATOMIC_SEQ_CST);
-        *record = (struct crash_record){.doubts = DOUBT_OWN, .mark = record->mark};
+        *record = (struct crash_record){
+            .doubts = DOUBT_OWN, .mark = record->mark, .dispute = record->dispute};
         __atomic_signal_fence(__ATOMIC_SEQ_CST);
         record->owner = start->owner;
     }

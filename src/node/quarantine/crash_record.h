@@ -9,6 +9,7 @@
 #ifndef NODE_QUARANTINE_CRASH_RECORD_H
 #define NODE_QUARANTINE_CRASH_RECORD_H
 
+#include "node/apply/dispute.h"
 #include "node/apply/replay.h"
 #include "node/quarantine/suspects.h"
 
@@ -56,7 +57,9 @@ struct crash_record {
     struct crash entry;
     struct crash request;
     struct suspects suspects;
-    struct replay_mark mark; /* has a checksum, and is kept after a reboot */
+    /* These have checksums, and are kept after a reboot. */
+    struct replay_mark mark;
+    struct dispute_mark dispute;
 };
 
 /* What a process knows when it starts. */

@@ -175,6 +175,14 @@ int quarantine_received(struct kvapp_node *node, uint64_t from, struct slice pay
 
 /* ---- a fault of one server ---- */
 
+bool quarantine_has_snapshot_for(const struct kvapp_node *node, uint64_t id)
+{
+    struct quarantine_report report;
+    const uint64_t newest = storage_snapshot_newest(node->core.storage);
+    return quarantine_find_report(node, id, &report) && report.wants_snapshot &&
+           report.held_index <= newest;
+}
+
 void quarantine_offer_snapshots(struct kvapp_node *node)
 {
     const uint64_t now_ms = shared_now_ms(&node->shared);
@@ -182,6 +190,7 @@ void quarantine_offer_snapshots(struct kvapp_node *node)
         struct heard_report *member = &node->quarantine.reports[i];
         if (is_recent(node, member) && member->report.wants_snapshot &&
             now_ms >= member->snapshot_ms &&
+            (!node->config.is_witness || quarantine_has_snapshot_for(node, member->id)) &&
             snapshot_offer_to(node, member->id, member->report.held_index)) {
             member->snapshot_ms = now_ms + SNAPSHOT_PERIOD_MS;
         }

@@ -9,7 +9,7 @@
 #include <inttypes.h>
 
 enum {
-    RECORD_FORMAT = 3, /* Raise it whenever struct crash_record changes. */
+    RECORD_FORMAT = 3, /* Raise it whenever a field of struct crash_record moves. */
     RECORD_SIZE = IO_MAPPING_SIZE_MAX,
     STARVED_MS = 5000,
     PERIOD_MS = 1000,
@@ -76,6 +76,12 @@ int quarantine_start(struct kvapp_node *node, const struct storage_recovered *re
     struct crash_record *record = quarantine->record;
     record->doubts |= quarantine->mapping.is_outdated ? DOUBTS_ALL : 0;
     crash_record_open(record, &start);
+    if (node->config.is_witness) {
+        /* A witness applies no memberships, so it notices no removal. And if it becomes a data
+         * member, it must catch up with a leader before it serves, like a new member. */
+        record->doubts |= DOUBT_REMOVED;
+        record->mark = (struct replay_mark){0};
+    }
     (void)io_mapping_unseal(&quarantine->mapping, UINT32_MAX);
     quarantine->knows_own_past = recovered->is_new || (record->doubts & DOUBT_OWN) == 0;
     quarantine->removal_ms = shared_now_ms(&node->shared);
@@ -169,10 +175,10 @@ static bool has_diverged(struct kvapp_node *node, uint64_t applied)
         return false;
     }
     shared_stop(&node->shared, KV_ERR_DIVERGED,
-                "this server has applied entry %" PRIu64
+                "this server has %s entry %" PRIu64
                 ", which the cluster has since voided, and is shutting down. Restart it: it then "
                 "moves its log and snapshots aside and recovers from the other servers",
-                decision_subject(pending));
+                node->config.is_witness ? "a snapshot with" : "applied", decision_subject(pending));
     node->shared.more_work = true;
     return true;
 }
@@ -236,7 +242,23 @@ void quarantine_note_membership(struct kvapp_node *node, uint64_t index)
  * A completed linearizable read proves that this server has applied everything that was committed
  * when the read began, and so everything that any server had applied by then. Below
  * LEVEL_QUARANTINE, an older version could use the directory without updating the record.
+ *
+ * A witness may have been a data member before it lost its record. The read index is an upper bound
+ * for what it applied then. Its commit index would not do, because that includes a held entry.
  */
+static void update_own_doubt(struct kvapp_node *node)
+{
+    struct quarantine *quarantine = &node->quarantine;
+    struct crash_record *record = quarantine->record;
+    if (!quarantine->knows_own_past && node->reads.fresh_ms != UINT64_MAX) {
+        record->finished_index = larger(record->finished_index, node->reads.fresh_index);
+        quarantine->knows_own_past = true;
+    }
+    if (quarantine->knows_own_past && node->level.used >= LEVEL_QUARANTINE) {
+        record->doubts &= ~(uint32_t)DOUBT_OWN;
+    }
+}
+
 static void update_doubts(struct kvapp_node *node)
 {
     struct crash_record *record = node->quarantine.record;
@@ -249,10 +271,7 @@ static void update_doubts(struct kvapp_node *node)
     if (record->doubts == 0) {
         return;
     }
-    node->quarantine.knows_own_past = node->quarantine.knows_own_past || fresh_ms != UINT64_MAX;
-    if (node->quarantine.knows_own_past && node->level.used >= LEVEL_QUARANTINE) {
-        record->doubts &= ~(uint32_t)DOUBT_OWN;
-    }
+    update_own_doubt(node);
     if (fresh_ms != UINT64_MAX && fresh_ms > node->quarantine.removal_ms) {
         record->doubts &= ~(uint32_t)DOUBT_REMOVED;
     }
@@ -327,6 +346,7 @@ static void step_periodic(struct kvapp_node *node)
 {
     struct crash_record *record = node->quarantine.record;
     const uint64_t wall_ms = io_wall_ms(node->io);
+    node->quarantine.periodic_ms = shared_now_ms(&node->shared) + PERIOD_MS;
     const struct held_entry *held = &node->quarantine.held;
     if (held_entry_is_read(held) && has_crashed_in(node, held->index) &&
         held->index > record->finished_index) {
@@ -351,7 +371,6 @@ void quarantine_step(struct kvapp_node *node)
     }
     update_doubts(node);
     if (now_ms >= quarantine->periodic_ms) {
-        quarantine->periodic_ms = now_ms + PERIOD_MS;
         step_periodic(node);
     }
     if (quarantine_is_active(quarantine) || quarantine_is_held(quarantine) ||
@@ -360,4 +379,21 @@ void quarantine_step(struct kvapp_node *node)
         step_held(node);
         quarantine_send_reports(node);
     }
+}
+
+void quarantine_step_witness(struct kvapp_node *node)
+{
+    struct quarantine *quarantine = &node->quarantine;
+    if (has_diverged(node, storage_snapshot_newest(node->core.storage))) {
+        return;
+    }
+    update_own_doubt(node);
+    if (shared_now_ms(&node->shared) >= quarantine->periodic_ms) {
+        step_periodic(node);
+    }
+    decisions_compact(&quarantine->decisions, raft_base_index(node->core.raft));
+    if (node->core.role == RAFT_LEADER) {
+        quarantine_offer_snapshots(node);
+    }
+    quarantine_send_reports(node);
 }

@@ -58,6 +58,8 @@ void quarantine_done(struct kvapp_node *node);
 
 /* Runs once in each turn, before entries are proposed and applied. */
 void quarantine_step(struct kvapp_node *node);
+/* Runs instead on a witness, which is never held and decides nothing, but must report. */
+void quarantine_step_witness(struct kvapp_node *node);
 
 /* While this is false, quarantine_admits always returns true. */
 static inline bool quarantine_is_active(const struct quarantine *quarantine)
@@ -145,6 +147,8 @@ void quarantine_send_warning(const struct kvapp_node *node, const struct suspect
 int quarantine_received(struct kvapp_node *node, uint64_t from, struct slice payload);
 /* Leader: offers a snapshot to members that are held at an entry which this server has applied. */
 void quarantine_offer_snapshots(struct kvapp_node *node);
+/* Whether this server's newest snapshot would take a member past its held entry. */
+bool quarantine_has_snapshot_for(const struct kvapp_node *node, uint64_t id);
 /* Whether a snapshot up to `index` would take this server past its held entry. */
 bool quarantine_wants_snapshot(const struct kvapp_node *node, uint64_t index);
 

@@ -45,23 +45,31 @@ struct testimony voiding_testimony(const struct kvapp_node *node, uint64_t index
     return testimony;
 }
 
-/* Whether a majority of the voters is held at the entry, or with `counts_absent` may be. */
+/* Whether a majority of the data voters is held at the entry, or with `counts_absent` may be. Each
+ * witness lets the cluster run without one data voter, which then does not count. */
 static bool is_majority_held(const struct kvapp_node *node, uint64_t index, bool counts_absent)
 {
     const struct raft_membership *members = newest_members(node);
     size_t voters = 0;
     size_t held = 0;
+    size_t absent = 0;
+    size_t witnesses = 0;
     for (size_t i = 0; i < members->count; i++) {
+        const struct raft_member *member = &members->members[i];
         struct quarantine_report report;
-        if (members->members[i].voter) {
+        const bool reports = quarantine_find_report(node, member->id, &report);
+        if (member->voter && member_is_witness(node, member->id)) {
+            witnesses += reports;
+        } else if (member->voter) {
             voters++;
+            absent += !reports;
             /* A server that is still replaying its log does not know yet. */
-            const bool knows = quarantine_find_report(node, members->members[i].id, &report) &&
-                               (report.held_index != 0 || report.applied_index + 1 >= index);
+            const bool knows =
+                reports && (report.held_index != 0 || report.applied_index + 1 >= index);
             held += knows ? report.held_index == index : counts_absent;
         }
     }
-    return 2 * held > voters;
+    return 2 * held > voters - (counts_absent ? 0 : least(absent, witnesses));
 }
 
 bool voiding_has_majority(const struct kvapp_node *node, uint64_t index)

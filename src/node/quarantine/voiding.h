@@ -14,15 +14,15 @@
 
 #include "node/quarantine/quarantine.h"
 
-/* What the witnesses of an entry report: all servers that were members at its index or later. The
+/* What is reported about an entry by all servers that were members at its index or later. The
  * fields that name a server have the id of one such server, or 0. */
 struct testimony {
-    uint64_t applied_by;  /* a witness whose current state contains the entry */
-    uint64_t finished_by; /* a witness that has applied the entry at some time */
+    uint64_t applied_by;  /* a server whose current state contains the entry */
+    uint64_t finished_by; /* a server that has applied the entry at some time */
     uint64_t absent;
-    uint64_t doubtful;   /* a witness that has DOUBT_OWN */
-    bool covers_removed; /* A witness proves that no removed server has applied the entry. */
-    bool all_obey;       /* Every witness that reports obeys the HOLD. */
+    uint64_t doubtful;   /* a server that has DOUBT_OWN */
+    bool covers_removed; /* A server proves that no removed server has applied the entry. */
+    bool all_obey;       /* Every server that reports obeys the HOLD. */
 };
 
 /* `hold_index` is that of the HOLD, or 0. */
@@ -36,7 +36,7 @@ static inline bool testimony_is_proof(const struct testimony *testimony)
            testimony->covers_removed;
 }
 
-/* Whether a majority of the voters is held at the entry, and no member's state contains it. */
+/* Whether a majority of the data voters is held at the entry, and no member's state contains it. */
 bool voiding_has_majority(const struct kvapp_node *node, uint64_t index);
 
 /* Whether the held entry has been read, and has a command that is not void already. */

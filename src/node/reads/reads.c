@@ -396,6 +396,7 @@ static void note_fresh(struct kvapp_node *node, const struct read_batch *batch)
     }
     if (reads->fresh_ms == UINT64_MAX || reads->fresh_ms < batch->asked_ms) {
         reads->fresh_ms = batch->asked_ms;
+        reads->fresh_index = batch->index;
     }
 }
 

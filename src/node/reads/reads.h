@@ -66,6 +66,7 @@ struct reads {
 
     /* when the applied state was last known to be current; UINT64_MAX: not known */
     uint64_t fresh_ms;
+    uint64_t fresh_index; /* the read index that showed it */
     uint64_t refresh_ms;
     bool stale_served; /* A stale read was answered since the last empty batch (reads.c). */
 

@@ -90,6 +90,7 @@ enum frame_type {
     /* Between servers: protocol/peer/peer.h. */
     FRAME_COPY_REQUEST = 54,
     FRAME_COPY_RESPONSE = 55,
+    FRAME_DISPUTE_NOTICE = 56, /* Between servers: protocol/peer/dispute.h. */
 };
 
 struct frame {
