@@ -13,6 +13,7 @@
 #include "node/node.h"
 
 #include "base/amounts.h"
+#include "base/mutation.h"
 #include "protocol/peer/membership.h"
 
 #include <inttypes.h>
@@ -62,10 +63,10 @@ static bool log_is_long(const struct kvapp_node *node)
  */
 static bool is_due(const struct kvapp_node *node)
 {
-    uint64_t applied = kv_applied_index(node->machine.kv);
+    uint64_t applied = node_progress(node);
     uint64_t newest = storage_snapshot_newest(node->core.storage);
     if (io_now_us(node->io) < node->snapshot.retry_us || kv_is_in_series(node->machine.kv) ||
-        !quarantine_allows_snapshot(node)) {
+        !quarantine_allows_snapshot(node) || node->dispute.is_open) {
         return false;
     }
     if (storage_snapshot_is_missing(node->core.storage)) {
@@ -145,7 +146,7 @@ void snapshot_renew(struct snapshot *snapshot)
  * log. */
 static bool members_are_known(const struct kvapp_node *node)
 {
-    return raft_membership_at(node->core.raft, kv_applied_index(node->machine.kv))->count > 0;
+    return raft_membership_at(node->core.raft, node_progress(node))->count > 0;
 }
 
 static void release(struct kvapp_node *node, enum snapshot_taking_state state)
@@ -221,7 +222,8 @@ static void begin(struct kvapp_node *node)
     snapshot->began_us = io_now_us(node->io);
     snapshot->taking.on_done = on_stored;
     snapshot->state = SNAPSHOT_WAITING;
-    snapshot->index = kv_snapshot_index(snapshot->frozen);
+    snapshot->index = MUTATION(witness_takes_snapshot) ? node_progress(node)
+                                                       : kv_snapshot_index(snapshot->frozen);
     struct buf membership = {0};
     membership_encode(raft_membership_at(node->core.raft, snapshot->index), &membership);
     const struct storage_snapshot_meta meta = {

@@ -10,7 +10,11 @@
  * is short or a file is damaged, the request is urgent, and the leader takes a snapshot for it.
  */
 #include "base/amounts.h"
+#include "base/mutation.h"
 #include "node/node.h"
+
+/* The log after the newest snapshot stays below this size, since its index takes memory. */
+static const uint64_t LOG_SIZE_MAX = 48ULL * 1024 * 1024 * 1024;
 
 /* ---- the witness ---- */
 
@@ -37,13 +41,14 @@ static struct copy_request next_request(const struct kvapp_node *node)
 {
     const struct storage *storage = node->core.storage;
     const uint64_t newest = storage_snapshot_newest(storage);
+    const uint64_t log_size = storage_log_size(storage, newest + 1);
     const bool is_damaged = newest > 0 && node->witness.scrub.damaged_index == newest;
-    if (is_damaged || node->snapshot.wanted > newest) {
+    if (is_damaged || node->snapshot.wanted > newest || log_size >= LOG_SIZE_MAX) {
         return (struct copy_request){.index = larger(node->snapshot.wanted, newest + 1),
                                      .is_urgent = true};
     }
-    const bool is_due = storage_log_size(storage, newest + 1) >=
-                        larger(node->options.snapshot_bytes, storage_snapshot_newest_size(storage));
+    const bool is_due =
+        log_size >= larger(node->options.snapshot_bytes, storage_snapshot_newest_size(storage));
     return (struct copy_request){.index = is_due ? newest + 1 : 0};
 }
 
@@ -63,7 +68,15 @@ void copies_step(struct kvapp_node *node)
     struct snapshot_copies *copies = &node->witness.copies;
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (node->shared.callbacks->is_receiving_snapshot(node)) {
+        await_copy(node); /* The transfer may break, and resume. */
         return;
+    }
+    if (copies->leader.state_size == 0) {
+        copies->leader.state_size = storage_snapshot_newest_size(node->core.storage);
+    }
+    if (MUTATION(witness_takes_snapshot)) {
+        snapshot_compact(node);
+        snapshot_take(node);
     }
     compact_after_copy(node);
     ask_if_space_is_short(node);
@@ -76,6 +89,8 @@ void copies_step(struct kvapp_node *node)
         copy_request_encode(&request, send_buffer_begin(out));
         send_buffer_end(out);
         copies->request_ms = now_ms + node->config.timing.heartbeat_ms;
+    } else if (node->small_disk.needs_snapshot) {
+        await_copy(node); /* The next leader's entries arrive before its response. */
     }
 }
 
