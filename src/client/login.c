@@ -74,8 +74,11 @@ int login_received(struct endpoint *endpoint, const struct client_response *resp
     /* Without a login, the answers to requests say best what is missing. */
     if (status == 0 || (status == KV_ERR_LOGIN && !has_user)) {
         endpoint->is_logging_in = false;
-        text_copy(endpoint->client->user_name, sizeof endpoint->client->user_name,
-                  status == 0 ? response->reply.data : slice_of(NULL, 0));
+        /* A server that cannot check the login, such as a witness, replies with an empty name. */
+        if (status != 0 || response->reply.data.size > 0) {
+            text_copy(endpoint->client->user_name, sizeof endpoint->client->user_name,
+                      status == 0 ? response->reply.data : slice_of(NULL, 0));
+        }
     } else if (response->request_id == LOGIN_ID) {
         refused(endpoint, status, response->error);
     } else {

@@ -298,15 +298,17 @@ static int on_stale_response(struct endpoint *endpoint, struct slice payload)
     return 0;
 }
 
-static struct route_decision follow_redirect(struct endpoint *endpoint,
+static struct route_decision follow_redirect(struct endpoint *endpoint, enum route_kind route,
                                              const struct leader_redirect *redirect)
 {
     struct kvapp_client *client = endpoint->client;
     char address[ADDRESS_SIZE_MAX];
     text_copy(address, sizeof address, redirect->address);
     struct endpoint *leader = endpoint_at(client, address, redirect->leader_id);
-    if (leader == NULL) {
-        return route_no_leader(&client->routes[ROUTE_LEADER]);
+    /* A read for any server tries the next one, which is the leader if only a witness was listed.
+     */
+    if (leader == NULL || route == ROUTE_ANY) {
+        return route_no_leader(&client->routes[route]);
     }
     leader->id = redirect->leader_id;
     client->named_leader = leader;
@@ -338,8 +340,8 @@ static int on_redirect(struct endpoint *endpoint, struct slice payload)
     } else {
         endpoint_note_problem(endpoint, "reports that there is no leader", slice_of(NULL, 0));
     }
-    if (redirect.has_leader && route == ROUTE_LEADER) {
-        client_apply_decision(client, route, follow_redirect(endpoint, &redirect));
+    if (redirect.has_leader) {
+        client_apply_decision(client, route, follow_redirect(endpoint, route, &redirect));
     } else {
         client_apply_decision(client, route, route_no_leader(&client->routes[route]));
     }

@@ -42,6 +42,8 @@ struct protocol {
     const char *preface;
     bool has_probes;  /* It serves health probes on spare connections (spare.h). */
     bool reads_ahead; /* Its clients may send everything before they read (read_ahead.h). */
+    /* A witness has no users, so it turns away the clients of all other protocols. */
+    bool runs_on_witness;
     const char *too_many_error; /* for a client beyond --clients-max; NULL: it gets no reply */
     /* Whether the connection is exempt from --tls require. NULL: none is. */
     bool (*takes_plaintext)(const struct client_connection *connection);
@@ -54,6 +56,10 @@ struct protocol {
     int (*take)(struct client_connection *connection, struct slice bytes);
     /* Tells a client why it is not served here, and ends the connection. */
     void (*refuse)(struct client_connection *connection, const char *sentence);
+    /* As `refuse`, but with an error that makes the client try another server. `bytes` are the
+     * first that it sent. NULL: the connection is closed without a reply. */
+    void (*turn_away)(struct client_connection *connection, struct slice bytes,
+                      const char *sentence);
     /* Sends the result of a request. */
     void (*reply)(struct client_connection *connection, const struct request *request,
                   const struct result *result);

@@ -18,7 +18,7 @@ static void put_instance(struct front *front, const struct member_address *membe
                    is_reachable ? "" : ",disconnected");
     char id[MEMBER_ID_SIZE];
     members_redis_id(front, member->id, id);
-    const uint64_t others = view_members(front->node).count - 1;
+    struct member_address replicas[MEMBERS_MAX];
     resp_map(writer, 8);
     resp_field_string(writer, "name", name);
     resp_field_string(writer, "ip", member->host);
@@ -28,9 +28,10 @@ static void put_instance(struct front *front, const struct member_address *membe
     resp_field_string(writer, "flags", flags);
     resp_field_string(writer, "link-pending-commands", "0");
     resp_bulk_string(writer, "num-slaves");
-    put_number_string(writer, others);
+    put_number_string(writer, members_list(front, member->id, replicas));
+    /* Libraries take this for the size of the group that elects, so witnesses count. */
     resp_bulk_string(writer, "num-other-sentinels");
-    put_number_string(writer, others);
+    put_number_string(writer, view_members(front->node).count - 1);
 }
 
 /* The client will hear of a new leader by this name. */

@@ -364,6 +364,26 @@ static void refuse(struct client_connection *connection, const char *sentence)
     connection_end(connection);
 }
 
+/* Most libraries treat LOADING as a connection error. But redis-rb 4 tries the next Sentinel only
+ * if it gets no reply. Unlike redis-cli, it sends AUTH in lowercase. */
+static void turn_away(struct client_connection *connection, struct slice bytes,
+                      const char *sentence)
+{
+    struct resp_request request;
+    size_t size;
+    redis_of(connection)->decoder.is_stranger = true;
+    const bool may_seek_sentinel =
+        resp_decode(&redis_of(connection)->decoder, bytes, &request, &size) == 0 &&
+        request.count > 0 &&
+        (argument_is(&request, 0, "sentinel") ||
+         slice_equal(request.arguments[0], slice_of_string("auth")));
+    if (!may_seek_sentinel) {
+        buf_print(send_buffer_begin(&connection->out), "-LOADING %s\r\n", sentence);
+        connection_reply_end(connection);
+    }
+    connection_end(connection);
+}
+
 /* While earlier requests are executed, a connection receives only RECEIVED_MAX bytes; a client that
  * has to log in only what an idle connection may keep. */
 static bool takes_more(const struct client_connection *connection)
@@ -434,6 +454,7 @@ const struct protocol redis_protocol = {
     .close = close_state,
     .take = take,
     .refuse = refuse,
+    .turn_away = turn_away,
     .reply = on_result,
     .sent = redis_mark_ready,
     .user_changed = login_redis_renew,

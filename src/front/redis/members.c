@@ -60,7 +60,8 @@ size_t members_list(const struct front *front, uint64_t excluded,
     size_t count = 0;
     for (size_t i = 0; i < members.count; i++) {
         uint64_t id = members.at[i].id;
-        if (id != excluded && members_find(front, id, &ret_members[count])) {
+        if (id != excluded && !members.at[i].is_witness &&
+            members_find(front, id, &ret_members[count])) {
             count++;
         }
     }

@@ -1,6 +1,6 @@
 /*
  * The members as Redis clients see them: the leader is the primary, the others are its replicas.
- * Each has the address at which it serves clients.
+ * Each has the address at which it serves clients. Witnesses serve none, and are never listed.
  */
 #ifndef FRONT_REDIS_MEMBERS_H
 #define FRONT_REDIS_MEMBERS_H

@@ -34,7 +34,9 @@ struct accounts *login_accounts(const struct client_connection *connection)
 
 bool login_is_missing(const struct client_connection *connection)
 {
-    return !connection->has_logged_in && !user_is_open(connection->account->user);
+    /* A witness's empty state has an open `default` user, whatever the cluster's users are. */
+    return connection->front->config->is_witness ||
+           (!connection->has_logged_in && !user_is_open(connection->account->user));
 }
 
 bool login_knows_users(const struct client_connection *connection)
@@ -304,6 +306,7 @@ void login_init(struct front *front, const struct redis_index *index)
     users->index = index;
     accounts_init(&users->accounts, index);
     caller_init(&users->discovery.caller, front->node, on_discovered);
+    users->discovery.caller.is_maintenance = true;
     caller_init(&users->discovery.leader_caller, front->node, on_leader_users);
 }
 

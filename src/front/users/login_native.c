@@ -3,6 +3,7 @@
  * as the equivalent Redis command, so one set of ACL rules applies to both.
  */
 #include "front/users/login_native.h"
+#include "base/mutation.h"
 #include "command/command_iterator.h"
 #include "front/front.h"
 #include "front/users/login.h"
@@ -249,6 +250,17 @@ static bool is_harmless(const struct front *front, const struct frame *frame)
              (admin.verb == ADMIN_VOID && view_of(front->node).is_held)));
 }
 
+/* A witness cannot check permissions, so it only reports its own status and health. */
+static bool is_for_witness(const struct frame *frame)
+{
+    struct admin_request admin;
+    return frame->type == FRAME_STATUS_REQUEST ||
+           (frame->type == FRAME_ADMIN_REQUEST &&
+            admin_request_decode(frame->payload, &admin) == 0 && admin.verb == ADMIN_HEALTH) ||
+           ((frame->type == FRAME_READ_REQUEST || frame->type == FRAME_CLIENT_REQUEST) &&
+            MUTATION(witness_serves_reads));
+}
+
 static bool needs_newer_users(const struct client_connection *connection, const struct frame *frame)
 {
     const struct front *front = connection->front;
@@ -275,13 +287,17 @@ int login_check_frame(struct client_connection *connection, const struct frame *
     if (frame->type == FRAME_LOGIN_REQUEST) {
         return 0;
     }
+    *ret_refusal = (struct login_refusal){.request_id = reader_u64(&payload)}; /* It comes first. */
+    if (front->config->is_witness) {
+        ret_refusal->status = is_for_witness(frame) ? 0 : KV_ERR_NOT_LEADER;
+        return ret_refusal->status;
+    }
     connection->login_due_ms = 0;
     const bool is_uncertain = needs_newer_users(connection, frame);
     if (view_freshness(front->node).delays_status || (is_uncertain && login_awaits_users(front))) {
         retry_soon(connection);
         return FRAME_READER_RETRY;
     }
-    *ret_refusal = (struct login_refusal){.request_id = reader_u64(&payload)}; /* It comes first. */
     if (is_uncertain) {
         ret_refusal->status = KV_ERR_NO_LEADER; /* The client asks another server. */
         (void)snprintf(ret_refusal->sentence, sizeof ret_refusal->sentence, "%s",
@@ -307,7 +323,7 @@ bool login_may_run_info(const struct client_connection *connection)
     struct tried tried = {.connection = connection, .request = {.arguments = &info, .count = 1}};
     size_t place;
     tried.request.row = find_row(&tried, "info");
-    return check_request(&tried, &place) == USER_MAY;
+    return !connection->front->config->is_witness && check_request(&tried, &place) == USER_MAY;
 }
 
 bool login_has_old_rights(struct client_connection *connection, const struct request *request)
@@ -350,6 +366,11 @@ bool login_native(struct client_connection *connection, struct slice user, struc
     const uint64_t now_ms = front_now_ms(connection->front);
     const bool is_delay_over = connection->login_due_ms != 0 && now_ms >= connection->login_due_ms;
     const bool only_asks = user.size == 0;
+    if (connection->front->config->is_witness) {
+        /* The empty name grants nothing. Native clients cannot follow a redirect of a login. */
+        *ret_name = connection->port->is_http ? NULL : "";
+        return true;
+    }
     if (!login_knows_users(connection) && !connection->port->is_http) {
         return log_in_early(connection, user, password, ret_name);
     }

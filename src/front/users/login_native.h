@@ -9,7 +9,7 @@ struct frame;
 /* The reply to a frame that the user of the connection may not send. */
 struct login_refusal {
     uint64_t request_id;
-    int status; /* KV_ERR_LOGIN or KV_ERR_FORBIDDEN */
+    int status; /* KV_ERR_LOGIN, KV_ERR_FORBIDDEN, KV_ERR_NO_LEADER or KV_ERR_NOT_LEADER */
     char sentence[256];
 };
 

@@ -63,7 +63,7 @@ static void put_member(const struct etcd_call *call, const struct member_view *m
     buf_print(out, "http%s://%s", front->tls->mode == KVAPP_TLS_REQUIRE ? "s" : "",
               member->address);
     protobuf_end(out, url);
-    if (has_started) {
+    if (has_started && !member->is_witness) {
         client_urls_put(call, member, MEMBER_CLIENT_URLS, out);
     }
     protobuf_put_number(out, MEMBER_IS_LEARNER, member->is_learner);

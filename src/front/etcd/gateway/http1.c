@@ -138,7 +138,8 @@ static void reset(struct gateway *gateway)
 static void refuse_with(struct gateway *gateway, int status, const char *sentence)
 {
     http_server_abandon(&gateway->server);
-    response_error(&gateway->exchange.response, status, CALL_INVALID_ARGUMENT, sentence);
+    response_error(&gateway->exchange.response, status,
+                   status == 503 ? CALL_UNAVAILABLE : CALL_INVALID_ARGUMENT, sentence);
     linger(gateway);
 }
 
@@ -295,6 +296,13 @@ static void refuse(struct client_connection *connection, const char *sentence)
     refuse_with(gateway_of(connection), 400, sentence);
 }
 
+static void turn_away(struct client_connection *connection, struct slice bytes,
+                      const char *sentence)
+{
+    (void)bytes;
+    refuse_with(gateway_of(connection), 503, sentence);
+}
+
 static bool takes_more(const struct client_connection *connection)
 {
     return gateway_of(connection)->server.unread.size < UNREAD_MAX;
@@ -351,6 +359,7 @@ const struct protocol gateway_protocol = {
     .close = close_state,
     .take = take,
     .refuse = refuse,
+    .turn_away = turn_away,
     .reply = etcd_take_answer,
     .flush = flush,
     .lost = lost,

@@ -306,6 +306,9 @@ const struct protocol http2_protocol = {
     .close = close_state,
     .take = take,
     .refuse = refuse,
+    /* After the server's SETTINGS, gRPC would balance calls to this connection, and etcd's clients
+     * do not retry a write that fails. Without them, it treats the server as unavailable. */
+    .turn_away = NULL,
     .reply = etcd_take_answer,
     .flush = flush,
     .lost = lost,

@@ -7,6 +7,9 @@
  *     then           sends a version ─► a quorum replies ─► responds to the requests up to it
  *
  * A server ignores a set from any term but its own, so a deposed leader reaches no quorum.
+ *
+ * A witness keeps its copy like any follower, and counts for both quorums. As leader it neither
+ * renews nor ends a lease, so its successor gathers as if that term had not existed.
  */
 #include "base/amounts.h"
 #include "base/mutation.h"

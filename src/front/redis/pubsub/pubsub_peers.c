@@ -8,7 +8,7 @@
  *     1 ──── PubsubProgress: my clients have it ───────────► 2
  *
  * When the connection from a server closes, its subscriptions are forgotten. The next connection
- * begins with all of them.
+ * begins with all of them. A witness has no clients, so it sends nothing and ignores what it gets.
  *
  * A large message shares the connection with Raft's messages, which must not wait for it. So it
  * stays in the peer's backlog and is sent in parts, WINDOW_PARTS ahead of the receiver's progress.
@@ -104,6 +104,16 @@ static void on_connected(struct front *front, uint64_t id)
         .first_version = subscriptions->version,
     };
     subscriptions_begin_changes(subscriptions, &peer->cursor);
+}
+
+/* The role is only known from the peer's own connection, which may come later than this server's.
+ * A peer that has confirmed anything is a data member. */
+static void drop_if_witness(struct front *front, const struct pubsub_peer *peer)
+{
+    if (peer->id != 0 && peer->known_version == 0 &&
+        view_of_member(front->node, peer->id).is_witness) {
+        on_disconnected(front, peer->id);
+    }
 }
 
 /* Sends one message with changes. Returns true if the server has been told everything. */
@@ -329,6 +339,10 @@ static int take_subscriptions(struct front *front, uint64_t from, struct slice p
         remote_server_init(&remote->server);
         list_init(&remote->link);
         list_push(&pubsub->remotes, &remote->link);
+        if (find_peer(pubsub, from) == NULL) {
+            on_connected(front,
+                         from); /* drop_if_witness may have seen the role before a restart. */
+        }
     }
     struct pubsub_remote *remote = find_remote(pubsub, from);
     if (remote == NULL) {
@@ -408,6 +422,9 @@ static int take_publication(struct front *front, uint64_t from, struct slice pay
 
 static int on_frame(struct front *front, uint64_t from, const struct frame *frame)
 {
+    if (front->config->is_witness) {
+        return 0;
+    }
     switch (frame->type) {
     case FRAME_SUBSCRIPTIONS:
         return take_subscriptions(front, from, frame->payload);
@@ -452,6 +469,7 @@ void pubsub_peers_step(struct front *front)
 {
     struct pubsub *pubsub = pubsub_of(front);
     for (size_t i = 0; i < pubsub->peer_count; i++) {
+        drop_if_witness(front, &pubsub->peers[i]);
         if (pubsub->peers[i].id != 0) {
             tell_peer(front, &pubsub->peers[i]);
             send_backlog(front, &pubsub->peers[i]);
