@@ -138,6 +138,17 @@ static void draw_join(struct server *server)
     (void)snprintf(server->join, sizeof server->join, "%s", server->address);
 }
 
+static void take_role(struct server *server)
+{
+    struct simulation *simulation = server->cluster->simulation;
+    if (server->is_witness != server->starts_as_witness) {
+        simulation_reached(simulation,
+                           server->is_witness ? REACHED_FROM_WITNESS : REACHED_TO_WITNESS);
+    }
+    server->is_witness = server->starts_as_witness;
+    simulation->result->has_witness = simulation->result->has_witness || server->is_witness;
+}
+
 void cluster_start(struct server *server)
 {
     struct cluster *cluster = server->cluster;
@@ -152,10 +163,12 @@ void cluster_start(struct server *server)
         sim_threads_start(server->io);
     }
     server->starts++;
+    take_role(server);
     struct kvapp_node_options options;
     kvapp_node_options_init(&options);
     options.node_id = server->number + 1;
     options.bind = server->address;
+    options.witness = server->is_witness;
     if (server->disk != NULL) {
         options.cluster = cluster->unmounted_list;
     } else if (server->joins) {
@@ -209,7 +222,7 @@ void cluster_start(struct server *server)
 
 static void check_storage(struct server *server)
 {
-    server->heard_leader = server->heard_leader || server->node->core.leader != 0;
+    server->heard_leader = server->heard_leader || kvapp_node_leader(server->node) != 0;
     if (server->node->core.storage != NULL) {
         if (!server->heard_leader && internals_log_was_quarantined(server->node->core.storage)) {
             simulation_fail(server->cluster->simulation, "repair",
@@ -442,7 +455,7 @@ bool cluster_turn(struct cluster *cluster, const struct sim_host *host)
 
 /* ---- the cluster ---- */
 
-struct server *cluster_leader(struct cluster *cluster)
+struct server *cluster_raft_leader(struct cluster *cluster)
 {
     struct server *leader = NULL;
     for (size_t i = 0; i < cluster->count; i++) {
@@ -454,6 +467,12 @@ struct server *cluster_leader(struct cluster *cluster)
         }
     }
     return leader;
+}
+
+struct server *cluster_leader(struct cluster *cluster)
+{
+    struct server *leader = cluster_raft_leader(cluster);
+    return leader != NULL && leader->is_witness ? NULL : leader;
 }
 
 static void look(struct sim_event *event)

@@ -51,6 +51,8 @@ struct server {
     bool old;     /* the server starts as the first release, as long as the cluster's feature level
                      allows that */
     bool was_new; /* the server has run the current version */
+    bool is_witness;        /* the role of its latest process */
+    bool starts_as_witness; /* the role of its next process */
     struct view view;
     struct view before_wipe; /* what the server had acknowledged before its disk was wiped */
     struct sim_image *disk;  /* the server's unmounted disk; NULL: the disk is mounted */
@@ -118,6 +120,8 @@ bool cluster_turn(struct cluster *cluster, const struct sim_host *host);
 
 /* Returns the leader with the highest term that serves clients, or NULL. */
 struct server *cluster_leader(struct cluster *cluster);
+/* Like cluster_leader, but may also return a witness. */
+struct server *cluster_raft_leader(struct cluster *cluster);
 uint64_t cluster_election_us(const struct cluster *cluster);
 
 #endif

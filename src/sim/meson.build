@@ -76,6 +76,8 @@ sim_lib = static_library(
     'uploads/job_client.c',
     'uploads/model_uploads.c',
     'uploads/upload_client.c',
+    'witness/checks.c',
+    'witness/roles.c',
     include_directories: inc,
     dependencies: [base, server, client, history, kv, storage, raft, protocol, redis, io_sim, nghttp2],
     override_options: cold_options,

@@ -11,7 +11,9 @@ static void draw_settings(struct cluster *cluster)
     static const uint32_t counts[] = {1, 3, 3, 3, 3, 3, 5, 5};
     uint64_t drawn = simulation_draw(simulation, 0, sizeof counts / sizeof counts[0] - 1);
     uint32_t wanted = simulation->options->servers;
-    cluster->count = wanted != 0 ? wanted : counts[drawn];
+    const uint32_t count =
+        simulation->options->has_witnesses && counts[drawn] == 1 ? 3 : counts[drawn];
+    cluster->count = wanted != 0 ? wanted : count;
     CHECK(cluster->count <= SERVERS_MAX);
     cluster->first_count = cluster->count;
     uint32_t heartbeat_ms = (uint32_t)simulation_draw(simulation, 5, 15) * 10;

@@ -173,6 +173,7 @@ void simulation_end(struct simulation *simulation)
     result->hash = sim_world_hash(simulation->world);
     result->time_us = sim_world_now(simulation->world);
     result->servers = (uint32_t)simulation->cluster->count;
+    result->first_voters = (uint32_t)simulation->cluster->first_count;
     result->faults = faults_drawn(simulation->faults);
     if (memory_faults_are_drawn(simulation->memory)) {
         result->faults |= 1u << FAULT_MEMORY;

@@ -36,7 +36,8 @@
     X(UPGRADE, "upgrade")       /* servers switch between the first release and this version */    \
     X(UNMOUNT, "unmount")       /* a majority starts without its disks */                          \
     X(MEMORY, "memory")         /* machines run out of memory */                                   \
-    X(CRASH, "crash")           /* an entry crashes some or all of the servers that apply it */
+    X(CRASH, "crash")           /* an entry crashes some or all of the servers that apply it */    \
+    X(ROLE, "role")             /* data members become witnesses, and the reverse */
 
 enum simulation_fault {
 #define SIMULATION_FAULT_ENUM(name, word) FAULT_##name,
@@ -177,7 +178,13 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(WAIT_REFUSED, "a client that cannot wait because memory is full")                            \
     X(WAIT_WRONG_TARGET, "a client that waits to move an element to a hash")                       \
     X(WAIT_STOPPED, "a server stopped while its clients wait")                                     \
-    X(WAIT_HUNG, "a server that hangs while its clients wait")
+    X(WAIT_HUNG, "a server that hangs while its clients wait")                                     \
+    X(WITNESS_HANDED_OVER, "a witness that handed over leadership")                                \
+    X(WITNESS_COPY, "a snapshot that a witness copied")                                            \
+    X(WITNESS_SENT, "a snapshot that a witness sent")                                              \
+    X(WITNESS_REFUSED, "a Redis client refused by a witness")                                      \
+    X(TO_WITNESS, "a data member restarted as a witness")                                          \
+    X(FROM_WITNESS, "a witness restarted as a data member")
 
 enum reached_branch {
 #define REACHED_ENUM(name, words) REACHED_##name,
@@ -205,6 +212,7 @@ struct simulation_options {
     uint32_t faults;      /* kinds that the seed may choose: a set of 1 << enum simulation_fault */
     bool beyond;          /* damage any number of disks; then the cluster need not recover */
     bool has_pressure;    /* force a pressure run (memory/pressure.h) for any seed */
+    bool has_witnesses;   /* some servers are witnesses (witness/roles.h) */
     uint64_t crash_point; /* add a power loss at this crash point; 0: none */
     /* Disables random requests and faults. The watcher triggers them instead. */
     bool calm;
@@ -223,6 +231,8 @@ struct simulation_result {
     uint64_t hash;         /* a hash of everything that happened */
     uint32_t faults;       /* the kinds of faults that the seed chose */
     uint32_t servers;
+    uint32_t first_voters;
+    bool has_witness; /* A server ran as one. */
     bool has_pressure;
     bool is_near_ceiling; /* A server came within 10% of its memory ceiling. */
     uint64_t injected[SIM_FAULT_COUNT];

@@ -22,7 +22,7 @@ from suite import ROOT
 
 LOGS = "build-nightly"
 # The shares of the budget, in addition to the time for their builds.
-SIMULATOR_SHARE = 0.05  # for the real limits, and again for tiny ones
+SIMULATOR_SHARE = 0.05  # for the real limits, and again for tiny ones and for witnesses
 FUZZ_SHARE = 0.1
 RACES_SHARE = 0.05
 SCALE_SHARE = 0.4  # at most; the step ends when it has run every command
@@ -70,6 +70,7 @@ def steps(budget_s: int, seed: int) -> dict[str, str]:
         "tests": "test --spread %d all" % seed,
         "simulator": "sim " + simulation,
         "simulator_tiny": "sim --tiny " + simulation,
+        "simulator_witnesses": "sim --witnesses " + simulation,
         "mutations": "mutations",
         "scale": "scale --budget %d" % share(SCALE_SHARE),
         "races": "races %d" % share(RACES_SHARE),

@@ -33,6 +33,7 @@ SLOW = ["ignore_sync_error", "keep_conflicting_log", "no_step_down", "stop_at_on
         "failover_forgets_renewals", "failover_restarts_leases", "renew_despite_expiry"]
 # Only pressure runs can catch these, and each of those takes seconds.
 NEED_PRESSURE = ["execute_writes_again", "freeze_whole_store", "unaccounted_lua"]
+NEED_WITNESSES = ["witness_takes_snapshot", "witness_keeps_leading", "witness_serves_reads"]
 # What an end-to-end case catches instead of the simulator.
 CAUGHT_BY = {
     "watch_misses_deletes": (
@@ -124,6 +125,8 @@ def hunt(name: str, number: int, seconds: int) -> Catch | None:
         return run_lesson(number, CAUGHT_BY_LESSON[name])
     if name in CAUGHT_BY:
         return run_case(number, *CAUGHT_BY[name])
+    if name in NEED_WITNESSES:
+        return simulate(number, seconds, ["--witnesses"])
     pressure = ["--pressure", "--nodes", "1"] if name in NEED_PRESSURE else []
     return simulate(number, seconds, pressure)
 

@@ -12,10 +12,13 @@ import sys
 import time
 
 FIXED_SEEDS = "1..8"         # under the sanitizers
+FIXED_WITNESS_SEEDS = "1..3"
 BRANCH_SEEDS = "1..600"      # in the release build
 HASH_SEEDS = (1, 2, 3)
 BEYOND_SEEDS = "1..200"
 PRESSURE_SEEDS = "1..6"
+WITNESS_SEEDS = "1..40"
+WITNESS_BRANCH_SEEDS = "1..200"
 CRASHED = (("2", "2", "none"), ("5", "3", "power"))
 FRESH_SECONDS = 5
 HUNG_SECONDS = 600           # for runs that never end; a busy machine may be very slow
@@ -48,6 +51,11 @@ def expect_well(binary, *words):
     return out
 
 
+def reached(out: str) -> dict[str, int]:
+    counts = re.findall(r"^ +(\d+)  (.*)$", out.split("\nreached\n")[1], re.MULTILINE)
+    return {words: int(count) for count, words in counts}
+
+
 def release():
     if not os.path.exists(OPTIONS.release):
         raise Skip("no release build")
@@ -57,6 +65,7 @@ def release():
 @case()
 def fixed_seeds_pass():
     expect_well(OPTIONS.kvapp, "--seeds", FIXED_SEEDS)
+    expect_well(OPTIONS.kvapp, "--seeds", FIXED_WITNESS_SEEDS, "--witnesses")
 
 
 @case()
@@ -87,11 +96,20 @@ def the_same_seed_is_the_same_run_on_every_build():
 
 @case(suite="nightly")
 def every_rare_branch_is_reached():
-    out = expect_well(release(), "--seeds", BRANCH_SEEDS)
-    counts = re.findall(r"^ +(\d+)  (.*)$", out.split("\nreached\n")[1], re.MULTILINE)
-    missed = [words for count, words in counts if count == "0" and "tiny limits" not in words]
+    counts = reached(expect_well(release(), "--seeds", BRANCH_SEEDS))
+    witnesses = reached(expect_well(release(), "--seeds", WITNESS_BRANCH_SEEDS, "--witnesses"))
+    counts |= {words: count for words, count in witnesses.items() if "witness" in words}
+    missed = [words for words, count in counts.items() if count == 0 and "tiny limits" not in words]
     if missed or len(counts) < 20:
         raise AssertionError("never reached: " + ", ".join(missed))
+
+
+@case(suite="full")
+def witnesses_hand_over_copy_snapshots_and_change_roles() -> None:
+    out = expect_well(release(), "--seeds", WITNESS_SEEDS, "--witnesses", "--jobs", "1")
+    summary = re.search(r"^witnesses .*", out, re.MULTILINE)
+    if summary is None or " 0 " in summary[0]:
+        raise AssertionError(out)
 
 
 @case(suite="full")
@@ -141,6 +159,7 @@ def a_trace_shows_elections_commits_and_requests():
 @case()
 def wrong_options_are_refused():
     for words in (("--seeds", "5"), ("--seeds", "9..3"), ("--nodes", "2"),
+                  ("--nodes", "1", "--witnesses"),
                   ("--faults", "rain"), ("--crash-points",), ("--seeds", "1..2", "--trace")):
         status, out, err = sim(OPTIONS.kvapp, *words)
         if status != 2 or out or not err.startswith("kvapp sim: "):

@@ -181,6 +181,16 @@ static void members_change_by_two_majorities(void **state)
                                        NULL});
 }
 
+static void a_witness_leads_only_to_hand_over(void **state)
+{
+    (void)state;
+    expect_story("witness", 16,
+                 (const char *const[]){"\"witness\":true", "is killed", "put key-01: OK",
+                                       "is killed", "a witness, leads term",
+                                       "transfers leadership to", "as its leader requested",
+                                       "put key-02: OK", NULL});
+}
+
 static void a_repeated_run_shows_the_same(void **state)
 {
     (void)state;
@@ -282,6 +292,7 @@ int main(void)
         cmocka_unit_test(a_server_that_was_away_gets_a_snapshot),
         cmocka_unit_test(a_server_with_a_damaged_disk_is_repaired),
         cmocka_unit_test(members_change_by_two_majorities),
+        cmocka_unit_test(a_witness_leads_only_to_hand_over),
         cmocka_unit_test(a_repeated_run_shows_the_same),
         cmocka_unit_test(what_was_seen_is_not_told_again),
         cmocka_unit_test(an_order_changes_the_course_of_a_scene),

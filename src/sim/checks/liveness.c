@@ -12,6 +12,7 @@
 #include "sim/faults/memory_faults.h"
 #include "sim/faults/operator.h"
 #include "sim/internals.h"
+#include "sim/witness/checks.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -46,6 +47,11 @@ static bool advance_until(struct simulation *simulation, bool (*done)(struct sim
         simulation_advance(simulation, next_us < until_us ? next_us : until_us);
     }
     return true;
+}
+
+static bool has_raft_leader(struct simulation *simulation)
+{
+    return cluster_raft_leader(simulation->cluster) != NULL;
 }
 
 static bool has_leader(struct simulation *simulation)
@@ -133,12 +139,14 @@ static bool is_settled(const struct cluster *cluster, const struct server *serve
                        const struct kvapp_node *leader)
 {
     const struct kvapp_node *node = server->node;
-    if (node == NULL || node->shared.state != NODE_SERVING ||
-        kvapp_node_applied_index(node) != kvapp_node_last_index(leader) ||
-        kvapp_node_digest(node) != kvapp_node_digest(leader)) {
+    if (node == NULL || node->shared.state != NODE_SERVING) {
         return false;
     }
-    return is_idle(cluster, node);
+    const bool has_caught_up =
+        server->is_witness ? witness_has_caught_up(node, leader)
+                           : kvapp_node_applied_index(node) == kvapp_node_last_index(leader) &&
+                                 kvapp_node_digest(node) == kvapp_node_digest(leader);
+    return has_caught_up && is_idle(cluster, node);
 }
 
 /* Whether a removed server can still learn that it was removed, from a member that it knows. */
@@ -258,7 +266,7 @@ static bool quorum_needs_no_transfer(struct simulation *simulation)
         }
     }
     /* A leader uses its newest membership, even if that is not committed yet. */
-    const struct server *leader = cluster_leader(simulation->cluster);
+    const struct server *leader = cluster_raft_leader(simulation->cluster);
     const struct raft_membership *members =
         leader != NULL ? &raft_membership(leader->node->core.raft)->membership
                        : simulation->reference_log->membership->membership;
@@ -351,6 +359,24 @@ static bool clients_get_replies(struct simulation *simulation, uint64_t limit_us
     return happens_in_time(simulation, all_answered, limit_us);
 }
 
+/* Reports a failure and returns false if none leads in time. */
+static bool data_member_leads(struct simulation *simulation, uint64_t limit_us)
+{
+    if (!happens_in_time(simulation, has_raft_leader, limit_us)) {
+        simulation_fail(simulation, "liveness",
+                        "no leader within %d election timeouts after the last fault",
+                        LEADER_ELECTIONS);
+        return false;
+    }
+    if (!happens_in_time(simulation, has_leader,
+                         limit_us + liveness_transfers_us(simulation->cluster))) {
+        simulation_fail(simulation, "liveness",
+                        "a witness has not handed over leadership after the last fault");
+        return false;
+    }
+    return true;
+}
+
 void liveness_check(struct simulation *simulation)
 {
     struct cluster *cluster = simulation->cluster;
@@ -364,10 +390,7 @@ void liveness_check(struct simulation *simulation)
     terms_max +=
         /* While disks are full, two candidates may start elections in turns. */
         2 * full_us / election_us + terms_with_slow_disks(cluster, election_us);
-    if (!happens_in_time(simulation, has_leader, LEADER_ELECTIONS * election_us + full_us)) {
-        simulation_fail(simulation, "liveness",
-                        "no leader within %d election timeouts after the last fault",
-                        LEADER_ELECTIONS);
+    if (!data_member_leads(simulation, LEADER_ELECTIONS * election_us + full_us)) {
         return;
     }
     /* A client gives up a dead connection after two request timeouts. */

@@ -71,23 +71,25 @@ uint32_t quorums_broken_disks(const struct cluster *cluster)
     return broken;
 }
 
-bool quorums_may_damage(const struct cluster *cluster, const struct server *victim)
+bool quorums_is_minority(const struct cluster *cluster, uint32_t servers)
 {
     const struct simulation *simulation = cluster->simulation;
-    if (simulation->options->beyond) {
-        return true;
-    }
-    uint32_t broken = quorums_broken_disks(cluster) | 1u << victim->number;
     /* While a change of the members has an unknown outcome, the next membership is unknown, too. */
     bool bears = !operator_has_unknown_outcome(simulation->operators) &&
-                 quorums_tolerates(simulation->reference_log->membership->membership, broken);
+                 quorums_tolerates(simulation->reference_log->membership->membership, servers);
     for (size_t i = 0; i < cluster->count; i++) {
         const struct server *server = &cluster->servers[i];
         const struct record *newest = quorums_newest_membership(simulation->reference_log, server);
         bears = bears && (server->retired || server->wiped || newest == NULL ||
-                          quorums_tolerates(newest->membership, broken));
+                          quorums_tolerates(newest->membership, servers));
     }
     return bears;
+}
+
+bool quorums_may_damage(const struct cluster *cluster, const struct server *victim)
+{
+    return cluster->simulation->options->beyond ||
+           quorums_is_minority(cluster, quorums_broken_disks(cluster) | 1u << victim->number);
 }
 
 static bool knows(const struct reference_log *log, const struct server *server, uint64_t id)

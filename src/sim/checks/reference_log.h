@@ -36,6 +36,7 @@ struct committed {
     uint64_t time_ms;         /* the cluster time after the entry */
     bool is_in_series;        /* The next entry may continue the series. */
     bool has_uploads;         /* The state after it holds an unfinished upload. */
+    bool has_snapshot;        /* A data member has begun a snapshot of that state. */
     struct model_reply reply; /* the correct reply */
     bool claimed;             /* a client got this entry's reply */
     bool is_void;             /* Its command is never executed. */

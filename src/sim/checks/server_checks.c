@@ -8,6 +8,7 @@
 #include "sim/cluster.h"
 #include "sim/internals.h"
 #include "sim/scenarios/crash_faults.h"
+#include "sim/witness/checks.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -182,6 +183,7 @@ static void check_log(struct simulation *simulation, struct server *server)
         if (record == NULL) {
             return;
         }
+        witness_check_entry(simulation, server, record);
         push(view, record);
     }
     view->durable = raft_durable_index(node->core.raft);
@@ -447,7 +449,7 @@ static void check_restart(struct simulation *simulation, const struct server *se
 {
     const struct view *view = &server->view;
     const struct kvapp_node *node = server->node;
-    const bool is_done = replay_is_done(&node->replay);
+    const bool is_done = !server->is_witness && replay_is_done(&node->replay);
     if (view->applied < view->applied_before && (is_done || node->reads.stale_served)) {
         simulation_fail(simulation, "restart",
                         "%s serves the state of entry %" PRIu64 ", but had applied entry %" PRIu64
@@ -504,6 +506,9 @@ static void count_transfer(struct simulation *simulation, struct server *server)
     if (raft_transfer_target(raft) != 0 && server->view.transfer_term != raft_term(raft)) {
         server->view.transfer_term = raft_term(raft);
         simulation_reached(simulation, REACHED_TRANSFERRED);
+        if (server->is_witness) {
+            simulation_reached(simulation, REACHED_WITNESS_HANDED_OVER);
+        }
     }
 }
 
@@ -531,6 +536,7 @@ void server_checks_after_turn(struct simulation *simulation, struct server *serv
     if (!simulation_failed(simulation)) {
         check_applied(simulation, server);
         check_restart(simulation, server);
+        witness_check_turn(simulation, server);
         catch_up_check(simulation, server);
         check_branches(simulation, server);
         count_transfer(simulation, server);

@@ -57,6 +57,7 @@ struct view {
     uint64_t led_term;      /* the last term in which the server was leader */
     uint64_t transfer_term; /* the last term in which it began to transfer the leadership */
     uint64_t base;          /* the last entry that compaction has removed */
+    uint64_t snapshot;      /* the last entry of its newest snapshot */
     uint64_t given_up;      /* how often the server compacted entries that a member still needed */
 };
 

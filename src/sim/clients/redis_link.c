@@ -45,6 +45,14 @@ static void close_now(struct redis_link *link)
     }
 }
 
+/* Whether the bytes begin with the error with which a witness refuses a client. Any other reply of
+ * a witness must pass the owner's checks. */
+static bool is_refusal(struct slice bytes)
+{
+    return bytes.data[0] == '-' &&
+           memmem(bytes.data, bytes.size, "witness", strlen("witness")) != NULL;
+}
+
 static void on_bytes(struct io_receive *receive, struct slice bytes, int64_t result)
 {
     struct redis_link *link = CONTAINER_OF(receive, struct redis_link, receive);
@@ -57,6 +65,13 @@ static void on_bytes(struct io_receive *receive, struct slice bytes, int64_t res
         return;
     }
     buf_append_slice(&link->in, bytes);
+    if (is_refusal(buf_slice(&link->in))) {
+        simulation_reached(link->simulation, REACHED_WITNESS_REFUSED);
+        link->moved[0] = '\0';
+        close_now(link);
+        lose(link);
+        return;
+    }
     buf_consume(&link->in, link->on_received(link, buf_slice(&link->in)));
 }
 
@@ -92,8 +107,8 @@ static void on_connected(struct io_connect *connect, struct io_stream *stream, i
     }
 }
 
-/* Chooses any server to connect to. After the faults have ended, chooses an intact member, or the
- * leader if followers do not forward writes. */
+/* Chooses any server to connect to. After the faults have ended, chooses an intact data member, or
+ * the leader if followers do not forward writes. */
 static struct server *draw_server(struct simulation *simulation)
 {
     struct cluster *cluster = simulation->cluster;
@@ -109,7 +124,7 @@ static struct server *draw_server(struct simulation *simulation)
     for (size_t i = 0; i < members->count; i++) {
         struct server *server =
             &cluster->servers[members->members[(drawn + i) % members->count].id - 1];
-        if (server_is_sound(server)) {
+        if (server_is_sound(server) && !server->starts_as_witness) {
             return server;
         }
     }
@@ -197,12 +212,12 @@ bool redis_link_use_parts(struct redis_link *link, const struct redis_reply *id,
     return redis != NULL;
 }
 
-/* Whether the process still runs to which the link is connected, as that of a member. */
+/* Whether the process still runs to which the link is connected, as that of a data member. */
 static bool has_server(const struct redis_link *link)
 {
     const struct server *server = link->server;
     return server->node != NULL && server->starts == link->server_start &&
-           server_is_sound(server) &&
+           server_is_sound(server) && !server->is_witness &&
            raft_find_member(link->simulation->reference_log->membership->membership,
                             server->number + 1) != NULL;
 }

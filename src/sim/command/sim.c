@@ -75,6 +75,7 @@ static const char *fill_plan(const struct options *options, struct sim_plan *pla
                     .duration_s = (uint32_t)options_number(options, OPTION_DURATION),
                     .beyond = options_number(options, OPTION_BEYOND) != 0,
                     .has_pressure = options_number(options, OPTION_PRESSURE) != 0,
+                    .has_witnesses = options_number(options, OPTION_WITNESSES) != 0,
                     .crash_point = options_number(options, OPTION_CRASH_POINT)},
         .crash_points = options_number(options, OPTION_CRASH_POINTS) != 0,
         .last = UINT64_MAX / 2,
@@ -82,6 +83,9 @@ static const char *fill_plan(const struct options *options, struct sim_plan *pla
     };
     if (plan->options.servers % 2 == 0 && plan->options.servers != 0) {
         return "--nodes must be 1, 3 or 5";
+    }
+    if (plan->options.has_witnesses && plan->options.servers == 1) {
+        return "--witnesses needs 3 or 5 servers";
     }
     if (!parse_faults(options->values[OPTION_FAULTS].text, &plan->options.faults)) {
         return "--faults must be all, none, or a list of faults; see kvapp sim --help";

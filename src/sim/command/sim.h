@@ -29,6 +29,8 @@ struct sim_totals {
     uint64_t seeds;
     uint64_t pressure_runs;
     uint64_t near_ceiling;
+    uint64_t witness_runs_of_three; /* by the number of initial voters */
+    uint64_t witness_runs_of_five;
     uint64_t virtual_us;
     double seconds;
 };

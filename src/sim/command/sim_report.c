@@ -19,6 +19,8 @@ void sim_add(struct sim_totals *totals, const struct simulation_result *result)
     totals->seeds++;
     totals->pressure_runs += result->has_pressure;
     totals->near_ceiling += result->is_near_ceiling;
+    totals->witness_runs_of_three += result->has_witness && result->first_voters == 3;
+    totals->witness_runs_of_five += result->has_witness && result->first_voters == 5;
     totals->virtual_us += result->time_us;
     sum->step += result->step;
     sum->elections += result->elections;
@@ -68,6 +70,13 @@ void sim_print_totals(const struct sim_totals *totals)
            sum->crashes);
     printf("memory       %" PRIu64 " pressure runs, %" PRIu64 " within 10%% of the ceiling\n",
            totals->pressure_runs, totals->near_ceiling);
+    if (totals->witness_runs_of_three + totals->witness_runs_of_five > 0) {
+        printf("witnesses    %" PRIu64 " runs with 3 voters, %" PRIu64 " with 5, %" PRIu64
+               " hand-overs, %" PRIu64 " copies, %" PRIu64 " role changes\n",
+               totals->witness_runs_of_three, totals->witness_runs_of_five,
+               sum->reached[REACHED_WITNESS_HANDED_OVER], sum->reached[REACHED_WITNESS_COPY],
+               sum->reached[REACHED_TO_WITNESS] + sum->reached[REACHED_FROM_WITNESS]);
+    }
     if (sum->undecided > 0) {
         printf("undecided    %" PRIu64 " key histories\n", sum->undecided);
     }
@@ -112,6 +121,7 @@ void sim_print_failure(const struct simulation_options *options,
     }
     printf("%s", options->beyond ? " --beyond" : "");
     printf("%s", options->has_pressure ? " --pressure" : "");
+    printf("%s", options->has_witnesses ? " --witnesses" : "");
     if (options->crash_point != 0) {
         printf(" --crash-point %" PRIu64, options->crash_point);
     }

@@ -146,7 +146,7 @@ static bool is_calm(const struct cluster *cluster, const struct server *leader, 
             continue;
         }
         if (node == NULL || !view_is_serving(node) || sim_host_is_paused(server->host) ||
-            view_leader(node) != leader->node->config.id || view_of(node).applied_index < index ||
+            view_leader(node) != leader->node->config.id || node_progress(node) < index ||
             node->disk_full.is_full) {
             return false;
         }

@@ -12,6 +12,7 @@
 #include "sim/faults/network_faults.h"
 #include "sim/faults/operator.h"
 #include "sim/scenarios/unmounted.h"
+#include "sim/witness/roles.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -27,6 +28,8 @@ enum {
     JUMP_MS_MAX = 3600 * 1000,
     RATE_PPM_MAX = 200 * 1000,
     CRASH_POINT_DOWN_US = SECOND_US / 5,
+    ROLE_PERCENT = 70,
+    WITNESS_UPGRADE_SEEDS = 9,
     ROT_SEGMENTS = 64,
     ROT_SNAPSHOT_BYTES = 4096,
     ROT_ENTRIES = 256, /* a shorter log is not damaged */
@@ -103,7 +106,7 @@ static void inject_crash(struct faults *faults, enum sim_crash crash)
     struct cluster *cluster = simulation->cluster;
     uint64_t down_us = simulation_draw_wide(simulation, 1000, 8 * SECOND_US);
     if (!simulation_chance(simulation, 15)) {
-        struct server *leader = cluster_leader(cluster);
+        struct server *leader = cluster_raft_leader(cluster);
         bool aimed = leader != NULL && simulation_chance(simulation, 50);
         cluster_crash(aimed ? leader : draw_server(faults), crash, down_us);
         return;
@@ -130,7 +133,7 @@ static void inject_crash_point(struct sim_event *event)
 static void inject_pause(struct faults *faults)
 {
     struct simulation *simulation = faults->simulation;
-    struct server *leader = cluster_leader(simulation->cluster);
+    struct server *leader = cluster_raft_leader(simulation->cluster);
     bool aimed = leader != NULL && simulation_chance(simulation, 50);
     struct server *server = aimed ? leader : draw_server(faults);
     if (server->node == NULL) {
@@ -422,6 +425,9 @@ static void inject_kind(struct faults *faults, enum simulation_fault kind)
     case FAULT_UPGRADE:
         inject_upgrade(faults);
         break;
+    case FAULT_ROLE:
+        roles_change(simulation->cluster);
+        break;
     case FAULT_UNMOUNT:
         if (unmounted_may_inject(faults->unmounted)) {
             end_all(faults);
@@ -471,6 +477,15 @@ static void draw_disk(struct simulation *simulation, struct server *server)
     sim_disk_set(server->host, &disk);
 }
 
+/* Old servers keep the cluster below the feature levels that migrations and witnesses need. A few
+ * runs get their first witness only after the upgrade. */
+static bool may_have_old_servers(const struct simulation *simulation)
+{
+    const struct simulation_options *options = simulation->options;
+    return clients_find(simulation, &migration_kind) == NULL &&
+           (!options->has_witnesses || options->seed % WITNESS_UPGRADE_SEEDS == 0);
+}
+
 struct faults *faults_new(struct simulation *simulation)
 {
     struct faults *faults = memory_new(1, sizeof *faults);
@@ -505,11 +520,13 @@ struct faults *faults_new(struct simulation *simulation)
         if (i == FAULT_MEMORY || i == FAULT_CRASH) {
             continue; /* memory_faults.c has its own random numbers. */
         }
-        bool on = simulation_chance(simulation, (uint32_t)percent);
+        if (i == FAULT_ROLE && !simulation->options->has_witnesses) {
+            continue;
+        }
+        bool on = simulation_chance(simulation, i == FAULT_ROLE ? ROLE_PERCENT : (uint32_t)percent);
         uint64_t interval_us = simulation_draw_wide(simulation, INTERVAL_US_MIN, INTERVAL_US_MAX);
         uint64_t first_us = FIRST_FAULT_US + simulation_draw(simulation, 0, interval_us);
-        /* Old servers would keep the cluster below the feature level that a migration needs. */
-        on = on && (i != FAULT_UPGRADE || clients_find(simulation, &migration_kind) == NULL);
+        on = on && (i != FAULT_UPGRADE || may_have_old_servers(simulation));
         if (on && (simulation->options->faults & 1u << i) != 0) {
             faults->drawn |= 1u << i;
             kind_of_fault->interval_us = interval_us;
@@ -518,6 +535,9 @@ struct faults *faults_new(struct simulation *simulation)
     }
     for (size_t i = 0; i < SERVERS_MAX && (faults->drawn & 1u << FAULT_UPGRADE) != 0; i++) {
         cluster->servers[i].old = simulation_chance(simulation, 60);
+    }
+    if (simulation->options->has_witnesses && (faults->drawn & 1u << FAULT_UPGRADE) == 0) {
+        roles_draw(cluster);
     }
     return faults;
 }

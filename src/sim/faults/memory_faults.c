@@ -246,8 +246,8 @@ static void wait_for_disks(struct memory_faults *faults)
     }
 }
 
-/* Returns a random running member. Returns NULL if a member of an older version runs, which does
- * not report its memory. */
+/* Returns a random running data member. Returns NULL if a member of an older version runs, which
+ * does not report its memory. */
 static const struct server *draw_member(struct memory_faults *faults)
 {
     const struct cluster *cluster = faults->simulation->cluster;
@@ -258,7 +258,7 @@ static const struct server *draw_member(struct memory_faults *faults)
     for (size_t i = 0; i < members->count; i++) {
         const uint64_t id = members->members[(drawn + i) % members->count].id;
         const struct server *server = &cluster->servers[id - 1];
-        if (!server_is_sound(server) || server->node == NULL) {
+        if (!server_is_sound(server) || server->node == NULL || server->is_witness) {
             continue;
         }
         if (server->node->level.understood < LEVEL_MEMORY) {

@@ -135,7 +135,7 @@ static void inject_partition(struct network_faults *faults)
     open_all(faults);
     size_t none = faults->server_count;
     size_t drawn = simulation_draw(simulation, 0, faults->server_count - 1);
-    const struct server *leader = cluster_leader(simulation->cluster);
+    const struct server *leader = cluster_raft_leader(simulation->cluster);
     size_t aimed = leader != NULL && simulation_chance(simulation, 50) ? leader->number : drawn;
     faults->flaps = 0;
     switch (simulation_draw(simulation, 0, 6)) {

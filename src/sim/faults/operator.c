@@ -11,6 +11,7 @@
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/internals.h"
+#include "sim/witness/roles.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -247,6 +248,7 @@ static void add(struct operators *operators, struct admin_request *request, bool
     if (server == NULL) {
         return;
     }
+    roles_draw_joiner(server);
     edit(request, kept ? EDIT_ADD_KEPT : EDIT_ADD_LEARNER, server->number + 1, server->address);
     cluster_start_later(server, simulation_draw(simulation, 0, LATER_US_MAX));
 }
@@ -347,8 +349,10 @@ static bool is_safe(struct operators *operators, const struct admin_request *req
         return false;
     }
     uint32_t broken = quorums_broken_disks(operators->simulation->cluster);
+    uint32_t witnesses = roles_witnesses(operators->simulation->cluster);
     if ((takes_away && operator_has_unknown_outcome(operators)) ||
-        !quorums_tolerates(&first, broken) || !quorums_tolerates(&plan.wanted, broken)) {
+        !quorums_tolerates(&first, broken) || !quorums_tolerates(&plan.wanted, broken) ||
+        !quorums_tolerates(&first, witnesses) || !quorums_tolerates(&plan.wanted, witnesses)) {
         return false;
     }
     operators->wanted = plan.wanted;

@@ -10,6 +10,7 @@
 
 enum {
     USUAL_ROOM = 64 * 1024 * 1024,
+    WITNESS_ROOM = 64 * 1024 * 1024,
     /* 128 MiB is the smallest container that the manual supports. Tiny requests need less. */
     PRESSED_ROOM_MIN = LIMIT(128, 56) * 1024 * 1024,
     PRESSED_ROOM_MAX = LIMIT(224, 72) * 1024 * 1024,
@@ -64,7 +65,9 @@ void ceiling_end_start(struct ceiling *ceiling, const struct server *server)
     struct process *process = &ceiling->processes[server->number];
     heap_ledger_charge(ceiling->ledger, NULL);
     process->startup = process->count.bytes;
-    process->count.ceiling = process->startup + ceiling->room;
+    process->count.ceiling =
+        process->startup +
+        (server->is_witness ? least(ceiling->room, WITNESS_ROOM) : ceiling->room);
     if (ceiling->simulation->options->has_pressure) {
         const struct io_memory memory = {
             .limit_count = 1,
@@ -118,7 +121,7 @@ uint64_t ceiling_least_free(const struct ceiling *ceiling)
     uint64_t left = ceiling->room;
     for (size_t i = 0; i < cluster->count; i++) {
         const struct process *process = &ceiling->processes[i];
-        if (cluster->servers[i].node != NULL) {
+        if (cluster->servers[i].node != NULL && !cluster->servers[i].is_witness) {
             left = least(left, minus(process->count.ceiling, process->count.bytes));
         }
     }

@@ -19,7 +19,7 @@ enum {
     LARGE_REPLY_BYTES = LIMIT(64 * 1024, 1024),
     TRAFFIC_ROOMS = 2,
     FAULTS = 1u << FAULT_KILL | 1u << FAULT_STOP | 1u << FAULT_PAUSE | 1u << FAULT_PARTITION |
-             1u << FAULT_RESET | 1u << FAULT_SLOW | 1u << FAULT_TRANSFER,
+             1u << FAULT_RESET | 1u << FAULT_SLOW | 1u << FAULT_TRANSFER | 1u << FAULT_ROLE,
 };
 
 void pressure_choose(struct simulation_options *options)

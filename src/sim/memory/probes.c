@@ -54,7 +54,7 @@ static bool is_settled(struct pressure *pressure)
     for (size_t i = 0; i < simulation->cluster->count && is_settled; i++) {
         const struct kvapp_node *node = simulation->cluster->servers[i].node;
         is_settled = node != NULL && node->shared.state == NODE_SERVING &&
-                     kvapp_node_applied_index(node) == kvapp_node_last_index(leader->node) &&
+                     node_progress(node) == kvapp_node_last_index(leader->node) &&
                      uploads_memory(kv_map(simulation->reference_log->reference)) == 0;
     }
     for (size_t i = 0; i < PRESSURE_CLIENTS; i++) {

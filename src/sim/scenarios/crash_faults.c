@@ -36,7 +36,7 @@ struct crash_faults {
     bool is_open;     /* The entry is neither applied nor voided yet. */
     uint64_t help_us; /* when the bug is fixed, or with ALL_SERVERS an operator steps in */
     bool is_forced;
-    bool hides_witness;  /* The first server that applies the entry is killed, and stays away. */
+    bool hides_applier;  /* The first server that applies the entry is killed, and stays away. */
     bool ends_with_hold; /* It is fixed when the leader logs a HOLD, so that both race. */
     bool has_struck;     /* in the present turn */
 };
@@ -89,7 +89,7 @@ static void plant(struct crash_faults *faults, const struct server *server)
         is_everywhere ? ALL_SERVERS : (uint32_t)prng_between(&faults->chance, 1, ALL_SERVERS - 1);
     faults->is_open = true;
     faults->is_forced = false;
-    faults->hides_witness = prng_chance(&faults->chance, 1, 2);
+    faults->hides_applier = prng_chance(&faults->chance, 1, 2);
     faults->ends_with_hold = prng_chance(&faults->chance, 1, 3);
     faults->help_us = now_us(faults) +
                       prng_between(&faults->chance, 1,
@@ -181,10 +181,10 @@ bool crash_faults_after_turn(struct crash_faults *faults, struct server *server)
 {
     const bool has_struck = faults->has_struck;
     faults->has_struck = false;
-    if (faults->hides_witness && faults->victims != 0 && !faults->simulation->healed &&
+    if (faults->hides_applier && faults->victims != 0 && !faults->simulation->healed &&
         !faults->simulation->quiet && server->disk == NULL &&
         server->view.applied >= faults->index) {
-        faults->hides_witness = false;
+        faults->hides_applier = false;
         cluster_crash(server, SIM_CRASH_KILL, prng_between(&faults->chance, 1, AWAY_US_MAX));
         return true;
     }

@@ -4,6 +4,7 @@
  *     "state": "up", "starting", "paused", "down" or "removed"
  *     "role", "term", "vote", "leader"      0: no vote, no leader
  *     "voter"                               false: a learner, or not a member
+ *     "witness"                             true: it runs with --witness
  *     "timeout"                             when its election timer expires; 0: not running
  *     "timeout_max"                         the longest time that this timer can run
  *     "commit", "base"                      entries up to `base` are only in a snapshot
@@ -43,6 +44,7 @@ struct facts {
     uint64_t vote;
     uint64_t leader;
     bool is_voter;
+    bool is_witness;
     uint64_t timeout_ms; /* by the server's own clock; 0: no election timer runs */
     uint64_t commit;
     uint64_t durable;
@@ -246,6 +248,7 @@ static struct facts look(const struct server *server)
     const bool waits = is_voter && raft_role(node->core.raft) != RAFT_LEADER;
     return (struct facts){
         .is_voter = is_voter,
+        .is_witness = server->is_witness,
         /* The election timer is the only one of a server that does not lead. */
         .timeout_ms = waits ? node->core.wake_ms : 0,
         .state = state_of(server),
@@ -264,7 +267,7 @@ static bool is_the_same(const struct facts *a, const struct facts *b)
     return a->state == b->state && a->role == b->role && a->leader == b->leader &&
            a->term == b->term && a->vote == b->vote && a->commit == b->commit &&
            a->durable == b->durable && a->is_voter == b->is_voter &&
-           a->timeout_ms == b->timeout_ms && a->base == b->base;
+           a->timeout_ms == b->timeout_ms && a->base == b->base && a->is_witness == b->is_witness;
 }
 
 /* Returns the simulated time at which the clock of a server shows `ms`; 0 for 0. */
@@ -298,6 +301,7 @@ static void report_server(struct report *report, const struct server *server)
     json_put_number(out, "vote", now.vote);
     json_put_number(out, "leader", now.leader);
     json_put_bool(out, "voter", now.is_voter);
+    json_put_bool(out, "witness", now.is_witness);
     json_put_number(out, "timeout", world_time_us(report, server, now.timeout_ms));
     json_put_number(out, "timeout_max", (uint64_t)server->cluster->timing.election_max_ms * 1000);
     json_put_number(out, "commit", now.commit);

@@ -144,6 +144,7 @@ void watch_run(const struct watch_recipe *recipe, struct watch_audience *audienc
         options.faults = 0;
         options.seed = recipe->scene->seed;
         options.servers = recipe->scene->servers;
+        options.has_witnesses = recipe->scene->has_witness;
         run_scene(&run, &options, &result);
     } else {
         simulation_run(&options, &result);

@@ -11,13 +11,15 @@ enum { END_US = 3 * 1000 * 1000, TEXT_SIZE = 700 };
 /* ---- the servers and their parts ---- */
 
 /* The first leader is the first part, and the other servers follow it in the order of their
- * numbers. */
+ * numbers. A witness comes last. */
 static void cast_parts(struct scene_player *player, const struct cluster *cluster, uint32_t leader)
 {
     size_t part = 0;
     player->parts[part++] = leader;
     for (uint32_t id = 1; id <= cluster->first_count; id++) {
-        if (id != leader) {
+        if (cluster->servers[id - 1].is_witness) {
+            player->parts[cluster->first_count - 1] = id;
+        } else if (id != leader) {
             player->parts[part++] = id;
         }
     }
@@ -54,11 +56,11 @@ static void say(const struct scene_player *player, struct report *report, const 
 /* ---- conditions ---- */
 
 /* Returns the server that leads the highest term, which is later than that of the last step, or
- * NULL. With `commits`, it must have committed an entry of its term. */
+ * NULL. With `commits`, it must be a data member and have committed an entry of its term. */
 static struct server *new_leader(const struct scene_player *player, struct cluster *cluster,
                                  bool commits)
 {
-    struct server *leader = cluster_leader(cluster);
+    struct server *leader = commits ? cluster_leader(cluster) : cluster_raft_leader(cluster);
     if (leader == NULL || leader->view.term <= player->leader_term) {
         return NULL;
     }

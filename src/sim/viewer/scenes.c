@@ -172,6 +172,26 @@ static const struct scene_step members[] = {
           "transfers leadership and leaves."),
 };
 
+static const struct scene_step witness[] = {
+    BEGIN("Three servers start: two data members and a witness."),
+    SAY(SCENE_LEADS, 200,
+        "{1} is the leader. {3} is the witness: it votes and stores the log, but never loads the "
+        "data or serves clients."),
+    ORDER(600, WATCH_KILL, SCENE_SECOND, 0, "{2} crashes, and the client writes a key."),
+    ORDER(200, WATCH_WRITE, 0, 0, NULL),
+    SAY(SCENE_COMMITTED, 0,
+        "The leader and the witness are a majority, so the write is committed. It is on two disks, "
+        "as always."),
+    ORDER(600, WATCH_KILL, SCENE_FIRST, 0,
+          "{1} crashes, and {2} is back. It lacks the write, so the witness will not vote for it."),
+    ORDER(0, WATCH_START, SCENE_SECOND, 0, NULL),
+    SAY(SCENE_ELECTED, 0,
+        "The witness wins, but accepts no requests. It sends {2} the missing entries, and then "
+        "hands over leadership (TimeoutNow)."),
+    SAY(SCENE_LEADS, 100, "{2} leads with every committed entry, and the client can write again."),
+    ORDER(0, WATCH_WRITE, 0, 0, NULL),
+};
+
 static const struct scene_step free_play[] = {
     SAY(SCENE_AFTER, 0,
         "Five servers start. Click a server to kill it or cut its links, or click the client to "
@@ -194,6 +214,8 @@ static const struct scene scenes[] = {
     {"damage", "A corrupt disk", "What if a disk loses data?", 1, 3, STEPS(damage)},
     {"members", "Membership changes", "How are servers added and removed without downtime?", 1, 3,
      STEPS(members)},
+    {"witness", "A witness", "What if only the witness has the latest write?", 1, 3, STEPS(witness),
+     .has_witness = true},
     {"five", "Five servers", "What happens if ...? Click a server.", 1, 5, STEPS(free_play)},
 };
 

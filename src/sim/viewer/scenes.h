@@ -52,6 +52,7 @@ struct scene {
     uint32_t servers;
     const struct scene_step *steps;
     size_t step_count;
+    bool has_witness; /* It takes the last of the numbered roles. */
 };
 
 const struct scene *scene_find(struct slice name);

@@ -115,8 +115,8 @@ function describeServer(server, hasRoom) {
     const state = server.state === 'up' ? role : server.state.replace('paused', 'hangs');
     return {
         name: `server ${state}`,
-        lines: [`Server ${server.server}`, state, `term ${server.term}`,
-            hasRoom && server.vote ? `voted for ${server.vote}` : null],
+        lines: [`${server.witness ? 'Witness' : 'Server'} ${server.server}`, state,
+            `term ${server.term}`, hasRoom && server.vote ? `voted for ${server.vote}` : null],
     };
 }
 
