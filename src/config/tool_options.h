@@ -284,7 +284,7 @@ OPTION(FAULTS, "faults", OPTION_TEXT, "LIST", OWNER_SIM,
     .help = "The kinds of faults that a seed may pick: all, none, or some of power, kill, stop, "
             "pause, partition, cut-off, link, reset, accept, slow-disk, stall, io-error, "
             "full-disk, rot, clock, jump, client, membership, transfer, wipe, upgrade, unmount, "
-            "memory, crash.")
+            "memory, crash, role.")
 
 OPTION(BEYOND, "beyond", OPTION_FLAG, NULL, OWNER_SIM,
     .help = "Let any number of disks fail, not only a minority. The cluster may then stop, but "
@@ -293,6 +293,10 @@ OPTION(BEYOND, "beyond", OPTION_FLAG, NULL, OWNER_SIM,
 OPTION(PRESSURE, "pressure", OPTION_FLAG, NULL, OWNER_SIM,
     .help = "Make every run a test of memory limits: servers have little memory, and clients send "
             "large requests. By default, only a few seeds do that.")
+
+OPTION(WITNESSES, "witnesses", OPTION_FLAG, NULL, OWNER_SIM,
+    .help = "Make one of three servers a witness, or up to two of five, and enable the fault "
+            "`role`, which restarts servers with and without --witness.")
 
 OPTION(CRASH_POINT, "crash-point", OPTION_U64, "N", OWNER_SIM,
     RANGE(1, INT64_MAX),
@@ -323,7 +327,7 @@ OPTION(WATCH, "watch", OPTION_FLAG, NULL, OWNER_SIM,
 OPTION(SCENE, "scene", OPTION_TEXT, "NAME", OWNER_SIM,
     .initial = "election",
     .help = "With --watch, the initial scene: election, split-vote, cut-off, figure-8, snapshot, "
-            "damage, members or five.")
+            "damage, members, witness or five.")
 
 OPTION(PORT, "port", OPTION_U64, "N", OWNER_SIM,
     RANGE(0, 65535), .initial = "0",

@@ -51,7 +51,7 @@ void catch_up_check(struct simulation *simulation, struct server *server)
         uint64_t index = 0;
         if (has_snapshot_for(leader, i + 1)) {
             index = received_from(member, leader);
-            if (index > 0 && member->is_witness) { /* It may have the log, and only want a copy. */
+            if (index > 0) { /* A witness or a held member may have later entries already. */
                 index = larger(index, raft_match_index(leader->core.raft, i + 1));
             }
         } else if (inbound_is_connected(leader->peers, i + 1)) {
