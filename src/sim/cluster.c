@@ -191,6 +191,9 @@ void cluster_start(struct server *server)
         options.snapshot_bytes = SNAPSHOT_SECTORS * larger(sim_disk_get(server->host)->sector_size,
                                                            DISK_SECTOR_SIZE_MIN);
     }
+    if (server->is_witness && simulation_chance(simulation, 60)) {
+        options.snapshot_bytes = DISK_SECTOR_SIZE_MIN; /* It copies most snapshots. */
+    }
     if (cluster->archive_retention != 0) {
         options.archive_retention = cluster->archive_retention;
     }

@@ -118,6 +118,16 @@ static void inject_crash(struct faults *faults, enum sim_crash crash)
     }
 }
 
+static void inject_kill(struct faults *faults)
+{
+    struct simulation *simulation = faults->simulation;
+    if (roles_witnesses(simulation->cluster) != 0 && simulation_chance(simulation, 60)) {
+        roles_provoke_hand_over(simulation->cluster);
+    } else {
+        inject_crash(faults, SIM_CRASH_KILL);
+    }
+}
+
 /* Crash point N belongs to event (N - 1) / servers and to server (N - 1) % servers. */
 static void inject_crash_point(struct sim_event *event)
 {
@@ -382,7 +392,7 @@ static void inject_kind(struct faults *faults, enum simulation_fault kind)
         inject_crash(faults, SIM_CRASH_POWER);
         break;
     case FAULT_KILL:
-        inject_crash(faults, SIM_CRASH_KILL);
+        inject_kill(faults);
         break;
     case FAULT_STOP:
         cluster_stop(draw_server(faults));

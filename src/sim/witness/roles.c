@@ -5,7 +5,7 @@
 #include "sim/cluster.h"
 #include "sim/faults/operator.h"
 
-enum { JOINER_PERCENT = 30, DOWN_US_MAX = 4 * 1000 * 1000 };
+enum { JOINER_PERCENT = 30, DOWN_US_MAX = 4 * 1000 * 1000, OUTAGE_US = 20 * 1000 * 1000 };
 
 uint32_t roles_witnesses(const struct cluster *cluster)
 {
@@ -55,6 +55,26 @@ static void restart_in_other_role(struct server *server)
         cluster_stop(server);
     } else {
         cluster_crash(server, SIM_CRASH_KILL, simulation_draw_wide(simulation, 1000, DOWN_US_MAX));
+    }
+}
+
+void roles_provoke_hand_over(struct cluster *cluster)
+{
+    const uint32_t witnesses = roles_witnesses(cluster);
+    uint32_t down = 0;
+    for (size_t i = 0; i < cluster->count; i++) {
+        down |= heap_holds(&cluster->servers[i].supervisor.node) ? 1u << i : 0;
+    }
+    if ((down & ~witnesses) == 0) {
+        cluster_crash(draw_server(cluster), SIM_CRASH_KILL, OUTAGE_US);
+        return;
+    }
+    for (size_t i = 0; i < cluster->count; i++) {
+        if ((down >> i & 1) != 0) {
+            cluster_start(&cluster->servers[i]);
+        } else if ((witnesses >> i & 1) == 0) {
+            cluster_crash(&cluster->servers[i], SIM_CRASH_KILL, OUTAGE_US);
+        }
     }
 }
 

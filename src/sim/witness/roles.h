@@ -18,6 +18,9 @@ void roles_draw(struct cluster *cluster);
 void roles_draw_joiner(struct server *server);
 /* Restarts a random server in the other role, if the budget allows that. */
 void roles_change(struct cluster *cluster);
+/* Starts the data members that are down and kills the others, so that only witnesses have the
+ * newest entries. If none is down, begins a long outage of a server. */
+void roles_provoke_hand_over(struct cluster *cluster);
 /* Returns the servers that run as witnesses, or will after their next start. */
 uint32_t roles_witnesses(const struct cluster *cluster);
 
