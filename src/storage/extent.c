@@ -1,12 +1,17 @@
 #include "storage/extent.h"
 
+#include "base/limits.h"
 #include "base/memory.h"
 #include "storage/batch.h"
 #include "storage/layout.h"
 
 #include <stdlib.h>
 
-STATIC_CHECK(BATCH_SIZE_MAX + EXTENT_SIZE < UINT32_MAX, "an extent's size fits 32 bits");
+/* A long log gets larger extents, which reduces the table to about 100 KiB per GiB. They still fit
+ * into one append. */
+enum { SMALL_EXTENTS_MAX = LIMIT(16384, 8), LARGE_EXTENT_SIZE = 7 * EXTENT_SIZE };
+
+STATIC_CHECK(BATCH_SIZE_MAX + LARGE_EXTENT_SIZE < UINT32_MAX, "an extent's size fits 32 bits");
 
 void extents_done(struct extents *extents)
 {
@@ -18,6 +23,18 @@ static struct extent *newest(struct extents *extents)
 {
     CHECK(extents->count > 0);
     return &extents->at[extents->count - 1];
+}
+
+static uint64_t size_max(const struct extents *extents)
+{
+    return extents->count <= SMALL_EXTENTS_MAX ? EXTENT_SIZE : LARGE_EXTENT_SIZE;
+}
+
+/* A large extent stops early, because the rest of a split batch needs an extent of its own. */
+static bool takes_batch(const struct extents *extents, const struct extent *last)
+{
+    return !last->raw && !last->clamped &&
+           (last->size < EXTENT_SIZE || last->size + EXTENT_SIZE < size_max(extents));
 }
 
 static void push(struct extents *extents, const struct extent *extent)
@@ -46,7 +63,7 @@ void extents_batch_begin(struct extents *extents, uint64_t segment, uint64_t off
     if (extents->count > 0) {
         const struct extent *last = newest(extents);
         if (last->segment == segment && last->offset + last->size == offset &&
-            last->end == first_index && last->size < EXTENT_SIZE && !last->raw && !last->clamped) {
+            last->end == first_index && takes_batch(extents, last)) {
             return;
         }
     }
@@ -61,7 +78,7 @@ void extents_batch_begin(struct extents *extents, uint64_t segment, uint64_t off
 void extents_batch_entry(struct extents *extents, size_t size)
 {
     struct extent *last = newest(extents);
-    if (last->end > last->first && extents->position + size - last->offset > EXTENT_SIZE) {
+    if (last->end > last->first && extents->position + size - last->offset > size_max(extents)) {
         last->size = (uint32_t)(extents->position - last->offset);
         push(extents, &(struct extent){
                           .first = last->end,

@@ -4,8 +4,9 @@
  * An extent is a range of bytes in one segment that holds the entries first <= index < end in
  * order. Small neighbouring batches share an extent, and a large batch is split into several. An
  * entry above EXTENT_SIZE has an extent of its own, so a read fetches at most about EXTENT_SIZE
- * bytes before and after the entries that it returns. When later batches replace entries at
- * the end of an extent, `end` is lowered to the first replaced index.
+ * bytes before and after the entries that it returns, or a few times that in a very long log. When
+ * later batches replace entries at the end of an extent, `end` is lowered to the first replaced
+ * index.
  */
 #ifndef STORAGE_EXTENT_H
 #define STORAGE_EXTENT_H

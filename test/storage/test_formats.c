@@ -5,6 +5,7 @@
 #include "storage/batch.h"
 #include "storage/data_dir.h"
 #include "storage/entry.h"
+#include "storage/extent.h"
 #include "storage/layout.h"
 #include "storage/segment.h"
 #include "storage/snapshot_format.h"
@@ -528,6 +529,26 @@ static void a_vote_of_another_server_is_refused(void **state)
     }
 }
 
+static void the_extents_of_a_long_log_take_little_memory(void **state)
+{
+    enum { SEGMENTS = 6400, BATCHES = 512, BATCH_SIZE = 32 * 1024 }; /* 100 GiB */
+    (void)state;
+    struct extents extents = {0};
+    uint64_t index = 1;
+    for (uint64_t segment = 1; segment <= SEGMENTS; segment++) {
+        for (uint64_t batch = 0; batch < BATCHES; batch++) {
+            extents_batch_begin(&extents, segment, batch * BATCH_SIZE, index++);
+            extents_batch_entry(&extents, BATCH_SIZE - BATCH_HEADER_SIZE);
+            extents_batch_end(&extents, (batch + 1) * BATCH_SIZE);
+        }
+    }
+    assert_true(extents.count * sizeof(struct extent) < 16 * 1024 * 1024);
+    const struct extent *last = &extents.at[extents_find(&extents, index - 1)];
+    assert_int_equal(last->segment, SEGMENTS);
+    assert_int_equal(last->offset + last->size, BATCHES * BATCH_SIZE);
+    extents_done(&extents);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -553,6 +574,7 @@ int main(void)
         cmocka_unit_test(a_vote_is_echoed_when_both_slots_say_the_same),
         cmocka_unit_test(a_newer_format_in_either_vote_slot_is_refused),
         cmocka_unit_test(a_vote_of_another_server_is_refused),
+        cmocka_unit_test(the_extents_of_a_long_log_take_little_memory),
     };
     return cmocka_run_group_tests_name("storage_formats", tests, NULL, NULL);
 }
