@@ -5,7 +5,6 @@ give up entries that a quorum needs.
 
 import contextlib
 import os
-import random
 import sys
 import time
 from collections.abc import Iterator
@@ -16,43 +15,14 @@ import native
 import resp
 from cluster import Cluster, Server
 from small_disk import DISK_MIB, fill, make_room, small_disk
+from store import VALUE_SIZE, Store
 from tap import case, expect, expect_equal, run, wait_until
 
 # Only a lack of space causes snapshots.
 OPTIONS = ["--segment-size", "4M", "--snapshot-entries", "1000000", "--snapshot-bytes", "1G"]
-VALUE_SIZE = 64 * 1024
-VALUES_PER_MIB = 16
 FULL = "the disk is full"
 DISCARDS = "discarding the old snapshots and the log"
 RECEIVES = "is sending a snapshot"
-
-
-class Store:
-    """Overwrites keys with values that cannot be compressed, and remembers them."""
-
-    def __init__(self, cluster: Cluster, mib: int) -> None:
-        self.cluster = cluster
-        self.mib = mib
-        self.values: dict[bytes, bytes] = {}
-        self.count = 0
-
-    def put(self, client: native.Client) -> None:
-        key = b"%04d" % (self.count % (self.mib * VALUES_PER_MIB))
-        value = random.randbytes(VALUE_SIZE)
-        client.put(key, value)
-        self.values[key] = value
-        self.count += 1
-
-    def write(self, mib: int) -> None:
-        with self.cluster.client() as client:
-            for _ in range(mib * VALUES_PER_MIB):
-                self.put(client)
-
-    def check(self) -> None:
-        self.cluster.wait_equal(40)
-        with self.cluster.client() as client:
-            wrong = [key for key, value in self.values.items() if client.get(key)[0] != value]
-        expect_equal(wrong, [], "keys that lack their last value")
 
 
 @contextlib.contextmanager

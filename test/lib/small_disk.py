@@ -20,11 +20,11 @@ DISK_MIB = 64
 
 
 @contextlib.contextmanager
-def small_disk(folder):
-    """A new folder that is a file system of DISK_MIB."""
+def small_disk(folder, mib=DISK_MIB):
+    """A new folder that is a file system of this size."""
     os.makedirs(folder)
     done = subprocess.run(
-        ["mount", "-t", "tmpfs", "-o", "size=%dM" % DISK_MIB, "kvapp-test", folder],
+        ["mount", "-t", "tmpfs", "-o", "size=%dM" % mib, "kvapp-test", folder],
         capture_output=True, check=False)
     if done.returncode != 0:
         raise Skip("no file system can be mounted: %s" % done.stderr.decode().strip())

@@ -116,6 +116,16 @@ static void read_space(struct kvapp_node *node, const struct storage_stats *stat
     }
 }
 
+/* A witness cannot discard its log, and a partly received copy may already take the room. So it
+ * only gives up on a snapshot that has failed to fit. */
+static bool may_fit(const struct kvapp_node *node, uint64_t size, uint64_t room)
+{
+    if (!node->config.is_witness) {
+        return size <= room;
+    }
+    return !discard_awaits_room(node) || node->snapshot.discard.offer_size <= room;
+}
+
 /* Decides whether the next snapshot must start now, and whether it deletes the older one first. */
 static void plan_snapshot(struct kvapp_node *node, const struct storage_stats *stats)
 {
@@ -131,7 +141,7 @@ static void plan_snapshot(struct kvapp_node *node, const struct storage_stats *s
     const uint64_t size = small_disk_snapshot_size(node);
     const uint64_t needed = size + size / 4 + margin;
     const uint64_t room = disk->free + disk->older_size;
-    disk->keeps_room = disk->is_known && (node->memory.is_cache || size <= room);
+    disk->keeps_room = disk->is_known && (node->memory.is_cache || may_fit(node, size, room));
     disk->is_short = disk->keeps_room && disk->free < needed;
     /* Unlike a cache, a store may stay this short of space. Then the log uses half of the space
      * that is to spare, or there would be a snapshot for every segment. */
@@ -146,9 +156,13 @@ static bool log_crowds_out_snapshot(const struct kvapp_node *node,
 {
     const struct small_disk *disk = &node->small_disk;
     const uint64_t logged = stats->bytes - disk->free_written + stats->unwritten_bytes;
-    const uint64_t free = disk->free + (disk->is_short ? disk->older_size : 0);
+    const uint64_t size = small_disk_snapshot_size(node);
+    /* A witness deletes its older snapshot only when the copy begins, too late for the log. */
+    const uint64_t older =
+        node->config.is_witness ? least(disk->older_size, size) : disk->older_size;
+    const uint64_t free = disk->free + (disk->is_short ? older : 0);
     const uint64_t margin = GROWTH_SEGMENTS * node->options.segment_size;
-    return disk->keeps_room && logged + margin + small_disk_snapshot_size(node) > free;
+    return disk->keeps_room && logged + margin + size > free;
 }
 
 void small_disk_step(struct kvapp_node *node)
@@ -162,7 +176,9 @@ void small_disk_step(struct kvapp_node *node)
     }
     struct storage_stats stats;
     storage_stats(node->core.storage, &stats);
-    const bool is_idle = node->snapshot.state == SNAPSHOT_IDLE;
+    const bool is_idle = node->config.is_witness
+                             ? !node->shared.callbacks->is_receiving_snapshot(node)
+                             : node->snapshot.state == SNAPSHOT_IDLE;
     if (is_idle) {
         plan_snapshot(node, &stats);
     }

@@ -78,7 +78,9 @@ static bool must_pause(const struct kvapp_node *node)
 static void measure(struct kvapp_node *node)
 {
     struct disk_full *full = &node->disk_full;
-    full->is_paused = !storage_is_full(node->core.storage) && !full->is_full && must_pause(node);
+    const bool is_full = storage_is_full(node->core.storage) || full->is_full;
+    /* When space is freed, a witness's log must not take it before the snapshot arrives. */
+    full->is_paused = (!is_full || node->config.is_witness) && must_pause(node);
     const uint64_t room = storage_room(node->core.storage);
     const uint64_t reserve = reserve_of(node);
     full->room = room > reserve ? room - reserve : 0;

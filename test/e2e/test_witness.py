@@ -1,0 +1,286 @@
+"""
+A witness: long outages of a data member, copied snapshots, hand-overs, conversions, and its disk
+and memory. Servers 1 and 2 are the data members A and B.
+"""
+
+import contextlib
+import glob
+import os
+import random
+import shutil
+import sys
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import resp
+from cluster import Cluster, Server, check_all_there
+from control_group import peak_mib
+from damage import flip_in_file
+from small_disk import DISK_MIB, fill, frozen, make_room, own_volumes, small_disk
+from store import VALUE_SIZE, VALUES_PER_MIB, Store
+from tap import case, expect, expect_equal, release_of, run, wait_until
+
+MEMORY_MIB = 64
+SMALL = ["--segment-size", "4M", "--snapshot-bytes", "4M"]
+# Only the witness's lack of space causes snapshots.
+RARE = ["--segment-size", "4M", "--snapshot-bytes", "1G"]
+RECEIVES = "is sending a snapshot"
+
+
+def snapshots_of(server: Server) -> list[str]:
+    return sorted(glob.glob(os.path.join(server.data, "snapshot-*")))
+
+
+def damage(path: str) -> None:
+    flip_in_file(path, os.path.getsize(path) // 2)
+
+
+@contextlib.contextmanager
+def small_witness(cluster: Cluster, mib: int = DISK_MIB) -> Iterator[list[Server]]:
+    with small_disk(cluster.server(3).data, mib):
+        try:
+            yield cluster.start().servers
+        finally:
+            cluster.server(3).kill()
+
+
+def destroy(server: Server) -> None:
+    server.kill()
+    shutil.rmtree(server.data)
+
+
+def write_without_retries(store: Store, server: Server, mib: int) -> None:
+    with resp.Connection(server.client_address, timeout=60) as connection:
+        for _ in range(mib):
+            pairs = [store.next_pair() for _ in range(VALUES_PER_MIB)]
+            replies = connection.pipeline([("SET", *pair) for pair in pairs])
+            expect_equal(set(replies), {b"OK"}, "the replies")
+            store.values.update(pairs)
+
+
+def kill_during_transfers(witness: Server, receiver: Server, work: Callable[[], object]) -> int:
+    """Restarts the witness once for each snapshot that arrives, and returns how often it did."""
+    killed = set()
+    with ThreadPoolExecutor(1) as pool:
+        working = pool.submit(work)
+        while not working.done():
+            time.sleep(0.005)
+            newest = max(snapshots_of(receiver), default="")
+            with contextlib.suppress(FileNotFoundError):
+                if os.path.getsize(receiver.data + "/snapshot.part") and newest not in killed:
+                    killed.add(newest)
+                    witness.kill()
+                    witness.start()
+        working.result()
+    return len(killed)
+
+
+def survive_outage(env, data_mib: int, disk_mib: int, options: list[str], kills: bool) -> None:
+    """B misses ten times what the witness's disk holds. Then A is destroyed, and B returns."""
+    cluster = env.witness_cluster(start=False, arguments=options, binary=release_of(env))
+    store = Store(cluster, data_mib)
+    with small_witness(cluster, disk_mib) as (first, second, witness):
+        second.terminate()
+        cluster.wait_leader()
+        if kills:
+            count = kill_during_transfers(witness, witness, lambda: store.write(10 * disk_mib))
+            print("# killed during", count, "copies")
+            expect(count >= 10, "the witness was killed during the copies", count)
+        else:
+            write_without_retries(store, first, 10 * disk_mib)
+        destroy(first)
+        second.start()
+        if kills:
+            count = kill_during_transfers(witness, second, lambda: cluster.wait_leader(120))
+            expect(count > 0, "the witness was killed while it sent its snapshot")
+        expect_equal(cluster.wait_leader(120).id, second.id, "the leader")
+        store.check()
+        store.write(disk_mib)
+        print("# the witness's peak: %.0f MiB" % peak_mib(witness))
+        expect(peak_mib(witness) < MEMORY_MIB, "the witness stays small")
+
+
+@case(timeout=90)
+def no_write_is_refused_or_lost_in_a_long_outage(env) -> None:
+    survive_outage(env, 8, DISK_MIB, RARE, kills=False)
+
+
+@case(timeout=90)
+def no_write_is_lost_if_the_witness_is_killed_during_each_transfer(env) -> None:
+    survive_outage(env, 8, DISK_MIB, RARE + ["--snapshot-rate", "24M"], kills=True)
+
+
+@case(timeout=900, nightly=True)
+def large_store_survives_a_long_outage(env) -> None:
+    survive_outage(env, 10 * MEMORY_MIB, 2048, ["--snapshot-rate", "1G"], kills=False)
+
+
+@case(timeout=900, nightly=True)
+def large_store_survives_kills_during_each_transfer(env) -> None:
+    survive_outage(env, 10 * MEMORY_MIB, 2048, ["--snapshot-rate", "1G"], kills=True)
+
+
+@case()
+def it_copies_few_of_the_leaders_snapshots(env) -> None:
+    cluster = env.witness_cluster(arguments=SMALL + ["--snapshot-entries", "16"])
+    witness = cluster.server(3)
+    Store(cluster, 1).write(32)
+    wait_until(lambda: snapshots_of(witness), 10, "it has a snapshot")
+    expect(witness.log().count(RECEIVES) <= 16, "copies are paced by the size of the log")
+    expect("took a snapshot" not in witness.log(), "it takes none itself")
+
+
+@case()
+def a_slow_copy_outlasts_the_leaders_compactions(env) -> None:
+    cluster = env.witness_cluster(arguments=SMALL + ["--snapshot-rate", "1M"])
+    first, second, witness = cluster.servers
+    second.terminate()
+    store = Store(cluster, 3)
+    wait_until(lambda: store.write(1) or snapshots_of(witness), 20, "the copy arrives")
+    expect("no longer retained for node 3" not in first.log(), "the copy holds back no log")
+
+
+@case()
+def leadership_is_never_transferred_to_it(env) -> None:
+    cluster = env.witness_cluster()
+    refused = env.client(cluster, "leader", "transfer", "3")
+    expect(refused.returncode != 0 and b"is a witness" in refused.stderr, "refused", refused)
+    for _ in range(4):
+        before = cluster.wait_stored()
+        expect_equal(env.client(cluster, "leader", "transfer").returncode, 0, "the status")
+        expect_equal(cluster.wait_leader().id, 3 - before.id, "the leader")
+    cluster.server(3 - cluster.wait_leader().id).kill()
+    wait_until(lambda: b"no other data member" in env.client(cluster, "leader", "transfer").stderr,
+               10, "there is no target")
+
+
+@case()
+def a_request_waits_for_the_hand_over(env) -> None:
+    cluster = env.witness_cluster()
+    first, second, _ = cluster.servers
+    second.terminate()
+    cluster.wait_leader()
+    expect_equal(resp.ask(first.client_address, "SET", "count", "41", "EX", "1000"), b"OK")
+    destroy(first)
+    second.start()
+    wait_until(second.status, 10, "B runs")
+    expect_equal(resp.ask(second.client_address, "INCR", "count"), 42)
+    expect(900 < resp.ask(second.client_address, "TTL", "count") <= 1000, "the time continues")
+    expect("node 3, a witness, leads" in second.log(), "the witness has led")
+
+
+@case()
+def a_member_is_converted_in_both_directions(env) -> None:
+    cluster = env.cluster(arguments=["--snapshot-bytes", "16K"])
+    load = env.writers(cluster, 2, rate=500)
+    member = cluster.wait_leader()
+    wait_until(lambda: snapshots_of(member), 15, "it has its own snapshot")
+    member.terminate()
+    own = snapshots_of(member)
+    member.arguments.append("--witness")
+    member.start()
+    wait_until(lambda: set(snapshots_of(member)) - set(own), 20, "it has copied a snapshot")
+    expect("keys loaded" not in member.log(), "it loads nothing")
+    member.terminate()
+    member.arguments.remove("--witness")
+    member.start()
+    acknowledged = load.stop()
+    expect_equal(len(cluster.wait_equal()), 3, "members with the same state")
+    check_all_there(cluster, acknowledged)
+
+
+def with_two_snapshots(cluster: Cluster) -> Store:
+    store = Store(cluster, 2)
+    wait_until(lambda: store.write(4) or all(
+        len(snapshots_of(server)) == 2 for server in cluster.running), 20, "two snapshots")
+    cluster.wait_equal()
+    return store
+
+
+@case(timeout=60)
+def each_server_recovers_from_damaged_files(env) -> None:
+    cluster = env.witness_cluster(arguments=SMALL)
+    for server in cluster.servers:
+        store = with_two_snapshots(cluster)
+        server.terminate()
+        for path in snapshots_of(server) + glob.glob(server.data + "/log-*"):
+            damage(path)
+        server.start()
+        store.write(1)
+        wait_until(lambda server=server: "votes again" in server.log(), 20, "it is repaired")
+        store.check()
+
+
+@case(timeout=60)
+def its_older_snapshot_replaces_a_damaged_one_in_a_hand_over(env) -> None:
+    cluster = env.witness_cluster(arguments=SMALL)
+    first, second, witness = cluster.servers
+    second.terminate()
+    store = with_two_snapshots(cluster)
+    destroy(first)
+    wait_until(lambda: witness.status().leader == 0, 10, "no further copy can arrive")
+    damage(snapshots_of(witness)[-1])
+    second.start()
+    expect(witness.wait(30) != 0 and "Restart it" in witness.log(), "it asks for a restart")
+    witness.start()
+    store.check()
+
+
+@case(timeout=60)
+def it_recovers_from_a_full_disk(env) -> None:
+    cluster = env.witness_cluster(start=False, arguments=RARE, binary=release_of(env))
+    store = Store(cluster, 4)
+    with small_witness(cluster) as (first, _, witness):
+        store.write(8)
+        fill(witness)
+        store.write(2 * DISK_MIB)
+        wait_until(lambda: "the disk is full" in witness.log(), 10, "it notices")
+        make_room(witness)
+        cluster.wait_stored(40)
+        first.terminate()
+        store.write(DISK_MIB)
+        store.check()
+
+
+@case(timeout=60)
+def its_disk_limits_a_cache(env) -> None:
+    cluster = env.witness_cluster(start=False, arguments=RARE, binary=release_of(env))
+    with small_witness(cluster) as (first, second, _):
+        expect_equal(resp.ask(first.client_address, "CONFIG", "SET", "maxmemory-policy",
+                              "allkeys-lru"), b"OK")
+        second.terminate()
+        cluster.wait_leader()
+        write_without_retries(Store(cluster, 2 * DISK_MIB), first, 2 * DISK_MIB)
+        size = resp.ask(first.client_address, "DBSIZE") * VALUE_SIZE >> 20
+        expect(DISK_MIB / 8 < size < DISK_MIB / 2, "the keys fit its disk", size)
+
+
+@case(timeout=60)
+def its_memory_limits_nothing_and_stays_small_on_a_stalled_disk(env) -> None:
+    cluster = env.witness_cluster(start=False, binary=release_of(env))
+    witness = cluster.server(3)
+    witness.arguments += ["--maxmemory", f"{MEMORY_MIB}M"]
+    with own_volumes(cluster):
+        leader = cluster.start().wait_leader()
+        value = random.randbytes(MEMORY_MIB << 20)
+        expect_equal(resp.ask(leader.client_address, "SET", "a", value, timeout=60), b"OK")
+        with frozen(witness), cluster.client() as client:
+            for _ in range(2 * MEMORY_MIB):
+                client.put(b"b", value[:1 << 20])
+        cluster.wait_stored(40)
+        print("# the witness's peak: %.0f MiB" % peak_mib(witness))
+        expect(peak_mib(witness) < MEMORY_MIB, "the witness stays small")
+        cluster.stop()
+
+
+@case()
+def a_witness_alone_is_refused(env) -> None:
+    done = env.run("server", "--witness", "--data-dir", env.folder + "/data")
+    expect(done.returncode != 0 and b"needs two data members" in done.stderr, "refused", done)
+
+
+if __name__ == "__main__":
+    run()
