@@ -303,7 +303,7 @@ static void survey(struct archive *archive, const struct archiver_progress *prog
         place.s3.interrupted = archive->cli->interrupted;
         is_done = refresh(archive, &place, progress) &&
                   (retention == NULL || rotate(archive, &place, progress, *retention)) &&
-                  (!scrubs || (scrub_step(&archive->scrub, &archive->catalog, &place) &&
+                  (!scrubs || (scrub_next(&archive->scrub, &archive->catalog, &place) &&
                                catalog_confirm(&archive->catalog, &place))) &&
                   use_catalog(archive, &place, progress);
         backup_place_done(&place);

@@ -60,7 +60,7 @@ static bool read_next_file(struct scrub *scrub, struct catalog *catalog, struct 
     return check_backup(backup, place, NULL, NULL);
 }
 
-bool scrub_step(struct scrub *scrub, struct catalog *catalog, struct backup_place *place)
+bool scrub_next(struct scrub *scrub, struct catalog *catalog, struct backup_place *place)
 {
     const int64_t step = place->is_bucket ? BUCKET_STEP_BYTES : DIRECTORY_STEP_BYTES;
     const size_t count = least(catalog->backup_count + catalog->object_count, STEP_FILES_MAX);

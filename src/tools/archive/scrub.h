@@ -15,6 +15,6 @@ struct scrub {
 
 /* Returns false with place->error if the place cannot be accessed. Call catalog_confirm
  * afterwards. */
-bool scrub_step(struct scrub *scrub, struct catalog *catalog, struct backup_place *place);
+bool scrub_next(struct scrub *scrub, struct catalog *catalog, struct backup_place *place);
 
 #endif
