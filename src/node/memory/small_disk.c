@@ -11,6 +11,7 @@ enum {
     GROWTH_SEGMENTS = 2,
     STATE_PARTS = 3,
     STATE_MIN = 1024 * 1024,
+    COPY_BYTES_PER_US = 32, /* a typical speed for taking a snapshot and then sending it */
     INTERVAL_US = 1000 * 1000,
     /* Files that are being deleted are neither free nor counted, so a lower capacity only takes
      * effect after this time. */
@@ -46,6 +47,7 @@ static void note_snapshots(struct kvapp_node *node)
         disk->newest_size = size;
         disk->newest_state = node_state_size(node);
         disk->read_us = 0;
+        disk->copy_us = 0;
     }
     if (storage_snapshot_oldest(storage) == 0) {
         disk->older_size = 0;
@@ -139,20 +141,22 @@ static void plan_snapshot(struct kvapp_node *node, const struct storage_stats *s
     }
     const uint64_t margin = GROWTH_SEGMENTS * segment + stats->unwritten_bytes;
     const uint64_t size = small_disk_snapshot_size(node);
-    const uint64_t needed = size + size / 4 + margin;
+    /* The log grows meanwhile, and a witness also waits for the transfer. */
+    const uint64_t needed = size + (node->config.is_witness ? size : size / 4) + margin;
+    const bool is_limited = node->memory.is_cache && !node->config.is_witness;
     const uint64_t room = disk->free + disk->older_size;
     disk->keeps_room = disk->is_known && (node->memory.is_cache || may_fit(node, size, room));
     disk->is_short = disk->keeps_room && disk->free < needed;
     /* Unlike a cache, a store may stay this short of space. Then the log uses half of the space
      * that is to spare, or there would be a snapshot for every segment. */
     disk->needs_snapshot = disk->is_short && room < needed &&
-                           (node->memory.is_cache || disk->log_size >= minus(room, size + margin));
+                           (is_limited || disk->log_size >= minus(room, size + margin));
     storage_snapshot_keep_one(node->core.storage, disk->is_short);
 }
 
-/* Entries that wait for a slow disk count too, because a pause does not hold them back. */
-static bool log_crowds_out_snapshot(const struct kvapp_node *node,
-                                    const struct storage_stats *stats)
+/* Returns by how much the log may grow before it takes the next snapshot's space. Entries that wait
+ * for a slow disk count too, because a pause does not hold them back. */
+static uint64_t log_headroom(const struct kvapp_node *node, const struct storage_stats *stats)
 {
     const struct small_disk *disk = &node->small_disk;
     const uint64_t logged = stats->bytes - disk->free_written + stats->unwritten_bytes;
@@ -162,7 +166,22 @@ static bool log_crowds_out_snapshot(const struct kvapp_node *node,
         node->config.is_witness ? least(disk->older_size, size) : disk->older_size;
     const uint64_t free = disk->free + (disk->is_short ? older : 0);
     const uint64_t margin = GROWTH_SEGMENTS * node->options.segment_size;
-    return disk->keeps_room && logged + margin + size > free;
+    return minus(free, logged + margin + size);
+}
+
+/* A witness's copy may take minutes, and writes would time out in so long a pause. So the log gets
+ * its headroom gradually. Returns the part that is still withheld. */
+static uint64_t withheld_for_copy(struct kvapp_node *node, uint64_t headroom)
+{
+    struct small_disk *disk = &node->small_disk;
+    if (disk->copy_us == 0) {
+        disk->copy_us = io_now_us(node->io);
+        disk->copy_reserve = headroom / 4 * 3;
+    }
+    const uint64_t expected_us = small_disk_snapshot_size(node) / COPY_BYTES_PER_US + 1;
+    const uint64_t waited_us = io_now_us(node->io) - disk->copy_us;
+    return (uint64_t)((double)disk->copy_reserve * (double)expected_us /
+                      (double)(expected_us + waited_us));
 }
 
 void small_disk_step(struct kvapp_node *node)
@@ -182,10 +201,15 @@ void small_disk_step(struct kvapp_node *node)
     if (is_idle) {
         plan_snapshot(node, &stats);
     }
+    if (node->config.is_witness && disk->keeps_room && copies_are_pending(node)) {
+        const uint64_t headroom = log_headroom(node, &stats);
+        disk->pauses_log = headroom <= withheld_for_copy(node, headroom);
+        return;
+    }
+    disk->copy_us = 0;
     /* Pause only during a snapshot or a log write; otherwise no event would resume the log. */
-    const bool awaits_snapshot = node->config.is_witness ? copies_are_pending(node) : !is_idle;
-    disk->pauses_log =
-        (awaits_snapshot || stats.unwritten_bytes > 0) && log_crowds_out_snapshot(node, &stats);
+    disk->pauses_log = (!is_idle || stats.unwritten_bytes > 0) && disk->keeps_room &&
+                       log_headroom(node, &stats) == 0;
 }
 
 bool small_disk_lacks_space(const struct kvapp_node *node)

@@ -31,7 +31,9 @@ static void ask_if_space_is_short(struct kvapp_node *node)
     if ((node->disk_full.is_full || node->small_disk.needs_snapshot) &&
         node->snapshot.wanted <= newest && stored > newest &&
         storage_compact_frees(node->core.storage, stored)) {
-        (void)snapshot_ask(node);
+        /* The leader may already have a snapshot that frees half of the log, or be taking one. */
+        const uint64_t middle = stored - (stored - newest) / 2;
+        node->snapshot.wanted = storage_compact_frees(node->core.storage, middle) ? middle : stored;
         node->witness.copies.request_ms = 0;
         await_copy(node);
     }
