@@ -29,6 +29,7 @@ struct kvapp_activity_view {
     struct kvapp_client *client;
     struct viewed at[MEMBERS_MAX];
     size_t count;
+    uint32_t witnesses;
     unsigned age; /* looks since the view has learned the members */
 };
 
@@ -69,6 +70,20 @@ static bool has_members(const struct kvapp_activity_view *view, const struct kva
     return has_all;
 }
 
+/* Returns how many were removed. */
+static uint32_t remove_witnesses(struct kvapp_peers *peers)
+{
+    const size_t count = peers->count;
+    peers->count = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct kvapp_peer peer = peers->at[i];
+        if (!peer.witness) {
+            peers->at[peers->count++] = peer;
+        }
+    }
+    return (uint32_t)(count - peers->count);
+}
+
 /* Learns the members, now and then again. Keeps the known ones if that fails. */
 static int update_members(struct kvapp_activity_view *view)
 {
@@ -82,6 +97,7 @@ static int update_members(struct kvapp_activity_view *view)
         return view->count > 0 ? 0 : err;
     }
     view->age = 0;
+    view->witnesses = remove_witnesses(&peers);
     if (has_members(view, &peers)) {
         return 0;
     }
@@ -198,7 +214,8 @@ static void tell_error(const struct viewed *viewed, kvapp_activity_fn each, void
     each(context, &activity);
 }
 
-static void tell(const struct viewed *viewed, kvapp_activity_fn each, void *context)
+static void tell(const struct viewed *viewed, uint32_t witnesses, kvapp_activity_fn each,
+                 void *context)
 {
     struct activity_response response;
     if (viewed->is_waiting || viewed->status != 0 ||
@@ -209,6 +226,7 @@ static void tell(const struct viewed *viewed, kvapp_activity_fn each, void *cont
     struct kvapp_activity_entry *entries = read_entries(&response);
     const struct kvapp_activity activity = {
         .address = viewed->address,
+        .witnesses = witnesses,
         .error = "",
         .id = response.id,
         .time_us = response.time_us,
@@ -234,7 +252,7 @@ int kvapp_activity_look(struct kvapp_activity_view *view, uint32_t wait_ms, kvap
         err = wait_for_replies(view, wait_ms);
     }
     for (size_t i = 0; err == 0 && i < view->count; i++) {
-        tell(&view->at[i], each, context);
+        tell(&view->at[i], view->witnesses, each, context);
     }
     return err;
 }

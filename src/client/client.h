@@ -35,6 +35,7 @@ struct endpoint {
     uint64_t awaited_since_us;
     uint64_t silent_since_us; /* nothing was received since this request; 0: no reply is missing */
 
+    bool is_witness;    /* according to its last status */
     bool status_wanted; /* ask for the status with the next send */
     uint64_t status_id; /* id of the status request without a reply; 0: none */
     bool can_trace;     /* The server's version supports tracing: trace.c. */

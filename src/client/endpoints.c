@@ -118,7 +118,7 @@ static const char *reason_of(const struct endpoint *endpoint)
     const char *reason = endpoint->status_refusal != 0
                              ? kvapp_err_sentence(endpoint->status_refusal)
                              : endpoint->connection.close_reason;
-    return reason[0] != '\0' ? reason : "no reply";
+    return reason[0] != '\0' ? reason : endpoint->is_witness ? "a witness" : "no reply";
 }
 
 void endpoint_explain_unreachable(struct kvapp_client *client)

@@ -62,6 +62,7 @@ int status_received(struct endpoint *endpoint, struct slice payload)
     }
     struct kvapp_client *client = endpoint->client;
     endpoint->id = status.id;
+    endpoint->is_witness = status_is_of_witness(&status);
     size_t index = (size_t)(endpoint - client->endpoints);
     struct status_call *call = client->status_call;
     if (call != NULL && index < client->members.count && status.request_id == endpoint->status_id) {
@@ -137,7 +138,7 @@ int kvapp_status(struct kvapp_client *client, uint32_t wait_ms, struct kvapp_mem
     bool any = false;
     for (size_t i = 0; i < count; i++) {
         client->endpoints[i].status_wanted = false;
-        any = any || members[i].reachable;
+        any = any || (members[i].reachable && !members[i].witness);
     }
     if (err != 0) {
         client_explain_loop(client);

@@ -5,6 +5,7 @@
 #include "front/front.h"
 #include "front/users/login.h"
 #include "io/address.h"
+#include "node/health/health.h"
 #include "node/node.h"
 #include "server/server.h"
 
@@ -22,8 +23,11 @@ static enum readiness_state find_state(struct kvapp_node *node)
     if (node_member(&node->core, node->config.id) == NULL) {
         return READINESS_NO_MEMBER;
     }
-    if (node->core.leader == 0) {
+    if (kvapp_node_leader(node) == 0) {
         return READINESS_NO_LEADER;
+    }
+    if (node->config.is_witness) {
+        return health_is_caught_up(node) ? READINESS_READY : READINESS_CATCHING_UP;
     }
     if (!node->front->users->discovery.is_done || !replay_is_done(&node->replay) ||
         node->level.used < level_of(newest_members(node))) {
@@ -145,6 +149,11 @@ static void log_commands(struct kvapp_node *node)
 
 static void log_ready(struct kvapp_node *node)
 {
+    if (node->config.is_witness) {
+        TRACE(&node->trace, TRACE_INFO,
+              "ready as a witness: clients and the web console use the data members");
+        return;
+    }
     TRACE(&node->trace, TRACE_INFO, "ready to accept Redis, etcd and native clients at %s",
           node->config.client_address);
     log_commands(node);

@@ -511,3 +511,41 @@ tests:
             value: 1
           - labels: '{alertname="KvappIndexInvalidKeys", cluster="wrong"}'
             value: 1
+
+  # Witnesses: `well` has a rolling restart, and its witness loses the leader meanwhile.
+  - interval: 1m
+    input_series:
+      - series: kvapp_problem{problem="no_redundancy", cluster="well"}
+        values: 1x20 0x20
+      - series: kvapp_problem{problem="slow_failover", cluster="well"}
+        values: 0x30 1x8
+      - series: kvapp_witness_problem{problem="no_leader", cluster="well"}
+        values: 1x40
+      - series: kvapp_witness_start_time_seconds{cluster="well"}
+        values: 0x30 1800x10
+      - series: kvapp_problem{problem="no_redundancy", cluster="ill"}
+        values: 1x40
+      - series: kvapp_problem{problem="slow_failover", cluster="ill"}
+        values: 1x40
+      - series: kvapp_problem{problem="diverged", cluster="ill"}
+        values: 1x40
+      - series: kvapp_witness_problem{problem="disk_full", cluster="ill", instance="a"}
+        values: 1x40
+      - series: kvapp_witness_problem{problem="disk_full", cluster="ill", instance="b"}
+        values: 1x40
+      - series: kvapp_witness_start_time_seconds{cluster="ill"}
+        values: 0+60x40
+    promql_expr_test:
+      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - labels: '{alertname="KvappNoRedundancy", cluster="ill"}'
+            value: 1
+          - labels: '{alertname="KvappSlowFailover", cluster="ill"}'
+            value: 1
+          - labels: '{alertname="KvappStatesDiverged", cluster="ill"}'
+            value: 1
+          - labels: '{alertname="KvappWitnessProblem", cluster="ill"}'
+            value: 1
+          - labels: '{alertname="KvappWitnessRestarts", cluster="ill"}'
+            value: 1

@@ -413,6 +413,24 @@ def the_verdict_is_amber_when_one_more_loss_stops_writes(env):
         take_pictures(env, browser, "cluster-silent")
 
 
+@case(timeout=90)
+def a_witness_is_marked_and_is_not_behind(env: Environment) -> None:
+    cluster = env.witness_cluster()
+    env.client(cluster, "put", "planet", "earth")
+    card = "#members li:last-child"
+    with opened(env, "http://%s/" % cluster.server(1).http_address) as browser:
+        browser.wait(HAS_TEXT, ".verdict.good", "survives the loss of 1 server")
+        browser.wait(HAS_TEXT, card, "witness")
+        browser.wait(HAS_TEXT, card, "up to date")
+        browser.click(card + " summary")
+        browser.wait(HAS_TEXT, card, "Committed")
+        expect("Keys" not in browser.text(card), "its empty state is not shown")
+        cluster.server(3).kill()
+        browser.wait(HAS_TEXT, card, "witness, away")
+        browser.wait(HAS_TEXT, ".verdict.warning", "one failure from an outage")
+        take_pictures(env, browser, "cluster-witness")
+
+
 @case(timeout=60)
 def the_numbers_of_a_member_are_behind_a_click(env):
     cluster = env.cluster(size=3)

@@ -17,6 +17,7 @@ compat_program = executable(
 foreach name, suites : {
     'configuration': ['releases'], 'full_replies': [], 'mixed_leases': ['releases'],
     'mixed_protections': ['releases'], 'module_types': [], 'program': [], 'samples': [],
+    'witness_status': ['releases'],
     'surface': [], 'upgrade': ['releases'],
 }
     test(

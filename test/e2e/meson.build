@@ -13,6 +13,8 @@ foreach file : [
     'test_service.py', 'test_shell.py', 'test_keyspaces.py', 'test_redis_files.py',
     'test_signals.py', 'test_snapshot.py', 'test_tls.py',
     'test_top.py', 'test_trace.py', 'test_two_clusters.py', 'test_types.py',
+    'test_witness_procedures.py',
+    'test_witness.py', 'test_witness_clients.py', 'test_witness_health.py',
 ]
     test(
         'e2e-' + fs.stem(file).substring(5),

@@ -60,15 +60,15 @@ def is_met(labels, matcher):
 def servers_print_every_series_that_alerts_and_dashboard_use(env):
     # Some series are printed only when there is something to say.
     authority = Authority(env.folder)
-    cluster = env.cluster(arguments=["--memory-max", "1G", "--tls", "allow",
-                                     "--tls-cert", authority.sign("server"),
-                                     "--tls-ca", authority.path])
+    cluster = env.witness_cluster(arguments=["--memory-max", "1G", "--tls", "allow",
+                                             "--tls-cert", authority.sign("server"),
+                                             "--tls-ca", authority.path])
     leader = cluster.wait_settled()
     with resp.Connection(leader.client_address) as connection:
         connection.pipeline([("SET", "planet", "earth"), ("INCR", "planet"), ("GET", "planet")])
         connection.pipeline([("KV.BACKUP", "DONE", "folder", "3600000", "program", "0", "vault")])
     env.client(cluster, "--keyspace", "etcd", "put", "planet", "earth")
-    printed = [series for server in cluster.servers for series in series_on(server)]
+    printed = [series for server in cluster.servers[:2] for series in series_on(server)]
     known = {label for _, labels in printed for label in labels} | SCRAPE_LABELS
     missing = []
     asked = 0

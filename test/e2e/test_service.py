@@ -52,6 +52,16 @@ def a_server_is_ready_when_it_serves_and_says_who_leads(env):
 
 
 @case()
+def a_witness_is_ready_and_says_what_it_is(env) -> None:
+    cluster = env.witness_cluster(start=False)
+    for server in cluster.servers[:2]:
+        server.start()
+    with service_manager(os.path.join(env.folder, "notify")) as hear:
+        cluster.server(3).start()
+        hear("READY=1\nSTATUS=node 3, a witness, follows node ")
+
+
+@case()
 def a_server_without_its_cluster_is_ready_too(env):
     with service_manager(os.path.join(env.folder, "notify")) as hear:
         env.cluster(size=3, start=False).servers[0].start()

@@ -75,6 +75,13 @@ static const struct plan_case cases[] = {
      {3, 2, 3},
      {4, 3, 3},
      "1 2 3 4"},
+    /* "3w" is a witness. Two data voters must remain, unless one is being replaced. */
+    {"1+ 2+ 3w", "r2", KV_ERR_REFUSED, "only one data voter", true, {3, 2, 3}, {2, 2, 2}, "1 3"},
+    {"1+ 2+ 3w", "r3", 0, "", true, {3, 2, 3}, {2, 2, 2}, "1 2"},
+    {"1+ 2+ 3w 4+", "r2", 0, "", true, {4, 3, 4}, {3, 2, 3}, "1 3 4"},
+    {"1+ 2- 3w", "r2 k4", 0, "", true, {3, 2, 2}, {2, 2, 2}, "1 3 k4"},
+    {"1+ 2w l3-", "r3", 0, "", false, {2, 2, 2}, {2, 2, 2}, "1 2"},
+    {"1+ 2w", "r1", KV_ERR_INVALID, "only witnesses", 0, {0}, {0}, NULL},
     /* Impossible changes. */
     {"1+ 2+", "a2", KV_ERR_INVALID, "node 2 is already a member, at h:2", 0, {0}, {0}, NULL},
     {"1+ 2+", "r3", KV_ERR_INVALID, "node 3 is not a member", 0, {0}, {0}, NULL},
@@ -128,8 +135,9 @@ static void read_cluster(const char *text, struct raft_membership *ret_membershi
         member->id = strtoull(word + learns, &sign, 10);
         (void)snprintf(member->address, sizeof member->address, "h:%llu",
                        (unsigned long long)member->id);
-        views[membership.count] =
-            (struct plan_view){.reachable = *sign != '-', .caught_up = *sign == '+'};
+        views[membership.count] = (struct plan_view){.reachable = *sign != '-',
+                                                     .caught_up = *sign == '+' || *sign == 'w',
+                                                     .is_witness = *sign == 'w'};
         membership.count++;
     }
     *ret_membership = membership;

@@ -61,9 +61,9 @@ class Metric:
 
 
 def start_cluster(env: Environment) -> Cluster:
-    """Starts two servers, with the options that some metrics need."""
+    """Starts two data members and a witness, with the options that some metrics need."""
     authority = Authority(env.folder)
-    cluster = env.cluster(size=2, start=False, arguments=[
+    cluster = env.witness_cluster(start=False, arguments=[
         "--memory-max", "1G",
         "--tls", "allow", "--tls-cert", authority.sign("server"), "--tls-ca", authority.path])
     for server in cluster.servers:

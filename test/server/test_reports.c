@@ -164,6 +164,74 @@ static void only_members_that_keep_a_history_are_asked_for_it(void **state)
     cluster_done(&cluster);
 }
 
+/* ---- a witness ---- */
+
+static bool has_problem(struct kvapp_node *node, enum health_problem problem)
+{
+    struct health health;
+    view_health(node, HEALTH_WITH_KEYS, &health);
+    return health.has[problem];
+}
+
+static bool witness_is_caught_up(struct cluster *cluster)
+{
+    return all_are_connected(cluster) && health_is_caught_up(cluster->nodes[2]);
+}
+
+static bool witness_has_snapshot(struct cluster *cluster)
+{
+    return storage_snapshot_newest(cluster->nodes[2]->core.storage) > 0;
+}
+
+static bool witness_is_intact(struct cluster *cluster)
+{
+    return !has_problem(cluster->nodes[2], HEALTH_WITNESS_DAMAGED);
+}
+
+static struct kvapp_node *start_with_witness(struct cluster *cluster)
+{
+    cluster_init(cluster);
+    cluster->nodes[2]->config.is_witness = true;
+    run_until(cluster, witness_is_caught_up);
+    return cluster->nodes[2];
+}
+
+static void only_data_members_are_reported_as_open(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    assert_false(has_problem(start_with_witness(&cluster), HEALTH_OPEN));
+    assert_true(has_problem(cluster.nodes[0], HEALTH_OPEN));
+    cluster_done(&cluster);
+}
+
+static void a_damaged_snapshot_is_reported_until_it_is_replaced(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    struct kvapp_node *witness = start_with_witness(&cluster);
+    (void)snapshot_ask(witness);
+    run_until(&cluster, witness_has_snapshot);
+    assert_true(witness_is_intact(&cluster));
+    witness->witness.scrub.damaged_index = storage_snapshot_newest(witness->core.storage);
+    assert_false(witness_is_intact(&cluster));
+    run_until(&cluster, witness_is_intact);
+    cluster_done(&cluster);
+}
+
+static void a_data_member_that_applies_late_reports_a_slow_failover(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    (void)start_with_witness(&cluster);
+    struct kvapp_node *follower = cluster.nodes[leader_of(&cluster) == 0 ? 1 : 0];
+    follower->alarms.overdue_index = node_progress(follower);
+    assert_false(has_problem(follower, HEALTH_SLOW_FAILOVER));
+    follower->alarms.overdue_index++;
+    assert_true(has_problem(follower, HEALTH_SLOW_FAILOVER));
+    cluster_done(&cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -172,6 +240,9 @@ int main(void)
         cmocka_unit_test(a_member_of_an_older_version_is_not_asked),
         cmocka_unit_test(the_history_samples_regularly_and_drops_the_oldest),
         cmocka_unit_test(only_members_that_keep_a_history_are_asked_for_it),
+        cmocka_unit_test(only_data_members_are_reported_as_open),
+        cmocka_unit_test(a_damaged_snapshot_is_reported_until_it_is_replaced),
+        cmocka_unit_test(a_data_member_that_applies_late_reports_a_slow_failover),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -26,7 +26,8 @@ groups:
           summary: Cluster {{ $labels.cluster }} has no leader
           description: >-
             Writes fail, and only stale reads are served. Start the servers that are down, or fix
-            the network between them. The cluster recovers as soon as a majority is up.
+            the network between them. The cluster recovers as soon as a majority is up. If that
+            majority includes a witness, a data member may have to catch up first.
           runbook: docs/TROUBLESHOOTING.md#no-leader
 
       - alert: KvappClusterGone
@@ -84,6 +85,18 @@ groups:
             `kvapp client health` shows the entry and the fix. If a member is down, start it.
             Otherwise see `kvapp client quarantine void --dry-run`.
           runbook: docs/RECOVERY.md#a-request-crashes-servers
+
+      - alert: KvappStatesDiverged
+        expr: max by (job, namespace, cluster) (kvapp_problem{problem="diverged"}) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The data members of cluster {{ $labels.cluster }} have different states
+          description: >-
+            No third state shows which one is right, so the cluster keeps both and refuses clients.
+            `kvapp client health` explains how to choose.
+          runbook: docs/RECOVERY.md#diverged-states-with-a-witness
 
       - alert: KvappRequestQuarantined
         expr: max by (job, namespace, cluster) (kvapp_problem{problem="quarantine"}) == 1
@@ -159,6 +172,60 @@ groups:
             `kvapp client health` shows which one. Until it catches up, the cluster tolerates fewer
             failures. Unless the member is new, its disk, network or CPU is too slow.
           runbook: docs/TROUBLESHOOTING.md#a-follower-lags
+
+      - alert: KvappNoRedundancy
+        # Only clusters with a witness report this problem and the next one.
+        expr: max by (job, namespace, cluster) (kvapp_problem{problem="no_redundancy"}) == 1
+        # It may last through a whole rolling restart.
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Cluster {{ $labels.cluster }} is one failure from an outage
+          description: >-
+            A voter is down or behind, or only one data member votes. `kvapp client health` shows
+            the cause. Do not stop another server.
+          runbook: docs/MONITORING.md#witnesses
+
+      - alert: KvappSlowFailover
+        expr: max by (job, namespace, cluster) (kvapp_problem{problem="slow_failover"}) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A failover of cluster {{ $labels.cluster }} would be slow
+          description: >-
+            The leader commits writes with the witness, while another data member is behind. After
+            a failover, clients would wait for it to catch up. Check its disk, network and CPU.
+          runbook: docs/MONITORING.md#witnesses
+
+      - alert: KvappWitnessProblem
+        # Prometheus does not scrape a witness. Every data member exports its metrics.
+        expr: |-
+          max by (job, namespace, cluster, member, problem) (kvapp_witness_problem{
+            problem=~"witness_damaged|witness_disk_low|witness_level|disk_full|certificate"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A witness of cluster {{ $labels.cluster }} reports {{ $labels.problem }}
+          description: >-
+            The cluster may not survive the loss of a data member. `kvapp client health` shows the
+            fix for node {{ $labels.member }}.
+          runbook: docs/MONITORING.md#witnesses
+
+      - alert: KvappWitnessRestarts
+        expr: |-
+          max by (job, namespace, cluster, member) (
+            changes(kvapp_witness_start_time_seconds[15m])) > 3
+        labels:
+          severity: warning
+        annotations:
+          summary: A witness of cluster {{ $labels.cluster }} keeps restarting
+          description: >-
+            Node {{ $labels.member }} restarted {{ $value }} times in 15 minutes. Check its log just
+            before each restart. If the log shows no cause, it may have been OOM-killed.
+          runbook: docs/TROUBLESHOOTING.md#a-server-is-down
 
       - alert: KvappServerRestarts
         # A server in a crash loop is never down for five minutes.

@@ -4,6 +4,7 @@
 #include "base/metrics_text.h"
 #include "front/front.h"
 #include "node/interface/migration.h"
+#include "peers/reports.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -92,5 +93,42 @@ void series_of_round_trips(struct front *front, const char *metric, struct buf *
 {
     for (struct other_member other = {0}; next_other(front, &other);) {
         metric_durations(out, metric, other.etcd_labels, other.view.peer.round_trips);
+    }
+}
+
+/* ---- witnesses ---- */
+
+static bool skip_prefix(struct slice *text, const char *prefix)
+{
+    if (!slice_has_prefix(*text, slice_of_string(prefix))) {
+        return false;
+    }
+    *text = slice_of(text->data + strlen(prefix), text->size - strlen(prefix));
+    return true;
+}
+
+static void relay_line(struct slice line, const char *metric, const char *id, struct buf *out)
+{
+    if (!(skip_prefix(&line, "kvapp_") || skip_prefix(&line, "process_")) ||
+        !skip_prefix(&line, metric + strlen("kvapp_witness_"))) {
+        return;
+    }
+    const bool has_labels = skip_prefix(&line, "{");
+    if (has_labels || skip_prefix(&line, " ")) {
+        buf_print(out, "%s{member=\"%s\"%s%.*s\n", metric, id, has_labels ? "," : "} ",
+                  SLICE_ARGS(line));
+    }
+}
+
+void series_of_witnesses(struct front *front, const char *metric, struct buf *out)
+{
+    for (struct other_member other = {0}; next_other(front, &other);) {
+        const struct slice report = reports_of(front->witness_metrics, other.view.id);
+        for (size_t begin = 0, end = 0; end < report.size; end++) {
+            if (report.data[end] == '\n') {
+                relay_line(slice_of(report.data + begin, end - begin), metric, other.id, out);
+                begin = end + 1;
+            }
+        }
     }
 }

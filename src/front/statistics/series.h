@@ -14,4 +14,8 @@ void series_of_lag(struct front *front, const char *metric, struct buf *out);
 void series_of_failures(struct front *front, const char *metric, struct buf *out);
 void series_of_round_trips(struct front *front, const char *metric, struct buf *out);
 
+/* Copies the series of kvapp_NAME or process_NAME from each witness's report to the metric
+ * kvapp_witness_NAME, and adds the label `member`. */
+void series_of_witnesses(struct front *front, const char *metric, struct buf *out);
+
 #endif

@@ -23,6 +23,7 @@
 #include "io/process.h"
 #include "node/interface/indexes.h"
 #include "node/interface/migration.h"
+#include "peers/reports.h"
 #include "state/etcd/keyspace.h"
 
 #include <limits.h>
@@ -31,12 +32,13 @@
 
 #define RENDER(renderer, rows) statistics_render(renderer, rows, sizeof(rows) / sizeof((rows)[0]))
 
-/* Returns NULL while the server loads its data. If it has dropped its keys to load a snapshot, the
- * metrics omit them. */
+/* Returns NULL on a witness, and while the server loads its data. If it has dropped its keys to
+ * load a snapshot, the metrics omit them. */
 static const struct kv *keys_for(const struct renderer *renderer)
 {
     const struct group_view view = view_of(renderer->front->node);
-    const bool is_omitted = renderer->output == OUTPUT_METRICS && !view.has_keys;
+    const bool is_omitted =
+        view.is_witness || (renderer->output == OUTPUT_METRICS && !view.has_keys);
     return view.is_recovered && !is_omitted ? view_keys(renderer->front->node) : NULL;
 }
 
@@ -437,6 +439,37 @@ static void write_rows(struct front *front, struct renderer *renderer)
     RENDER(renderer, rows);
 }
 
+/* A witness cannot authenticate a scraper, so the data members export its metrics. */
+static void witness_rows(struct front *front, struct renderer *renderer)
+{
+    if (front->witness_metrics->count == 0) {
+        return;
+    }
+    const struct statistic rows[] = {
+        {NULL, "kvapp_witness_build_info", GAUGE, "The version of a witness.",
+         .series = series_of_witnesses},
+        {NULL, "kvapp_witness_problem", GAUGE, "Whether a witness has or detects the problem.",
+         .series = series_of_witnesses},
+        {NULL, "kvapp_witness_raft_commit_index", GAUGE,
+         "Index of the last entry that a witness knows to be committed.",
+         .series = series_of_witnesses},
+        {NULL, "kvapp_witness_log_written_bytes_total", COUNTER,
+         "Bytes that a witness has written to its log.", .series = series_of_witnesses},
+        {NULL, "kvapp_witness_snapshots_total", COUNTER,
+         "Snapshots that a witness has received and sent.", .series = series_of_witnesses},
+        {NULL, "kvapp_witness_certificate_remaining_seconds", GAUGE,
+         "Time until a witness's certificate, or a CA certificate in its chain, expires.",
+         .series = series_of_witnesses},
+        {NULL, "kvapp_witness_start_time_seconds", GAUGE,
+         "When a witness started, as a Unix time in seconds.", .series = series_of_witnesses},
+        {NULL, "kvapp_witness_cpu_seconds_total", COUNTER, "User and system CPU time of a witness.",
+         .series = series_of_witnesses},
+        {NULL, "kvapp_witness_resident_memory_bytes", GAUGE, "Resident memory of a witness.",
+         .series = series_of_witnesses},
+    };
+    RENDER(renderer, rows);
+}
+
 static void raft_rows(struct front *front, struct renderer *renderer)
 {
     const struct group_view view = view_of(front->node);
@@ -465,7 +498,8 @@ static void raft_rows(struct front *front, struct renderer *renderer)
          "Index of the last entry known to be committed.", .json = "commit",
          .value = view.commit_index},
         {"raft_applied_index", "kvapp_raft_applied_index", GAUGE,
-         "Index of the last applied entry.", .json = "applied", .value = view.applied_index},
+         "Index of the last applied entry.", .json = "applied", .value = view.applied_index,
+         .no_json = view.is_witness},
         {NULL, "kvapp_raft_last_index", GAUGE, "Index of the last log entry.", .json = "last_index",
          .value = view.last_index},
         {NULL, "kvapp_raft_elections_total", COUNTER, "Elections that this server has started.",
@@ -482,6 +516,7 @@ static void raft_rows(struct front *front, struct renderer *renderer)
     };
     RENDER(renderer, rows);
     write_rows(front, renderer);
+    witness_rows(front, renderer);
 }
 
 static void cluster_rows(struct front *front, struct renderer *renderer)

@@ -17,13 +17,20 @@
 static void put_http(const struct front *front, struct buf *out)
 {
     char url[sizeof front->http_address + 16];
-    if (front->http_address[0] == '\0') {
+    if (front->http_address[0] == '\0' || front->config->is_witness) {
         json_put_null(out, "http");
         return;
     }
     (void)snprintf(url, sizeof url, "http%s://%s/",
                    front->tls->mode == KVAPP_TLS_REQUIRE ? "s" : "", front->http_address);
     json_put_text(out, "http", url);
+}
+
+static void put_witness(bool is_witness, struct buf *out)
+{
+    if (is_witness) {
+        json_put_bool(out, "witness", true);
+    }
 }
 
 static void put_role(const struct front *front, struct buf *out)
@@ -77,6 +84,7 @@ static void put_own(struct front *front, enum health_detail detail, struct buf *
     buf_put_u8(out, '{');
     http_status_put(front, detail, out);
     put_http(front, out);
+    put_witness(front->config->is_witness, out);
     if (front->options->etcd_port != 0) {
         json_put_number(out, "etcd_port",
                         front->options->etcd_port); /* etcd/cluster/client_urls.c */
@@ -108,6 +116,7 @@ static void put_silent(const struct member_view *member, struct buf *out)
     json_put_text(out, "address", member->address);
     json_put_bool(out, "reachable", member->takes_part && member->speaks < LEVEL_REPORTS);
     json_put_bool(out, "voter", member->is_voter);
+    put_witness(member->is_witness, out);
     buf_put_u8(out, '}');
 }
 

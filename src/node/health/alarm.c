@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "node/health/health.h"
 #include "node/health/index_problems.h"
+#include "node/health/witness_problems.h"
 #include "node/node.h"
 #include "node/protections/differences.h"
 
@@ -59,7 +60,12 @@ static bool is_due(struct alarm *alarm, uint64_t now_ms)
 static void warn_leaderless(struct kvapp_node *node, uint64_t seconds)
 {
     char absent[600] = "";
-    if (health_list_absent(node, absent, sizeof absent) > 0) {
+    struct buf sentence = {0};
+    if (witness_problems_explain(node, HEALTH_WITNESS_LEADS, &sentence) != 0) {
+        TRACE(&node->trace, TRACE_WARN, "no data member has led for %" PRIu64 " s: %.*s", seconds,
+              SLICE_ARGS(buf_slice(&sentence)));
+        buf_done(&sentence);
+    } else if (health_list_absent(node, absent, sizeof absent) > 0) {
         TRACE(&node->trace, TRACE_WARN,
               "no leader for %" PRIu64
               " s: writes fail, and only stale reads are served. This server cannot reach %s. "

@@ -4,6 +4,7 @@
 #include "base/number.h"
 #include "io/address.h"
 #include "node/health/index_problems.h"
+#include "node/health/witness_problems.h"
 #include "node/interface/migration.h"
 #include "node/node.h"
 #include "node/protections/differences.h"
@@ -89,7 +90,7 @@ size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size
 }
 
 /* A new leader first has to hear from its followers how much they have stored. */
-static bool is_behind(const struct kvapp_node *node, uint64_t match)
+bool health_is_behind(const struct kvapp_node *node, uint64_t match)
 {
     return match < node->alarms.overdue_index &&
            shared_now_ms(&node->shared) >= node->membership.led_since_ms + SETTLE_MS;
@@ -108,7 +109,7 @@ static void check_member(const struct kvapp_node *node, const struct raft_member
         add(health, HEALTH_MEMBER_AWAY, member->id,
             "node %" PRIu64 " at %s is not connected: start it, or replace it if its disk is lost",
             member->id, member->address);
-    } else if (is_behind(node, match)) {
+    } else if (health_is_behind(node, match)) {
         add(health, HEALTH_MEMBER_BEHIND, member->id,
             "node %" PRIu64 " at %s is %" PRIu64
             " entries behind: it is still catching up, or its disk, network or CPU is too slow",
@@ -183,7 +184,8 @@ static bool reaches_leader(const struct kvapp_node *node)
 static void check_leader(const struct kvapp_node *node, struct health *health)
 {
     char absent[500] = "";
-    if (reaches_leader(node) || newest_members(node)->count == 0) {
+    if (reaches_leader(node) || newest_members(node)->count == 0 ||
+        view_of(node).leading_witness != 0) {
         return;
     }
     if (refusal(node) != NULL) {
@@ -261,7 +263,8 @@ bool health_is_open(const struct node_tls *tls, const struct state_machine *mach
 {
     const bool is_plain = tls->mode != KVAPP_TLS_REQUIRE;
     const bool is_unknown = needs_no_login(tls->shared, machine->kv);
-    if (address_is_loopback(tls->shared->config->client_listen) || (!is_plain && !is_unknown)) {
+    if (tls->shared->config->is_witness ||
+        address_is_loopback(tls->shared->config->client_listen) || (!is_plain && !is_unknown)) {
         return false;
     }
     (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
@@ -433,6 +436,19 @@ static void check_indexes(const struct kvapp_node *node, struct health *health)
     }
 }
 
+static void check_witnesses(const struct kvapp_node *node, struct health *health)
+{
+    for (enum health_problem problem = HEALTH_NO_REDUNDANCY; problem <= HEALTH_WITNESS_LEVEL;
+         problem++) {
+        struct buf sentence = {0};
+        const uint64_t member = witness_problems_explain(node, problem, &sentence);
+        if (member != 0) {
+            add(health, problem, member, "%.*s", SLICE_ARGS(buf_slice(&sentence)));
+        }
+        buf_done(&sentence);
+    }
+}
+
 static void check_serving(struct kvapp_node *node, struct health *health)
 {
     char sentence[HEALTH_SENTENCE_SIZE];
@@ -463,21 +479,29 @@ static void check_serving(struct kvapp_node *node, struct health *health)
             " is full: free some space; the server then resumes automatically",
             node->config.id);
     }
+    if (dispute_explain(node, sentence, sizeof sentence)) {
+        add(health, HEALTH_DIVERGED, node->config.id, "%s", sentence);
+    }
     if (quarantine_explain_held(node, sentence)) {
         add(health, HEALTH_HELD, node->config.id, "%s", sentence);
     }
     if (quarantine_explain_suspects(&node->quarantine, sentence)) {
         add(health, HEALTH_QUARANTINE, node->config.id, "%s", sentence);
     }
-    check_memory(node, health);
+    if (!node->config.is_witness) {
+        check_memory(node, health);
+    }
     check_lines(&node->shared, health);
     if (node->core.role == RAFT_LEADER) {
         check_members(node, health);
+    }
+    check_witnesses(node, health);
+    if (view_is_leader(node)) {
         check_backup(node, health);
         check_archive(node, health);
         check_migration(node, health);
     }
-    if (node->core.role == RAFT_LEADER && node->user_changes.lacks_admin) {
+    if (view_is_leader(node) && node->user_changes.lacks_admin) {
         add(health, HEALTH_NO_ADMIN, node->config.id, "%s", no_admin_sentence);
     }
     char text[NODE_TLS_TEXT_SIZE];
@@ -560,7 +584,8 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
     const bool leads = node->core.role == RAFT_LEADER;
     health->serves_reads = node->shared.state == NODE_SERVING && !node->config.is_witness &&
                            reaches_leader(node) && !health->has[HEALTH_NO_MEMBER] &&
-                           !health->has[HEALTH_HELD] && !state_machine_lacks_memory(&node->machine);
+                           !health->has[HEALTH_HELD] && !health->has[HEALTH_DIVERGED] &&
+                           !state_machine_lacks_memory(&node->machine);
     health->takes_clients = health->serves_reads && !other_cluster_refuses_writes(node);
     health->serves_writes = health->takes_clients && !health->has[HEALTH_MEMORY_FULL] &&
                             !quarantine_blocks_maintenance(&node->quarantine) &&

@@ -22,6 +22,9 @@ bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_
 /* Replaces the findings about protections with one that names no option and no other member. */
 void health_hide_protections(struct health *health, uint64_t own_id);
 
+/* Leader: whether a member with this match index lacks entries that were committed seconds ago. */
+bool health_is_behind(const struct kvapp_node *node, uint64_t match);
+
 /* Whether this server and server `id` are connected in both directions. */
 bool health_takes_part(const struct shared *shared, uint64_t id);
 /* Writes "node 2 at 10.0.0.2:8080, node 3 at ..." of the voters that do not take part, and returns
@@ -29,7 +32,7 @@ bool health_takes_part(const struct shared *shared, uint64_t id);
 size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size);
 
 /* Writes a warning and a remedy if other machines can reach the client port without a password or
- * without TLS. Returns false if the port is on loopback, or if both are required. */
+ * without TLS. Returns false if the port is on loopback, if both are required, or on a witness. */
 bool health_is_open(const struct node_tls *tls, const struct state_machine *machine,
                     char ret_text[HEALTH_SENTENCE_SIZE]);
 

@@ -216,9 +216,11 @@ static void describe_http_names(const struct kvapp_node *node, struct buf *out)
 /* ---- the table ---- */
 
 const struct protection protection_table[PROTECTION_COUNT] = {
-    {"tls", describe_tls, .by_strictness = {"require", "allow", "off"}},
-    {"tls-clients", describe_tls_clients, .by_strictness = {"required", "optional", "ignored"}},
-    {"tls-ca", describe_tls_ca, .remedy = "Give every member a tls-ca file with the same CAs"},
+    {"tls", describe_tls, .covers_witness = true, .by_strictness = {"require", "allow", "off"}},
+    {"tls-clients", describe_tls_clients, .covers_witness = true,
+     .by_strictness = {"required", "optional", "ignored"}},
+    {"tls-ca", describe_tls_ca, .covers_witness = true,
+     .remedy = "Give every member a tls-ca file with the same CAs"},
     {"tls-cert", describe_tls_cert, .is_name_list = true,
      .remedy = "Clients that use such a name cannot connect to that member: reissue its "
                "certificate with `kvapp cert --renew --names`, or with your own CA"},
@@ -243,7 +245,9 @@ void protections_encode(const struct kvapp_node *node, struct buf *out)
     struct buf values[PROTECTION_COUNT] = {0};
     struct peer_protections message = {0};
     for (size_t i = 0; i < PROTECTION_COUNT; i++) {
-        protection_table[i].describe(node, &values[i]);
+        if (!node->config.is_witness || protection_table[i].covers_witness) {
+            protection_table[i].describe(node, &values[i]);
+        }
         if (values[i].size > 0) {
             message.at[message.count++] = (struct peer_protection){
                 slice_of_string(protection_table[i].option), buf_slice(&values[i])};

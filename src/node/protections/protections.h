@@ -23,7 +23,8 @@ struct protection {
     void (*describe)(const struct kvapp_node *node, struct buf *out);
     /* The values from the strictest to the weakest, if they have such an order. */
     const char *by_strictness[PROTECTION_CHOICES_MAX];
-    const char *remedy; /* NULL: set the option to the strictest value that a member has */
+    const char *remedy;  /* NULL: set the option to the strictest value that a member has */
+    bool covers_witness; /* Most options protect only keys, which a witness does not serve. */
     bool is_name_list; /* The values may differ, but no member may lack a name that others share. */
 };
 

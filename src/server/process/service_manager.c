@@ -70,6 +70,11 @@ static void describe(const struct kvapp_node *node, char ret_lines[TEXT_SIZE])
         (void)snprintf(ret_lines, TEXT_SIZE, "STOPPING=1\nSTATUS=%s", node->error);
     } else if (node->shared.state != NODE_SERVING) {
         (void)snprintf(ret_lines, TEXT_SIZE, "STOPPING=1\nSTATUS=stopping");
+    } else if (node->core.leader != kvapp_node_leader(node)) {
+        (void)snprintf(ret_lines, TEXT_SIZE,
+                       "READY=1\nSTATUS=node %" PRIu64
+                       ", a witness, leads until a data member has caught up",
+                       kvapp_node_leader(node));
     } else if (node->core.leader == 0) {
         (void)snprintf(ret_lines, TEXT_SIZE, "READY=1\nSTATUS=no leader is known");
     } else if (node->core.role == RAFT_LEADER) {
@@ -77,8 +82,8 @@ static void describe(const struct kvapp_node *node, char ret_lines[TEXT_SIZE])
                        node->config.id);
     } else {
         (void)snprintf(ret_lines, TEXT_SIZE,
-                       "READY=1\nSTATUS=node %" PRIu64 " follows node %" PRIu64, node->config.id,
-                       node->core.leader);
+                       "READY=1\nSTATUS=node %" PRIu64 "%s follows node %" PRIu64, node->config.id,
+                       node->config.is_witness ? ", a witness," : "", node->core.leader);
     }
 }
 
@@ -101,7 +106,7 @@ static void report(const struct kvapp_node *node, struct reported *reported)
 {
     const struct reported now = {.state = node->shared.state,
                                  .role = node->core.role,
-                                 .leader = node->core.leader,
+                                 .leader = kvapp_node_leader(node),
                                  .has_storage = node->core.storage != NULL,
                                  .anything = true};
     if (reported->anything && now.state == reported->state && now.role == reported->role &&

@@ -107,9 +107,11 @@ bool cli_get_status(struct cli *cli, struct kvapp_member *members, size_t *ret_c
         commands_health_ask_members(cli, wait_ms, members, &count);
     }
     CHECK(count <= MEMBERS_MAX);
+    /* A witness checks no login, so its reply must not hide that the data members deny access. */
+    const bool is_denied = advice_for(0, kvapp_client_error(cli->client), false) != NULL;
     bool any = false;
     for (size_t i = 0; i < count; i++) {
-        any = any || members[i].reachable;
+        any = any || (members[i].reachable && !(members[i].witness && is_denied));
     }
     *ret_count = count;
     return any;

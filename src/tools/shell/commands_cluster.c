@@ -64,6 +64,9 @@ enum exit_status commands_cluster_snapshot(struct cli *cli, const struct cli_cal
     json_t *array = json_array();
     enum exit_status exit_status = EXIT_DONE;
     for (size_t i = 0; i < peers.count; i++) {
+        if (peers.at[i].witness) {
+            continue; /* It copies the leader's snapshots when it needs one. */
+        }
         enum exit_status one = output_exit_status(take_snapshot(cli, &peers.at[i], array));
         exit_status = one > exit_status ? one : exit_status;
     }

@@ -1,5 +1,5 @@
 /*
- * Each server has its own options, so a command goes to every member, or only to the one that
+ * Each server has its own options, so a command goes to every data member, or only to the one that
  * --node-id names. A listing groups the servers that have the same value. Cluster-wide settings are
  * in the store, and one call reads or changes them. Redis's parameters, such as `save`, go over
  * Redis connections.
@@ -42,16 +42,24 @@ static enum exit_status find_servers(struct cli *cli, const struct cli_call *cal
     if (status != 0) {
         return cli_show_error(cli, status);
     }
-    if (!options_typed(call->options, OPTION_NODE_ID)) {
-        return EXIT_DONE;
-    }
+    const bool is_for_all = !options_typed(call->options, OPTION_NODE_ID);
     const uint64_t id = options_number(call->options, OPTION_NODE_ID);
+    size_t count = 0;
     for (size_t i = 0; i < ret_peers->count; i++) {
-        if (ret_peers->at[i].id == id) {
-            ret_peers->at[0] = ret_peers->at[i];
-            ret_peers->count = 1;
-            return EXIT_DONE;
+        const struct kvapp_peer peer = ret_peers->at[i];
+        if (is_for_all ? !peer.witness : peer.id == id) {
+            ret_peers->at[count++] = peer;
         }
+    }
+    ret_peers->count = count;
+    if (count > 0 && ret_peers->at[0].witness) {
+        return output_usage(&cli->output,
+                            "Error: node %llu is a witness, which cannot check permissions: edit "
+                            "its configuration file, and reload or restart it",
+                            (unsigned long long)id);
+    }
+    if (is_for_all || count > 0) {
+        return EXIT_DONE;
     }
     return output_usage(&cli->output, "Error: the cluster has no node %llu",
                         (unsigned long long)id);

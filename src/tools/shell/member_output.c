@@ -56,6 +56,9 @@ static json_t *peer_object(const struct kvapp_peers *peers, const struct kvapp_p
     output_set(object, "connected", json_boolean(peer->connected));
     output_set_number(object, "priority", peer->priority);
     output_set_number(object, "stored", peer->match);
+    if (peer->witness) {
+        output_set(object, "witness", json_true());
+    }
     return object;
 }
 
@@ -97,7 +100,10 @@ static void add_row(struct text_table *table, const struct kvapp_peers *peers,
 {
     text_table_add_number(table, peer->id);
     text_table_add(table, peer->address);
-    text_table_add(table, role_of(peers, peer, "permanent learner"));
+    char role[32];
+    (void)snprintf(role, sizeof role, "%s%s", role_of(peers, peer, "permanent learner"),
+                   peer->witness ? " (witness)" : "");
+    text_table_add(table, role);
     text_table_add(table, peer->connected ? "yes" : "no");
     text_table_add_number(table, peer->priority);
     if (peers->answered == peers->leader) {
@@ -199,7 +205,8 @@ static void print_voters(FILE *out, const char *when, const struct kvapp_voters 
     const char *comma = "";
     for (size_t i = 0; i < peers->count; i++) {
         if (peers->at[i].voter) {
-            (void)fprintf(out, "%s%llu%s", comma, (unsigned long long)peers->at[i].id,
+            (void)fprintf(out, "%s%s%llu%s", comma, peers->at[i].witness ? "witness " : "",
+                          (unsigned long long)peers->at[i].id,
                           peers->at[i].connected ? "" : " not connected");
             comma = ", ";
         }

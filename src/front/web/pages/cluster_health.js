@@ -9,7 +9,7 @@ const THRASHING_MIN = 1000;
 const SIGNS = { good: '✓', warning: '!', bad: '✕', plain: '?' };
 
 export function leaderOf(members) {
-    return members.filter((member) => member.role === 'leader')
+    return members.filter((member) => member.role === 'leader' && !member.witness)
         .reduce((best, member) => (best && best.term > member.term ? best : member), null);
 }
 
@@ -45,11 +45,11 @@ export function problemsOf(members) {
     return [...found.values(), thrashingOf(members)].filter(Boolean);
 }
 
-function countWorking({ members, voters }, problems) {
+function workingVoters({ members, voters }, problems) {
     const isDisabled = (id) =>
         problems.some(({ member, problem }) => member === id && DISABLING.includes(problem));
     return members.filter(({ id, reachable }) =>
-        voters.includes(id) && reachable && !isDisabled(id)).length;
+        voters.includes(id) && reachable && !isDisabled(id));
 }
 
 // Returns {colour, title, detail}. The colour is a class of common.css.
@@ -57,7 +57,8 @@ export function verdictOf(answer) {
     const leader = leaderOf(answer.members);
     const problems = problemsOf(answer.members);
     const voters = answer.voters.length;
-    const working = countWorking(answer, problems);
+    const healthy = workingVoters(answer, problems);
+    const working = healthy.length;
     const quorum = Math.floor(voters / 2) + 1;
     const count = voters === 0 ? '' : `${working} of ${formatAmount(voters, 'voter')} ` +
         `${working === 1 ? 'is' : 'are'} healthy, and a write needs ${quorum}.`;
@@ -72,12 +73,14 @@ export function verdictOf(answer) {
         const title = 'The cluster serves reads, but refuses writes';
         return { colour: 'bad', title, detail: count };
     }
-    if (voters > 1 && working <= quorum) {
+    // A witness cannot replace the last data member.
+    const spare = Math.min(working - quorum, healthy.filter(({ witness }) => !witness).length - 1);
+    if (voters > 1 && (spare <= 0 || problems.some(({ problem }) => problem === 'no_redundancy'))) {
         const detail = `The cluster still serves reads and writes. ${count}`;
         return { colour: 'warning', title: 'One more failure will stop writes', detail };
     }
     const detail = voters > 1
-        ? `It survives the loss of ${formatAmount(working - quorum, 'server')}: ${count}`
+        ? `It survives the loss of ${formatAmount(spare, 'server')}: ${count}`
         : 'It has a single voter. Three would survive the loss of one.';
     if (problems.length > 0) {
         return { colour: 'warning', title: 'The cluster works, but needs attention', detail };

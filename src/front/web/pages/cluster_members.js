@@ -1,7 +1,9 @@
 // A card for each member: its role, and how far it is behind. A click shows its details.
 import { element, formatAge, formatAmount, formatBytes, formatCount, show } from './common.js';
 
-const COLOURS = { leader: 'accent', follower: 'good', learner: 'second', away: 'bad' };
+const COLOURS = {
+    leader: 'accent', follower: 'good', witness: 'good', learner: 'second', away: 'bad',
+};
 
 // Returns a link to the page of a member; null if this browser cannot reach it: some servers show
 // their page only on their own machine, and then another one may have the same address here.
@@ -25,18 +27,22 @@ function roleOf(member) {
     if (member.role === null) {
         return 'starting';
     }
+    if (member.witness && member.voter) {
+        return member.role === 'leader' ? 'handing over' : 'witness';
+    }
     return member.voter === false && member.role === 'follower' ? 'learner' : member.role;
 }
 
-// It is behind by the committed entries that it has not applied.
+// It is behind by the committed entries that it has not applied. A witness only stores them.
 function progressOf(member, committed) {
     if (!member.reachable) {
         return 'not responding';
     }
-    if (typeof member.applied !== 'number') {
+    const reached = member.witness ? member.commit : member.applied;
+    if (typeof reached !== 'number') {
         return member.role === undefined ? 'no status' : 'loading data';
     }
-    const behind = committed - member.applied;
+    const behind = committed - reached;
     return behind > 0 ? `behind by ${formatAmount(behind, 'entry', 'entries')}` : 'up to date';
 }
 
@@ -79,11 +85,12 @@ export function showMembers(place, { members, id: own }, problems) {
         const lags = problems.some((found) =>
             found.member === member.id && found.problem === 'member_behind');
         const colour = (lags && role !== 'away' ? null : COLOURS[role]) ?? 'warning';
+        const label = member.witness && role !== 'witness' ? `witness, ${role}` : role;
         return element('li', { class: `card member ${colour} ${role === 'leader' ? role : ''}` },
             element('header', {},
                 element('h3', {}, (member.id !== own && linkTo(member, name)) || name),
                 element('span', { class: 'address quiet' }, member.address),
-                element('span', { class: 'pill' }, role)),
+                element('span', { class: 'pill' }, label)),
             element('p', { class: 'progress number' }, progressOf(member, committed)),
             drawNumbers(member));
     }));

@@ -156,7 +156,7 @@ function drawMemory({ members }, samples) {
 // ---- clients ----
 
 function drawClients({ members }, samples) {
-    const parts = partsOf(members, 'connections');
+    const parts = partsOf(members.filter(({ witness }) => !witness), 'connections');
     if (parts.length === 0 || sumOf(members, 'clients') === 0) {
         return null;
     }

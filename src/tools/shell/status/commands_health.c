@@ -25,7 +25,9 @@ void commands_health_ask_members(struct cli *cli, uint32_t wait_ms, struct kvapp
     struct kvapp_peers peers;
     const struct cli_connection *connection = cli->connection;
     const bool has_list = connection == NULL || connection->options.cluster != connection->address;
-    if (has_list || kvapp_members(cli->client, &peers) != 0 || peers.count < 2) {
+    /* A witness can only redirect the request to a leader. */
+    if (has_list || (members[0].witness && members[0].leader == 0) ||
+        kvapp_members(cli->client, &peers) != 0 || peers.count < 2) {
         return;
     }
     struct buf list = {0};
@@ -245,11 +247,11 @@ json_t *commands_health_json(const struct cluster_health *health)
 
 /* A read proves that a majority answers the leader, even if it finds no key. A user without the
  * right to read this key gets no proof, so only the reports of the servers count. */
-static bool reads_work(struct cli *cli)
+static int try_read(struct cli *cli)
 {
     struct kvapp_reply reply = {0};
     const int status = kvapp_get(cli->client, "health", strlen("health"), &reply);
-    return status == 0 || status == KV_ERR_NOT_FOUND || status == KV_ERR_FORBIDDEN;
+    return status == KV_ERR_NOT_FOUND || status == KV_ERR_FORBIDDEN ? 0 : status;
 }
 
 /* A migration is no health problem, but the verdict must not promise that clients can write. It is
@@ -258,7 +260,7 @@ static void ask_for_overview(struct cli *cli, const struct kvapp_member *members
                              struct overview *overview)
 {
     for (size_t i = 0; i < count; i++) {
-        if (members[i].reachable) {
+        if (members[i].reachable && !members[i].witness) {
             (void)overview_add(overview, cli, members[i].address);
             return;
         }
@@ -339,7 +341,12 @@ enum exit_status commands_health_run(struct cli *cli, const struct cli_call *cal
     commands_health_collect(cli, servers.at, servers.count, &health);
     add_silent_members(cli, &servers, &health);
     const char *failure = "";
-    if (health.serves_reads && !reads_work(cli)) {
+    const int status = health.serves_reads ? try_read(cli) : 0;
+    if (status == KV_ERR_LOGIN && servers.at[0].witness) {
+        (void)cli_show_error(cli, status); /* The witness could not check the login. */
+        return EXIT_NO_ANSWER;
+    }
+    if (status != 0) {
         failure = kvapp_client_error(cli->client);
         health.serves_reads = false;
         health.serves_writes = false;

@@ -11,7 +11,7 @@
 
 #include <stdio.h>
 
-enum { COLUMN_COUNT = 12, SECOND_WAIT_MS = 300 };
+enum { ROLE_COLUMN = 3, APPLIED_COLUMN = 8, COLUMN_COUNT = 12, SECOND_WAIT_MS = 300 };
 
 static const char *const titles[COLUMN_COUNT] = {
     "ID",         "ADDRESS", "REACHABLE", "ROLE", "TERM", "LEADER",
@@ -71,6 +71,13 @@ static bool explain_denial(const struct cli *cli, const struct kvapp_member *mem
     return is_denied;
 }
 
+static void add_dashes(struct text_table *table, size_t first_column)
+{
+    for (size_t column = first_column; column < COLUMN_COUNT; column++) {
+        text_table_add(table, "-");
+    }
+}
+
 static void add_row(struct text_table *table, const struct kvapp_member *member, uint64_t etcd_keys,
                     bool is_denied)
 {
@@ -78,12 +85,11 @@ static void add_row(struct text_table *table, const struct kvapp_member *member,
     text_table_add(table, member->address);
     text_table_add(table, member->reachable ? "yes" : is_denied ? "denied" : "no");
     if (!member->reachable) {
-        for (size_t column = 3; column < COLUMN_COUNT; column++) {
-            text_table_add(table, "-");
-        }
+        add_dashes(table, ROLE_COLUMN);
         return;
     }
-    text_table_add(table, member->role);
+    const bool leads = strcmp(member->role, "leader") == 0;
+    text_table_add(table, !member->witness ? member->role : leads ? "witness-leader" : "witness");
     text_table_add_number(table, member->term);
     if (member->leader == 0) {
         text_table_add(table, "-");
@@ -92,6 +98,10 @@ static void add_row(struct text_table *table, const struct kvapp_member *member,
     }
     text_table_add_number(table, member->last_index);
     text_table_add_number(table, member->commit_index);
+    if (member->witness) {
+        add_dashes(table, APPLIED_COLUMN);
+        return;
+    }
     text_table_add_number(table, member->applied_index);
     text_table_add_number(table, member->key_count + etcd_keys);
     text_table_add(table, member->io_backend);
@@ -162,6 +172,13 @@ static json_t *member_object(const struct kvapp_member *member, uint64_t etcd_ke
     set(object, "log_entries", number_of(member, member->log_entries));
     set(object, "log_bytes", number_of(member, member->log_bytes));
     set(object, "etcd_keys", number_of(member, etcd_keys));
+    if (member->witness) {
+        static const char *const absent[] = {"applied", "digest", "keys", "etcd_keys", "io"};
+        for (size_t i = 0; i < sizeof absent / sizeof absent[0]; i++) {
+            set(object, absent[i], NULL);
+        }
+        set(object, "witness", json_true());
+    }
     return object;
 }
 
@@ -243,7 +260,9 @@ enum exit_status status_run(struct cli *cli, const struct cli_call *call)
     struct overview overview = {0};
     uint64_t etcd_keys[MEMBERS_MAX] = {0};
     for (size_t i = 0; i < count; i++) {
-        etcd_keys[i] = members[i].reachable ? overview_add(&overview, cli, members[i].address) : 0;
+        etcd_keys[i] = members[i].reachable && !members[i].witness
+                           ? overview_add(&overview, cli, members[i].address)
+                           : 0;
     }
     if (cli->output.json) {
         print_json(&cli->output, members, count, etcd_keys, commands_health_json(&health),

@@ -28,6 +28,9 @@ static bool is_better_informed(const struct kvapp_member *one, const struct kvap
     if ((one->leader != 0) != (other->leader != 0)) {
         return one->leader != 0;
     }
+    if (one->witness != other->witness) {
+        return other->witness; /* A witness only redirects to a leader. */
+    }
     return one->commit_index > other->commit_index;
 }
 
@@ -103,7 +106,8 @@ void unlisted_add(struct cli *cli, struct known_servers *servers)
     const struct kvapp_member *asked = NULL;
     for (size_t round = 0; round < ROUNDS && cli->connection != NULL; round++) {
         const struct kvapp_member *best = find_best_informed(servers);
-        if (best == asked || (asked != NULL && asked->leader != 0)) {
+        if (best == asked || (asked != NULL && asked->leader != 0) ||
+            (best->witness && best->leader == 0)) {
             return;
         }
         asked = best;

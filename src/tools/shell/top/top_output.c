@@ -138,8 +138,12 @@ static void share_lines(const struct top_report *report, size_t used, size_t lin
 
 static void print_summary(FILE *out, const struct top_report *report)
 {
-    (void)fprintf(out, "%zu of %zu servers, %.0f reads/s, %.0f writes/s, %llu keys",
-                  report->counted, report->server_count, report->reads, report->writes,
+    (void)fprintf(out, "%zu of %zu servers", report->counted, report->server_count);
+    if (report->witnesses > 0) {
+        (void)fprintf(out, " and %u witness%s", (unsigned)report->witnesses,
+                      report->witnesses == 1 ? "" : "es");
+    }
+    (void)fprintf(out, ", %.0f reads/s, %.0f writes/s, %llu keys", report->reads, report->writes,
                   (unsigned long long)report->keys + report->overview.numbers[OVERVIEW_ETCD_KEYS]);
     if (top_report_is_scanning(report)) {
         const struct top_scan *scan = &report->scan;

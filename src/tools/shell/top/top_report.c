@@ -221,6 +221,7 @@ void top_report_add(struct top_report *report, const struct kvapp_activity *acti
     if (activity->status != 0) {
         return;
     }
+    report->witnesses = activity->witnesses;
     if (activity->window_us > 0) {
         report->counted++;
         report->reads += (double)activity->reads * 1e6 / (double)activity->window_us;

@@ -67,8 +67,9 @@ struct top_report {
     struct top_table tables[TOP_KINDS];
     struct top_server servers[MEMBERS_MAX];
     size_t server_count;
-    size_t counted; /* servers that have counted requests */
-    double reads;   /* per second */
+    size_t counted;     /* servers that have counted requests */
+    uint32_t witnesses; /* They are not among the servers. */
+    double reads;       /* per second */
     double writes;
     uint64_t keys;
     uint64_t visited;     /* the most keys that any server has scanned */
