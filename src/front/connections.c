@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "front/front.h"
 #include "front/protocol_choice.h"
-#include "front/witness_notice.h"
+#include "front/witness_gate.h"
 #include "protocol/native/frame_reader.h"
 
 #include <stdlib.h>
@@ -217,18 +217,6 @@ static void refuse(struct client_connection *connection, const char *sentence)
     connection->protocol->refuse(connection, sentence);
 }
 
-static void turn_away(struct client_connection *connection, struct slice bytes)
-{
-    const struct witness_notice notice = witness_notice_of(connection->front);
-    TRACE(connection->front->trace, TRACE_WARN, "turned away client %s: %s",
-          connection_peer(connection).text, notice.text);
-    if (connection->protocol->turn_away == NULL) {
-        connection_abort(connection);
-    } else {
-        connection->protocol->turn_away(connection, bytes, notice.text);
-    }
-}
-
 /* Whether there is no memory for this cost of a connection. The HTTP port has its own small limit.
  */
 static bool lacks_memory(const struct port *port, size_t cost)
@@ -291,9 +279,7 @@ static bool begin(struct client_connection *connection, struct slice bytes)
         refuse(connection, "this server requires TLS (--tls require)");
         return false;
     }
-    if (connection->front->config->is_witness && !connection->protocol->runs_on_witness &&
-        !connection->port->is_http) {
-        turn_away(connection, bytes);
+    if (!witness_gate_admits(connection, bytes)) {
         return false;
     }
     if (earlier.size > 0) {

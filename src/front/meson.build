@@ -12,7 +12,7 @@ front_lib = static_library(
     'spare.c',
     'statistics.c',
     'unfinished.c',
-    'witness_notice.c',
+    'witness_gate.c',
     'native/backup.c',
     'native/config.c',
     'native/log.c',

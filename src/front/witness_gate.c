@@ -1,10 +1,10 @@
-#include "front/witness_notice.h"
+#include "front/witness_gate.h"
 
 #include "front/front.h"
 
 #include <stdio.h>
 
-/* Returns the peer address, or NULL. */
+/* Returns the peer address of the leader or else of a reachable data member, or NULL. */
 static const char *find_data_member(const struct front *front)
 {
     const struct members members = view_members(front->node);
@@ -17,15 +17,27 @@ static const char *find_data_member(const struct front *front)
     return address;
 }
 
-struct witness_notice witness_notice_of(const struct front *front)
+bool witness_gate_admits(struct client_connection *connection, struct slice bytes)
 {
-    struct witness_notice notice;
+    const struct front *front = connection->front;
+    const struct protocol *protocol = connection->protocol;
+    if (!front->config->is_witness || protocol->runs_on_witness || connection->port->is_http) {
+        return true;
+    }
     char address[ADDRESS_SIZE_MAX];
+    char sentence[ADDRESS_SIZE_MAX + 128];
     const char *member = find_data_member(front);
     const bool is_known =
         member != NULL && address_add_port(member, front->config->client_port_offset, address) == 0;
-    (void)snprintf(notice.text, sizeof notice.text,
+    (void)snprintf(sentence, sizeof sentence,
                    "this server is a witness, which serves no clients: use a data member%s%s",
                    is_known ? ", such as " : "", is_known ? address : "");
-    return notice;
+    TRACE(front->trace, TRACE_WARN, "turned away client %s: %s", connection_peer(connection).text,
+          sentence);
+    if (protocol->turn_away == NULL) {
+        connection_abort(connection);
+    } else {
+        protocol->turn_away(connection, bytes, sentence);
+    }
+    return false;
 }
