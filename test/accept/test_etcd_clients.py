@@ -1,6 +1,7 @@
 """
 etcd's client libraries, each at a follower. Every program in etcd/clients writes a key, swaps its
 value twice, puts a second key with a short lease, lists both, and watches all that from the start.
+It then does the same in a cluster with a witness, while each server is down in turn.
 """
 # packages: python3-etcd3 python3-etcd3gw nodejs npm default-jdk-headless maven protobuf-compiler
 # packages: libprotobuf-dev
@@ -15,6 +16,7 @@ sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../front/etcd",
 import libraries
 import npm
 import programs
+from cluster import Environment, Server
 from tap import case, expect, expect_equal, run
 
 import etcd
@@ -22,27 +24,39 @@ import etcd
 CLIENTS = os.path.join(HERE, "etcd", "clients")
 
 
-def check(env, words, **environment):
-    follower = etcd.cluster(env).followers()[0]
-    done = subprocess.run(words + ["http://" + etcd.address(follower)], capture_output=True,
+def run_program(words: list[str], servers: list[Server], environment: dict[str, str]) -> None:
+    urls = ["http://" + etcd.address(server) for server in servers]
+    done = subprocess.run(words + urls, capture_output=True,
                           text=True, timeout=120, check=False, env=dict(os.environ, **environment))
     expect(done.returncode == 0, "the program fails:", done.stdout, done.stderr[-2000:])
     expect_equal(done.stdout.lower().splitlines(),
                  ["swapped true false", "listed 2 4", "watched 1 2 4 gone"], "what it prints")
 
 
+def check(env: Environment, words: list[str], fails_over: bool = False, **environment: str) -> None:
+    """A library that fails over gets all endpoints, with the witness first."""
+    run_program(words, etcd.cluster(env).followers()[:1], environment)
+    cluster = etcd.cluster(env, witness=True)
+    for server in cluster.servers:
+        server.kill()
+        leader = cluster.wait_leader()
+        run_program(words, cluster.servers[::-1] if fails_over else [leader], environment)
+        server.start()
+        cluster.wait_equal()
+
+
 @case(timeout=300)
 def go_client_works(env):
     check(env, libraries.golang(env, programs.source("clients/main.go"),
-                                "go.etcd.io/etcd/client/v3@" + programs.ETCD))
+                                "go.etcd.io/etcd/client/v3@" + programs.ETCD), fails_over=True)
 
 
-@case(timeout=60)
+@case(timeout=120)
 def python_etcd3_works(env):
     check(env, [sys.executable, os.path.join(CLIENTS, "grpc_client.py")])
 
 
-@case(timeout=60)
+@case(timeout=120)
 def python_etcd3gw_works_through_the_gateway(env):
     check(env, [sys.executable, os.path.join(CLIENTS, "gateway_client.py")])
 
@@ -50,13 +64,14 @@ def python_etcd3gw_works_through_the_gateway(env):
 @case(timeout=120)
 def node_etcd3_works(env):
     folder = os.path.join(CLIENTS, "node")
-    check(env, ["node", os.path.join(folder, "client.js")], NODE_PATH=npm.packages(env, folder))
+    check(env, ["node", os.path.join(folder, "client.js")], fails_over=True,
+          NODE_PATH=npm.packages(env, folder))
 
 
 @case(timeout=300)
 def jetcd_works(env):
     check(env, libraries.java(env, programs.source("clients/Main.java"),
-                              "io.etcd:jetcd-core:0.8.6"))
+                              "io.etcd:jetcd-core:0.8.6"), fails_over=True)
 
 
 @case(timeout=600)

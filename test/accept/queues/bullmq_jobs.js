@@ -4,8 +4,15 @@
 const { Queue, Worker } = require('bullmq');
 const Redis = require('ioredis');
 
+function connect() {
+    const options = { maxRetriesPerRequest: null };
+    return process.env.SENTINELS
+        ? new Redis({ ...options, name: 'mymaster', sentinels: JSON.parse(process.env.SENTINELS) })
+        : new Redis(process.env.REDIS_URL, options);
+}
+
 async function main() {
-    const connection = new Redis(process.env.REDIS_URL, { maxRetriesPerRequest: null });
+    const connection = connect();
     const worker = new Worker('jobs', async (job) => {
         console.log(`done ${job.data.number}`);
     }, { connection, concurrency: 4 });

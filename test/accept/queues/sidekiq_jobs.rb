@@ -1,6 +1,12 @@
 # Adds jobs for Sidekiq's workers until its input ends; see test_queues.py.
 require 'sidekiq'
 
+if ENV['SENTINELS']
+  Sidekiq.redis = { url: 'redis://mymaster', role: :master,
+                    sentinels: JSON.parse(ENV['SENTINELS'], symbolize_names: true),
+                    reconnect_attempts: 100, reconnect_delay: 0.1, reconnect_delay_max: 0.2 }
+end
+
 class Work
   include Sidekiq::Worker
 

@@ -26,8 +26,9 @@ def open_port(env, server):
     server.arguments += ["--etcd-port", str(server.etcd_port)]
 
 
-def cluster(env, size=3, arguments=(), start=True):
-    made = env.cluster(size=size, arguments=arguments, start=False)
+def cluster(env, size=3, arguments=(), start=True, witness=False):
+    make = env.witness_cluster if witness else env.cluster
+    made = make(size=size, arguments=arguments, start=False)
     for server in made.servers:
         open_port(env, server)
     return made.start() if start else made

@@ -28,6 +28,10 @@ BUSY = "local from = os.clock() while os.clock() - from < 0 + ARGV[1] do end ret
 KEEP_ALIVE = "Lease/LeaseKeepAlive"
 
 
+def data_members(cluster: Cluster) -> list[Server]:
+    return [server for server in cluster.running if not server.is_witness]
+
+
 def exists(client: Client, key: bytes) -> bool:
     return client.call("KV/Range", {1: key}).number(4) == 1
 
@@ -71,9 +75,9 @@ def by_gateway(server: Server, lease: int, headers: dict[str, str] | None = None
 
 @contextlib.contextmanager
 def holders(cluster: Cluster) -> Iterator[None]:
-    """Each server has a holder with a gRPC stream, and one that uses the gateway."""
+    """Each data member has a holder with a gRPC stream, and one that uses the gateway."""
     renewals: list[Callable[[], int]] = []
-    for server in cluster.servers:
+    for server in data_members(cluster):
         client = Client(server)
         renewals.append(by_stream(client, lease_with_key(client, b"held/grpc%d" % server.id)))
         lease = lease_with_key(client, b"held/json%d" % server.id)
@@ -169,9 +173,7 @@ def holders_outlast_a_long_command(env: Environment) -> None:
             count = int(count * min(10, 1.2 * STALL_S / seconds)) + 1
 
 
-@case(timeout=90)
-def a_failover_keeps_the_renewals_that_were_never_logged(env: Environment) -> None:
-    cluster = etcd.cluster(env, arguments=PATIENT)
+def check_unlogged_renewal_survives_failover(cluster: Cluster) -> None:
     leader = cluster.wait_settled()
     client, survivor = Client(leader), Client(cluster.followers()[0])
     ttl = 2 * TTL
@@ -185,6 +187,11 @@ def a_failover_keeps_the_renewals_that_were_never_logged(env: Environment) -> No
     cluster.wait_leader()
     wait_until(lambda: not exists(survivor, b"held"), WAIT_S, "the lease ends")
     expect(time.monotonic() - asked >= ttl, "the lease ended after", time.monotonic() - asked)
+
+
+@case(timeout=90)
+def a_failover_keeps_the_renewals_that_were_never_logged(env: Environment) -> None:
+    check_unlogged_renewal_survives_failover(etcd.cluster(env, arguments=PATIENT))
 
 
 @case(timeout=90)
@@ -262,6 +269,39 @@ def a_holder_is_heard_while_blocked_writes_fill_the_server(env: Environment) -> 
         for one in writes:
             one.result()
     expect(exists(client, b"held"), "the lease has ended")
+
+
+# ---- with a witness ----
+
+@case(timeout=90)
+def a_failover_with_a_witness_keeps_unlogged_renewals(env: Environment) -> None:
+    check_unlogged_renewal_survives_failover(etcd.cluster(env, arguments=PATIENT, witness=True))
+
+
+@case(timeout=90)
+def a_witness_confirms_renewals_while_a_data_member_is_down(env: Environment) -> None:
+    cluster = etcd.cluster(env, arguments=PATIENT, witness=True)
+    cluster.followers()[0].kill()
+    with holders(cluster), running_script(cluster.wait_leader()):
+        time.sleep(STALL_S)
+
+
+@case(timeout=120)
+def a_lease_survives_a_slow_hand_over_by_a_witness(env: Environment) -> None:
+    cluster = etcd.cluster(env, witness=True, arguments=[
+        "--election-timeout-min", "2000", "--election-timeout-max", "2500"])
+    leader, (survivor, witness) = cluster.wait_leader(), cluster.followers()
+    survivor.kill()
+    lease = lease_with_key(Client(leader), b"held")
+    leader.kill()
+    witness.kill()
+    witness.start("--network-delay", "700")
+    survivor.start()
+    cluster.wait_leader(60)
+    expect("a witness, leads" in survivor.log(), "the witness has not handed over")
+    client = Client(survivor)
+    expect_equal(by_stream(client, lease)(), TTL, "the TTL")
+    wait_until(lambda: not exists(client, b"held"), WAIT_S, "the lease ends")
 
 
 # ---- a holder that has died ----

@@ -19,10 +19,11 @@ ATTEMPTS = 8
 WAIT_S = 20
 
 
-def distant_cluster(env: Environment) -> Cluster:
-    cluster: Cluster = env.cluster(arguments=[
+def distant_cluster(env: Environment, witness: bool = False) -> Cluster:
+    cluster: Cluster = (env.witness_cluster if witness else env.cluster)(arguments=[
         "--network-delay", str(DELAY_MS), "--heartbeat-interval", "500",
-        "--election-timeout-min", "2000", "--election-timeout-max", "3000"], wait=False)
+        "--election-timeout-min", "2000", "--election-timeout-max", "3000"], start=False)
+    cluster.start(wait=False)
     cluster.wait_settled(60)
     return cluster
 
@@ -57,6 +58,22 @@ def a_read_takes_one_round_trip_at_every_server(env: Environment) -> None:
     leader = cluster.wait_leader()
     for server in cluster.servers:
         expect_round_trips("GET", 1, read_new_value, leader, server)
+
+
+def subscribe(server: Server) -> float:
+    with connect(server) as connection:
+        began = time.monotonic()
+        connection.ask("SUBSCRIBE", "news")
+        return time.monotonic() - began
+
+
+@case(timeout=120)
+def a_witness_delays_neither_reads_nor_subscriptions(env: Environment) -> None:
+    cluster = distant_cluster(env, witness=True)
+    leader = cluster.wait_leader()
+    for server in cluster.servers[:2]:
+        expect_round_trips("GET", 1, read_new_value, leader, server)
+        expect_round_trips("SUBSCRIBE", 1, subscribe, server)
 
 
 def hand_over(server: Server, pop: tuple, push: list[tuple]) -> float:

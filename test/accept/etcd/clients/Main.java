@@ -15,7 +15,7 @@ public class Main {
     }
 
     public static void main(String[] arguments) throws Exception {
-        Client client = Client.builder().endpoints(arguments[0]).build();
+        Client client = Client.builder().endpoints(arguments).build();
         KV kv = client.getKVClient();
         long first = kv.put(bytes("java/a"), bytes("1")).get().getHeader().getRevision();
         System.out.println("swapped " + swap(kv, "2") + " " + swap(kv, "3"));

@@ -17,7 +17,7 @@ func must[T any](result T, err error) T {
 
 func main() {
 	ctx := context.Background()
-	client := must(clientv3.NewFromURL(os.Args[1]))
+	client := must(clientv3.NewFromURLs(os.Args[1:]))
 	first := must(client.Put(ctx, "go/a", "1")).Header.Revision
 	swap := func(value string) bool {
 		return must(client.Txn(ctx).If(clientv3.Compare(clientv3.Value("go/a"), "=", "1")).

@@ -2,7 +2,7 @@
 const {Etcd3} = require('etcd3');
 
 async function main() {
-    const client = new Etcd3({hosts: process.argv[2]});
+    const client = new Etcd3({hosts: process.argv.slice(2)});
     const first = (await client.put('node/a').value('1')).header.revision;
     const swap = async (value) => (await client.if('node/a', 'Value', '==', '1')
         .then(client.put('node/a').value(value)).commit()).succeeded;
