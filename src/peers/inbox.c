@@ -112,6 +112,7 @@ static message_taker *const takers[UINT8_MAX + 1] = {
     [FRAME_COPY_REQUEST] = copies_take_request,
     [FRAME_COPY_RESPONSE] = copies_take_response,
     [FRAME_STATE_DIGEST] = state_digest_receive,
+    [FRAME_DISPUTE_NOTICE] = dispute_received,
     [FRAME_CLOCK] = cluster_clock_received,
     [FRAME_MEMORY] = memory_reports_received,
     [FRAME_KEY_USES] = key_uses_received,

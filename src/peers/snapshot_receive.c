@@ -91,6 +91,10 @@ void snapshot_receive_offer(struct kvapp_node *node, const struct snapshot_offer
         send_status(inbound, SNAPSHOT_FAILED, 0, "this server is still finishing another snapshot");
         return;
     }
+    if (node->dispute.is_open) {
+        send_status(inbound, SNAPSHOT_FAILED, 0, "the member keeps its diverged state");
+        return;
+    }
     discard_note_commit(&node->snapshot.discard, offer->index);
     if (discard_refuses_offer(node, offer->size)) {
         send_status(inbound, SNAPSHOT_FAILED, 0, "the member's disk has no room for it");
@@ -158,6 +162,8 @@ void snapshot_receive_step(struct kvapp_node *node)
                                transfer->offer.time_ms);
         node->snapshot.received_count++;
         end(transfer, SNAPSHOT_INSTALLED, "");
+    } else if (node->dispute.is_open) {
+        snapshot_receive_stop(node);
     }
 }
 

@@ -20,6 +20,7 @@ protocol_lib = static_library(
     'native/native.c',
     'native/timeline.c',
     'peer/admission.c',
+    'peer/dispute.c',
     'peer/forward.c',
     'peer/leases.c',
     'peer/membership.c',

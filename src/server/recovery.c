@@ -122,6 +122,7 @@ static void on_loaded(struct kvapp_node *node)
         node_fail(node, err, error[0] == '\0' ? kvapp_err_sentence(err) : error);
         return;
     }
+    dispute_start(node);
     cluster_clock_start(node);
     node->shared.state = NODE_SERVING;
     node->serving_us = io_now_us(node->io);

@@ -76,6 +76,7 @@ static void on_result(struct client_connection *connection, const struct request
         continuation_drop(connection->front->loans, &result->reply);
         pipeline_batch_clear(&redis->batch);
     } else if (status != 0 && retry_after(&redis->sent.retry, request, status) == RETRY_AGAIN) {
+        redis->sent.obstacle = view_outage(connection->front->node);
         redis_wait_for_leader(connection);
     } else if ((status == KV_ERR_FULL || status == KV_ERR_REFUSED) &&
                redis->sent.command.is_shared) {

@@ -14,7 +14,8 @@
  * No quorum decides which server is right. The follower that differs stops, and when it is started
  * again, the others rebuild its state. Until then it neither votes nor campaigns
  * (src/raft/repair.c). So if the leader is wrong, all its followers stop, it loses its quorum, and
- * the cluster halts.
+ * the cluster halts. Witnesses would keep its quorum, so with them a mismatch opens a dispute
+ * instead (dispute.h).
  */
 #include "node/node.h"
 
@@ -87,7 +88,10 @@ bool state_digest_matches(struct kvapp_node *node)
         return true;
     }
     const uint64_t own = kv_digest(node->machine.kv);
-    if (kv_applied_index(node->machine.kv) == held->index && own != held->digest) {
+    const bool is_comparable = kv_applied_index(node->machine.kv) == held->index;
+    if (is_comparable && own == held->digest) {
+        dispute_note_match(node, node->digest.held_from, held->index);
+    } else if (is_comparable && !dispute_note_mismatch(node, node->digest.held_from, held->index)) {
         fail(node, own);
         return false;
     }

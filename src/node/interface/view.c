@@ -53,6 +53,11 @@ uint64_t view_leader(const struct kvapp_node *node)
     return node->core.leader;
 }
 
+const char *view_outage(const struct kvapp_node *node)
+{
+    return node->dispute.is_open ? dispute_sentence : NULL;
+}
+
 uint32_t view_level(const struct kvapp_node *node)
 {
     return node->level.used;

@@ -61,8 +61,10 @@ bool view_is_serving(const struct kvapp_node *node);
 /* A witness serves no requests, so it never counts as the leader here. */
 bool view_is_leader(const struct kvapp_node *node);
 uint64_t view_leader(const struct kvapp_node *node); /* its id; 0: none is known */
-uint32_t view_level(const struct kvapp_node *node);  /* the feature level that the cluster uses */
-uint64_t view_time_ms(struct kvapp_node *node);      /* the cluster time */
+/* Returns why this server refuses all reads and writes despite a leader (static), or NULL. */
+const char *view_outage(const struct kvapp_node *node);
+uint32_t view_level(const struct kvapp_node *node); /* the feature level that the cluster uses */
+uint64_t view_time_ms(struct kvapp_node *node);     /* the cluster time */
 
 /* Returns when a request that arrived at `asked_ms` stops waiting for a leader. */
 uint64_t view_leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_ms);

@@ -61,6 +61,17 @@ static bool is_search(const struct command *command)
     return row != NULL && (row->traits & READS_INDEX) != 0;
 }
 
+/* Fails a read that must not begin. In a dispute, the server's own reads continue, because
+ * operators could not log in otherwise. */
+static bool rejects(struct kvapp_node *node, const struct request *request, struct slice command)
+{
+    if (node->dispute.is_open && !request->caller->is_maintenance) {
+        request_fail(request, KV_ERR_BUSY, dispute_sentence);
+        return true;
+    }
+    return quarantine_rejects(&node->quarantine, request, command);
+}
+
 /* Returns false if the read has paused. */
 static bool execute(struct kvapp_node *node, const struct request *request, struct slice bytes,
                     struct reply *ret_reply)
@@ -137,9 +148,7 @@ bool reads_reply_go_on(struct kvapp_node *node)
         if (!has_begun && (caller->held.size > 0 || !takes_replies(caller))) {
             request = request_park(&request);
             request_append(&caller->held, &request, command);
-        } else if (can_answer(node, &request) &&
-                   (has_begun ||
-                    !quarantine_rejects(&caller->node->quarantine, &request, command))) {
+        } else if (can_answer(node, &request) && (has_begun || !rejects(node, &request, command))) {
             if (!execute(node, &request, command, &reply)) {
                 return false;
             }

@@ -483,6 +483,8 @@ void propose_batch(struct kvapp_node *node)
     }
     if (!view_is_leader(node)) {
         reject_writes(node, KV_ERR_NOT_LEADER, NULL);
+    } else if (node->dispute.is_open) {
+        reject_writes(node, KV_ERR_BUSY, dispute_sentence);
     } else if (quarantine_is_held(&node->quarantine)) {
         reject_writes(node, KV_ERR_BUSY,
                       "the leader is held at an entry that crashes servers: try again, or see "

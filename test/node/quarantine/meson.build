@@ -23,3 +23,13 @@ test(
     protocol: 'tap',
     suite: 'cases',
 )
+foreach name, file : {'divergence': 'test_divergence.py', 'witness': 'test_witness.py'}
+    test(
+        'quarantine-' + name,
+        python,
+        args: [files(file), binaries],
+        depends: kvapp_planted,
+        protocol: 'tap',
+        suite: 'cases',
+    )
+endforeach

@@ -4,7 +4,8 @@
  *
  * An argument "PLACE:KIND" sets a bug off. PLACE is `execute` (any call of the state machine),
  * `translate` or `render` (the Redis front), or `index`; the kinds are below. With
- * PLANTED_LEASE_BUG in the environment, lease expiry crashes.
+ * PLANTED_LEASE_BUG in the environment, lease expiry crashes. With PLANTED_DIVERGENCE, a command
+ * with the argument "execute:twice" runs twice.
  */
 #include "base/memory.h"
 #include "base/pause.h"
@@ -86,6 +87,9 @@ __typeof__(words_next) __real_words_next, __wrap_words_next;
 void __wrap_call_execute(struct store *store, const struct command *command, struct reply *reply)
 {
     __real_call_execute(store, command, reply);
+    if (names(command->arguments, "execute", "twice") && getenv("PLANTED_DIVERGENCE") != NULL) {
+        __real_call_execute(store, command, reply);
+    }
     set_off(command->arguments, "execute");
     CHECK(command->number != ETCD_CALL_END_LEASES || getenv("PLANTED_LEASE_BUG") == NULL);
 }

@@ -705,6 +705,10 @@ void message_text(const struct message *message, struct buf *out)
     case MESSAGE_COPY_RESPONSE:
         copy_text(message, out);
         return;
+    case MESSAGE_DISPUTE_NOTICE:
+        NUMBER(&message->dispute, index);
+        NUMBER(&message->dispute, kind);
+        return;
     case MESSAGE_LOG_REQUEST:
         log_request_text(&message->log, out);
         return;

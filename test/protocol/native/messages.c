@@ -17,7 +17,7 @@ STATIC_CHECK((int)MESSAGE_WAIT_OFFER == (int)FRAME_WAIT_OFFER, "kinds are frame 
 STATIC_CHECK((int)MESSAGE_REPORT_RESPONSE == (int)FRAME_REPORT_RESPONSE, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_TIMELINE == (int)FRAME_TIMELINE, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_LOG_RESPONSE == (int)FRAME_LOG_RESPONSE, "kinds are frame types");
-STATIC_CHECK((int)MESSAGE_COPY_RESPONSE == (int)FRAME_COPY_RESPONSE, "kinds are frame types");
+STATIC_CHECK((int)MESSAGE_DISPUTE_NOTICE == (int)FRAME_DISPUTE_NOTICE, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_ADMISSION_RESPONSE == (int)FRAME_ADMISSION_RESPONSE,
              "kinds are frame types");
 
@@ -743,6 +743,10 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
         message->copy_answer.is_cache = any_bool(prng);
         message->copy_answer.is_coming = any_bool(prng);
         return;
+    case MESSAGE_DISPUTE_NOTICE:
+        message->dispute.index = any_u64(prng);
+        message->dispute.kind = (uint32_t)(any_u64(prng) % DISPUTE_NOTICE_KINDS);
+        return;
     case MESSAGE_QUARANTINE_REPORT:
         any_quarantine(prng, &message->quarantine);
         return;
@@ -957,6 +961,8 @@ static void encode_newest(const struct message *message, struct buf *out)
         copy_request_encode(&message->copy, out);
     } else if (message->kind == MESSAGE_COPY_RESPONSE) {
         copy_response_encode(&message->copy_answer, out);
+    } else if (message->kind == MESSAGE_DISPUTE_NOTICE) {
+        dispute_notice_encode(&message->dispute, out);
     } else if (message->kind == MESSAGE_ADMISSION_REQUEST) {
         admission_request_encode(&message->admission, out);
     } else if (message->kind == MESSAGE_ADMISSION_RESPONSE) {
@@ -1104,6 +1110,8 @@ static int decode_peer_message(const struct frame *frame, struct message *ret_me
         return copy_request_decode(frame->payload, &ret_message->copy);
     case MESSAGE_COPY_RESPONSE:
         return copy_response_decode(frame->payload, &ret_message->copy_answer);
+    case MESSAGE_DISPUTE_NOTICE:
+        return dispute_notice_decode(frame->payload, &ret_message->dispute);
     case MESSAGE_REPORT_REQUEST:
         return report_request_decode(frame->payload, &ret_message->report_tag);
     case MESSAGE_QUARANTINE_REPORT:

@@ -14,6 +14,7 @@
 #include "protocol/native/native.h"
 #include "protocol/native/timeline.h"
 #include "protocol/peer/admission.h"
+#include "protocol/peer/dispute.h"
 #include "protocol/peer/forward.h"
 #include "protocol/peer/leases.h"
 #include "protocol/peer/peer.h"
@@ -80,6 +81,7 @@ enum message_kind {
     MESSAGE_PROTECTIONS,
     MESSAGE_COPY_REQUEST,
     MESSAGE_COPY_RESPONSE,
+    MESSAGE_DISPUTE_NOTICE,
     MESSAGE_KIND_COUNT,
 };
 
@@ -126,6 +128,7 @@ struct message {
         struct peer_protections protections;
         struct copy_request copy;
         struct copy_response copy_answer;
+        struct dispute_notice dispute;
         uint64_t report_tag;
         struct report_response report;
         struct peer_key_uses key_uses;

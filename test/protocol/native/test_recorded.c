@@ -547,6 +547,8 @@ static void record_snapshot(struct buf *out)
     record(out, "copy_request", "a witness urgently needs a snapshot with entry 1000", &message);
     message = (struct message){.kind = MESSAGE_COPY_RESPONSE, .copy_answer = {4096, false, true}};
     record(out, "copy_response", "the state takes 4 KiB, and the snapshot is coming", &message);
+    message = (struct message){.kind = MESSAGE_DISPUTE_NOTICE, .dispute = {1000, DISPUTE_AGREES}};
+    record(out, "dispute_notice", "a follower has the leader's digest at entry 1000", &message);
     static const uint8_t use[] = {6, 0x40, 0x42, 0x0f, 0x78, 0x56, 0x34, 0x12};
     message = (struct message){.kind = MESSAGE_KEY_USES};
     message.key_uses = (struct peer_key_uses){77, 4096, slice_of(use, sizeof use)};

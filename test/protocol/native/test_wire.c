@@ -477,7 +477,7 @@ static void handshakes_that_contradict_themselves_are_malformed(void **state)
      * one that joins and knows all, no address, a NUL in it. */
     const struct damage hellos[] = {{0, 0},  {0, 3},  {4, PEER_PURPOSE_COUNT}, {5, 1}, {16, 0},
                                     {24, 0}, {24, 1}, {4, PEER_JOIN},          {8, 0}, {72, 0},
-                                    {52, 4}, {77, 0}};
+                                    {52, 8}, {77, 0}};
     assert_each_damage_refused(&hello, hellos, sizeof hellos / sizeof hellos[0]);
 
     struct message welcome = {.kind = MESSAGE_PEER_WELCOME,
@@ -510,6 +510,9 @@ static void snapshot_and_digest_messages_that_contradict_themselves_are_malforme
     struct message digest = {.kind = MESSAGE_STATE_DIGEST, .digest = {.index = 1, .digest = 2}};
     const struct damage digests[] = {{0, 0}}; /* of nothing */
     assert_each_damage_refused(&digest, digests, sizeof digests / sizeof digests[0]);
+
+    struct message dispute = {.kind = MESSAGE_DISPUTE_NOTICE, .dispute.index = 1};
+    assert_each_damage_refused(&dispute, &(struct damage){8, DISPUTE_NOTICE_KINDS}, 1);
 }
 
 static void admin_messages_that_contradict_themselves_are_malformed(void **state)

@@ -1,0 +1,24 @@
+/* The peer message about diverged states (node/apply/dispute.h). It needs feature level 10. */
+#ifndef PROTOCOL_PEER_DISPUTE_H
+#define PROTOCOL_PEER_DISPUTE_H
+
+#include "protocol/native/frame.h"
+
+enum dispute_notice_kind {
+    DISPUTE_DIFFERS = 0,  /* to the leader: the sender's digest differs at `index` */
+    DISPUTE_OPEN = 1,     /* from the leader, or to a witness: the sender is in a dispute */
+    DISPUTE_AGREES = 2,   /* to a leader in a dispute: the sender's digest matches at `index` */
+    DISPUTE_OUTVOTED = 3, /* from the leader: a third server agrees with it at `index` */
+    DISPUTE_SETTLED = 4,  /* to a witness: replace the snapshots up to `index` */
+    DISPUTE_NOTICE_KINDS,
+};
+
+struct dispute_notice {
+    uint64_t index;
+    uint32_t kind; /* enum dispute_notice_kind */
+};
+
+void dispute_notice_encode(const struct dispute_notice *notice, struct buf *out);
+int dispute_notice_decode(struct slice payload, struct dispute_notice *ret_notice);
+
+#endif

@@ -1,0 +1,187 @@
+"""Diverged states in clusters with witnesses. One server has a planted bug (planted_bugs.c) that
+executes a command twice."""
+
+import os
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
+
+# pylint: disable=wrong-import-position
+from cluster import Cluster, Environment, Server
+from planted import attempt, copy_snapshot_to, health, planted, snapshots_of, wait_for_writes
+from tap import case, expect, expect_equal, run, wait_until
+
+KEY = "victim"
+BUG = {"PLANTED_DIVERGENCE": "1"}
+WAIT_S = 40
+
+
+def lead(env: Environment, cluster: Cluster, server: Server) -> None:
+    def transfer() -> bool:
+        env.client(cluster, "leader", "transfer", str(server.id))
+        return cluster.find_leader() is server
+    wait_until(transfer, WAIT_S, "server %d leads" % server.id)
+
+
+def start(env: Environment, leader: int, size: int = 3) -> Cluster:
+    """Server 1 has the bug."""
+    cluster = env.witness_cluster(size, start=False, binary=planted(env), arguments=[
+        "--segment-size", "4M", "--snapshot-bytes", "64K",
+        "--election-timeout-min", "1000", "--election-timeout-max", "2000"])
+    for server in cluster.servers:
+        server.start(environment=BUG if server.id == 1 else None)
+    cluster.wait_settled(WAIT_S)
+    lead(env, cluster, cluster.server(leader))
+    return cluster
+
+
+def diverge(cluster: Cluster) -> None:
+    attempt(cluster.wait_leader(), ("RPUSH", KEY, "execute:twice"))
+
+
+def expect_refused(server: Server, request: tuple[str, str]) -> None:
+    wait_until(lambda: "has diverged" in str(attempt(server, request, timeout=15)), WAIT_S,
+               "server %d refuses %s" % (server.id, request[0]))
+
+
+def expect_halted(*servers: Server) -> None:
+    """The requests run in parallel, since each waits for seconds, as in an election."""
+    wait_until(lambda: all("have diverged" in server.log() for server in servers), WAIT_S, "logs")
+    with ThreadPoolExecutor(2 * len(servers)) as pool:
+        for refusal in [pool.submit(expect_refused, server, request) for server in servers
+                        for request in (("LLEN", KEY), ("DEL", "other"))]:
+            refusal.result()
+
+
+def expect_correct(*servers: Server) -> None:
+    wait_for_writes(servers, WAIT_S)
+    for server in servers:
+        wait_until(lambda at=server: attempt(at, ("LLEN", KEY)) == [1], WAIT_S, "the value")
+        expect("damaged-0001" not in os.listdir(server.data), "it was not rebuilt")
+
+
+def copy_of(env: Environment, server: Server) -> Cluster:
+    """Starts a test server with the same data, as RECOVERY.md describes."""
+    path = server.data + ".backup"
+    copy: Cluster = env.cluster(1, start=False)
+    for words in (("rewind", server.data, "--to-end", "--output", path),
+                  ("restore", path, "--node-id", "1", "--cluster", copy.text,
+                   "--data-dir", copy.servers[0].data)):
+        done = env.run(*words)
+        expect_equal(done.returncode, 0, "exit status of %r" % (done,))
+    return copy.start()
+
+
+def remove(env: Environment, cluster: Cluster, server: Server) -> None:
+    server.kill()
+    cluster.wait_leader(WAIT_S)
+    done = env.client(cluster, "member", "remove", str(server.id), "--force")
+    expect_equal(done.returncode, 0, "exit status of %r" % (done,))
+
+
+@case(timeout=120)
+def the_operator_removes_a_diverged_leader_whose_snapshot_the_witness_has(env: Environment) -> None:
+    cluster = start(env, leader=1)
+    wrong, right, witness = cluster.servers
+    right.kill()
+    diverge(cluster)
+    copy_snapshot_to(witness, cluster)
+    tainted = set(snapshots_of(witness))
+    witness.kill()  # So the follower never learns its role.
+    right.start()
+    expect_halted(wrong, right)
+    for server in (wrong, right):
+        server.kill()
+        server.start()
+    expect_halted(wrong, right)
+    expect("member remove ID --force" in health(env, cluster), "health has the procedure")
+    done = env.run("migrate", "redis://" + copy_of(env, wrong).client_addresses[0], "--verify",
+                   "--cluster", copy_of(env, right).text)
+    expect(done.returncode == 1 and KEY.encode() in done.stdout + done.stderr, "the key", done)
+    witness.start()
+    remove(env, cluster, wrong)
+    expect_correct(right)
+    wait_until(lambda: not tainted & set(snapshots_of(witness)), WAIT_S, "they are replaced")
+    witness.terminate()
+    witness.arguments.remove("--witness")
+    witness.start()
+    expect_correct(witness)
+
+
+@case(timeout=120)
+def a_diverged_follower_halts_the_cluster_until_a_restart_fixes_it(env: Environment) -> None:
+    cluster = start(env, leader=2)
+    wrong, right, _ = cluster.servers
+    diverge(cluster)
+    expect_halted(wrong, right)
+    for server in (wrong, right):
+        attempt(server, ("BGSAVE",))
+    time.sleep(0.5)
+    expect_equal(snapshots_of(wrong) + snapshots_of(right), [], "snapshots")
+    wrong.kill()
+    right.kill()
+    right.start()
+    expect_halted(right)  # It remembers the dispute.
+    wrong.start()
+    expect_correct(wrong, right)
+
+
+@case(timeout=120)
+def a_server_in_a_dispute_refuses_the_snapshot_of_an_unaware_leader(env: Environment) -> None:
+    cluster = start(env, leader=1)
+    wrong, right, witness = cluster.servers
+    diverge(cluster)
+    expect_halted(wrong, right)
+    right.kill()
+    wrong.kill()
+    os.remove(os.path.join(wrong.data, "CRASHES"))
+    wrong.start(environment=BUG)
+    wait_for_writes([wrong], WAIT_S)
+    for _ in range(2):
+        copy_snapshot_to(witness, cluster)
+    right.start()
+    wait_until(lambda: wrong.log().count("have diverged") == 2, WAIT_S, "the follower reports it")
+    expect_halted(wrong)
+    wrong.kill()
+    wait_until(lambda: witness.status().role == "leader", WAIT_S, "the witness leads")
+    time.sleep(1.5)
+    expect("sending the snapshot" not in witness.log(), "the witness offers no snapshot")
+    expect_equal(snapshots_of(right), [], "snapshots")
+
+
+@case(timeout=120)
+def a_third_data_voter_decides_only_by_agreeing_with_the_leader(env: Environment) -> None:
+    cluster = start(env, leader=1, size=5)
+    wrong, *right = cluster.servers[:3]
+    diverge(cluster)
+    expect_halted(wrong, *right)
+    lead(env, cluster, right[0])
+    expect_equal(wrong.wait(WAIT_S), 1, "exit status")
+    expect_correct(*right)
+    for _ in range(2):
+        copy_snapshot_to(cluster.servers[4], cluster)
+    wrong.start()
+    cluster.wait_equal(WAIT_S)
+    expect("damaged-0001" in os.listdir(wrong.data), "its files were set aside")
+
+
+@case(timeout=120)
+def an_absent_voter_counts_as_a_witness_until_it_returns(env: Environment) -> None:
+    cluster = start(env, leader=2)
+    wrong, right, third = cluster.servers
+    third.terminate()
+    third.arguments.remove("--witness")
+    third.start()
+    cluster.wait_settled(WAIT_S)
+    third.terminate()
+    lead(env, cluster, right)
+    diverge(cluster)
+    expect_halted(wrong, right)
+    third.start()
+    expect_equal(wrong.wait(WAIT_S), 1, "exit status")
+    expect_correct(right, third)
+
+
+run()
