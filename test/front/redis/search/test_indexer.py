@@ -121,6 +121,7 @@ def writes_continue_during_a_slow_query_which_sees_one_state(env: Environment) -
     expect_error(slow, SLOW + " TIMEOUT 50", "raise its TIMEOUT")
     succeed(slow, "FT.CONFIG SET TIMEOUT 40")
     expect_error(slow, SLOW, "more than 40 ms")
+    expect_error(slow, SLOW + " TIMEOUT 60", "more than 60 ms")
     slow.send(resp.encode(*shlex.split(SLOW), "TIMEOUT", 0))
     renamed = 0
     while is_waiting(slow) and renamed < 20:
