@@ -14,9 +14,11 @@
  *   - Any server may crash, with any part of its unfinished writes on the disk, down to single
  *     entries.
  *   - Any server may crash and lose its log, if no other server has, with or without a loss bound.
+ *   - A witness gets no requests and takes no snapshots. It may copy a snapshot, or hand over to a
+ *     server that has its whole log, at any time.
  *
  * Every state is checked: each core by raft_check (in builds with assertions), and all servers by
- * small.c.
+ * small.c. With a witness, small_failover.c also checks that any one server may be lost.
  *
  * The search skips a state that it has seen, even if the servers had other names (small_key.c) or
  * more messages were in flight: everything that can happen now could happen then, too. It remembers
@@ -33,12 +35,16 @@
  *     exhaustive                   the limits in the table below, in seconds
  *     exhaustive LED ELECTIONS ENTRIES CRASHES HEARTBEATS READS [COMPACTIONS [CHANGES [LOSSES]]]
  *                                  any other limits
+ *     exhaustive LED ELECTIONS ENTRIES CRASHES HEARTBEATS READS COMPACTIONS 0 0 WITNESS HAND_OVERS
+ *                                  the same, and the server with the id WITNESS is a witness
  *
  * "exhaustive 1 1 2 1 0 0", which is the second of two elections, two entries and one crash in any
  * order, has 15132224 states and 87146073 transitions. Without sanitizers it takes two minutes, and
  * about a hundred bytes of memory for each state. "exhaustive 1 1 0 1 0 0 0 1", a membership
  * change, a crash and a second election, takes forty seconds. "exhaustive 1 1 1 0 0 0 0 0 1", a
  * lost log, an entry and a second election, has 664903 states.
+ * "exhaustive 1 1 0 0 0 0 0 0 0 3 1", an election that the witness may win and its hand-over, has
+ * 422339 states and takes twenty seconds.
  *
  * The search runs in a child process and keeps its path in shared memory. If a check ends the
  * child, the parent prints the path, step by step, up to the same check.
@@ -74,6 +80,7 @@ struct path {
     uint64_t transitions;
     uint64_t depth;
     uint64_t committed; /* states with committed entries */
+    uint64_t hand_overs;
 };
 
 /* ---- states that were seen ---- */
@@ -181,6 +188,7 @@ static void search(const struct small_budget *budget, struct path *path)
     small_init(small, budget, NULL);
     small_key(small, &key);
     (void)seen_add(&seen, &key);
+    small_check_failover(small);
     enter(small, &frames[0], path);
     while (true) {
         struct frame *frame = &frames[path->length];
@@ -198,8 +206,13 @@ static void search(const struct small_budget *budget, struct path *path)
         small_step(small, event);
         small_forget(small);
         path->transitions++;
+        path->hand_overs += event->type == SMALL_HAND_OVER;
         small_key(small, &key);
+        const uint64_t seen_before = seen.count;
         if (seen_add(&seen, &key)) {
+            if (seen.count > seen_before) { /* It differs in more than its messages. */
+                small_check_failover(small);
+            }
             enter(small, &frames[path->length], path);
         } else {
             path->length--;
@@ -232,6 +245,7 @@ static void tell_path(const struct small_budget *budget, const struct path *path
         small_step(small, &path->events[i]);
         small_forget(small);
     }
+    small_check_failover(small);
     small_done(small);
     free(small);
 }
@@ -242,10 +256,10 @@ static void every_order_is_safe(void **state)
 {
     const struct small_budget *budget = *state;
     printf("# %s, then %u elections, %u entries, %u crashes, %u heartbeats, %u reads, "
-           "%u compactions, %u changes, %u losses",
+           "%u compactions, %u changes, %u losses, %u hand-overs",
            budget->led ? "server 1 leads" : "new servers", budget->elections, budget->entries,
            budget->crashes, budget->heartbeats, budget->reads, budget->compactions, budget->changes,
-           budget->losses);
+           budget->losses, budget->hand_overs);
     (void)fflush(stdout);
     struct path *path =
         mmap(NULL, sizeof *path, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -268,6 +282,7 @@ static void every_order_is_safe(void **state)
     assert_int_equal(status, 0);
     /* A search without committed entries would prove nothing. */
     assert_true(budget->elections == 0 || path->committed > 0);
+    assert_true(budget->hand_overs == 0 || path->hand_overs > 0);
     (void)munmap(path, sizeof *path);
 }
 
@@ -281,7 +296,7 @@ static uint8_t scope_number(const char *text)
 int main(int argc, char **argv)
 {
     struct small_budget chosen = {.elections = 0};
-    if (argc >= 7 && argc <= 10) {
+    if (argc >= 7 && argc <= 12) {
         chosen = (struct small_budget){
             .led = scope_number(argv[1]) > 0,
             .elections = scope_number(argv[2]),
@@ -291,7 +306,9 @@ int main(int argc, char **argv)
             .reads = scope_number(argv[6]),
             .compactions = argc >= 8 ? scope_number(argv[7]) : 0,
             .changes = argc >= 9 ? scope_number(argv[8]) : 0,
-            .losses = argc == 10 ? scope_number(argv[9]) : 0,
+            .losses = argc >= 10 ? scope_number(argv[9]) : 0,
+            .witness = argc >= 11 ? scope_number(argv[10]) : 0,
+            .hand_overs = argc >= 12 ? scope_number(argv[11]) : 0,
         };
         const struct CMUnitTest tests[] = {
             cmocka_unit_test_prestate(every_order_is_safe, &chosen),
@@ -311,6 +328,10 @@ int main(int argc, char **argv)
         {.led = true, .crashes = 1, .changes = 1},
         {.led = true, .elections = 1, .changes = 1},
         {.led = true, .elections = 1, .losses = 1},
+        {.led = true, .entries = 1, .compactions = 1, .witness = 3},
+        {.led = true, .elections = 1, .witness = 3},
+        {.led = true, .crashes = 1, .witness = 1, .hand_overs = 1},
+        {.led = true, .entries = 1, .witness = 1, .hand_overs = 1},
     };
     const struct CMUnitTest tests[] = {
         {.name = "one_election_one_entry_and_a_crash_in_every_order_are_safe",
@@ -349,6 +370,18 @@ int main(int argc, char **argv)
         {.name = "a_lost_log_and_a_second_election_in_every_order_are_safe",
          .test_func = every_order_is_safe,
          .initial_state = &scopes[11]},
+        {.name = "any_server_may_be_lost_while_a_witness_copies_a_snapshot",
+         .test_func = every_order_is_safe,
+         .initial_state = &scopes[12]},
+        {.name = "any_server_may_be_lost_during_an_election_with_a_witness",
+         .test_func = every_order_is_safe,
+         .initial_state = &scopes[13]},
+        {.name = "a_hand_over_and_a_crash_in_every_order_are_safe",
+         .test_func = every_order_is_safe,
+         .initial_state = &scopes[14]},
+        {.name = "a_hand_over_and_an_entry_in_every_order_are_safe",
+         .test_func = every_order_is_safe,
+         .initial_state = &scopes[15]},
     };
     return cmocka_run_group_tests_name("every order of a small raft", tests, NULL, NULL);
 }

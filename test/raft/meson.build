@@ -95,7 +95,8 @@ test(
     executable(
         'test_raft_exhaustive',
         'exhaustive.c',
-        'small.c', 'small_copy.c', 'small_events.c', 'small_key.c', 'small_log.c', 'small_members.c',
+        'small.c', 'small_copy.c', 'small_events.c', 'small_failover.c', 'small_key.c', 'small_log.c',
+        'small_members.c',
         dependencies: [raft, cmocka],
         override_options: ['optimization=2'],
     ),

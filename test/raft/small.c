@@ -478,18 +478,17 @@ static void ask_read(struct small *small, size_t self)
     step(small, self, &asked, NULL);
 }
 
-static void compact(struct small *small, size_t self)
+static void compact(struct small *small, size_t self, uint8_t index)
 {
     struct small_server *server = &small->world.servers[self];
-    server->disk.snapshot = server->commit_seen;
+    server->disk.snapshot = index;
     struct raft_event compacted = {
         .type = RAFT_COMPACTED,
-        .compacted = {.snapshot_index = server->commit_seen,
-                      .compacted_index = server->commit_seen},
+        .compacted = {.snapshot_index = index, .compacted_index = index},
     };
     step(small, self, &compacted, NULL);
-    server->log.base = server->commit_seen;
-    server->disk.log.base = server->commit_seen;
+    server->log.base = index;
+    server->disk.log.base = index;
 }
 
 static void install(struct small *small, size_t self)
@@ -528,6 +527,7 @@ void small_step(struct small *small, const struct small_event *event)
     struct raft_event ticked = {.type = RAFT_TICKED};
     struct raft_event proposed = {.type = RAFT_PROPOSED, .propose_count = 1};
     struct raft_event stored = {.type = RAFT_STORED};
+    struct raft_event transfer = {.type = RAFT_TRANSFER_ASKED, .transfer_to = event->flight + 1U};
     struct raft_membership wanted;
     struct raft_event changed = {.type = RAFT_MEMBERSHIP_PROPOSED, .membership = &wanted};
     switch ((enum small_event_type)event->type) {
@@ -564,7 +564,14 @@ void small_step(struct small *small, const struct small_event *event)
         break;
     case SMALL_COMPACT:
         world->left.compactions--;
-        compact(small, self);
+        compact(small, self, server->commit_seen);
+        break;
+    case SMALL_COPY:
+        compact(small, self, world->servers[event->flight].disk.snapshot);
+        break;
+    case SMALL_HAND_OVER:
+        world->left.hand_overs--;
+        step(small, self, &transfer, NULL);
         break;
     case SMALL_SAVE:
         server->disk.snapshot = server->receiving;
@@ -613,6 +620,7 @@ void small_init(struct small *small, const struct small_budget *budget, trace_si
     *small = (struct small){.world = {.left = *budget}};
     for (size_t i = 0; i < SMALL_SERVERS; i++) {
         small->ids[i] = i + 1;
+        small->world.servers[i].is_witness = budget->witness == i + 1;
         small->traces[i] =
             (struct trace){.sink = sink, .context = &small->ids[i], .level = TRACE_DEBUG};
         small->cores[i] = new_core(small, i);

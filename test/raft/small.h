@@ -39,9 +39,11 @@ struct small_budget {
     uint8_t crashes;
     uint8_t heartbeats;
     uint8_t reads;
-    uint8_t compactions; /* snapshots of all committed entries, by any server */
+    uint8_t compactions; /* snapshots of all committed entries, by any data member */
     uint8_t changes;     /* membership changes that remove or add one server */
     uint8_t losses;      /* crashes in which the disk loses the log, but not term and vote */
+    uint8_t witness;     /* the id of the witness; 0: there is none */
+    uint8_t hand_overs;  /* leadership transfers that the witness begins */
 };
 
 struct small_entry {
@@ -64,6 +66,7 @@ struct small_write {
 struct small_server {
     uint64_t clock_ms;
     uint8_t lives;
+    bool is_witness;
     struct small_log log; /* as the core knows it */
     struct {
         uint64_t term;
@@ -152,6 +155,8 @@ enum small_event_type {
     SMALL_CRASH,   /* crash and restart; `writes` writes are complete, and `entries` entries of the
                       next one */
     SMALL_LOSE,    /* the same, and the log is lost; `flight` 1: without a loss bound */
+    SMALL_HAND_OVER, /* the witness transfers leadership to the server `flight` */
+    SMALL_COPY,      /* the witness copies the snapshot of the server `flight`, and compacts */
 };
 
 struct small_event {
@@ -209,6 +214,12 @@ size_t small_events(const struct small *small, struct small_event events[SMALL_E
 /* Describes an event in one line. */
 void small_describe(const struct small *small, const struct small_event *event, char *line,
                     size_t size);
+
+/* ---- small_failover.c ---- */
+
+/* With a witness: checks that a data member comes to lead with every committed entry, whichever
+ * server is lost now. Leaves the state unchanged. */
+void small_check_failover(struct small *small);
 
 /* ---- small_key.c ---- */
 

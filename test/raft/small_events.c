@@ -99,7 +99,7 @@ static void add_snapshots(const struct small *small, size_t self, struct small_e
     const struct small_server *server = &small->world.servers[self];
     const struct raft *raft = small->cores[self];
     struct small_event event = {.type = SMALL_COMPACT, .server = (uint8_t)self};
-    if (small->world.left.compactions > 0 && server->write_count == 0 &&
+    if (small->world.left.compactions > 0 && !server->is_witness && server->write_count == 0 &&
         server->commit_seen > server->disk.snapshot) {
         add(events, count, event);
     }
@@ -138,16 +138,42 @@ static void add_changes(const struct small *small, size_t self, struct small_eve
     }
 }
 
+/* The witness copies snapshots of entries that it has committed and stored. As leader it hands over
+ * to a server that has its whole log. */
+static void add_witness(const struct small *small, size_t self, struct small_event *events,
+                        size_t *count)
+{
+    const struct small_server *server = &small->world.servers[self];
+    const struct raft *raft = small->cores[self];
+    for (size_t i = 0; i < SMALL_SERVERS; i++) {
+        const uint8_t snapshot = small->world.servers[i].disk.snapshot;
+        struct small_event event = {
+            .type = SMALL_COPY, .server = (uint8_t)self, .flight = (uint8_t)i};
+        if (snapshot > server->disk.snapshot && snapshot <= server->commit_seen &&
+            server->write_count == 0) {
+            add(events, count, event);
+        }
+        event.type = SMALL_HAND_OVER;
+        if (i != self && raft->role == RAFT_LEADER && small->world.left.hand_overs > 0 &&
+            raft_transfer_target(raft) == 0 &&
+            raft_match_index(raft, i + 1) == raft_last_index(raft)) {
+            add(events, count, event);
+        }
+    }
+}
+
 size_t small_events(const struct small *small, struct small_event events[SMALL_EVENTS_MAX])
 {
     const struct small_budget *left = &small->world.left;
     size_t count = 0;
     for (size_t i = 0; i < SMALL_SERVERS; i++) {
         const struct raft *raft = small->cores[i];
+        const bool is_witness = small->world.servers[i].is_witness;
+        const bool serves = raft->role == RAFT_LEADER && !is_witness;
         struct small_event event = {.server = (uint8_t)i};
         add_disk(small, i, events, &count);
         add_snapshots(small, i, events, &count);
-        add_changes(small, i, events, &count);
+        (is_witness ? add_witness : add_changes)(small, i, events, &count);
         if (raft->role != RAFT_LEADER && left->elections > 0) {
             event.type = SMALL_EXPIRE;
             add(events, &count, event);
@@ -156,11 +182,11 @@ size_t small_events(const struct small *small, struct small_event events[SMALL_E
             event.type = SMALL_HEARTBEAT;
             add(events, &count, event);
         }
-        if (raft->role == RAFT_LEADER && left->entries > 0) {
+        if (serves && left->entries > 0) {
             event.type = SMALL_PROPOSE;
             add(events, &count, event);
         }
-        if (raft->role == RAFT_LEADER && left->reads > 0) {
+        if (serves && left->reads > 0) {
             event.type = SMALL_READ;
             add(events, &count, event);
         }
@@ -185,7 +211,9 @@ void small_describe(const struct small *small, const struct small_event *event, 
                            "installs it",
                            "hears of a snapshot's end",
                            "crashes and restarts",
-                           "crashes, loses its log, and restarts"};
+                           "crashes, loses its log, and restarts",
+                           "hands over",
+                           "copies a snapshot"};
     char more[64] = "";
     if (event->type <= SMALL_DELIVER_OFF) {
         const struct raft_message *message = &small->world.flights[event->flight].message;

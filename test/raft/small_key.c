@@ -127,6 +127,8 @@ static void put_core(struct key *key, const struct raft *raft)
     put(key, raft->grant_pending);
     put(key, raft->requests_pending);
     put(key, raft->transferred);
+    put_name(key, raft->transfer.target);
+    put(key, raft->transfer.timeout_now_sent);
     put(key, raft->memberships.count);
     for (size_t i = 0; i < raft->memberships.count; i++) {
         put(key, raft->memberships.at[i].index);
@@ -156,6 +158,7 @@ static void put_peers(struct key *key, const struct raft *raft, uint64_t self)
 
 static void put_server(struct key *key, const struct small_server *server)
 {
+    put(key, server->is_witness); /* The role moves with the server when the names change. */
     put(key, server->disk.term);
     put_name(key, server->disk.voted_for);
     put_log(key, &server->disk.log);
@@ -266,6 +269,7 @@ static void put_history(struct key *key, const struct small_world *world)
     put(key, world->left.compactions);
     put(key, world->left.changes);
     put(key, world->left.losses);
+    put(key, world->left.hand_overs);
     put_log(key, &world->committed);
     for (size_t i = 0; i < world->committed.last; i++) {
         put(key, world->commit_terms[i]);
