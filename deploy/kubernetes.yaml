@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: b9cf7806a264f9af7b85a2954205cae77c526ce17288d17d419df65c1ff88aa0
+# Checksum of the chart: 37032f2a9e5508301f59e41c3893f254a47d2c5545e0b3c7fe70b18d56e536b8
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -3,6 +3,16 @@
 # Three servers tolerate one failure, five two. Read "More servers" before you change this.
 replicas: 3
 
+# One more server, which votes and stores the log but holds no keys in memory. Use it with
+# `replicas: 2`. Read "Witness" first: upgrades take an extra step.
+witness:
+  enabled: false
+  resources: {} # merged into `resources`. By default, it requests 64Mi, with a limit of 128Mi.
+  # If set, these replace the values of the same names:
+  nodeSelector: {}
+  tolerations: []
+  affinity: {}
+
 image:
   repository: kvapp
   tag: "" # or a digest; defaults to the chart's version

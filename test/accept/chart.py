@@ -46,13 +46,15 @@ EVERYTHING = {
 BUCKET = {"enabled": True, "bucket": "s3://backups/kvapp", "secret": "bucket", "region": "eu"}
 
 
-def try_helm(*words, values=None, kubeconfig=os.devnull):
+def try_helm(*words, values=None, kubeconfig="/nonexistent"):
     """Without a kubeconfig, Helm must only get commands that need no cluster."""
     if shutil.which("helm") is None:
         raise Skip("helm is missing")
     given = [] if values is None else ["--values", "-"]
+    # Helm accepts a missing configuration directory, but not /dev/null.
+    variables = environment_of(KUBECONFIG=kubeconfig, XDG_CONFIG_HOME="/nonexistent")
     return subprocess.run(["helm", *words, *given], input=json.dumps(values), capture_output=True,
-                          text=True, check=False, env=environment_of(KUBECONFIG=kubeconfig))
+                          text=True, check=False, env=variables)
 
 
 def helm(*words, **more):

@@ -12,6 +12,7 @@ import re
 import shutil
 import subprocess
 import sys
+from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
@@ -28,6 +29,8 @@ MODULES = ("k8s.io/api@v0.31.3", "k8s.io/apimachinery@v0.31.3",
            "github.com/prometheus-operator/prometheus-operator/pkg/apis/monitoring@v0.78.2")
 
 MONITORED = {**EVERYTHING, "monitoring": {"servers": True, "alerts": True, "dashboard": True}}
+WITH_WITNESS = {**MONITORED, "replicas": 2,
+                "witness": {"enabled": True, "nodeSelector": {"size": "small"}}}
 # Every value of the released chart
 RELEASED_VALUES = {
     "replicas": 5,
@@ -46,7 +49,7 @@ RELEASED_VALUES = {
     "tolerations": [{"operator": "Exists"}], "annotations": {"a": "b"},
 }
 CHOICES = (
-    {}, MONITORED, RELEASED_VALUES, {"backup": BUCKET},
+    {}, MONITORED, WITH_WITNESS, RELEASED_VALUES, {"backup": BUCKET},
     {"backup": {**BUCKET, "endpoint": "https://minio:9000", "credentialsKey": "credentials",
                 "authorityKey": "ca.crt", "extraEnv": [{"name": "A", "value": 1}]},
      "extraContainers": [{"name": "a"}], "initContainers": [{"name": "b"}],
@@ -125,6 +128,8 @@ def wrong_values_are_refused_by_their_names(_env):
                         ("backup.logEvery=often", "logEvery"),
                         ("backup.enabled=true,backup.logEvery=10s,backup.schedule=@daily",
                          "backup.logEvery"),
+                        ("options.witness=true", "witness.enabled"),
+                        ("witness.enabled=true,replicas=1", "replicas"),
                         ("preStopSeconds=25", "terminationGracePeriodSeconds")):
         done = chart.try_helm("template", "--kube-version", "1.31.0", "--set", wrong, CHART)
         expect(done.returncode != 0 and name in done.stderr, wrong, done.stderr)
@@ -280,6 +285,24 @@ def all_pods_keep_to_the_chosen_nodes_and_servers_still_avoid_each_other(_env):
     found = pods({**EVERYTHING, "affinity": {"nodeAffinity": nodes}})
     expect_equal([pod["spec"]["affinity"]["nodeAffinity"] for pod in found.values()], [nodes] * 5)
     expect("podAntiAffinity" in found["server"]["spec"]["affinity"], "the servers' own affinity")
+
+
+@case()
+def the_witness_has_its_own_resources_and_shares_the_servers_policies(_env: object) -> None:
+    def settings(pod: Any) -> tuple[object, ...]:
+        return (variables(pod).get("KVAPP_WITNESS"), pod["spec"].get("nodeSelector"),
+                pod["spec"]["containers"][0]["resources"]["limits"])
+
+    found, both = objects(WITH_WITNESS), pods(WITH_WITNESS)
+    expect_equal(settings(both["server"]), (None, None, {"cpu": 1, "memory": "1Gi"}))
+    expect_equal(settings(both["witness"]),
+                 ("yes", {"size": "small"}, {"cpu": 1, "memory": "128Mi"}))
+    policy = find(found, "NetworkPolicy")["spec"]
+    for selector in (policy["podSelector"], policy["ingress"][0]["from"][0]["podSelector"],
+                     both["witness"]["spec"]["topologySpreadConstraints"][0]["labelSelector"]):
+        expect_equal(selector["matchExpressions"][0]["values"], ["server", "witness"])
+    rule = find(found, "ServiceMonitor")["spec"]["endpoints"][0]["relabelings"][-1]
+    expect_equal((rule["action"], rule["regex"]), ("drop", "witness"), "it is not scraped")
 
 
 @case(timeout=600)

@@ -55,6 +55,18 @@ app.kubernetes.io/component: {{ . }}
 {{- end }}
 {{- end }}
 
+{{- /* The label selector for all servers, including the witness */ -}}
+{{- define "kvapp.members" -}}
+matchLabels:
+{{- if (.Values.witness).enabled }}
+  {{- include "kvapp.selector" (list . "") | nindent 2 }}
+matchExpressions:
+  - {key: app.kubernetes.io/component, operator: In, values: [server, witness]}
+{{- else }}
+  {{- include "kvapp.selector" (list . "server") | nindent 2 }}
+{{- end }}
+{{- end }}
+
 {{- /*
 The metadata of an object or a pod.
   root                 the context of the chart

@@ -11,6 +11,9 @@
 {{- if not (has $name $known) }}
 {{- fail (print "options." $key ": unknown option; see `kvapp server --help`") }}
 {{- end }}
+{{- if eq $name "witness" }}
+{{- fail (print "options." $key ": this would apply to all servers; use witness.enabled") }}
+{{- end }}
 {{- if kindIs "bool" $value }}
 {{- /* YAML parses yes, no and off as booleans. */}}
 {{- $words := eq $name "tls" | ternary (list "require" "off") (list "yes" "no") }}
@@ -52,6 +55,10 @@ key: {{ quote $key }}
 {{- $servers := list }}
 {{- range until (int .Values.replicas) }}
 {{- $host := printf "%s-%d.%s" (include "kvapp.name" $) . (include "kvapp.domain" $) }}
+{{- $servers = append $servers (print $host ":8080") }}
+{{- end }}
+{{- if (.Values.witness).enabled }}
+{{- $host := printf "%s-0.%s" (include "kvapp.witnessName" .) (include "kvapp.domain" .) }}
 {{- $servers = append $servers (print $host ":8080") }}
 {{- end -}}
 cluster: {{ join ",\n" $servers | quote }}

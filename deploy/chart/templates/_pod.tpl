@@ -49,7 +49,7 @@ spec:
   {{- $mounts = append $mounts (dict "name" .name "mountPath" (print "/" .name) "readOnly" true) }}
   {{- end }}
   containers:
-    - name: {{ eq .component "server" | ternary "kvapp" .component }}
+    - name: {{ has .component (list "server" "witness") | ternary "kvapp" .component }}
       image: {{ include "kvapp.image" .root | quote }}
       imagePullPolicy: {{ ($values.image).pullPolicy | default "IfNotPresent" }}
       {{- toYaml .container | nindent 6 }}
@@ -145,7 +145,7 @@ container:
   secret:
     secretName: {{ quote . }}
     defaultMode: 0440
-    {{- if ne $.component "server" }}
+    {{- if not (has $.component (list "server" "witness")) }}
     {{- $files := include "kvapp.tlsFiles" $.root | fromYaml }}
     items:
       {{- range list $files.authority $files.clientCertificate $files.clientKey | compact | uniq }}

@@ -11,7 +11,7 @@ kind: Service
 spec:
   publishNotReadyAddresses: true
   sessionAffinity: ClientIP
-  {{- include "kvapp.service" . | nindent 2 }}
+  {{- include "kvapp.service" (list . "server") | nindent 2 }}
   ports:
     - {name: {{ $scheme }}, port: 10080, targetPort: http, appProtocol: {{ $scheme }}}
 ---

@@ -32,6 +32,12 @@ tlsConfig:
 {{- end }}
 {{- $cluster := dict "action" "replace" "targetLabel" "cluster" "replacement" $name }}
 {{- $_ := set $endpoint "relabelings" (prepend ($endpoint.relabelings | default list) $cluster) }}
+{{- if (.Values.witness).enabled }}
+{{- /* The data members export the witness's metrics. */}}
+{{- $drop := dict "action" "drop" "regex" "witness"
+      "sourceLabels" (list "__meta_kubernetes_pod_label_app_kubernetes_io_component") }}
+{{- $_ := set $endpoint "relabelings" (append $endpoint.relabelings $drop) }}
+{{- end }}
 {{- if and (.Values.users).secret (not $endpoint.basicAuth) (not $endpoint.authorization) }}
 {{- $_ := set $endpoint "basicAuth" (dict
       "username" (dict "name" (print $name "-monitor") "key" "username")

@@ -5,15 +5,13 @@ kind: NetworkPolicy
 {{ include "kvapp.metadata" (dict "root" . "suffix" "") }}
 spec:
   podSelector:
-    matchLabels:
-      {{- include "kvapp.selector" (list . "server") | nindent 6 }}
+    {{- include "kvapp.members" . | nindent 4 }}
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 8080}]
       from:
         - podSelector:
-            matchLabels:
-              {{- include "kvapp.selector" (list . "server") | nindent 14 }}
+            {{- include "kvapp.members" . | nindent 12 }}
     # Servers query each other for the cluster page, and the other pods are clients.
     - ports: [{port: 9080}, {port: 10080}]
       from:

@@ -11,7 +11,7 @@ httpGet: {path: /health/{{ .page }}, port: http}
 {{- define "kvapp.server" -}}
 {{- $values := .Values }}
 {{- $isSecure := eq (include "kvapp.scheme" .) "https" }}
-{{- $selector := include "kvapp.selector" (list . "server") | fromYaml }}
+{{- $selector := include "kvapp.members" . | fromYaml }}
 {{- $preStop := hasKey $values "preStopSeconds" | ternary $values.preStopSeconds 5 | int }}
 {{- $grace := $values.terminationGracePeriodSeconds | default 30 | int }}
 {{- if lt $grace (add $preStop 10) }}
@@ -56,13 +56,13 @@ spec:
         - weight: 50
           podAffinityTerm:
             topologyKey: {{ . }}
-            labelSelector: {matchLabels: {{ toJson $selector }}}
+            labelSelector: {{ toJson $selector }}
         {{- end }}
     {{- end }}
   {{- with $values.topologySpreadConstraints }}
   topologySpreadConstraints:
     {{- range . }}
-    {{- $pods := .labelSelector | default (dict "matchLabels" $selector) }}
+    {{- $pods := .labelSelector | default $selector }}
     {{- $usual := dict "maxSkew" 1 "whenUnsatisfiable" "DoNotSchedule" "labelSelector" $pods }}
     - {{ mergeOverwrite $usual . | toJson }}
     {{- end }}
@@ -81,14 +81,32 @@ volumeMounts:
   {{- end }}
 {{- end }}
 
-{{- $name := include "kvapp.name" . }}
-{{- $storage := .Values.storage | default dict }}
-{{- $options := include "kvapp.serverOptions" . | fromYaml }}
-{{- $pod := include "kvapp.server" . | fromYaml }}
-{{- $pod = merge $pod (dict "component" "server" "options" $options) }}
+{{- /* (list ROOT COMPONENT): the StatefulSet of the data members ("server") or the witness */ -}}
+{{- define "kvapp.statefulSet" -}}
+{{- $root := first . }}
+{{- $isWitness := eq (last .) "witness" }}
+{{- $name := include ($isWitness | ternary "kvapp.witnessName" "kvapp.name") $root }}
+{{- $replicas := required "replicas is missing" $root.Values.replicas }}
+{{- $storage := $root.Values.storage | default dict }}
+{{- $options := include "kvapp.serverOptions" $root | fromYaml }}
+{{- if $isWitness }}
+{{- $root = set (omit $root "Values") "Values" (include "kvapp.witnessValues" $root | fromYaml) }}
+{{- $replicas = min $replicas 1 }}
+{{- $_ := set $options "witness" "yes" }}
+{{- end }}
+{{- $pod := include "kvapp.server" $root | fromYaml }}
+{{- $pod = merge $pod (dict "component" (last .) "options" $options) }}
+{{- $pod = include "kvapp.pod" (set $pod "root" $root) }}
+{{- $annotations := dict }}
+{{- if not $isWitness }}
+{{- include "kvapp.checkQuorum" (list $root (sha256sum $pod)) }}
+{{- if ($root.Values.witness).enabled }}
+{{- $_ := set $annotations "checksum/pod" (sha256sum $pod) }}
+{{- end }}
+{{- end }}
 
 {{- /* Kubernetes would reject a size change only after Helm has changed other objects. */}}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- with lookup "apps/v1" "StatefulSet" $root.Release.Namespace $name }}
 {{- $present := (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}
 {{- $wanted := $storage.size | default "10Gi" }}
 {{- if ne (include "kvapp.bytes" $present) (include "kvapp.bytes" $wanted) }}
@@ -100,17 +118,21 @@ volumeMounts:
 
 apiVersion: apps/v1
 kind: StatefulSet
-{{ include "kvapp.metadata" (dict "root" . "suffix" "") }}
+{{ include "kvapp.metadata" (dict "root" $root "name" $name "annotations" $annotations) }}
 spec:
-  serviceName: {{ $name }}-members
-  replicas: {{ required "replicas is missing" .Values.replicas }}
+  serviceName: {{ include "kvapp.name" $root }}-members
+  replicas: {{ $replicas }}
+  {{- if $isWitness }}
+  # A rolling update would stop the witness and a data member at the same time.
+  updateStrategy: {type: OnDelete}
+  {{- end }}
   # Servers need each other to be ready, so they start together. Updates still wait for each one.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
-      {{- include "kvapp.selector" (list . "server") | nindent 6 }}
+      {{- include "kvapp.selector" . | nindent 6 }}
   template:
-    {{- include "kvapp.pod" (set $pod "root" .) | nindent 4 }}
+    {{- $pod | nindent 4 }}
   {{- /* This is immutable, so it has no common labels and no version. */}}
   volumeClaimTemplates:
     - apiVersion: v1
@@ -125,6 +147,13 @@ spec:
         {{- end }}
       spec:
         {{- include "kvapp.claim" $storage | nindent 8 }}
+{{- end }}
+
+{{- include "kvapp.statefulSet" (list . "server") }}
+{{- if (.Values.witness).enabled }}
+---
+{{ include "kvapp.statefulSet" (list . "witness") }}
+{{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -132,5 +161,4 @@ kind: PodDisruptionBudget
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels:
-      {{- include "kvapp.selector" (list . "server") | nindent 6 }}
+    {{- include "kvapp.members" . | nindent 4 }}

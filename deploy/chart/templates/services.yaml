@@ -1,10 +1,10 @@
-{{- /* The fields that all services have */ -}}
+{{- /* (list ROOT COMPONENT): the fields that all services have */ -}}
 {{- define "kvapp.service" -}}
-{{- if .Values.ipv6 -}}
+{{- if (first .).Values.ipv6 -}}
 ipFamilyPolicy: PreferDualStack
 {{ end -}}
 selector:
-  {{- include "kvapp.selector" (list . "server") | nindent 2 }}
+  {{- include "kvapp.selector" . | nindent 2 }}
 {{- end }}
 
 {{- $service := .Values.service | default dict -}}
@@ -16,7 +16,11 @@ kind: Service
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  {{- include "kvapp.service" . | nindent 2 }}
+  {{- /* The witness shares this domain, and thus the certificate. A service cannot select two
+  components, and a new label would take the names of running pods away. So it selects the whole
+  release, whose other pods have none of these ports. */}}
+  {{- $component := empty (.Values.witness).enabled | ternary "server" "" }}
+  {{- include "kvapp.service" (list . $component) | nindent 2 }}
   # Without appProtocol, a service mesh would guess the protocol.
   ports:
     - {name: members, port: 8080, targetPort: members, appProtocol: tcp}
@@ -29,7 +33,7 @@ kind: Service
 {{ include "kvapp.metadata" (dict "root" . "suffix" "" "component" "clients"
      "annotations" $service.annotations) }}
 spec:
-  {{- $spec := include "kvapp.service" . | fromYaml }}
+  {{- $spec := include "kvapp.service" (list . "server") | fromYaml }}
   {{- $_ := set $spec "type" ($service.type | default "ClusterIP") }}
   {{- $_ := set $spec "ports" (list
         (dict "name" "redis" "port" 6379 "targetPort" "client" "appProtocol" "tcp")
