@@ -244,6 +244,10 @@ static int read_option(const struct parser *parser, const struct slice *words, s
                              "%s takes no value, but was given \"%.*s\"", name, shown(value),
                              (const char *)value.data);
         }
+        /* A gathered flag stays among the arguments, because it applies to the next one. */
+        if ((option->gathered & parser->owners) != 0) {
+            parser->options->arguments[parser->options->argument_count++] = words[*at];
+        }
         bool is_short = option->type == OPTION_SHORT_FORM;
         return parser_set(parser, is_short ? &option_table[option->means] : option, name,
                           slice_of_string(is_short ? option->choices : "yes"),

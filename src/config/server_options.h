@@ -77,7 +77,10 @@ SERVER_OPTION(REPLACE_LOST, "replace-lost", OPTION_FLAG, NULL, GROUP_CLUSTER,
             "new id, as soon as all other members are healthy. A new cluster is bootstrapped only "
             "if no server in --cluster has data.")
 
-SERVER_OPTION(WITNESS, "witness", OPTION_FLAG, NULL, GROUP_CLUSTER,
+SHARED_OPTION(WITNESS, "witness", OPTION_FLAG, NULL, GROUP_CLUSTER, OWNER_INIT | OWNER_MEMBER,
+    .gathered = OWNER_INIT, .other_owners = OWNER_INIT | OWNER_MEMBER,
+    .other_help = "Put this before a new server's address to make it a witness, which votes and "
+                  "stores the log, but needs little memory and serves no clients.",
     .help = "Run as a witness: a member that votes and stores the log and snapshots, but never "
             "loads the data or serves clients. It needs as much disk space as other members, but "
             "only 64 MiB of memory. To convert a member, restart it with or without this option.")

@@ -54,6 +54,7 @@ const struct subcommand subcommand_table[] = {
             "the random password of the user admin, so the other tools need no options.\n"
             "\n"
             "    kvapp init db1 db2 db3\n"
+            "    kvapp init db1 db2 --witness db3\n"
             "    kvapp init db1 db2 db3 --tls-clients required --audit journal\n"
             "\n"
             "HOST is a name or IP address, with an optional port (default 8080). Options of\n"

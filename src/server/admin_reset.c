@@ -56,7 +56,10 @@ void admin_reset_step(struct kvapp_node *node)
     if (file == NULL) {
         return;
     }
-    const char *problem = administrator_parse(slice_of_string(request), &reset->administrator);
+    const char *problem =
+        node->config.is_witness
+            ? "this server is a witness; run the command on a data member"
+            : administrator_parse(slice_of_string(request), &reset->administrator);
     if (problem != NULL) {
         request_file_finish(file, problem);
         return;

@@ -491,6 +491,30 @@ def additions_of_redis_8_8_wait_for_feature_level_8(env: Environment, release: s
         expect(not isinstance(ask(server, "EVAL", script, 0, *line.split()), resp.Error), line)
 
 
+@case_with_binary("6c11fd36", timeout=120)
+def an_upgraded_member_becomes_a_witness_and_all_restart(env: Environment, release: str) -> None:
+    def restart_witness() -> None:
+        count = witness.log().count("ready as a witness")
+        expect_equal(witness.terminate(), 0, "exit status")
+        witness.start()
+        wait_until(lambda: witness.log().count("ready as a witness") > count, 30, "it is ready")
+
+    old = old_binary(env, release)
+    cluster = env.cluster(binary=old, arguments=SNAPSHOTS)
+    witness = cluster.servers[0]
+    counter = ShellCounter(old, cluster, "count")
+    for server in cluster.servers:
+        exchange(cluster, server, env.binary, [counter])
+    expect_equal(finish(env, cluster).returncode, 0, "exit status of upgrade finish")
+    witness.arguments.append("--witness")
+    restart_witness()
+    for server in cluster.servers[1:]:
+        exchange(cluster, server, env.binary, [counter])
+    restart_witness()
+    counter.stop()
+    cluster.wait_equal()
+
+
 @case_with_binary("6c11fd36", timeout=90)
 def json_documents_wait_for_feature_level_10(env: Environment, release: str) -> None:
     cluster = env.cluster(size=1, binary=old_binary(env, release))

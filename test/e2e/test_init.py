@@ -16,62 +16,9 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-from cluster import ELECTIONS, HOST, SMALL_SEGMENTS, Environment, Server
+from cluster import ELECTIONS, HOST, SMALL_SEGMENTS, Environment
 from tap import case, expect, expect_equal, run, wait_until
-
-WAIT_S = 40
-
-
-class Terminal:
-    """The administrator's machine, with its configuration directory in the test's."""
-
-    def __init__(self, env: Environment) -> None:
-        self.env = env
-        self.directory = Path(env.folder, "config/kvapp")
-        self.variables = {"XDG_CONFIG_HOME": str(self.directory.parent), "KVAPP_TIMEOUT": "30s"}
-        self.servers: dict[int, Server] = {}
-
-    def run(self, *words: str | Path, status: int = 0, **variables: str) -> str:
-        done = self.env.run(*map(str, words), timeout=2 * WAIT_S,
-                            environment=self.variables | variables)
-        expect_equal(done.returncode, status, done)
-        return str((done.stdout + done.stderr).decode())
-
-    def address(self) -> str:
-        return f"{HOST}:{self.env.ports.take()}"
-
-    def init(self, size: int, *options: str) -> list[str]:
-        """Creates and starts a cluster. Returns its addresses."""
-        addresses = [self.address() for _ in range(size)]
-        self.start_printed(self.run("init", *addresses, "--io", self.env.io, *self.env.threads,
-                                    *ELECTIONS, *SMALL_SEGMENTS, *options))
-        self.run("client", "put", "planet", "earth")
-        self.wait_for_voters(list(range(1, size + 1)))
-        return addresses
-
-    def start_printed(self, output: str) -> None:
-        for command in re.findall(r"^    kvapp server (.*) --data-dir data(\d+)$", output,
-                                  re.MULTILINE):
-            self.start(int(command[1]), *shlex.split(command[0]))
-
-    def start(self, number: int, *words: str) -> Server:
-        server = Server(self.env.binary, number, 0, self.env.folder, list(words))
-        server.start("--data-dir", server.data)
-        self.env.servers.append(server)
-        self.servers[number] = server
-        return server
-
-    def wait_for_voters(self, ids: list[int]) -> None:
-        def voters() -> list[int]:
-            members = json.loads(self.run("client", "--json", "member", "list"))["members"]
-            return [one["id"] for one in members if one["voter"] and one["connected"]]
-        wait_until(lambda: voters() == ids, WAIT_S, f"the connected voters are {ids}")
-
-    def text(self, name: str) -> str:
-        return (self.directory / name).read_text(encoding="utf-8")
-
-    def contents(self) -> dict[Path, bytes]:
-        return {path: path.read_bytes() for path in self.directory.rglob("*") if path.is_file()}
+from workstation import WAIT_S, Terminal
 
 
 @case()

@@ -29,6 +29,11 @@ void witness_log_start(struct kvapp_node *node)
     TRACE(&node->trace, TRACE_INFO,
           "running as a witness at %s: this server votes and stores the log, but serves no clients",
           node->config.address);
+    if (newest_members(node)->count == 1 && witness_voter_count(node) == 1) {
+        TRACE(&node->trace, TRACE_WARN,
+              "this witness is the only member, as after `kvapp recover`, so no server can serve "
+              "clients or add members: restart it without --witness");
+    }
     const uint32_t level = level_of(newest_members(node));
     if (level < LEVEL_WITNESS && !node->level.founding && raft_last_index(node->core.raft) > 0) {
         TRACE(&node->trace, TRACE_WARN,

@@ -87,6 +87,12 @@ static int try_server(struct channel *channel, const char *address, bool is_last
     return status;
 }
 
+/* A witness replies to the greeting with LOADING. */
+static bool is_unavailable(int status)
+{
+    return status == KV_ERR_CONNECTION || status == KV_ERR_TIMEOUT || status == KV_ERR_BUSY;
+}
+
 int link_open(struct channel *channel, const char *server, int (*greet)(struct channel *channel))
 {
     struct kvapp_client *client = link_client(channel);
@@ -102,8 +108,7 @@ int link_open(struct channel *channel, const char *server, int (*greet)(struct c
     const size_t first = client->routes[ROUTE_LEADER].target;
     int status = KV_ERR_CONNECTION;
     /* The first server gets a second attempt with the whole timeout, since it may only be slow. */
-    for (size_t i = count == 1;
-         i <= count && (status == KV_ERR_CONNECTION || status == KV_ERR_TIMEOUT); i++) {
+    for (size_t i = count == 1; i <= count && is_unavailable(status); i++) {
         status = try_server(channel, client->endpoints[(first + i) % count].connection.address,
                             i == count, greet);
     }

@@ -134,7 +134,7 @@ static int finish(struct recovery *recovery, const char *path)
            path, made.identity.node_id, made.identity.cluster_id, made.last_index, path);
     printf("If this directory is a copy, first replace the server's data directory with it.\n");
     printf("Start the server with its usual options, including those for TLS, but without --join "
-           "and with\n"
+           "or\n--witness, and with\n"
            "    --cluster %" PRIu64 "=%s\n"
            "Then add servers with new ids and empty directories: `kvapp client member add`.\n",
            made.identity.node_id, made.membership.members[0].address);

@@ -77,6 +77,17 @@ void host_list_of_peers(const struct kvapp_peers *peers, struct address_list *re
     }
 }
 
+void host_list_move_last(struct address_list *members, uint64_t id)
+{
+    for (size_t i = 0; i + 1 < members->count; i++) {
+        if (members->at[i].id == id) {
+            const struct listed_member moved = members->at[i];
+            members->at[i] = members->at[i + 1];
+            members->at[i + 1] = moved;
+        }
+    }
+}
+
 void host_list_write(const struct address_list *members, struct buf *out)
 {
     for (size_t i = 0; i < members->count; i++) {

@@ -13,6 +13,10 @@ int host_list_parse(const struct slice *words, size_t count, struct address_list
 
 void host_list_of_peers(const struct kvapp_peers *peers, struct address_list *ret_members);
 
+/* Moves a member to the end. The administrator's file lists witnesses last, because commands such
+ * as `info` go to the first server. */
+void host_list_move_last(struct address_list *members, uint64_t id);
+
 /* Appends the members as --cluster takes them, with their ids, and a zero byte. */
 void host_list_write(const struct address_list *members, struct buf *out);
 

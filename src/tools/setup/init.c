@@ -2,6 +2,8 @@
 
 #include "base/assert.h"
 #include "base/escape.h"
+#include "base/fixed_text.h"
+#include "base/memory.h"
 #include "io/address.h"
 #include "server/configuration/server_check.h"
 #include "tools/common/exit_status.h"
@@ -18,10 +20,51 @@ static const char admin_name[] = "admin";
 struct init {
     struct cluster_directory directory;
     struct address_list members;
-    struct option_set server; /* the options for the servers' files */
+    struct address_list witnesses; /* the members that follow --witness, without their ids */
+    struct option_set server;      /* the options for the servers' files */
     struct option_set admin;
     char password[CLUSTER_PASSWORD_SIZE];
 };
+
+/* ---- servers ---- */
+
+/* Each --witness stands among the arguments, and applies to the next one. */
+static int parse_servers(struct init *init, const struct options *options, char *error,
+                         size_t error_size)
+{
+    struct slice *hosts = memory_new(2 * options->argument_count, sizeof *hosts);
+    struct slice *witnesses = hosts + options->argument_count;
+    size_t host_count = 0;
+    size_t witness_count = 0;
+    bool follows_flag = false;
+    for (size_t i = 0; i < options->argument_count; i++) {
+        const bool is_flag = slice_is_word(options->arguments[i], "--witness");
+        if (!is_flag) {
+            hosts[host_count++] = witnesses[witness_count] = options->arguments[i];
+            witness_count += follows_flag;
+        }
+        follows_flag = is_flag;
+    }
+    int err = follows_flag
+                  ? EXPLAINED(KV_ERR_INVALID, error, error_size,
+                              "--witness needs a host, as in `kvapp init db1 db2 --witness db3`")
+                  : host_list_parse(hosts, host_count, &init->members, error, error_size);
+    if (err == 0 && witness_count > 0) {
+        err = host_list_parse(witnesses, witness_count, &init->witnesses, error, error_size);
+    }
+    if (err == 0 && 2 * init->witnesses.count >= init->members.count) {
+        err = EXPLAINED(
+            KV_ERR_INVALID, error, error_size,
+            "most servers must be data members: three may include one witness, and five two");
+    }
+    free(hosts);
+    return err;
+}
+
+static bool is_witness(const struct init *init, size_t place)
+{
+    return address_list_find_address(&init->witnesses, init->members.at[place].address) != NULL;
+}
 
 /* ---- options ---- */
 
@@ -100,6 +143,14 @@ static void add_own_options(struct init *init)
     buf_clear(&text);
     host_list_write(&init->members, &text);
     option_set_put(&init->server, OPTION_CLUSTER, (const char *)text.data);
+    struct address_list listed = init->members;
+    for (size_t i = 0; i < listed.count; i++) {
+        if (is_witness(init, i)) {
+            host_list_move_last(&listed, init->members.at[i].id);
+        }
+    }
+    buf_clear(&text);
+    host_list_write(&listed, &text);
     option_set_put(&init->admin, OPTION_CLUSTER, (const char *)text.data);
     option_set_put(&init->admin, OPTION_CLIENT_PORT_OFFSET,
                    init->server.at[OPTION_CLIENT_PORT_OFFSET]);
@@ -192,6 +243,7 @@ static int write_files(struct init *init)
     int err = cluster_directory_open(&init->directory);
     for (size_t i = 0; i < init->members.count && err == 0; i++) {
         option_set_put_member(&init->server, &init->members.at[i]);
+        option_set_put(&init->server, OPTION_WITNESS, is_witness(init, i) ? "yes" : NULL);
         err = cluster_directory_write_server(&init->directory, &init->members.at[i], &init->server);
     }
     err = err != 0 ? err
@@ -230,8 +282,8 @@ static void print_result(const struct init *init)
     for (size_t i = 0; i < init->members.count; i++) {
         char path[CLUSTER_FILE_SIZE];
         (void)cluster_directory_server_path(&init->directory, init->members.at[i].id, path);
-        (void)printf("    %-16s options and certificate of %s\n", strrchr(path, '/') + 1,
-                     init->members.at[i].address);
+        (void)printf("    %-16s options and certificate of %s%s\n", strrchr(path, '/') + 1,
+                     init->members.at[i].address, is_witness(init, i) ? ", a witness" : "");
     }
     (void)printf("    %-16s the password of the user %s\n"
                  "    %-16s the CA, which stays on this machine\n",
@@ -283,8 +335,7 @@ static int run(struct init *init, const struct options *options, const char *pat
     if (options->argument_count == 0) {
         return tool_error("init", EXIT_USAGE, "%s", refusal_of(OPTION_CLUSTER));
     }
-    if (host_list_parse(options->arguments, options->argument_count, &init->members, error,
-                        sizeof error) != 0) {
+    if (parse_servers(init, options, error, sizeof error) != 0) {
         return tool_error("init", EXIT_USAGE, "%s", error);
     }
     int exit_status = check_addresses(&init->members, options);

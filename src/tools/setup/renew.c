@@ -98,6 +98,7 @@ struct renewal {
     struct cluster_directory directory;
     struct kvapp_client *client; /* NULL: no server replies */
     struct instructions remaining;
+    struct kvapp_peers peers; /* zeroed if the cluster has not replied */
     size_t error_count;
     bool has_new_admin;
 };
@@ -147,10 +148,16 @@ static enum served ask_server(struct kvapp_client *client, const struct listed_m
 }
 
 /* Installing a certificate twice does no harm, so a server that does not reply is listed too. */
-static void renew_member(struct renewal *renewal, const struct listed_member *member)
+static void renew_member(struct renewal *renewal, const struct listed_member *member,
+                         bool is_witness)
 {
-    const enum served served =
-        renewal->client == NULL ? SERVED_UNKNOWN : ask_server(renewal->client, member);
+    if (is_witness) {
+        (void)printf("Node %" PRIu64 " is a witness, so its certificate cannot be checked.\n",
+                     member->id);
+    }
+    const enum served served = renewal->client == NULL || is_witness
+                                   ? SERVED_UNKNOWN
+                                   : ask_server(renewal->client, member);
     struct listed_member named = *member;
     named.id = cluster_directory_find_server(&renewal->directory, member);
     if (named.id == 0) {
@@ -180,7 +187,6 @@ static void find_members(struct renewal *renewal, struct cli_connection *connect
                          struct address_list *ret_members)
 {
     char error[OPTIONS_ERROR_SIZE];
-    struct kvapp_peers peers;
     if (address_list_parse(connection->options.cluster, ret_members, error, sizeof error) != 0) {
         ret_members->count = 0;
     }
@@ -189,13 +195,13 @@ static void find_members(struct renewal *renewal, struct cli_connection *connect
         (void)printf("The cluster cannot be checked: %s\n", connection->reason);
         return;
     }
-    if (kvapp_members(renewal->client, &peers) != 0) {
+    if (kvapp_members(renewal->client, &renewal->peers) != 0) {
         (void)printf("The cluster cannot be checked: %s\n", kvapp_client_error(renewal->client));
         kvapp_client_free(renewal->client);
         renewal->client = NULL;
         return;
     }
-    host_list_of_peers(&peers, ret_members);
+    host_list_of_peers(&renewal->peers, ret_members);
 }
 
 static void renew_members(struct renewal *renewal, const char *admin_path)
@@ -216,7 +222,7 @@ static void renew_members(struct renewal *renewal, const char *admin_path)
         renewal->error_count += tool_error("cert", EXIT_FAILED, "%s", connection.reason) != 0;
     }
     for (size_t i = 0; i < members.count; i++) {
-        renew_member(renewal, &members.at[i]);
+        renew_member(renewal, &members.at[i], renewal->peers.at[i].witness);
     }
     renewal->remaining.share_machines = instructions_find_shared_machine(&members);
     kvapp_client_free(renewal->client);

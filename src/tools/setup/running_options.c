@@ -15,6 +15,7 @@ static bool identifies_server(enum option_id id)
 {
     return id == OPTION_NODE_ID || id == OPTION_BIND || id == OPTION_CLUSTER || id == OPTION_JOIN ||
            id == OPTION_TLS_CERT || id == OPTION_TLS_KEY || id == OPTION_TLS_CA ||
+           id == OPTION_WITNESS ||
            id == OPTION_REQUIREPASS_FILE; /* The password itself is replicated. */
 }
 
@@ -236,7 +237,7 @@ int running_options_inherit(struct kvapp_client *client, uint32_t client_port_of
         if (peer->id == peers->answered) {
             status = running_options_read(client, peer->address, options);
             is_read = status == 0;
-        } else if (peer->connected && strcmp(peer->address, address) != 0) {
+        } else if (peer->connected && !peer->witness && strcmp(peer->address, address) != 0) {
             is_read = read_briefly(client, client_port_offset, peer->address, options) == 0;
             if (!is_read) {
                 buf_print(notes, "Note: node %" PRIu64 " did not report its options\n", peer->id);

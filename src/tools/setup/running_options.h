@@ -12,7 +12,7 @@ int running_options_read(struct kvapp_client *client, const char *address,
 
 /*
  * Chooses the options of a new member at `address`: for each option, the most common value among
- * the members that reply. If members differ in a security setting, the new member gets the
+ * the data members that reply. If members differ in a security setting, the new member gets the
  * strictest value. Appends a line to `notes` for each option that the user should check. Returns
  * the status of the client library if the server that has listed the `peers` does not reply.
  */

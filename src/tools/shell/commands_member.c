@@ -131,7 +131,7 @@ static enum exit_status change_and_advise(struct cli *cli, const struct cli_call
 
 static enum exit_status run_add(struct cli *cli, const struct cli_call *call)
 {
-    struct new_member new = {0};
+    struct new_member new = {.is_witness = has_flag(call, OPTION_WITNESS)};
     if (!parse_member(cli, call->arguments[1], &new.member)) {
         return EXIT_USAGE;
     }
@@ -463,7 +463,7 @@ static enum exit_status replace(struct cli *cli, const struct cli_call *call,
 
 static enum exit_status run_replace(struct cli *cli, const struct cli_call *call)
 {
-    struct new_member new = {0};
+    struct new_member new = {.is_witness = has_flag(call, OPTION_WITNESS)};
     if (!commands_member_parse_id(cli, call->arguments[1], &new.leaving) ||
         !parse_member(cli, call->arguments[2], &new.member)) {
         return EXIT_USAGE;
@@ -547,17 +547,24 @@ static const struct part parts[] = {
 
 enum { PART_COUNT = sizeof parts / sizeof parts[0] };
 
+static bool adds_server(const struct part *part)
+{
+    return part->run == run_add || part->run == run_replace;
+}
+
 static bool has_misplaced_flag(const struct part *part, const struct cli_call *call)
 {
     bool of_changes = has_flag(call, OPTION_DRY_RUN) || has_flag(call, OPTION_FORCE);
     return (of_changes && !part->changes) ||
-           (has_flag(call, OPTION_LEARNER) && part->run != run_add);
+           (has_flag(call, OPTION_LEARNER) && part->run != run_add) ||
+           (has_flag(call, OPTION_WITNESS) && !adds_server(part));
 }
 
 static enum exit_status show_part_usage(struct cli *cli, const struct part *part)
 {
-    return output_usage(&cli->output, "Usage: %smember %s%s%s%s", output_program(&cli->output),
+    return output_usage(&cli->output, "Usage: %smember %s%s%s%s%s", output_program(&cli->output),
                         part->name, part->arguments, part->run == run_add ? " [--learner]" : "",
+                        adds_server(part) ? " [--witness]" : "",
                         part->changes ? " [--dry-run] [--force]" : "");
 }
 

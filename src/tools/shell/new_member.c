@@ -1,5 +1,6 @@
 #include "tools/shell/new_member.h"
 
+#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "tools/common/clock.h"
 #include "tools/common/config_save.h"
@@ -94,6 +95,40 @@ static int inherit_options(struct cli *cli, struct new_member *new, const struct
                                    &new->notes);
 }
 
+static bool is_witness_in_file(const struct new_member *new, const struct kvapp_peer *peer)
+{
+    char path[CLUSTER_FILE_SIZE];
+    char error[OPTIONS_ERROR_SIZE];
+    struct config_file *file = NULL;
+    struct listed_member member = {.id = peer->id};
+    text_copy(member.address, sizeof member.address, slice_of_string(peer->address));
+    const uint64_t id = cluster_directory_find_server(&new->directory, &member);
+    if (cluster_directory_server_path(&new->directory, id, path)) {
+        (void)config_file_read_first(path, error, sizeof error, &file);
+    }
+    const bool is_witness = file != NULL && file->settings[OPTION_WITNESS].number != 0;
+    config_file_free(file);
+    return is_witness;
+}
+
+/* A leader that has restarted does not know the role of a dead member, but its file does. That file
+ * is outdated if the cluster has no room for another witness. */
+static bool replaces_witness(const struct new_member *new)
+{
+    const struct kvapp_peer *old = member_output_find(&new->peers, new->leaving);
+    if (old == NULL || old->witness || old->connected || !new->has_directory) {
+        return old != NULL && old->witness;
+    }
+    size_t voter_count = 0;
+    size_t witness_count = 1;
+    for (size_t i = 0; i < new->peers.count; i++) {
+        const struct kvapp_peer *peer = &new->peers.at[i];
+        voter_count += peer->voter;
+        witness_count += peer->voter && peer->witness;
+    }
+    return 2 * witness_count < voter_count && is_witness_in_file(new, old);
+}
+
 enum exit_status new_member_prepare(struct cli *cli, struct new_member *new)
 {
     char path[CLUSTER_PATH_SIZE];
@@ -141,8 +176,9 @@ static int update_file(struct new_member *new, const struct kvapp_peers *peers, 
             {&option_table[OPTION_BIND], slice_of_string(new->member.address)},
             {&option_table[has_list ? OPTION_CLUSTER : OPTION_JOIN],
              slice_of_string(has_list ? (const char *)list.data : new->options.at[OPTION_JOIN])},
+            {&option_table[OPTION_WITNESS], slice_of_string("yes")},
         };
-        err = config_save(path, changes, 2, error, error_size);
+        err = config_save(path, changes, new->is_witness ? 3 : 2, error, error_size);
         option_set_put(&new->options, OPTION_DATA_DIR,
                        (const char *)file->settings[OPTION_DATA_DIR].text.data);
     }
@@ -204,6 +240,11 @@ void new_member_update_admin_file(struct cli *cli, const struct kvapp_peers *pee
     struct address_list members;
     struct buf list = {0};
     host_list_of_peers(peers, &members);
+    for (size_t i = 0; i < peers->count; i++) {
+        if (peers->at[i].witness) {
+            host_list_move_last(&members, peers->at[i].id);
+        }
+    }
     host_list_write(&members, &list);
     const struct config_change change = {.option = &option_table[OPTION_CLUSTER],
                                          .value = slice_of(list.data, list.size - 1)};
@@ -365,6 +406,14 @@ enum exit_status new_member_advise(struct cli *cli, struct new_member *new)
                   "ones, especially tls-clients and audit\n",
                   kvapp_client_error(cli->client));
     }
+    if (!new->is_witness && replaces_witness(new)) {
+        new->is_witness = true;
+        buf_print(&new->notes,
+                  "Note: the new server is a witness, like node %" PRIu64
+                  ". For a data member, start it without the witness option\n",
+                  new->leaving);
+    }
+    option_set_put(&new->options, OPTION_WITNESS, new->is_witness ? "yes" : NULL);
     option_set_put_member(&new->options, &new->member);
     option_set_put(&new->options, OPTION_JOIN, contact->address);
     (void)fflush(cli->output.out);

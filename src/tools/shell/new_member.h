@@ -9,10 +9,11 @@
 #include "tools/setup/cluster_directory.h"
 #include "tools/shell/commands.h"
 
-/* The caller sets the first two fields, and leaves the others zero. */
+/* The caller sets the first three fields, and leaves the others zero. */
 struct new_member {
     struct listed_member member; /* An id of 0 asks for an unused one, and needs the directory. */
     uint64_t leaving;            /* the member that it replaces, or 0 */
+    bool is_witness;             /* The successor of a witness becomes one in any case. */
     struct kvapp_peers peers;    /* before the change */
     bool has_chosen_id;
     bool is_added; /* A member with this id and address exists: this is a rerun. */
