@@ -18,8 +18,8 @@ void *memory_new(size_t count, size_t size);
 /* Like realloc(). Bytes beyond the old size are not initialised. */
 void *memory_grow(void *memory, size_t size);
 
-/* As memory_grow, for a long-lived array that keeps growing. A large one is remapped instead of
- * copied, which would block the thread for about a millisecond per megabyte. */
+/* As memory_grow, for a long-lived array that keeps growing. Copying a large array blocks the
+ * thread for about a millisecond per megabyte, so it is remapped instead, except under `ulimit`. */
 void *memory_grow_mapped(void *memory, size_t size);
 
 /* The same, but returns NULL and leaves the block unchanged if there is no memory. */

@@ -267,8 +267,8 @@ bool memory_admits(struct memory_account *memory, size_t cost);
 void memory_note_large_reply(struct memory_account *memory);
 bool memory_holds_writes(struct memory_account *memory);
 
-/* Whether applying must wait, either after a large reply or because a snapshot keeps deleted
- * keys in memory. Another leader may have admitted the entries without knowing of that snapshot. */
+/* Whether to delay the next entry: after a large reply, or while a snapshot holds memory that the
+ * entry may need. A leader allows only for its own snapshots when it admits entries. */
 static inline bool memory_delays_apply(struct memory_account *memory, bool are_own_entries)
 {
     return (memory->waits_for_snapshot && (memory->is_cache || !are_own_entries)) ||

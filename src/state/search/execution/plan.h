@@ -31,7 +31,7 @@ struct plan {
     bool yields_distance; /* It is or contains a VECTOR_RANGE whose distance has a name. */
 };
 
-/* Whether the plan matches all documents, and need not run to compute distances. */
+/* Whether the plan can be skipped: it matches all documents and yields no distances. */
 static inline bool plan_is_trivial(const struct plan *plan)
 {
     return plan->clause->kind == CLAUSE_ALL ||

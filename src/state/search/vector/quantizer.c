@@ -367,8 +367,8 @@ static double product_error(const struct quantizer *quantizer, const struct prob
            DOUBLE_MARGIN * (probe->norm + center) * (norm_max + center);
 }
 
-/* Assumes that the rounding error has at most this cosine with the direction that matters: that of
- * the other vector for IP, and otherwise that of their difference. */
+/* Returns a lower bound on the distance. `cosine` limits how closely the rounding error may align
+ * with the other vector (for IP) or with the difference of the vectors. */
 static inline double bound_of(const struct quantizer *quantizer, const struct probe *probe,
                               const struct code *code, double estimate, double cosine)
 {
