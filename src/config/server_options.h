@@ -78,7 +78,7 @@ SERVER_OPTION(REPLACE_LOST, "replace-lost", OPTION_FLAG, NULL, GROUP_CLUSTER,
             "if no server in --cluster has data.")
 
 SHARED_OPTION(WITNESS, "witness", OPTION_FLAG, NULL, GROUP_CLUSTER, OWNER_INIT | OWNER_MEMBER,
-    .gathered = OWNER_INIT, .other_owners = OWNER_INIT | OWNER_MEMBER,
+    .is_new = true, .gathered = OWNER_INIT, .other_owners = OWNER_INIT | OWNER_MEMBER,
     .other_help = "Put this before a new server's address to make it a witness, which votes and "
                   "stores the log, but needs little memory and serves no clients.",
     .help = "Run as a witness: a member that votes and stores the log and snapshots, but never "
