@@ -183,7 +183,7 @@ void snapshot_send_start(struct snapshot_send *transfer, const struct raft_messa
     }
     transfer->term = message->term;
     transfer->index = message->snapshot_request.index;
-    if (!is_reachable || !dispute_allows_sending(node, transfer->index)) {
+    if (!is_reachable || !dispute_allows_sending(node, transfer->outbound.id, transfer->index)) {
         transfer->state = SNAPSHOT_SEND_ENDED;
         transfer->ok = false;
         transfer->report_us = io_now_us(node->io) + RETRY_US;
@@ -330,7 +330,8 @@ void snapshot_sends_step(struct kvapp_node *node)
             transfer->state != SNAPSHOT_SEND_IDLE && transfer->state != SNAPSHOT_SEND_ENDED;
         if (active && !leads(transfer)) {
             end(transfer, false, "this server is no longer the leader");
-        } else if (active && !dispute_allows_sending(node, transfer->index)) {
+        } else if (active &&
+                   !dispute_allows_sending(node, transfer->outbound.id, transfer->index)) {
             end(transfer, false, "its state may have diverged");
         } else if (active && leaves_gap(transfer)) {
             end(transfer, false, "the log after it was compacted");

@@ -141,8 +141,9 @@ static bool may_have_witness(const struct kvapp_node *node, uint64_t leader)
 
 bool dispute_note_mismatch(struct kvapp_node *node, uint64_t leader, uint64_t index)
 {
-    if (node->dispute.is_open ||
-        (is_data_voter(node, node->config.id) && may_have_witness(node, leader))) {
+    /* A leader that is already in a dispute may owe its quorum to its opponent. */
+    const bool keeps_quorum = node->dispute.asked_by == leader || may_have_witness(node, leader);
+    if (node->dispute.is_open || (is_data_voter(node, node->config.id) && keeps_quorum)) {
         begin(node, leader, index);
     }
     return node->dispute.is_open;
@@ -190,12 +191,28 @@ static void replace_snapshots(struct kvapp_node *node)
     }
 }
 
-bool dispute_allows_sending(const struct kvapp_node *node, uint64_t index)
+/* The opponent's removal may need the vote of a member that is far behind. */
+bool dispute_allows_sending(const struct kvapp_node *node, uint64_t to, uint64_t index)
 {
-    return node->config.is_witness ? !is_distrusted(&node->dispute, index) : !node->dispute.is_open;
+    const struct dispute *dispute = &node->dispute;
+    if (node->config.is_witness) {
+        return !is_distrusted(dispute, index);
+    }
+    if (!dispute->is_open || member_is_witness(node, to)) {
+        return true;
+    }
+    const struct raft_member *opponent = node_member(&node->core, dispute->mark.opponent);
+    return opponent == NULL || (opponent->voter_old && !opponent->voter);
 }
 
 /* ---- notices ---- */
+
+void dispute_announce(struct kvapp_node *node, uint64_t to)
+{
+    if (node->dispute.is_open) {
+        notify(node, to, DISPUTE_OPEN, node->dispute.mark.index);
+    }
+}
 
 static void give_way(struct kvapp_node *node, uint64_t leader)
 {
@@ -221,7 +238,7 @@ static void take_notice(struct kvapp_node *node, uint64_t from, struct dispute_n
             notify(node, dispute->mark.opponent, DISPUTE_OUTVOTED, notice.index);
         }
         end(node, from, "has the same state");
-    } else if (notice.kind == DISPUTE_OUTVOTED && from == dispute->mark.opponent) {
+    } else if (notice.kind == DISPUTE_OUTVOTED && dispute->is_open) {
         give_way(node, from);
     }
 }
@@ -251,9 +268,9 @@ static void send_notices(struct kvapp_node *node)
     for (size_t i = 0; i < members->count; i++) {
         const uint64_t id = members->members[i].id;
         const bool is_witness = member_is_witness(node, id);
-        if (dispute->is_open && (is_witness || node->core.role == RAFT_LEADER)) {
-            notify(node, id, DISPUTE_OPEN, dispute->mark.index);
-        } else if (id == dispute->mark.opponent && id == node->core.leader) {
+        if (dispute->is_open && is_witness) {
+            dispute_announce(node, id);
+        } else if (dispute->is_open && id == node->core.leader) {
             notify(node, id, DISPUTE_DIFFERS, dispute->mark.index);
         } else if (is_witness) {
             notify(node, id, DISPUTE_SETTLED, dispute->mark.distrusted_index);

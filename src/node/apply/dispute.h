@@ -2,7 +2,7 @@
  * A dispute is a digest mismatch that no third state has decided. With witnesses, a wrong leader
  * keeps its quorum, so a follower that exits to be rebuilt could lose the only correct state.
  * Instead, both servers keep voting, replicating and applying. They refuse reads and writes, and
- * neither take, send nor accept a snapshot. A dispute survives restarts, and ends in one of three
+ * neither take nor exchange snapshots. A dispute survives restarts, and ends in one of three
  * ways:
  *
  *     the two digests match again, e.g. after a restart ──► both resume
@@ -39,13 +39,15 @@ void dispute_start(struct kvapp_node *node);
 void dispute_step(struct kvapp_node *node);
 int dispute_received(struct kvapp_node *node, uint64_t from, struct slice payload);
 
+/* Tells a member of an open dispute. A leader calls it before it sends each digest. */
+void dispute_announce(struct kvapp_node *node, uint64_t to);
 /* The digest that `leader` has sent for entry `index` matches this server's. */
 void dispute_note_match(struct kvapp_node *node, uint64_t leader, uint64_t index);
 /* The digest differs. Returns false if this server can safely be rebuilt without a dispute. */
 bool dispute_note_mismatch(struct kvapp_node *node, uint64_t leader, uint64_t index);
 
-/* Whether this server may send its snapshot of entry `index`. */
-bool dispute_allows_sending(const struct kvapp_node *node, uint64_t index);
+/* Whether this server may send its snapshot of entry `index` to a member. */
+bool dispute_allows_sending(const struct kvapp_node *node, uint64_t to, uint64_t index);
 
 /* Writes what the operator must do. Returns false if no dispute is open. */
 bool dispute_explain(const struct kvapp_node *node, char *text, size_t size);

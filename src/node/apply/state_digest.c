@@ -46,6 +46,7 @@ void state_digest_send(struct kvapp_node *node)
     for (size_t i = 0; i < membership->count; i++) {
         struct send_buffer *out = shared_send_buffer(&node->shared, membership->members[i].id);
         if (out != NULL) {
+            dispute_announce(node, membership->members[i].id);
             state_digest_encode(&digest, send_buffer_begin(out));
             send_buffer_end(out);
         }

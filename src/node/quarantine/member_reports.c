@@ -180,7 +180,7 @@ bool quarantine_has_snapshot_for(const struct kvapp_node *node, uint64_t id)
     struct quarantine_report report;
     const uint64_t newest = storage_snapshot_newest(node->core.storage);
     return quarantine_find_report(node, id, &report) && report.wants_snapshot &&
-           report.held_index <= newest && dispute_allows_sending(node, newest);
+           report.held_index <= newest && dispute_allows_sending(node, id, newest);
 }
 
 void quarantine_offer_snapshots(struct kvapp_node *node)

@@ -1,9 +1,11 @@
 """Diverged states in clusters with witnesses. One server has a planted bug (planted_bugs.c) that
 executes a command twice."""
 
+import json
 import os
 import sys
 import time
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
@@ -31,10 +33,34 @@ def start(env: Environment, leader: int, size: int = 3) -> Cluster:
         "--segment-size", "4M", "--snapshot-bytes", "64K",
         "--election-timeout-min", "1000", "--election-timeout-max", "2000"])
     for server in cluster.servers:
+        server.arguments += ["--etcd-port", str(env.ports.take())]
         server.start(environment=BUG if server.id == 1 else None)
     cluster.wait_settled(WAIT_S)
     lead(env, cluster, cluster.server(leader))
     return cluster
+
+
+def stop_as_data_member(cluster: Cluster, server: Server) -> None:
+    server.terminate()
+    server.arguments.remove("--witness")
+    server.start()
+    cluster.wait_settled(WAIT_S)
+    server.terminate()
+
+
+def compact_log(server: Server) -> None:
+    for number in range(3):
+        attempt(server, ("SET", "other", str(number)))
+        before = snapshots_of(server)
+        wait_until(lambda old=before: attempt(server, ("BGSAVE",)) and snapshots_of(server) != old,
+                   WAIT_S, "a snapshot")
+
+
+def lease_ttl(server: Server, method: str, **fields: int) -> int:
+    port = server.arguments[server.arguments.index("--etcd-port") + 1]
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}/v3/lease/{method}",
+                                json.dumps(fields).encode(), WAIT_S) as response:
+        return int(json.load(response).get("TTL", 0))
 
 
 def diverge(cluster: Cluster) -> None:
@@ -171,15 +197,58 @@ def a_third_data_voter_decides_only_by_agreeing_with_the_leader(env: Environment
 def an_absent_voter_counts_as_a_witness_until_it_returns(env: Environment) -> None:
     cluster = start(env, leader=2)
     wrong, right, third = cluster.servers
-    third.terminate()
-    third.arguments.remove("--witness")
-    third.start()
-    cluster.wait_settled(WAIT_S)
-    third.terminate()
+    stop_as_data_member(cluster, third)
     lead(env, cluster, right)
     diverge(cluster)
     expect_halted(wrong, right)
     third.start()
+    expect_equal(wrong.wait(WAIT_S), 1, "exit status")
+    expect_correct(right, third)
+
+
+@case(timeout=120)
+def a_returning_voter_that_also_differs_from_the_leader_keeps_its_state(env: Environment) -> None:
+    cluster = start(env, leader=1)
+    wrong, right, third = cluster.servers
+    stop_as_data_member(cluster, third)
+    diverge(cluster)
+    expect_halted(wrong, right)
+    third.start()
+    expect_halted(third)
+    lead(env, cluster, right)
+    expect_equal(wrong.wait(WAIT_S), 1, "exit status")
+    expect_correct(right, third)
+
+
+@case(timeout=120)
+def a_witness_that_is_far_behind_helps_to_remove_the_wrong_server(env: Environment) -> None:
+    cluster = start(env, leader=2)
+    wrong, right, witness = cluster.servers
+    witness.terminate()
+    compact_log(right)
+    lease_s = lease_ttl(right, "grant", ID=7, TTL=10)
+    diverge(cluster)
+    expect_halted(wrong, right)
+    witness.start()
+    time.sleep(lease_s)
+    remove(env, cluster, wrong)
+    expect_correct(right)
+    expect(lease_ttl(right, "timetolive", ID=7) > 0, "a lease outlasts the halt")
+
+
+@case(timeout=120)
+def a_server_that_was_outvoted_while_down_learns_it_from_any_leader(env: Environment) -> None:
+    cluster = start(env, leader=2)
+    wrong, right, third = cluster.servers
+    stop_as_data_member(cluster, third)
+    diverge(cluster)
+    expect_halted(wrong, right)
+    wrong.kill()
+    third.start()
+    expect_correct(right, third)
+    lead(env, cluster, third)
+    compact_log(third)
+    wrong.start()
     expect_equal(wrong.wait(WAIT_S), 1, "exit status")
     expect_correct(right, third)
 
