@@ -10,12 +10,17 @@
 /* Replaced nodes that kv_adopt frees immediately: those of a typical write batch. */
 enum { FREED_NODES_MAX = 1024 };
 
+/* Few scripts cause these notifications. A fork notes them, and has no result if one occurs. */
+enum { RARE_EVENTS = EVENT_KEYSPACE | EVENT_KEYEVENT | EVENT_EXPIRED | EVENT_EVICTED };
+
 struct fork_result {
     struct fork_span span;
     uint64_t index; /* of the last entry */
     uint64_t time_ms;
     struct written_keys written[MAP_WAITS];
     struct dirty_keys dirty;
+    struct usage_journal uses;
+    uint32_t notify;
     unsigned database_count;
     struct database databases[];
 };
@@ -24,7 +29,7 @@ struct fork_result {
 static bool may_adopt(const struct kv *kv)
 {
     const struct map *map = &kv->store.map;
-    return map->notify == 0 && map->followed == 0 && !map->notes_usage &&
+    return (map->notify & ~(uint32_t)RARE_EVENTS) == 0 && map->followed == 0 &&
            !map_has_change_stream(map) && !map->written[WRITES_FOR_COPIES].is_noted &&
            kv->store.effects == NULL && !kv_is_in_series(kv);
 }
@@ -40,6 +45,10 @@ static void begin_span(struct kv *fork, bool is_exact)
 void fork_result_prepare(struct kv *fork, const struct kv *kv)
 {
     begin_span(fork, may_adopt(kv));
+    if (may_adopt(kv)) {
+        fork->store.map.notify = kv->store.map.notify;
+        fork->store.map.usage_journal = kv->store.map.notes_usage ? &fork->store.notes->uses : NULL;
+    }
     fork->store.map.defers_digests = may_adopt(kv); /* It lists the provisional digests. */
     kv_note_written(fork, WAITS_FOR_ENTRIES,
                     may_adopt(kv) && kv->store.map.written[WAITS_FOR_ENTRIES].is_noted);
@@ -57,7 +66,8 @@ struct fork_result *fork_result_take(struct kv *fork)
     struct map *map = &fork->store.map;
     const struct fork_span span = fork->store.notes->span;
     if (!span.is_exact || span.base_index == fork->store.index || map->unsettled_keys.size > 0 ||
-        map->dirty.resets > 0 || !may_adopt(fork)) {
+        map->dirty.resets > 0 || map->events.size > 0 || fork->store.notes->uses.is_incomplete ||
+        !may_adopt(fork)) {
         return NULL;
     }
     struct fork_result *result =
@@ -65,6 +75,9 @@ struct fork_result *fork_result_take(struct kv *fork)
     result->span = span;
     result->index = fork->store.index;
     result->time_ms = map->time_ms;
+    result->notify = map->notify;
+    result->uses.is_incomplete = map->usage_journal == NULL;
+    buf_move(&result->uses.entries, &fork->store.notes->uses.entries);
     for (size_t i = 0; i < MAP_WAITS; i++) {
         result->written[i].is_noted = map->written[i].is_noted;
         buf_move(&result->written[i].keys, &map->written[i].keys);
@@ -96,6 +109,7 @@ void fork_result_free(struct fork_result *result)
         buf_done(&result->written[i].keys);
     }
     buf_done(&result->dirty.keys);
+    buf_done(&result->uses.entries);
     free(result);
 }
 
@@ -117,7 +131,8 @@ static bool fits(const struct map *map, const struct fork_result *result)
             return false;
         }
     }
-    return map->dirty.is_noted == result->dirty.is_noted &&
+    return map->dirty.is_noted == result->dirty.is_noted && map->notify == result->notify &&
+           !(map->notes_usage && result->uses.is_incomplete) &&
            map_digest(map) == result->span.base_digest && map->time_ms <= result->time_ms;
 }
 
@@ -145,6 +160,9 @@ bool kv_adopt(struct kv *kv, struct fork_result *result)
                          buf_slice(&result->written[WAITS_FOR_ENTRIES].keys));
     }
     buf_append_slice(&map->dirty.keys, buf_slice(&result->dirty.keys));
+    if (map->notes_usage) {
+        usage_replay(map->usage, &result->uses);
+    }
     map->counts = result->span.counts;
     buf_clear(&map->events);
     kv->store.wait = 0;

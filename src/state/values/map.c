@@ -211,12 +211,19 @@ static void note_all(struct map *map)
     }
 }
 
-/* Lets a cache know that the item was written. */
-static inline void note_use(struct map *map, const struct item *item)
+/* Lets a cache know that the item was written or deleted. */
+static inline void note_use(struct map *map, const struct item *item, bool is_deleted)
 {
-    if (map->notes_usage && map_is_for_clients(map)) {
-        usage_written(map->usage, map_selected(map), item->key, map->time_ms,
-                      item->facts.version == 1);
+    if (map->usage == NULL || !map_is_for_clients(map)) {
+        return;
+    }
+    const enum usage_change change = is_deleted                 ? USAGE_DELETED
+                                     : item->facts.version == 1 ? USAGE_CREATED
+                                                                : USAGE_WRITTEN;
+    if (map->notes_usage) {
+        usage_note(map->usage, map_selected(map), item->key, map->time_ms, change);
+    } else if (map->usage_journal != NULL) {
+        usage_journal_add(map->usage_journal, map_selected(map), item->key, map->time_ms, change);
     }
 }
 
@@ -239,7 +246,7 @@ static void store(struct map *map, struct item_place *place, struct item *item)
                                          : item_digest_compute(item, false);
     map->database->items_digest += item->digest;
     count_item(map->database, item->type, 1);
-    note_use(map, item);
+    note_use(map, item, false);
     items_put(&map->database->items, place, item, &map->garbage);
     if (item->type != TYPE_STRING) {
         note_written(map, item->type, item->key);
@@ -338,7 +345,7 @@ void map_update_trees(struct map *map, struct item_place *place, const struct it
     }
     item.facts.modify = map->revision;
     item.facts.version++;
-    note_use(map, &item);
+    note_use(map, &item, false);
     item.fields_ms = fields_ms;
     item.value = slice_of(trees, sizeof *trees);
     if (map->keeps_old_root && item_weight(&item) > item_weight(&place->item)) {
@@ -389,9 +396,7 @@ void map_delete_at(struct map *map, struct item_place *place)
     }
     map->database->items_digest -= digest_of(item);
     count_item(map->database, item->type, -1);
-    if (map->notes_usage && map_is_for_clients(map)) {
-        usage_deleted(map->usage, map_selected(map), item->key, map->time_ms);
-    }
+    note_use(map, item, true);
     items_remove(&map->database->items, place, &map->garbage);
 }
 

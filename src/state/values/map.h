@@ -89,10 +89,11 @@ struct map {
      * Overwriting a value then frees nothing, and `allocated` is the weight of what was written. */
     bool keeps_old_root;
     uint64_t allocated;
-    bool defers_digests;       /* The caller will settle them: item_digest.h. */
-    struct buf unsettled_keys; /* each with its size */
-    struct usage *usage;       /* access statistics, not part of the state; or NULL */
-    bool notes_usage;          /* Writes update `usage`. False in a fork. */
+    bool defers_digests;                 /* The caller will settle them: item_digest.h. */
+    struct buf unsettled_keys;           /* each with its size */
+    struct usage *usage;                 /* access statistics, not part of the state; or NULL */
+    bool notes_usage;                    /* Writes update `usage`. False in a fork. */
+    struct usage_journal *usage_journal; /* of a fork that a cache may adopt; or NULL */
 
     /* What has happened to keys in the last entry. */
     uint32_t notify;          /* the events that are noted: bits of enum event_class */

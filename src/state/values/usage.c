@@ -17,6 +17,7 @@ enum {
     AGE_MAX = TICKS - 3600 * 1000 / TICK_MS,
     COUNTER_NEW = 5, /* as in Redis: a new key has time to prove itself */
     COUNTER_MAX = UINT8_MAX,
+    JOURNAL_SIZE_MAX = 256 * 1024,
 };
 
 /* ---- entries ---- */
@@ -223,32 +224,52 @@ void usage_add(struct usage *usage, unsigned database, struct slice key)
              entry_of(hash, usage->now_ms / TICK_MS, COUNTER_NEW + (unsigned)usage->counts));
 }
 
-/* Whether the key was used after a log entry. A server that catches up applies old ones. */
-static bool is_used_after(const struct usage *usage, uint64_t entry, uint64_t time_ms)
+static void note(struct usage *usage, uint64_t hash, uint64_t tick, enum usage_change change)
 {
-    return age_of(usage, tick_of(entry)) < age_of(usage, time_ms / TICK_MS);
-}
-
-void usage_written(struct usage *usage, unsigned database, struct slice key, uint64_t time_ms,
-                   bool is_new)
-{
-    const uint64_t hash = hash_of_key(database, key);
-    const uint64_t fresh = entry_of(hash, time_ms / TICK_MS, COUNTER_NEW);
+    const uint64_t fresh = change == USAGE_DELETED ? 0 : entry_of(hash, tick, COUNTER_NEW);
     uint64_t *entry = find(usage, hash);
     if (entry == NULL) {
-        *least_of(usage, hash) = fresh;
-    } else if (is_new && !is_used_after(usage, *entry, time_ms)) {
+        if (fresh != 0) {
+            *least_of(usage, hash) = fresh;
+        }
+        return;
+    }
+    /* A server that catches up applies old entries, so the key may have been used since. */
+    if (change != USAGE_WRITTEN && age_of(usage, tick_of(*entry)) >= age_of(usage, tick)) {
         *entry = fresh;
-    } else {
-        *entry = used_at(usage, *entry, time_ms / TICK_MS, !is_new);
+    } else if (change != USAGE_DELETED) {
+        *entry = used_at(usage, *entry, tick, change == USAGE_WRITTEN);
     }
 }
 
-void usage_deleted(struct usage *usage, unsigned database, struct slice key, uint64_t time_ms)
+void usage_note(struct usage *usage, unsigned database, struct slice key, uint64_t time_ms,
+                enum usage_change change)
 {
-    uint64_t *entry = find(usage, hash_of_key(database, key));
-    if (entry != NULL && !is_used_after(usage, *entry, time_ms)) {
-        *entry = 0;
+    note(usage, hash_of_key(database, key), time_ms / TICK_MS, change);
+}
+
+void usage_journal_add(struct usage_journal *journal, unsigned database, struct slice key,
+                       uint64_t time_ms, enum usage_change change)
+{
+    journal->is_incomplete |= journal->entries.size >= JOURNAL_SIZE_MAX;
+    if (!journal->is_incomplete) {
+        buf_put_u64(&journal->entries,
+                    entry_of(hash_of_key(database, key), time_ms / TICK_MS, change));
+    }
+}
+
+void usage_replay(struct usage *usage, const struct usage_journal *journal)
+{
+    for (struct reader entries = reader_of(buf_slice(&journal->entries)); entries.left > 0;) {
+        const uint64_t entry = reader_u64(&entries);
+        note(usage, hash_of(entry), tick_of(entry), (enum usage_change)(entry & COUNTER_MAX));
+    }
+}
+
+void usage_journal_abandon(struct usage_journal *journal)
+{
+    if (journal != NULL) {
+        journal->is_incomplete = true;
     }
 }
 
@@ -276,6 +297,7 @@ static uint64_t with_hash(uint64_t entry, uint64_t hash)
 
 uint64_t usage_save(const struct map *map, struct slice key)
 {
+    usage_journal_abandon(map->usage_journal);
     const uint64_t *entry =
         map->notes_usage ? find(map->usage, hash_of_key(map_selected(map), key)) : NULL;
     return entry == NULL ? 0 : *entry;
@@ -285,7 +307,7 @@ void usage_inherit(const struct map *map, struct slice key, uint64_t saved)
 {
     if (saved != 0 && map->notes_usage && map->usage->count > 0) {
         const uint64_t entry = with_hash(saved, hash_of_key(map_selected(map), key));
-        usage_deleted(map->usage, map_selected(map), key, map->time_ms);
+        usage_note(map->usage, map_selected(map), key, map->time_ms, USAGE_DELETED);
         merge_entry(map->usage, used_at(map->usage, entry, map->time_ms / TICK_MS, true));
     }
 }
@@ -311,6 +333,7 @@ static void swap_entries(struct usage *usage, const unsigned databases[2], struc
 
 void usage_swap(const struct map *map, unsigned first, unsigned second)
 {
+    usage_journal_abandon(map->usage_journal);
     const unsigned databases[] = {first, second};
     for (size_t i = 0; i < 2 && first != second; i++) {
         const struct items *items = &map->databases[databases[i]].items;

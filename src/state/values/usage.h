@@ -37,6 +37,14 @@ struct usage {
     size_t swaps_left; /* keys that usage_swap may still move, which limits its time */
 };
 
+/* What a fork's writes would do to the table, for a store that adopts them. */
+struct usage_journal {
+    struct buf entries; /* as in the table, with an enum usage_change in place of the counter */
+    bool is_incomplete; /* There were too many writes, or keys have moved or been restored. */
+};
+
+enum usage_change { USAGE_CREATED, USAGE_WRITTEN, USAGE_DELETED };
+
 struct key_use {
     bool is_known;
     uint64_t idle_ms; /* for an unknown key: a lower bound */
@@ -60,11 +68,18 @@ bool usage_touch(struct usage *usage, unsigned database, struct slice key, bool 
 /* Records an access to a key that exists but is not in the table. */
 void usage_add(struct usage *usage, unsigned database, struct slice key);
 
-/* Record a write or a deletion by a log entry with this time. Every server applies the entry, so
- * nothing is added to `news`. */
-void usage_written(struct usage *usage, unsigned database, struct slice key, uint64_t time_ms,
-                   bool is_new);
-void usage_deleted(struct usage *usage, unsigned database, struct slice key, uint64_t time_ms);
+/* Records a change by a log entry with this time. Every server applies the entry, so nothing is
+ * added to `news`. */
+void usage_note(struct usage *usage, unsigned database, struct slice key, uint64_t time_ms,
+                enum usage_change change);
+
+/* As usage_note, but the table changes only in usage_replay. */
+void usage_journal_add(struct usage_journal *journal, unsigned database, struct slice key,
+                       uint64_t time_ms, enum usage_change change);
+void usage_replay(struct usage *usage, const struct usage_journal *journal);
+
+/* Takes NULL. */
+void usage_journal_abandon(struct usage_journal *journal);
 
 /* The next three functions are for commands that move or recreate keys. They do nothing unless the
  * map notes uses. */

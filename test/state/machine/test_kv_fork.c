@@ -3,7 +3,9 @@
 
 #include "command/command_iterator.h"
 #include "state/commands/check.h"
+#include "state/commands/store.h"
 #include "state/machine/fork_result.h"
+#include "state/values/usage.h"
 
 #include <stdio.h>
 
@@ -268,6 +270,56 @@ static void a_store_that_got_observers_meanwhile_adopts_nothing(void **state)
     fork_result_free(result);
 }
 
+static void adopt(struct world *world, struct command command)
+{
+    struct fork_result *result = result_of(world, command);
+    assert_non_null(result);
+    assert_true(kv_adopt(world->driver.kv, result));
+    fork_result_free(result);
+}
+
+static void a_cache_adopts_the_uses_of_keys(void **state)
+{
+    struct world *world = *state;
+    const struct slice key = slice_of_string("a");
+    struct fork_result *earlier = result_of(world, put_of("a", "0"));
+    struct usage usage = {.now_ms = world->driver.time_ms, .counts = true};
+    prng_init(&usage.chance, 1);
+    usage_resize(&usage, 4096);
+    kv_use_table(world->driver.kv, &usage);
+    assert_false(kv_adopt(world->driver.kv, earlier));
+    fork_result_free(earlier);
+    adopt(world, put_of("a", "1"));
+    const struct key_use first = usage_of(&usage, 0, key);
+    assert_true(first.is_known);
+    adopt(world, put_of("a", "2"));
+    assert_int_equal(usage_of(&usage, 0, key).frequency, first.frequency + 1);
+    const struct command rename = {
+        .operation = OPERATION_RENAME, .key = key, .target = slice_of_string("b")};
+    assert_null(result_of(world, rename));
+    assert_true(usage_of(&usage, 0, key).is_known);
+    adopt(world, (struct command){.operation = OPERATION_DELETE, .key = key});
+    assert_false(usage_of(&usage, 0, key).is_known);
+    kv_use_table(world->driver.kv, NULL);
+    usage_resize(&usage, 0);
+}
+
+static void only_entries_without_a_notification_are_adopted(void **state)
+{
+    struct world *world = *state;
+    struct map *map = &kv_store(world->driver.kv)->map;
+    struct command expiring = put_of("a", "1");
+    expiring.expiry = (struct expiry){EXPIRY_AFTER, 10};
+    map->notify = EVENT_KEYEVENT | EVENT_STRING;
+    assert_null(result_of(world, expiring));
+    map->notify = EVENT_KEYEVENT | EVENT_EXPIRED;
+    adopt(world, expiring);
+    world->driver.time_ms += 20;
+    assert_null(result_of(world, put_of("b", "1")));
+    map->notify = 0;
+    adopt(world, put_of("b", "1"));
+}
+
 static void a_fork_with_provisional_digests_has_no_result(void **state)
 {
     struct world *world = *state;
@@ -288,6 +340,8 @@ int main(void)
         TEST(a_hash_whose_fields_have_expired_is_gone_on_the_fork_too),
         TEST(an_adopted_result_equals_the_applied_effects),
         TEST(a_store_that_got_observers_meanwhile_adopts_nothing),
+        TEST(a_cache_adopts_the_uses_of_keys),
+        TEST(only_entries_without_a_notification_are_adopted),
         TEST(a_fork_with_provisional_digests_has_no_result),
         TEST(only_writes_that_change_something_are_effects),
         TEST(effects_that_do_not_fit_one_batch_become_several),

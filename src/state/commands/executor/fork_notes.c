@@ -23,6 +23,7 @@ void fork_notes_free(struct fork_notes *notes)
 {
     if (notes != NULL) {
         buf_done(&notes->batches);
+        buf_done(&notes->uses.entries);
         free(notes);
     }
 }

@@ -9,6 +9,7 @@
 #include "command/reply_value.h"
 #include "state/commands/call.h"
 #include "state/commands/store.h"
+#include "state/values/usage.h"
 
 /* The entries of the next result: state/machine/fork_result.h. */
 struct fork_span {
@@ -26,8 +27,9 @@ enum { LEVEL_LOGGED_REMOVALS = 10 };
 
 struct fork_notes {
     struct fork_span span;
-    bool logs_removals; /* The cluster has LEVEL_LOGGED_REMOVALS. */
-    bool is_for_script; /* A script calls the current command, so it cannot block. */
+    struct usage_journal uses; /* of that span */
+    bool logs_removals;        /* The cluster has LEVEL_LOGGED_REMOVALS. */
+    bool is_for_script;        /* A script calls the current command, so it cannot block. */
     size_t room; /* bytes of the replies to one request, with what a script gets of its loans */
     struct buf batches; /* what kv_fork_effects returns */
     /* If not empty, the current call is noted with these arguments instead of its own. */
