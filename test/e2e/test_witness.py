@@ -215,6 +215,32 @@ def each_server_recovers_from_damaged_files(env) -> None:
 
 
 @case(timeout=60)
+def it_finds_latent_damage_and_gets_a_new_snapshot_in_an_idle_cluster(env) -> None:
+    cluster = env.cluster(binary=release_of(env))
+    Store(cluster, 32).write(32)
+    witness = cluster.followers()[0]
+    cluster.wait_equal()
+    expect_equal(env.client(cluster, "snapshot").returncode, 0, "the status")
+    path = snapshots_of(witness)[-1]
+    witness.arguments.append("--witness")
+
+    def damage_during_scrub() -> bool:
+        """The scrub after startup takes about a second. If it was faster, undoes the damage."""
+        witness.terminate()
+        witness.start()
+        wait_until(witness.status, 10, "it runs")
+        offset = os.path.getsize(path) - VALUE_SIZE
+        flip_in_file(path, offset)
+        with contextlib.suppress(AssertionError):
+            return wait_until(lambda: "requesting a new snapshot" in witness.log(), 15, "found")
+        flip_in_file(path, offset)
+        return False
+
+    wait_until(damage_during_scrub, 60, "the scrub finds the damage")
+    wait_until(lambda: snapshots_of(witness)[-1] != path, 20, "a new snapshot arrives")
+
+
+@case(timeout=60)
 def its_older_snapshot_replaces_a_damaged_one_in_a_hand_over(env) -> None:
     cluster = env.witness_cluster(arguments=SMALL)
     first, second, witness = cluster.servers
