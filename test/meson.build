@@ -148,7 +148,7 @@ unit_tests = {
     },
     'state/rdb': {
         'tests': [
-            'rdb_values',
+            'crc64', 'rdb_values',
         ],
         'dependencies': store,
     },
@@ -184,7 +184,7 @@ unit_tests = {
     },
     'state/types': {
         'tests': [
-            'bloom',
+            'bloom', 'hyperloglog',
         ],
         'dependencies': kv,
     },

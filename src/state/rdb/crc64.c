@@ -71,10 +71,46 @@ static const uint64_t remainders[256] = {
     0xa6df411fbfb21ca3, 0xdc0731d78f8795da, 0x536fa08fdfd90e51, 0x29b7d047efec8728,
 };
 
+enum {
+    WORD_SIZE = 8,
+    WORDS_MIN = 512, /* Fewer words do not repay building the tables. */
+};
+
+static uint64_t add_byte(uint64_t crc, uint8_t byte)
+{
+    return remainders[(crc ^ byte) & 0xff] ^ (crc >> 8);
+}
+
+/* Slicing-by-8: tables[n] holds the remainder of each byte followed by n zero bytes. */
+static uint64_t add_words(uint64_t crc, const uint8_t *words, size_t count)
+{
+    uint64_t tables[WORD_SIZE][256];
+    memcpy(tables[0], remainders, sizeof remainders);
+    for (size_t n = 1; n < WORD_SIZE; n++) {
+        for (size_t byte = 0; byte < 256; byte++) {
+            tables[n][byte] = add_byte(tables[n - 1][byte], 0);
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        const uint64_t word = crc ^ get_u64(words + i * WORD_SIZE);
+        crc = 0;
+        for (size_t n = 0; n < WORD_SIZE; n++) {
+            crc ^= tables[WORD_SIZE - 1 - n][word >> 8 * n & 0xff];
+        }
+    }
+    return crc;
+}
+
 uint64_t crc64(uint64_t crc, struct slice bytes)
 {
-    for (size_t i = 0; i < bytes.size; i++) {
-        crc = remainders[(crc ^ bytes.data[i]) & 0xff] ^ (crc >> 8);
+    const size_t words = bytes.size / WORD_SIZE;
+    size_t at = 0;
+    if (words >= WORDS_MIN) {
+        crc = add_words(crc, bytes.data, words);
+        at = words * WORD_SIZE;
+    }
+    for (; at < bytes.size; at++) {
+        crc = add_byte(crc, bytes.data[at]);
     }
     return crc;
 }

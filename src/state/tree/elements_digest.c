@@ -158,6 +158,14 @@ void elements_digest_insert(struct elements *elements, const struct elements_pla
     elements->known_share = (struct elements_share){rank, before};
 }
 
+void elements_digest_append(struct elements *elements, struct slice run)
+{
+    if (elements->has_digest) {
+        const uint64_t added = digest_of_run(&(struct elements){.run = run});
+        elements->digest = modulo(elements->digest + multiply(added, power(BASE, elements->count)));
+    }
+}
+
 void elements_digest_remove(struct elements *elements, const struct elements_place *place,
                             uint64_t count)
 {

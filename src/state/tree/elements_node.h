@@ -224,4 +224,7 @@ void elements_digest_remove(struct elements *elements, const struct elements_pla
 void elements_digest_exchange(struct elements *elements, const struct elements_place *place,
                               const struct element *before, const struct element *after);
 
+/* The same before appending a run to a list. */
+void elements_digest_append(struct elements *elements, struct slice run);
+
 #endif

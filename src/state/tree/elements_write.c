@@ -14,6 +14,7 @@
  */
 #include "base/assert.h"
 #include "base/pause.h"
+#include "state/tree/elements_bulk.h"
 #include "state/tree/elements_node.h"
 #include "state/tree/item_record.h"
 #include "state/tree/large_element.h"
@@ -388,6 +389,33 @@ void elements_insert_wide(struct elements *elements, struct elements_place *plac
                           const struct element *element)
 {
     insert(elements, place, element, true);
+}
+
+void elements_fill_last_leaf(struct elements *elements, struct reader *strings)
+{
+    CHECK(elements->root != NULL && !elements->is_sorted && !elements->has_values);
+    struct elements_place place;
+    elements_seek(elements, elements->count, &place);
+    uint8_t run[RUN_SIZE_MAX];
+    size_t size = 0;
+    uint16_t count = 0;
+    for (struct reader ahead = *strings; ahead.left > 0; *strings = ahead, count++) {
+        const struct element element = {.key = reader_sized(&ahead)};
+        if (place.offset + size + element_size(&element, false) > RUN_SIZE_MAX) {
+            break;
+        }
+        size = (size_t)(element_write(run + size, &element, false) - run);
+    }
+    if (count == 0) {
+        return;
+    }
+    pause_point(size + (size_t)count * PAUSE_COMPARE);
+    elements_own(elements, &place);
+    elements_digest_append(elements, slice_of(run, size));
+    memcpy(splice(elements, &place, place.offset, 0, size), run, size);
+    elements->bytes += size;
+    place.nodes[place.leaf]->count += count;
+    add_count(elements, &place, count);
 }
 
 void elements_append_leaf(struct elements *elements, struct slice bytes, size_t count,

@@ -6,6 +6,7 @@
 #include "base/prng.h"
 #include "base/relocation.h"
 #include "state/tree/elements.h"
+#include "state/tree/elements_bulk.h"
 #include "state/tree/wide_leaf.h"
 
 #include <setjmp.h>
@@ -421,6 +422,48 @@ static void packing_fills_the_leaves_that_deletions_have_thinned_out(void **stat
     assert_true(elements_free_step(&garbage, &nodes));
 }
 
+static void append_next(struct elements *list, struct reader *strings)
+{
+    struct elements_place place;
+    elements_seek(list, elements_count(list), &place);
+    elements_insert(list, &place, &(struct element){.key = reader_sized(strings)});
+}
+
+static void filling_leaves_gives_the_same_list_as_single_insertions(void **state)
+{
+    (void)state;
+    struct prng prng;
+    prng_init(&prng, 1);
+    uint8_t bytes[ELEMENT_SIZE_MAX] = {0};
+    struct buf strings = {0};
+    for (unsigned i = 0; i < 3000; i++) {
+        put_u32(bytes, i);
+        const size_t size_max = i % 50 == 0 ? sizeof bytes : i % 7 == 0 ? 300 : 20;
+        buf_put_sized(&strings, slice_of(bytes, prng_between(&prng, 0, size_max)));
+    }
+    struct elements single = {.has_digest = true};
+    struct elements filled = single;
+    for (struct reader reader = reader_of(buf_slice(&strings)); reader.left > 0;) {
+        append_next(&single, &reader);
+    }
+    for (struct reader reader = reader_of(buf_slice(&strings)); reader.left > 0;) {
+        append_next(&filled, &reader);
+        const struct elements frozen = filled;
+        elements_share(frozen.root);
+        elements_fill_last_leaf(&filled, &reader);
+        elements_check(&frozen);
+        elements_release(frozen.root);
+    }
+    elements_check(&filled);
+    assert_int_equal(filled.count, single.count);
+    assert_int_equal(filled.digest, single.digest);
+    assert_int_equal(filled.bytes, single.bytes);
+    assert_int_equal(filled.memory, single.memory);
+    elements_release(single.root);
+    elements_release(filled.root);
+    buf_done(&strings);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -432,6 +475,7 @@ int main(void)
         cmocka_unit_test(elements_in_order_fill_their_leaves),
         cmocka_unit_test(ascending_runs_within_a_tree_fill_their_leaves),
         cmocka_unit_test(packing_fills_the_leaves_that_deletions_have_thinned_out),
+        cmocka_unit_test(filling_leaves_gives_the_same_list_as_single_insertions),
     };
     cmocka_set_message_output(CM_OUTPUT_TAP);
     return cmocka_run_group_tests(tests, NULL, NULL);

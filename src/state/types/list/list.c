@@ -27,7 +27,7 @@ static void execute_push(struct store *store, struct reader *arguments, struct r
     }
     if (may_create || elements_count(&list.elements) > 0) {
         while (arguments->left > 0) {
-            push_at(&list, end, element_argument(store, reader_sized(arguments)));
+            push_arguments(store, &list, end, arguments);
         }
         reply_put_integer(&store->page, (int64_t)elements_count(&list.elements));
         collection_close(&store->map, &list);

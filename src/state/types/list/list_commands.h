@@ -5,6 +5,7 @@
 
 #include "command/command_row.h"
 #include "state/commands/large/large_elements.h"
+#include "state/tree/elements_bulk.h"
 #include "state/values/collection.h"
 
 enum list_end { LEFT, RIGHT };
@@ -20,6 +21,19 @@ static inline void insert_at(struct collection *list, uint64_t rank, struct elem
 static inline void push_at(struct collection *list, enum list_end end, struct element_value value)
 {
     insert_at(list, end == LEFT ? 0 : elements_count(&list->elements), value);
+}
+
+STATIC_CHECK((int)RUN_SIZE_MAX <= (int)VALUE_SIZE_MAX, "an argument that fits a leaf is not large");
+
+/* Pushes one or more of the arguments. */
+static inline void push_arguments(struct store *store, struct collection *list, enum list_end end,
+                                  struct reader *arguments)
+{
+    push_at(list, end, element_argument(store, reader_sized(arguments)));
+    /* With held values, a short argument may refer to an upload. */
+    if (end == RIGHT && arguments->left > 0 && store->held == NULL) {
+        elements_fill_last_leaf(&list->elements, arguments);
+    }
 }
 
 /* Begins a walk that starts at one end of the list. */

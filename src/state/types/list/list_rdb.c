@@ -72,12 +72,12 @@ void list_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, stru
 
 /* ---- KV.LOAD ---- */
 
-static void add_element(struct store *store, struct collection *list, struct reader *strings)
+static void add_elements(struct store *store, struct collection *list, struct reader *strings)
 {
-    push_at(list, RIGHT, element_argument(store, reader_sized(strings)));
+    push_arguments(store, list, RIGHT, strings);
 }
 
 bool list_load(struct store *store, struct load *load)
 {
-    return load_collection(store, load, add_element);
+    return load_collection(store, load, add_elements);
 }

@@ -15,6 +15,10 @@ enum {
     DENSE = 0,
     SPARSE = 1,
     REGISTER_BITS = 6,
+    RANKS = 1 << REGISTER_BITS,
+    GROUP_REGISTERS = 8, /* Dense registers are converted in groups, one word at a time. */
+    GROUP_SIZE = GROUP_REGISTERS * REGISTER_BITS / 8,
+    GROUPS = HYPERLOGLOG_REGISTERS / GROUP_REGISTERS,
     DENSE_SIZE = HEADER_SIZE + HYPERLOGLOG_REGISTERS * REGISTER_BITS / 8,
     RANK_MAX = 64 - HYPERLOGLOG_INDEX_BITS + 1,
     SHORT_ZEROS_MAX = 64, /* registers of a run with one byte */
@@ -88,6 +92,57 @@ static enum hyperloglog_change raise_dense(struct buf *value, unsigned index, ui
     }
     set_register(value->data + HEADER_SIZE, index, rank);
     return HYPERLOGLOG_CHANGED;
+}
+
+/* Returns the 48 bits of a group. The load begins before the group, so that it never passes the end
+ * of the counter. */
+static uint64_t get_group(struct slice value, size_t group)
+{
+    return get_u64(value.data + HEADER_SIZE - 2 + group * GROUP_SIZE) >> 16;
+}
+
+static void merge_dense(struct slice value, uint8_t *registers)
+{
+    enum { CHUNK_GROUPS = 64 };
+    uint8_t ranks[CHUNK_GROUPS * GROUP_REGISTERS];
+    for (size_t first = 0; first < GROUPS; first += CHUNK_GROUPS, registers += sizeof ranks) {
+        for (size_t i = 0; i < CHUNK_GROUPS; i++) {
+            /* Moves halves apart three times, until each register has its own byte. */
+            uint64_t bits = get_group(value, first + i);
+            bits = (bits & 0x0000000000ffffff) | (bits << 8 & 0x00ffffff00000000);
+            bits = (bits & 0x00000fff00000fff) | (bits << 4 & 0x0fff00000fff0000);
+            bits = (bits & 0x003f003f003f003f) | (bits << 2 & 0x3f003f003f003f00);
+            put_u64(ranks + i * GROUP_REGISTERS, bits);
+        }
+        for (size_t i = 0; i < sizeof ranks; i++) {
+            registers[i] = ranks[i] > registers[i] ? ranks[i] : registers[i];
+        }
+    }
+}
+
+/* Adds up how many registers have each rank. Counting pairs of registers halves the increments. */
+static void count_dense(struct slice value, unsigned counts[RANKS])
+{
+    enum { PAIRS = RANKS * RANKS };
+    uint16_t pairs[PAIRS] = {0};
+    for (size_t group = 0; group < GROUPS; group++) {
+        const uint64_t bits = get_group(value, group);
+        for (unsigned i = 0; i < GROUP_REGISTERS; i += 2) {
+            pairs[(bits >> i * REGISTER_BITS) % PAIRS]++;
+        }
+    }
+    uint16_t columns[RANKS] = {0};
+    for (size_t high = 0; high < RANKS; high++) {
+        uint16_t row = 0;
+        for (size_t low = 0; low < RANKS; low++) {
+            row += pairs[high * RANKS + low];
+            columns[low] += pairs[high * RANKS + low];
+        }
+        counts[high] += row;
+    }
+    for (size_t low = 0; low < RANKS; low++) {
+        counts[low] += columns[low];
+    }
 }
 
 /* ---- sparse runs ---- */
@@ -213,6 +268,20 @@ static enum hyperloglog_change raise_sparse(struct buf *value, unsigned index, u
     return HYPERLOGLOG_CHANGED;
 }
 
+/* As count_dense. Returns false if the runs do not cover the registers. */
+static bool count_sparse(struct slice value, unsigned counts[RANKS])
+{
+    unsigned index = 0;
+    size_t at = HEADER_SIZE;
+    while (at < value.size && index < HYPERLOGLOG_REGISTERS) {
+        const struct run run = read_run(value, at);
+        counts[run.rank] += run.count;
+        index += run.count;
+        at += run.size;
+    }
+    return at == value.size && index == HYPERLOGLOG_REGISTERS;
+}
+
 /* ---- counters ---- */
 
 void hyperloglog_init(struct buf *value)
@@ -227,10 +296,7 @@ void hyperloglog_init(struct buf *value)
 bool hyperloglog_merge(struct slice value, uint8_t *registers)
 {
     if (hyperloglog_is_dense(value)) {
-        for (unsigned i = 0; i < HYPERLOGLOG_REGISTERS; i++) {
-            const uint8_t rank = get_register(value.data + HEADER_SIZE, i);
-            registers[i] = rank > registers[i] ? rank : registers[i];
-        }
+        merge_dense(value, registers);
         return true;
     }
     unsigned index = 0;
@@ -336,18 +402,36 @@ static double tau(double x)
     return sum / 3;
 }
 
-uint64_t hyperloglog_estimate(const uint8_t *registers)
+/* `counts` has the number of registers with each rank. */
+static uint64_t estimate(const unsigned counts[RANKS])
 {
     static const double alpha = 0.721347520444481703680; /* 1 / (2 ln 2) */
     static const double m = HYPERLOGLOG_REGISTERS;
-    unsigned counts[64] = {0}; /* of registers with each rank */
-    for (unsigned i = 0; i < HYPERLOGLOG_REGISTERS; i++) {
-        counts[registers[i] & 63]++;
-    }
     double sum = m * tau((m - counts[RANK_MAX]) / m);
     for (int rank = RANK_MAX - 1; rank > 0; rank--) {
         sum = (sum + counts[rank]) * 0.5;
     }
     sum += m * sigma(counts[0] / m);
     return (uint64_t)llround(alpha * m * m / sum);
+}
+
+uint64_t hyperloglog_estimate(const uint8_t *registers)
+{
+    unsigned counts[RANKS] = {0};
+    for (unsigned i = 0; i < HYPERLOGLOG_REGISTERS; i++) {
+        counts[registers[i] % RANKS]++;
+    }
+    return estimate(counts);
+}
+
+bool hyperloglog_count(struct slice value, uint64_t *ret_count)
+{
+    unsigned counts[RANKS] = {0};
+    if (hyperloglog_is_dense(value)) {
+        count_dense(value, counts);
+    } else if (!count_sparse(value, counts)) {
+        return false;
+    }
+    *ret_count = estimate(counts);
+    return true;
 }

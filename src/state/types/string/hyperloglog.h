@@ -57,4 +57,8 @@ void hyperloglog_forget_cached(struct buf *value);
 
 uint64_t hyperloglog_estimate(const uint8_t *registers);
 
+/* Returns the estimate of one counter, without unpacking its registers. Ignores the cached count.
+ * Returns false if the runs do not cover the registers. */
+bool hyperloglog_count(struct slice value, uint64_t *ret_count);
+
 #endif

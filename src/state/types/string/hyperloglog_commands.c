@@ -94,20 +94,32 @@ static bool merge_keys(struct store *store, struct reader keys, uint8_t *registe
     return true;
 }
 
+static void count_one(struct store *store, const struct item *item, struct reply *reply)
+{
+    uint64_t count = 0;
+    if (!is_counter(store, item)) {
+        return;
+    }
+    if (item != NULL && !hyperloglog_cached(item->value, &count)) {
+        if (!spend_work(store, REGISTERS_WORK, reply)) {
+            return;
+        }
+        if (!hyperloglog_count(item->value, &count)) {
+            (void)fail_damaged(store);
+            return;
+        }
+    }
+    reply_put_integer(&store->page, (int64_t)count);
+}
+
 static void execute_pfcount(struct store *store, struct reader *arguments, struct reply *reply)
 {
     struct reader keys = *arguments;
     struct item room;
     const struct item *item = map_read(&store->map, reader_sized(&keys), &room);
-    uint64_t count = 0;
     if (keys.left == 0) {
-        if (!is_counter(store, item)) {
-            return;
-        }
-        if (item == NULL || hyperloglog_cached(item->value, &count)) {
-            reply_put_integer(&store->page, (int64_t)count);
-            return;
-        }
+        count_one(store, item, reply);
+        return;
     }
     bool is_dense;
     uint8_t *registers = memory_new(HYPERLOGLOG_REGISTERS, 1);
