@@ -293,13 +293,8 @@ static uint8_t scope_number(const char *text)
     return (uint8_t)number;
 }
 
-#define SCOPE(name_, ...)                                                                          \
-    {                                                                                              \
-        .name = (name_), .test_func = every_order_is_safe, .initial_state = &(struct small_budget) \
-        {                                                                                          \
-            __VA_ARGS__                                                                            \
-        }                                                                                          \
-    }
+#define SCOPE(...)                                                                                 \
+    .test_func = every_order_is_safe, .initial_state = (&(struct small_budget){__VA_ARGS__})
 
 int main(int argc, char **argv)
 {
@@ -324,38 +319,38 @@ int main(int argc, char **argv)
         return cmocka_run_group_tests_name("a scope of raft", tests, NULL, NULL);
     }
     const struct CMUnitTest tests[] = {
-        SCOPE("one_election_one_entry_and_a_crash_in_every_order_are_safe", .elections = 1,
-              .entries = 1, .crashes = 1),
-        SCOPE("a_second_election_and_an_entry_in_every_order_are_safe", .led = true, .elections = 1,
-              .entries = 1),
-        SCOPE("a_second_election_and_a_crash_in_every_order_are_safe", .led = true, .elections = 1,
-              .crashes = 1),
-        SCOPE("two_entries_and_a_crash_in_every_order_are_safe", .led = true, .entries = 2,
-              .crashes = 1),
-        SCOPE("an_entry_a_crash_and_heartbeats_in_every_order_are_safe", .led = true, .entries = 1,
-              .crashes = 1, .heartbeats = 1),
-        SCOPE("a_read_and_a_second_election_in_every_order_are_safe", .led = true, .elections = 1,
-              .reads = 1),
-        SCOPE("a_compaction_a_crash_and_heartbeats_in_every_order_are_safe", .led = true,
-              .crashes = 1, .heartbeats = 1, .compactions = 1),
-        SCOPE("a_compaction_and_a_second_election_in_every_order_are_safe", .led = true,
-              .elections = 1, .compactions = 1),
-        SCOPE("a_change_of_the_membership_and_a_snapshot_in_every_order_are_safe", .led = true,
-              .compactions = 1, .changes = 1),
-        SCOPE("a_change_of_the_membership_and_a_crash_in_every_order_are_safe", .led = true,
-              .crashes = 1, .changes = 1),
-        SCOPE("a_change_of_the_membership_and_an_election_in_every_order_are_safe", .led = true,
-              .elections = 1, .changes = 1),
-        SCOPE("a_lost_log_and_a_second_election_in_every_order_are_safe", .led = true,
-              .elections = 1, .losses = 1),
-        SCOPE("any_server_may_be_lost_while_a_witness_copies_a_snapshot", .led = true, .entries = 1,
-              .compactions = 1, .witness = 3),
-        SCOPE("any_server_may_be_lost_during_an_election_with_a_witness", .led = true,
-              .elections = 1, .witness = 3),
-        SCOPE("a_hand_over_and_a_crash_in_every_order_are_safe", .led = true, .crashes = 1,
-              .witness = 1, .hand_overs = 1),
-        SCOPE("a_hand_over_and_an_entry_in_every_order_are_safe", .led = true, .entries = 1,
-              .witness = 1, .hand_overs = 1),
+        {.name = "one_election_one_entry_and_a_crash_in_every_order_are_safe",
+         SCOPE(.elections = 1, .entries = 1, .crashes = 1)},
+        {.name = "a_second_election_and_an_entry_in_every_order_are_safe",
+         SCOPE(.led = true, .elections = 1, .entries = 1)},
+        {.name = "a_second_election_and_a_crash_in_every_order_are_safe",
+         SCOPE(.led = true, .elections = 1, .crashes = 1)},
+        {.name = "two_entries_and_a_crash_in_every_order_are_safe",
+         SCOPE(.led = true, .entries = 2, .crashes = 1)},
+        {.name = "an_entry_a_crash_and_heartbeats_in_every_order_are_safe",
+         SCOPE(.led = true, .entries = 1, .crashes = 1, .heartbeats = 1)},
+        {.name = "a_read_and_a_second_election_in_every_order_are_safe",
+         SCOPE(.led = true, .elections = 1, .reads = 1)},
+        {.name = "a_compaction_a_crash_and_heartbeats_in_every_order_are_safe",
+         SCOPE(.led = true, .crashes = 1, .heartbeats = 1, .compactions = 1)},
+        {.name = "a_compaction_and_a_second_election_in_every_order_are_safe",
+         SCOPE(.led = true, .elections = 1, .compactions = 1)},
+        {.name = "a_change_of_the_membership_and_a_snapshot_in_every_order_are_safe",
+         SCOPE(.led = true, .compactions = 1, .changes = 1)},
+        {.name = "a_change_of_the_membership_and_a_crash_in_every_order_are_safe",
+         SCOPE(.led = true, .crashes = 1, .changes = 1)},
+        {.name = "a_change_of_the_membership_and_an_election_in_every_order_are_safe",
+         SCOPE(.led = true, .elections = 1, .changes = 1)},
+        {.name = "a_lost_log_and_a_second_election_in_every_order_are_safe",
+         SCOPE(.led = true, .elections = 1, .losses = 1)},
+        {.name = "any_server_may_be_lost_while_a_witness_copies_a_snapshot",
+         SCOPE(.led = true, .entries = 1, .compactions = 1, .witness = 3)},
+        {.name = "any_server_may_be_lost_during_an_election_with_a_witness",
+         SCOPE(.led = true, .elections = 1, .witness = 3)},
+        {.name = "a_hand_over_and_a_crash_in_every_order_are_safe",
+         SCOPE(.led = true, .crashes = 1, .witness = 1, .hand_overs = 1)},
+        {.name = "a_hand_over_and_an_entry_in_every_order_are_safe",
+         SCOPE(.led = true, .entries = 1, .witness = 1, .hand_overs = 1)},
     };
     return cmocka_run_group_tests_name("every order of a small raft", tests, NULL, NULL);
 }
