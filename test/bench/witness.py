@@ -58,12 +58,11 @@ def compare(binary: str, name: str, measure: Callable[[library.Cluster], float],
             rounds: int) -> None:
     with started(binary, False) as plain, started(binary, True) as mixed:
         results = list(zip(*[(measure(plain), measure(mixed)) for _ in range(rounds)]))
-        hand_overs = mixed.server(3).log().count("-> leader: elected")
     medians = [statistics.median(values) for values in results]
     print(f"{name}, {rounds} rounds")
     for label, median, values in zip(("three data members", "with a witness"), medians, results):
         print(f"  {label}: median {median:,.0f} ({min(values):,.0f} to {max(values):,.0f})")
-    print(f"  ratio {medians[1] / medians[0]:.2f}; the witness logged {hand_overs} elections won")
+    print(f"  ratio {medians[1] / medians[0]:.2f}")
 
 
 def main() -> None:
