@@ -416,7 +416,6 @@ struct kvapp_member {
     uint64_t id;
     char address[264]; /* its peer address */
     bool reachable;    /* false: only id and address are set */
-    bool witness;      /* It has no state: applied_index, digest and key_count are 0. */
     const char *role;  /* "follower", "pre-candidate", "candidate", "leader" or "unknown" */
     uint64_t cluster_id;
     uint64_t term;
@@ -433,6 +432,7 @@ struct kvapp_member {
     uint64_t log_bytes;
     char io_backend[16];
     char version[16];
+    bool witness; /* It has no state: applied_index, digest and key_count are 0. */
 };
 /* Queries all members in parallel and waits for at most `wait_ms`. Fills `members`, which must have
  * room for 9, in the order of options.cluster. If no member can be reached, kvapp_client_error
@@ -451,9 +451,9 @@ struct kvapp_peer {
     bool keep_learner;    /* a permanent learner: is never promoted automatically */
     uint64_t incarnation; /* of its data directory; 0: not known yet */
     bool connected;
-    bool witness; /* false until it has connected to the server that replied */
     uint32_t priority;
     uint64_t match; /* its match index; 0 unless the leader replied */
+    bool witness;   /* false until it has connected to the server that replied */
 };
 
 struct kvapp_peers {
@@ -658,7 +658,6 @@ struct kvapp_activity_entry {
 struct kvapp_activity {
     const char *address; /* of the server */
     int status;          /* 0, or an error, in which case only `error` and `address` are set */
-    uint32_t witnesses;  /* in the cluster; they have no clients, and are not asked */
     const char *error;
     uint64_t id;
     uint64_t time_us;   /* on the server's own clock, for comparing two reports */
@@ -669,6 +668,7 @@ struct kvapp_activity {
     uint64_t visited; /* how many of them the server has scanned so far */
     size_t count;
     const struct kvapp_activity_entry *entries; /* within each kind, in descending order */
+    uint32_t witnesses; /* in the cluster; they have no clients, and are not asked */
 };
 /* `activity` is valid only during the call. */
 typedef void (*kvapp_activity_fn)(void *context, const struct kvapp_activity *activity);
