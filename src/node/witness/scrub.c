@@ -9,14 +9,14 @@ static const uint64_t PERIOD_US = 24ULL * 3600 * 1000 * 1000;
 
 enum { PAUSE_US = 1000 }; /* between two chunks */
 
-static void note_damage(struct kvapp_node *node, const char *sentence)
+static void note_damage(struct kvapp_node *node, int err, const char *sentence)
 {
     node->witness.scrub.damaged_index = node->witness.scrub.index;
     if (node->core.role != RAFT_LEADER) {
         TRACE(&node->trace, TRACE_WARN, "%s; requesting a new snapshot from the leader", sentence);
         return;
     }
-    shared_stop(&node->shared, KV_ERR_IO,
+    shared_stop(&node->shared, err,
                 "%.300s. No data member can replace the file now, so this witness is shutting "
                 "down. Restart it: it then uses its older snapshot and the log",
                 sentence);
@@ -42,7 +42,7 @@ static void on_chunk(struct storage_snapshot_read *read, int err, struct slice r
         cluster_clock_set(&node->clock, now_us, snapshot_time_ms(raw));
         on_started(node);
     } else if (err != 0 && is_newest) {
-        note_damage(node, sentence);
+        note_damage(node, err, sentence);
     }
 }
 
