@@ -86,7 +86,8 @@ static bool is_current(const struct outbound *outbound, const struct raft_messag
     return raft_role(raft) == RAFT_LEADER && raft_term(raft) == message->term;
 }
 
-/* Sends pending appends, until one needs a read from the disk, which it starts. */
+/* Sends pending appends, until one needs a read from the disk, which it starts. While the send
+ * buffer is full, that read waits for append_send_resume. */
 static void send_pending(struct outbound *outbound)
 {
     while (outbound->pending_count > 0) {
@@ -96,7 +97,9 @@ static void send_pending(struct outbound *outbound)
             remove_first(outbound);
             continue;
         }
-        start_read(outbound);
+        if (peers_send_buffer(outbound->node->peers, outbound->id) != NULL) {
+            start_read(outbound);
+        }
         return;
     }
     buf_done(&outbound->read_entries);
@@ -191,6 +194,11 @@ void append_send(struct outbound *outbound, const struct raft_message *message)
     }
     outbound->pending[(outbound->pending_first + outbound->pending_count) % PENDING_MAX] = *message;
     outbound->pending_count++;
+    append_send_resume(outbound);
+}
+
+void append_send_resume(struct outbound *outbound)
+{
     if (!outbound->is_reading) {
         send_pending(outbound);
     }

@@ -344,6 +344,9 @@ void peers_flush(struct peers *peers)
     for (size_t i = 0; i < peers->outbound_count; i++) {
         struct outbound *outbound = &peers->outbounds[i];
         struct outbound *snapshot_outbound = &peers->snapshot_sends[i].outbound;
+        if (outbound->pending_count > 0 && outbound->state == OUTBOUND_UP) {
+            append_send_resume(outbound);
+        }
         if (outbound->wants_tls) {
             outbound_switch_to_tls(outbound);
         }

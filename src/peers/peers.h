@@ -144,6 +144,8 @@ int inbound_check_tls(const struct inbound *inbound, const struct peer_hello *he
 void append_send_init(struct outbound *outbound);
 void append_send_done(struct outbound *outbound);
 void append_send(struct outbound *outbound, const struct raft_message *message);
+/* Continues with the pending appends, unless a read is in progress. */
+void append_send_resume(struct outbound *outbound);
 /* Handles the follower's response to an append. */
 void append_send_answered(struct outbound *outbound, const struct raft_message *response);
 /* The connection broke: drops all pending appends. */
