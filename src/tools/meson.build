@@ -89,6 +89,7 @@ tools_lib = static_library(
     'migrate/follow.c',
     'migrate/hand_over.c',
     'migrate/migrate.c',
+    'migrate/new_keys.c',
     'migrate/redis/acl.c',
     'migrate/redis/bloom_defaults.c',
     'migrate/redis/check.c',

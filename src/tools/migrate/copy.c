@@ -6,7 +6,8 @@
  *
  * A source with a new history and fewer than half of the keys has probably restarted empty, so an
  * operator must confirm that copy. The replication id alone would be too strict, because ordinary
- * restarts also change it.
+ * restarts also change it. Applications keep writing to an emptied source and to its other shards,
+ * so new keys make up for missing ones only if each restarted shard still has mostly old keys.
  */
 #include "tools/migrate/follow.h"
 
@@ -107,19 +108,35 @@ static bool apply_staged(struct link_follower *follower)
     return true;
 }
 
+bool follow_count_key(struct link_follower *follower, uint64_t database, struct slice name)
+{
+    follower->key_count++;
+    return follower->applier.divert == NULL ||
+           new_keys_add(&follower->new_keys, &follower->applier, database, name);
+}
+
 /* Refuses a copy from a restarted or replaced source if half of a shard's keys are missing. */
 static bool has_enough_keys(struct link_follower *follower, uint64_t old_count)
 {
     struct link_group alone = {.count = 1};
     struct link_group *group = follower->group != NULL ? follower->group : &alone;
+    if (!new_keys_flush(&follower->new_keys, &follower->applier)) {
+        return false;
+    }
     atomic_fetch_add(&group->key_count, follower->key_count);
+    atomic_fetch_add(&group->new_key_count, follower->new_keys.count);
     if (!follower->has_same_history) {
         atomic_store(&group->has_new_history, true);
+        if (2 * follower->new_keys.count >= follower->key_count) {
+            atomic_store(&group->may_be_refilled, true);
+        }
     }
     if (!await_group(follower)) {
         return false;
     }
-    const uint64_t count = atomic_load(&group->key_count);
+    const uint64_t count =
+        atomic_load(&group->key_count) -
+        (atomic_load(&group->may_be_refilled) ? atomic_load(&group->new_key_count) : 0);
     if (!atomic_load(&group->has_new_history) ||
         count >= old_count - old_count / (2 * group->count)) {
         return true;
@@ -129,8 +146,8 @@ static bool has_enough_keys(struct link_follower *follower, uint64_t old_count)
     }
     return applier_fail(
         &follower->applier,
-        "the source may have lost its data: it has %" PRIu64 " keys, while the cluster has %" PRIu64
-        ". To keep the cluster's keys and accept writes there, send KV.FOLLOW STOP to the cluster. "
+        "the source may have lost its data: it has at most %" PRIu64 " of the cluster's %" PRIu64
+        " keys. To keep them and accept writes there, send KV.FOLLOW STOP to the cluster. "
         "To delete them and copy the source, start again with --replace.",
         count, old_count);
 }
@@ -148,6 +165,7 @@ static bool copy_staged(struct link_follower *follower, uint64_t old_count, char
     const bool is_applied = is_staged && has_enough_keys(follower, old_count) && clear(follower) &&
                             apply_staged(follower);
     spool_close(&follower->staged);
+    new_keys_done(&follower->new_keys);
     return is_applied;
 }
 

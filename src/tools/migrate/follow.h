@@ -14,6 +14,7 @@
 
 #include "tools/common/spool.h"
 #include "tools/migrate/applier.h"
+#include "tools/migrate/new_keys.h"
 
 struct link_follower;
 
@@ -44,7 +45,9 @@ struct link_group {
     bool copies; /* No link resumes. */
     atomic_size_t arrivals;
     atomic_uint_least64_t key_count;
+    atomic_uint_least64_t new_key_count;
     atomic_bool has_new_history;
+    atomic_bool may_be_refilled; /* A shard has a new history, and no or mostly new keys. */
 };
 
 /* A source embeds this struct, initializes the applier, and sets the fields up to `may_replace`. */
@@ -63,6 +66,7 @@ struct link_follower {
 
     size_t barrier_count;
     struct spool staged;
+    struct new_keys new_keys;
 };
 
 /* Whether this link deletes the old keys and copies the functions, which all shards share. */
@@ -82,6 +86,9 @@ enum link_end follow_run(struct link_follower *follower);
 
 /* copy.c: the transition through "copying". */
 bool follow_copy(struct link_follower *follower);
+
+/* Counts a Redis key of the copy. Returns false if the link has ended. */
+bool follow_count_key(struct link_follower *follower, uint64_t database, struct slice name);
 
 /* Returns the backoff before the next attempt; `last_ms` is the previous backoff, if any. A copy
  * costs the source a fork or a scan, so the pauses between copies become much longer than those

@@ -84,6 +84,42 @@ def the_copy_of_a_redis_cluster_outlives_the_data_of_one_shard(env: Environment)
     expect_equal(resp.ask(cluster.servers[0].client_address, "DBSIZE"), 1000, "the copy")
 
 
+@case(timeout=60)
+def writes_to_other_shards_do_not_hide_an_emptied_shard(env: Environment) -> None:
+    def write(shard: Redis, command: str, keys: range, *words: int) -> None:
+        with resp.Connection(shard.address) as connection:
+            connection.pipeline([(command, key, *words) for key in keys])
+
+    cluster, (large, small) = env.cluster(size=1), redis_cluster(env)
+    for shard in large, small:
+        write(shard, "SET", range(1000), 1)
+    Migrate(env, cluster, large.url).wait_for("caught up", 2).stop_quietly()
+    # A shard that has not restarted may replace all of its keys.
+    write(small, "DEL", range(1000))
+    write(small, "SET", range(1000, 2000), 1)
+    large.send(("DEBUG", "CHANGE-REPL-ID"))
+    Migrate(env, cluster, large.url).wait_for("caught up", 2).stop_quietly()
+    count = large.ask("DBSIZE") + small.ask("DBSIZE")
+    large.send(("FLUSHALL",), ("DEBUG", "CHANGE-REPL-ID"))
+    write(small, "SET", range(2000, 6000), 1)
+    Migrate(env, cluster, large.url).expect_exit(1, "may have lost its data")
+    expect_equal(resp.ask(cluster.servers[0].client_address, "DBSIZE"), count, "the copy")
+
+
+@case(timeout=90)
+def new_keys_do_not_hide_an_emptied_source(env: Environment) -> None:
+    for words in (), ("--scan",):
+        cluster, redis = env.cluster(size=1), Redis(env, *EVENTS)
+        redis.send(("SET", "a", 1), ("SELECT", 3), ("DEBUG", "POPULATE", 500, "old"))
+        Migrate(env, cluster, redis.url, *words).wait_for("caught up").stop_quietly()
+        redis.send(("DEBUG", "POPULATE", 1500, "more"), ("DEBUG", "CHANGE-REPL-ID"))
+        Migrate(env, cluster, redis.url, *words).wait_for("caught up").stop_quietly()
+        redis.send(("FLUSHALL",), ("SET", "a", 2), ("DEBUG", "POPULATE", 2500, "new"),
+                   ("DEBUG", "CHANGE-REPL-ID"))
+        Migrate(env, cluster, redis.url, *words).expect_exit(1, "1 of the cluster's 2001 keys")
+        expect_equal(resp.ask(cluster.servers[0].client_address, "GET", "a"), b"1", "the copy")
+
+
 @case(timeout=90)
 def a_new_copy_that_fails_halfway_leaves_the_old_one(env: Environment) -> None:
     def count(server: Redis, sizes: list[int], data: bytes) -> None:

@@ -342,9 +342,13 @@ static bool apply_events(struct mirror *mirror)
 static bool on_page(struct scan *scan, struct response keys)
 {
     struct mirror *mirror = CONTAINER_OF(scan, struct mirror, scan);
+    const uint64_t database = strtoull(scan->database, NULL, 10);
     while (keys.text.size > 0) {
-        note_change(mirror, slice_of_string(scan->database), response_next(&keys).text);
-        mirror->base.key_count++;
+        const struct slice name = response_next(&keys).text;
+        note_change(mirror, slice_of_string(scan->database), name);
+        if (!follow_count_key(&mirror->base, database, name)) {
+            return false;
+        }
     }
     return copy_changed(mirror) && apply_events(mirror);
 }
