@@ -529,7 +529,7 @@ void call_execute(struct store *store, const struct command *command, struct rep
     event_rename(&store->map, row->event != NULL ? row->event : row->name);
     row->execute(store, &arguments, reply);
     if (command->arguments.size + store->page.size > WORK_FREE_SIZE) {
-        note_call_work(store, command);
+        note_call_work(store, row, command);
     }
     if (store->held != NULL) {
         large_values_release(store);

@@ -152,6 +152,10 @@ void elements_own(struct elements *elements, struct elements_place *place);
 void elements_insert(struct elements *elements, struct elements_place *place,
                      const struct element *element);
 
+/* Reads as many sized strings as fit the last leaf of a list, and appends them. The list must have
+ * a root. The tree gets the same shape as with elements_insert. */
+void elements_fill_last_leaf(struct elements *elements, struct reader *strings);
+
 /* Appends a leaf to a tree that shares no nodes. `bytes` contains `count` packed elements, and
  * `holds` has their bits of enum node_holds (elements_node.h). */
 void elements_append_leaf(struct elements *elements, struct slice bytes, size_t count,

@@ -14,7 +14,6 @@
  */
 #include "base/assert.h"
 #include "base/pause.h"
-#include "state/tree/elements_fill.h"
 #include "state/tree/elements_node.h"
 #include "state/tree/item_record.h"
 #include "state/tree/large_element.h"

@@ -6,7 +6,6 @@
 #include "base/prng.h"
 #include "base/relocation.h"
 #include "state/tree/elements.h"
-#include "state/tree/elements_fill.h"
 #include "state/tree/wide_leaf.h"
 
 #include <setjmp.h>

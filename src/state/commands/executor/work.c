@@ -2,10 +2,12 @@
 
 #include "base/amounts.h"
 #include "base/pause.h"
+#include "command/command_row.h"
 #include "command/reply_value.h"
 
 enum {
     WORK_ARGUMENT = 800,    /* Most arguments of a long request are looked up or stored. */
+    WORK_APPENDED = 120,    /* for each argument, with APPENDS_ARGUMENTS */
     WORK_REPLY_VALUE = 150, /* for each value of an array */
     HASHED_BYTES = 4,       /* that one unit copies and hashes */
 };
@@ -23,7 +25,7 @@ void note_work(struct store *store, uint64_t units)
     pause_point(units / PAUSE_COPIED_BYTES);
 }
 
-void note_call_work(struct store *store, const struct command *call)
+void note_call_work(struct store *store, const struct command_row *row, const struct command *call)
 {
     const struct slice reply = buf_slice(&store->page);
     const unsigned kind = reply.size > WORK_FREE_SIZE ? reply.data[0] : VALUE_BYTES;
@@ -34,7 +36,9 @@ void note_call_work(struct store *store, const struct command *call)
         values = least((uint64_t)get_u32(reply.data + 1) * (has_pairs ? 2 : 1), reply.size / 4);
     }
     const uint64_t bytes = call->arguments.size + reply.size;
-    note_new_work(store, reader_count_sized(reader_of(call->arguments)) * WORK_ARGUMENT +
+    const bool appends = (row->traits & APPENDS_ARGUMENTS) != 0 && store->held == NULL;
+    note_new_work(store, reader_count_sized(reader_of(call->arguments)) *
+                                 (appends ? WORK_APPENDED : WORK_ARGUMENT) +
                              values * WORK_REPLY_VALUE + bytes);
 }
 

@@ -32,7 +32,7 @@ static inline void note_new_work(struct store *store, uint64_t units)
 }
 
 /* Notes the work for the arguments of a call, and for its reply in store->page. */
-void note_call_work(struct store *store, const struct command *call);
+void note_call_work(struct store *store, const struct command_row *row, const struct command *call);
 
 /* Returns the work of changing `size` bytes or the facts of an item in place. `item` may be NULL.
  */

@@ -5,7 +5,6 @@
 
 #include "command/command_row.h"
 #include "state/commands/large/large_elements.h"
-#include "state/tree/elements_fill.h"
 #include "state/values/collection.h"
 
 enum list_end { LEFT, RIGHT };

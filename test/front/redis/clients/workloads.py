@@ -89,6 +89,7 @@ WORKLOADS = [Workload(*row) for row in [
     (50, "COPY list copy REPLACE; LTRIM copy 5000 15000"),
     (5, "COPY list copy REPLACE; LPOP copy 15000"),
     (20, "RPUSH pushed " + names("", 2000)),
+    (20, "LPUSH pushed " + names("", 2000)),
     (2000, "LPOS long-list nothing"),
     (50, "COPY long-list copy REPLACE; LTRIM copy 0 100"),
     (3, "SORT list LIMIT 0 1"),
