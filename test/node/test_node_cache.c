@@ -172,7 +172,7 @@ static void the_counter_grows_with_the_logarithm_and_falls_each_minute(void **st
     store(&cache, 1, 0);
     assert_int_equal(usage_of(&cache.usage, 0, key_of(&cache, 1)).frequency, 5);
     for (unsigned i = 0; i < 1000; i++) {
-        assert_true(usage_touch(&cache.usage, 0, key_of(&cache, 1), true));
+        assert_true(usage_touch(&cache.usage, 0, key_of(&cache, 1)));
     }
     const unsigned frequency = usage_of(&cache.usage, 0, key_of(&cache, 1)).frequency;
     assert_in_range(frequency, 14, 24); /* Redis's manual says 18. */
@@ -192,8 +192,8 @@ static void another_server_learns_uses_before_or_after_it_applies_the_write(void
     store(&one, 2, 0);
     store(&other, 1, 0);
     one.usage.now_ms = other.usage.now_ms = START + MINUTE;
-    assert_true(usage_touch(&one.usage, 0, key_of(&one, 1), true));
-    assert_true(usage_touch(&one.usage, 0, key_of(&one, 2), true));
+    assert_true(usage_touch(&one.usage, 0, key_of(&one, 1)));
+    assert_true(usage_touch(&one.usage, 0, key_of(&one, 2)));
     usage_merge(&other.usage, buf_slice(&one.usage.news));
     store(&other, 2, 0);
     usage_resize(&other.usage, 8192);
@@ -222,7 +222,7 @@ static void keys_that_are_read_stay(void **state)
         }
         pass(&cache, SECOND);
         for (uint64_t number = 0; number < KEYS; number += 10) {
-            if (!usage_touch(&cache.usage, 0, key_of(&cache, number), true)) {
+            if (!usage_touch(&cache.usage, 0, key_of(&cache, number))) {
                 usage_add(&cache.usage, 0, key_of(&cache, number));
             }
         }

@@ -30,6 +30,7 @@ const struct usage *key_uses_now(struct kvapp_node *node)
 {
     const struct kv *kv = node->machine.kv;
     struct usage *usage = &node->uses.usage;
+    usage_flush(usage);
     usage->now_ms = now_ms(node);
     usage->counts = policy_counts_uses(kv_policy(kv));
     usage->log_factor = (uint64_t)kv_setting(kv, SETTING_LFU_LOG_FACTOR)->number;
@@ -47,7 +48,11 @@ static void key_uses_note(struct kvapp_node *node, struct caller *caller, unsign
 {
     struct usage *usage = &node->uses.usage;
     usage->now_ms = now_ms(node);
-    if (usage_touch(usage, database, key, !is_write) || is_write) {
+    if (is_write) {
+        usage_touch_later(usage, database, key);
+        return;
+    }
+    if (usage_touch(usage, database, key)) {
         return;
     }
     /* Keys that do not exist would displace those that do. */

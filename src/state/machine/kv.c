@@ -27,6 +27,7 @@
 #include "state/commands/operations.h"
 #include "state/machine/state.h"
 #include "state/values/item_digest.h"
+#include "state/values/usage.h"
 
 #include <stdlib.h>
 
@@ -317,6 +318,9 @@ size_t kv_prefetch(const struct kv *kv, const struct slice commands[], size_t co
         }
     }
     prefetch_elements(&prefetch);
+    for (size_t i = 0; kv->store.map.notes_usage && i < prefetch.key_count; i++) {
+        usage_prefetch(kv->store.map.usage, 0, prefetch.keys[i]);
+    }
     elements_prefetch(&prefetch.items->elements, prefetch.keys, prefetch.key_count);
     return looked_at;
 }

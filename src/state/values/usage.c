@@ -80,6 +80,15 @@ static uint64_t *bucket_of(const struct usage *usage, uint64_t hash)
     return &usage->entries[(hash * (usage->count / BUCKET) >> HASH_BITS) * BUCKET];
 }
 
+/* GCC drops a call to a function that only prefetches. */
+__attribute__((always_inline)) static inline void prefetch(const struct usage *usage, uint64_t hash)
+{
+    if (usage->count > 0) { /* A bucket may span two cache lines. */
+        __builtin_prefetch(bucket_of(usage, hash));
+        __builtin_prefetch(bucket_of(usage, hash) + BUCKET - 1);
+    }
+}
+
 static uint64_t *find(const struct usage *usage, uint64_t hash)
 {
     if (usage->count == 0) {
@@ -208,13 +217,41 @@ static void set_news(struct usage *usage, uint64_t *place, uint64_t entry)
     *place = entry;
 }
 
-bool usage_touch(struct usage *usage, unsigned database, struct slice key, bool is_counted)
+static bool touch(struct usage *usage, uint64_t hash, bool is_counted)
 {
-    uint64_t *entry = find(usage, hash_of_key(database, key));
+    uint64_t *entry = find(usage, hash);
     if (entry != NULL) {
         set_news(usage, entry, used_at(usage, *entry, usage->now_ms / TICK_MS, is_counted));
     }
     return entry != NULL;
+}
+
+bool usage_touch(struct usage *usage, unsigned database, struct slice key)
+{
+    return touch(usage, hash_of_key(database, key), true);
+}
+
+void usage_touch_later(struct usage *usage, unsigned database, struct slice key)
+{
+    if (usage->pending_count == USAGE_PENDING_MAX) {
+        usage_flush(usage);
+    }
+    const uint64_t hash = hash_of_key(database, key);
+    prefetch(usage, hash);
+    usage->pending[usage->pending_count++] = (uint32_t)hash;
+}
+
+void usage_flush(struct usage *usage)
+{
+    for (size_t i = 0; i < usage->pending_count; i++) {
+        (void)touch(usage, usage->pending[i], false);
+    }
+    usage->pending_count = 0;
+}
+
+void usage_prefetch(const struct usage *usage, unsigned database, struct slice key)
+{
+    prefetch(usage, hash_of_key(database, key));
 }
 
 void usage_add(struct usage *usage, unsigned database, struct slice key)

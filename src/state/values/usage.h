@@ -20,13 +20,16 @@
 struct map;
 
 enum { USAGE_NEWS_MAX = 128 * 1024 }; /* bytes */
+enum { USAGE_PENDING_MAX = 16 };
 
 /* A zeroed struct has no table, and knows no key. */
 struct usage {
     uint64_t *entries; /* 0: free */
     size_t count;
-    uint64_t since_ms; /* when the table was made */
-    struct buf news;   /* entries that reads have changed; the owner takes them */
+    uint64_t since_ms;                   /* when the table was made */
+    struct buf news;                     /* entries that reads have changed; the owner takes them */
+    uint32_t pending[USAGE_PENDING_MAX]; /* hashes, from usage_touch_later */
+    size_t pending_count;
 
     /* The owner sets these: */
     uint64_t now_ms;
@@ -61,9 +64,16 @@ void usage_resize(struct usage *usage, size_t size);
 
 struct key_use usage_of(const struct usage *usage, unsigned database, struct slice key);
 
-/* Records an access by a client, which raises the frequency only if `is_counted`. Does nothing and
- * returns false if the key is not in the table. */
-bool usage_touch(struct usage *usage, unsigned database, struct slice key, bool is_counted);
+/* Records a read by a client. Does nothing and returns false if the key is not in the table. */
+bool usage_touch(struct usage *usage, unsigned database, struct slice key);
+
+/* Records a write request, which may change nothing, without raising the frequency. It takes effect
+ * by the next usage_flush, so that the CPU cache misses of several keys overlap. */
+void usage_touch_later(struct usage *usage, unsigned database, struct slice key);
+void usage_flush(struct usage *usage);
+
+/* Loads the key's bucket into the CPU cache. */
+void usage_prefetch(const struct usage *usage, unsigned database, struct slice key);
 
 /* Records an access to a key that exists but is not in the table. */
 void usage_add(struct usage *usage, unsigned database, struct slice key);
