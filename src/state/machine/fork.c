@@ -45,6 +45,7 @@ void kv_fork_begin(struct kv *fork, uint64_t time_ms)
     map->revision++;
     map->changes.is_written = false;
     map->time_ms = time_ms > map->time_ms ? time_ms : map->time_ms;
+    buf_put_u64(&fork->store.notes->event_starts, map->events.size);
     /* As the entry will: a hash whose fields have all expired is a key until it is removed. */
     map->counts = (struct map_counts){0};
     (void)map_purge(map, EXPIRED_PER_ENTRY);

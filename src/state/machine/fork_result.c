@@ -10,8 +10,8 @@
 /* Replaced nodes that kv_adopt frees immediately: those of a typical write batch. */
 enum { FREED_NODES_MAX = 1024 };
 
-/* Few scripts cause these notifications. A fork notes them, and has no result if one occurs. */
-enum { RARE_EVENTS = EVENT_KEYSPACE | EVENT_KEYEVENT | EVENT_EXPIRED | EVENT_EVICTED };
+/* Limits the memory that a result keeps for keyspace notifications. */
+enum { EVENTS_SIZE_MAX = 256 * 1024 };
 
 struct fork_result {
     struct fork_span span;
@@ -21,6 +21,7 @@ struct fork_result {
     struct dirty_keys dirty;
     struct usage_journal uses;
     uint32_t notify;
+    struct buf events; /* sized, for each entry; empty if there are none at all */
     unsigned database_count;
     struct database databases[];
 };
@@ -29,9 +30,9 @@ struct fork_result {
 static bool may_adopt(const struct kv *kv)
 {
     const struct map *map = &kv->store.map;
-    return (map->notify & ~(uint32_t)RARE_EVENTS) == 0 && map->followed == 0 &&
-           !map_has_change_stream(map) && !map->written[WRITES_FOR_COPIES].is_noted &&
-           kv->store.effects == NULL && !kv_is_in_series(kv);
+    return map->followed == 0 && !map_has_change_stream(map) &&
+           !map->written[WRITES_FOR_COPIES].is_noted && kv->store.effects == NULL &&
+           !kv_is_in_series(kv);
 }
 
 static void begin_span(struct kv *fork, bool is_exact)
@@ -61,13 +62,27 @@ void fork_result_note_purge(struct kv *fork)
     }
 }
 
+static void take_events(struct kv *fork, struct buf *out)
+{
+    struct buf *events = &fork->store.map.events;
+    struct buf *starts = &fork->store.notes->event_starts;
+    for (size_t at = 0; events->size > 0 && at < starts->size;) {
+        const uint64_t start = get_u64(starts->data + at);
+        at += sizeof start;
+        const uint64_t end = at < starts->size ? get_u64(starts->data + at) : events->size;
+        buf_put_sized(out, slice_of(events->data + start, end - start));
+    }
+    buf_clear(events);
+    buf_clear(starts);
+}
+
 struct fork_result *fork_result_take(struct kv *fork)
 {
     struct map *map = &fork->store.map;
     const struct fork_span span = fork->store.notes->span;
     if (!span.is_exact || span.base_index == fork->store.index || map->unsettled_keys.size > 0 ||
-        map->dirty.resets > 0 || map->events.size > 0 || fork->store.notes->uses.is_incomplete ||
-        !may_adopt(fork)) {
+        map->dirty.resets > 0 || map->events.size > EVENTS_SIZE_MAX ||
+        fork->store.notes->uses.is_incomplete || !may_adopt(fork)) {
         return NULL;
     }
     struct fork_result *result =
@@ -76,6 +91,7 @@ struct fork_result *fork_result_take(struct kv *fork)
     result->index = fork->store.index;
     result->time_ms = map->time_ms;
     result->notify = map->notify;
+    take_events(fork, &result->events);
     result->uses.is_incomplete = map->usage_journal == NULL;
     buf_move(&result->uses.entries, &fork->store.notes->uses.entries);
     for (size_t i = 0; i < MAP_WAITS; i++) {
@@ -110,6 +126,7 @@ void fork_result_free(struct fork_result *result)
     }
     buf_done(&result->dirty.keys);
     buf_done(&result->uses.entries);
+    buf_done(&result->events);
     free(result);
 }
 
@@ -165,6 +182,7 @@ bool kv_adopt(struct kv *kv, struct fork_result *result)
     }
     map->counts = result->span.counts;
     buf_clear(&map->events);
+    buf_append_slice(&map->events, buf_slice(&result->events));
     kv->store.wait = 0;
     kv->has_new_changes = false;
     kv->applied_work = result->span.work;

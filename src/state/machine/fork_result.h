@@ -7,7 +7,7 @@
  *     store                         kv_adopt                                       kv_adopt
  *
  * Adopting is only a shortcut. The store executes the entries as usual whenever that would do more
- * than the fork has done, for example for keyspace notifications, the change stream or replicas.
+ * than the fork has done, for example for client tracking, the change stream or replicas.
  */
 #ifndef STATE_MACHINE_FORK_RESULT_H
 #define STATE_MACHINE_FORK_RESULT_H
@@ -38,7 +38,8 @@ void fork_result_free(struct fork_result *result);
 struct slice fork_result_written(const struct fork_result *result);
 
 /* Applies all entries of the result, which must be the next ones. kv_last_counts then covers all of
- * them. Returns false, and changes nothing, if the store has to execute them. */
+ * them, and kv_last_events is empty or has one sized list for each. Returns false, and changes
+ * nothing, if the store has to execute them. */
 bool kv_adopt(struct kv *kv, struct fork_result *result);
 
 #endif

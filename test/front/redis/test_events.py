@@ -6,8 +6,9 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
 
 import resp
+from cluster import Environment
 from differential import RedisServer
-from tap import case, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, run, wait_until
 
 COMMANDS = """
 SET s v|SET s v EX 100|SETNX s w|SETEX s 100 v|GETSET s x|APPEND s y|SETRANGE s 1 zz|INCR n
@@ -71,6 +72,15 @@ def every_server_tells_what_redis_tells(env):
         redis.stop()
     for heard in events(cluster.client_addresses, COMMANDS):
         expect_equal(heard, wanted, "messages")
+
+
+@case(timeout=60)
+def scripts_cause_the_same_notifications_at_the_leader_and_its_followers(env: Environment) -> None:
+    scripts = [f"EVAL redis.call(unpack(ARGV)) 0 {command}" for command in COMMANDS
+               if not command.startswith("EVAL")]
+    first, *others = events(env.cluster().client_addresses, scripts)
+    expect(len(first) > 2 * len(scripts), "too few messages", len(first))
+    expect_equal(others, [first] * 2, "messages")
 
 
 @case(timeout=60)

@@ -103,6 +103,9 @@ static void check_adoption(struct run *run, struct kv *fork, struct kv *before)
         CHECK(kv_revision(before) == kv_revision(run->leader));
         CHECK(kv_time_ms(before) == kv_time_ms(run->leader));
         CHECK(kv_last_counts(before)->expired == kv_last_counts(run->leader)->expired);
+        struct reader events = reader_of(kv_last_events(before));
+        CHECK(slice_equal(events.left > 0 ? reader_sized(&events) : slice_of(NULL, 0),
+                          kv_last_events(run->leader)));
         run_reached(run, EVENT_SCRIPT_ADOPTED);
     }
     fork_result_free(result);
@@ -241,6 +244,7 @@ void step_script(struct run *run)
     budget.replies = REPLIES_BOUNDED;
     struct kv *fork = kv_fork(run->leader);
     struct kv *before = kv_fork(run->leader); /* Unlike the leader, it notes no effects. */
+    kv_store(before)->map.notify = kv_map(run->leader)->notify;
     kv_fork_limit(fork, &budget);
     fork_result_prepare(fork, before);
     kv_fork_begin(fork, run->time_ms);

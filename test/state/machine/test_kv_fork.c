@@ -304,20 +304,36 @@ static void a_cache_adopts_the_uses_of_keys(void **state)
     usage_resize(&usage, 0);
 }
 
-static void only_entries_without_a_notification_are_adopted(void **state)
+static void expect_event(struct reader *events, const char *name, const char *key)
+{
+    assert_int_equal(reader_u8(events), 0);
+    assert_true(slice_equal(reader_sized(events), text(name)));
+    assert_true(slice_equal(reader_sized(events), text(key)));
+}
+
+static void adopted_entries_keep_their_notifications(void **state)
 {
     struct world *world = *state;
-    struct map *map = &kv_store(world->driver.kv)->map;
+    struct kv *kv = world->driver.kv;
     struct command expiring = put_of("a", "1");
     expiring.expiry = (struct expiry){EXPIRY_AFTER, 10};
-    map->notify = EVENT_KEYEVENT | EVENT_STRING;
-    assert_null(result_of(world, expiring));
-    map->notify = EVENT_KEYEVENT | EVENT_EXPIRED;
+    kv_store(kv)->map.notify = EVENT_KEYEVENT | EVENT_STRING | EVENT_EXPIRED;
     adopt(world, expiring);
-    world->driver.time_ms += 20;
-    assert_null(result_of(world, put_of("b", "1")));
-    map->notify = 0;
-    adopt(world, put_of("b", "1"));
+    for (uint64_t i = 0; i < 2; i++) {
+        kv_fork_begin(world->fork, world->driver.time_ms + 20 * i);
+        add(world, put_of(i == 0 ? "b" : "c", "1"));
+        execute(world);
+    }
+    struct fork_result *result = fork_result_take(world->fork);
+    assert_true(kv_adopt(kv, result));
+    fork_result_free(result);
+    struct reader entries = reader_of(kv_last_events(kv));
+    struct reader first = reader_of(reader_sized(&entries));
+    struct reader second = reader_of(reader_sized(&entries));
+    expect_event(&first, "set", "b");
+    expect_event(&second, "expired", "a");
+    expect_event(&second, "set", "c");
+    assert_int_equal(entries.left + first.left + second.left, 0);
 }
 
 static void a_fork_with_provisional_digests_has_no_result(void **state)
@@ -341,7 +357,7 @@ int main(void)
         TEST(an_adopted_result_equals_the_applied_effects),
         TEST(a_store_that_got_observers_meanwhile_adopts_nothing),
         TEST(a_cache_adopts_the_uses_of_keys),
-        TEST(only_entries_without_a_notification_are_adopted),
+        TEST(adopted_entries_keep_their_notifications),
         TEST(a_fork_with_provisional_digests_has_no_result),
         TEST(only_writes_that_change_something_are_effects),
         TEST(effects_that_do_not_fit_one_batch_become_several),

@@ -24,6 +24,7 @@ void fork_notes_free(struct fork_notes *notes)
     if (notes != NULL) {
         buf_done(&notes->batches);
         buf_done(&notes->uses.entries);
+        buf_done(&notes->event_starts);
         free(notes);
     }
 }
@@ -122,6 +123,7 @@ void fork_note_replaced(struct store *store, const struct fork_mark *before, str
     if (map_digest(&store->map) != before->digest) {
         fork_note_change(store, before, buf_slice(&bytes), reply_size);
     }
+    store->notes->span.is_exact &= store->map.events.size == before->events_size;
     buf_done(&bytes);
     buf_done(&store->notes->arguments);
 }

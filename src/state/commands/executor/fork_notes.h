@@ -28,6 +28,7 @@ enum { LEVEL_LOGGED_REMOVALS = 10 };
 struct fork_notes {
     struct fork_span span;
     struct usage_journal uses; /* of that span */
+    struct buf event_starts;   /* for each entry of that span, a u64 offset into the map's events */
     bool logs_removals;        /* The cluster has LEVEL_LOGGED_REMOVALS. */
     bool is_for_script;        /* A script calls the current command, so it cannot block. */
     size_t room; /* bytes of the replies to one request, with what a script gets of its loans */
@@ -50,6 +51,7 @@ struct fork_notes {
 struct fork_mark {
     uint64_t digest;
     uint64_t work;
+    size_t events_size;
 };
 
 static inline struct fork_mark fork_mark(const struct store *store)
@@ -58,6 +60,7 @@ static inline struct fork_mark fork_mark(const struct store *store)
     return (struct fork_mark){
         .digest = is_fork ? map_digest(&store->map) : 0,
         .work = store->work.spent,
+        .events_size = store->map.events.size,
     };
 }
 
@@ -89,6 +92,8 @@ static inline void fork_note(struct store *store, const struct fork_mark *before
         (is_swap && reply->status == 0 && reply->data.data[0] == VALUE_OK) ||
         (store->notes->logs_removals && fork_is_removal(command, reply))) {
         fork_note_change(store, before, bytes, reply->data.size);
+    } else {
+        store->map.events.size = before->events_size; /* Only logged commands are announced. */
     }
 }
 
