@@ -130,6 +130,9 @@ static bool has_enough_keys(struct link_follower *follower, uint64_t old_count)
         if (2 * follower->new_keys.count >= follower->key_count) {
             atomic_store(&group->may_be_refilled, true);
         }
+        if (follower->new_keys.count == follower->key_count) {
+            atomic_store(&group->may_be_emptied, true);
+        }
     }
     if (!await_group(follower)) {
         return false;
@@ -137,8 +140,10 @@ static bool has_enough_keys(struct link_follower *follower, uint64_t old_count)
     const uint64_t count =
         atomic_load(&group->key_count) -
         (atomic_load(&group->may_be_refilled) ? atomic_load(&group->new_key_count) : 0);
-    if (!atomic_load(&group->has_new_history) ||
-        count >= old_count - old_count / (2 * group->count)) {
+    /* An emptied shard may have had far fewer keys than the average one. */
+    const uint64_t missing_max =
+        atomic_load(&group->may_be_emptied) ? 0 : old_count / (2 * group->count);
+    if (!atomic_load(&group->has_new_history) || count + missing_max >= old_count) {
         return true;
     }
     if (!follow_is_first(follower)) {

@@ -48,6 +48,7 @@ struct link_group {
     atomic_uint_least64_t new_key_count;
     atomic_bool has_new_history;
     atomic_bool may_be_refilled; /* A shard has a new history, and no or mostly new keys. */
+    atomic_bool may_be_emptied;  /* Such a shard has none of the cluster's keys. */
 };
 
 /* A source embeds this struct, initializes the applier, and sets the fields up to `may_replace`. */

@@ -86,23 +86,25 @@ def the_copy_of_a_redis_cluster_outlives_the_data_of_one_shard(env: Environment)
 
 @case(timeout=60)
 def writes_to_other_shards_do_not_hide_an_emptied_shard(env: Environment) -> None:
-    def write(shard: Redis, command: str, keys: range, *words: int) -> None:
+    def write(shard: Redis, command: str, keys: range, *words: str) -> None:
         with resp.Connection(shard.address) as connection:
             connection.pipeline([(command, key, *words) for key in keys])
 
-    cluster, (large, small) = env.cluster(size=1), redis_cluster(env)
-    for shard in large, small:
-        write(shard, "SET", range(1000), 1)
-    Migrate(env, cluster, large.url).wait_for("caught up", 2).stop_quietly()
+    cluster, (small, busy) = env.cluster(size=1), redis_cluster(env)
+    value = "x" * 1000
+    busy.send(("CONFIG", "SET", "repl-backlog-size", "16k"))  # It can never resume.
+    write(small, "SET", range(20), value)
+    write(busy, "SET", range(1000), value)
+    Migrate(env, cluster, busy.url).wait_for("caught up", 2).stop_quietly()
     # A shard that has not restarted may replace all of its keys.
-    write(small, "DEL", range(1000))
-    write(small, "SET", range(1000, 2000), 1)
-    large.send(("DEBUG", "CHANGE-REPL-ID"))
-    Migrate(env, cluster, large.url).wait_for("caught up", 2).stop_quietly()
-    count = large.ask("DBSIZE") + small.ask("DBSIZE")
-    large.send(("FLUSHALL",), ("DEBUG", "CHANGE-REPL-ID"))
-    write(small, "SET", range(2000, 6000), 1)
-    Migrate(env, cluster, large.url).expect_exit(1, "may have lost its data")
+    write(busy, "DEL", range(1000))
+    write(busy, "SET", range(1000, 2000), value)
+    small.send(("DEBUG", "CHANGE-REPL-ID"))
+    Migrate(env, cluster, busy.url).wait_for(": copied", 2).stop_quietly()
+    count = small.ask("DBSIZE") + busy.ask("DBSIZE")
+    small.send(("FLUSHALL",), ("DEBUG", "CHANGE-REPL-ID"))
+    write(busy, "SET", range(2000, 3000), value)
+    Migrate(env, cluster, busy.url).expect_exit(1, "may have lost its data")
     expect_equal(resp.ask(cluster.servers[0].client_address, "DBSIZE"), count, "the copy")
 
 
