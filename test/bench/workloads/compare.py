@@ -21,8 +21,8 @@ import bars
 import cluster as library
 import npm
 import resp
-from loads import BALLAST, HERE, LOADS, TIMEOUT_S, Jobs, Load
-from systems import Kvapp, Peer, System, cpu_seconds
+from loads import BALLAST, HERE, LOADS, TIMEOUT_S, UNPIPELINED, Jobs, Load
+from systems import PRODUCTION, Kvapp, Peer, System, configure, cpu_seconds
 
 
 @dataclasses.dataclass
@@ -42,6 +42,9 @@ def flush(system: System) -> None:
 
 def measure_throughput(system: System, load: Load, results: Results) -> None:
     flush(system)
+    if load.setup:
+        load.setup.throughput(system.address)
+        system.settle()
     before = cpu_seconds(system)
     results.rate.append(load.throughput(system.address))
     system.settle()
@@ -65,6 +68,8 @@ def measure(systems: list[System], load: Load, options: argparse.Namespace) -> l
     for _ in range(options.rounds):
         for system, results in zip(systems, found):
             measure_throughput(system, load, results)
+    if load in UNPIPELINED.values() or options.latency_rounds < 1:
+        return found
     for system in systems:
         flush(system)
         BALLAST.throughput(system.address)
@@ -80,7 +85,7 @@ def ratio(ours: list[float], theirs: list[float]) -> float:
 
 
 def print_row(*cells: Any) -> None:
-    print("| " + " | ".join(cells) + " |")
+    print("| " + " | ".join(cells) + " |", flush=True)
 
 
 def report(peer: str, found: dict[str, list[Results]]) -> None:
@@ -92,6 +97,9 @@ def report(peer: str, found: dict[str, list[Results]]) -> None:
     for title, (ours, theirs) in found.items():
         print_row(title, f"{median(ours.rate):,.0f}", f"{ratio(ours.rate, theirs.rate):.2f}",
                   f"{median(ours.cpu_us):.1f}", f"{ratio(ours.cpu_us, theirs.cpu_us):.2f}")
+    found = {title: pair for title, pair in found.items() if pair[0].p99_ms}
+    if not found:
+        return
     print()
     print_row("workload", "kvapp: operations/s", "p99, ms", "p99.9, ms", f"{peer}: operations/s",
               "p99, ms", "p99.9, ms")
@@ -116,9 +124,11 @@ def parse() -> argparse.Namespace:
     parser.add_argument("--peer", default=shutil.which("valkey-server") or "redis-server",
                         help="the path of valkey-server or redis-server (default: %(default)s)")
     parser.add_argument("--rounds", type=positive, default=5, help="for throughput (default: 5)")
-    parser.add_argument("--latency-rounds", type=positive, default=3, help="(default: 3)")
+    parser.add_argument("--latency-rounds", type=int, default=3, help="(default: 3; 0: none)")
     parser.add_argument("--seconds", type=positive, default=3,
                         help="of each latency round (default: 3)")
+    parser.add_argument("--production", action="store_true",
+                        help="set a memory limit, volatile-lru and notifications of expired keys")
     parser.add_argument("--chart", metavar="FILE", help="write an SVG chart of the ratios")
     options = parser.parse_args()
     if shutil.which(options.peer) is None:
@@ -137,6 +147,8 @@ def main() -> None:
     with library.place_for_benchmarks() as (folder, ports), contextlib.ExitStack() as stack:
         peer = Peer(stack, options.peer, folder, ports)
         systems: list[System] = [Kvapp(stack, binary, folder, ports), peer]
+        for system in systems if options.production else ():
+            configure(system, PRODUCTION)
         for number, load in enumerate(loads, 1):
             print(f"{number} of {len(loads)}: {load.title}", flush=True)
             found[load.title] = measure(systems, load, options)

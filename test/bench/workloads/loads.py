@@ -12,7 +12,8 @@ import socket
 import subprocess
 import sys
 import time
-from typing import Any
+from collections.abc import Sequence
+from typing import Any, Optional
 
 import resp
 
@@ -41,12 +42,15 @@ class Command:
     keys: int = 100_000
     pipeline: int = 16
     reply_lines: int = 1
+    options: Sequence[Any] = ()  # of redis-benchmark
+    setup: Optional["Command"] = None  # stores the keys that this command reads
 
     def throughput(self, address: str) -> float:
         """Returns operations per second."""
         host, port = address.split(":")
         report = run(["redis-benchmark", "-h", host, "-p", port, "-c", CONNECTIONS, "--csv",
-                      "-n", self.count, "-P", self.pipeline, "-r", self.keys, *self.words])
+                      "-n", self.count, "-P", self.pipeline, "-r", self.keys, *self.options,
+                      *self.words])
         return float(list(csv.DictReader(report.splitlines()))[-1]["rps"])
 
     def latencies(self, address: str, rate: float, seconds: float) -> list[float]:
@@ -112,6 +116,7 @@ class Jobs:
     title: str
     count: int
     node_path: str = ""
+    setup = None
 
     def throughput(self, address: str) -> float:
         return self.bullmq(address, self.count)
@@ -152,5 +157,17 @@ LOADS: dict[str, Load] = {
                        keys=10_000),
     "bullmq": Jobs("BullMQ jobs", 8000),
 }
+# These are not measured at a fixed rate, because that sends batches.
+UNPIPELINED: dict[str, Load] = {
+    "plain-set": dataclasses.replace(LOADS["set"], title="unpipelined SETs", count=50_000,
+                                     pipeline=1),
+    "plain-lua": dataclasses.replace(LOADS["limiter"], title="unpipelined Lua", count=30_000,
+                                     pipeline=1),
+    "plain-get": Command("unpipelined GETs", 60_000, ["GET", f"key:{RANDOM}"], 10_000, pipeline=1,
+                         setup=dataclasses.replace(LOADS["set"], count=50_000, keys=10_000)),
+    "one-set": dataclasses.replace(LOADS["set"], title="SETs from one client", count=4000,
+                                   pipeline=1, options=["-c", 1]),
+}
+LOADS.update(UNPIPELINED)
 # Gives the snapshots something to write.
 BALLAST = Command("", 200_000, ["SET", f"old:{RANDOM}", os.urandom(50).hex()], keys=10 ** 9)

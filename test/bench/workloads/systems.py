@@ -3,21 +3,28 @@
 import contextlib
 import os
 import subprocess
+from collections.abc import Sequence
 
 import cluster as library
 import resp
 from loads import TIMEOUT_S, run
-from tap import wait_until
+from tap import expect_equal, wait_until
+
+# What hosted Redis services commonly set.
+PRODUCTION = {"maxmemory": "4gb", "maxmemory-policy": "volatile-lru",
+              "notify-keyspace-events": "Ex"}
 
 
 class Kvapp:
     name = "kvapp"
 
     def __init__(self, stack: contextlib.ExitStack, binary: str, folder: str,
-                 ports: library.Ports) -> None:
+                 ports: library.Ports, arguments: Sequence[str] = (),
+                 has_witness: bool = False) -> None:
         # A failover on this overloaded machine would end the measurement.
         self.cluster = library.Cluster(binary, folder, ports, arguments=[
-            "--election-timeout-min", "2000", "--election-timeout-max", "3000"])
+            "--election-timeout-min", "2000", "--election-timeout-max", "3000", *arguments])
+        self.cluster.server(3).arguments += ["--witness"] if has_witness else []
         stack.callback(self.cluster.stop)
         self.cluster.start()
         leader = self.cluster.wait_leader()
@@ -77,6 +84,11 @@ class Peer:
 
 
 System = Kvapp | Peer
+
+
+def configure(system: System, settings: dict[str, str]) -> None:
+    for name, value in settings.items():
+        expect_equal(resp.ask(system.address, "CONFIG", "SET", name, value), b"OK", name)
 
 
 def info(address: str, section: str) -> dict[str, str]:
