@@ -154,13 +154,13 @@ static void reclaim(struct front *front, uint64_t now_us)
          at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
         const size_t before = client_buffers_of(connection);
-        if (!connection_is_open(connection)) {
-            freed += connection->closing ? before : 0;
-            continue;
-        }
         shrink(connection);
         const size_t size = client_buffers_of(connection);
         freed += before - size;
+        if (!connection_is_open(connection)) {
+            freed += connection->closing ? size : 0;
+            continue;
+        }
         const uint64_t idle_us = inactive_us(connection, now_us);
         if (size > spared && (is_critical || idle_us >= CLIENT_STALLED_US)) {
             const uint64_t rank = size * ((idle_us + CHECK_US) / CHECK_US);

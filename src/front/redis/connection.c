@@ -438,6 +438,8 @@ static void shrink(struct client_connection *connection)
         redis->wait->on_result != NULL) {
         buf_clear(&redis->received);
         pipeline_batch_clear(&redis->batch);
+        pipeline_batch_clear(&redis->transaction.queued);
+        watched_keys_clear(&redis->transaction.watched);
     }
     buf_shrink(&redis->received, 0);
     resp_decoder_shrink(&redis->decoder);

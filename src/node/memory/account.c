@@ -32,10 +32,13 @@ void memory_step(struct kvapp_node *node)
     struct memory_account *memory = &node->memory;
     const uint64_t now_us = io_now_us(node->io);
     memory_report_if_due(memory);
-    /* The leader has admitted a long write for memory that clients may have taken since. */
-    const bool has_grown = node->machine.present == STATE_CALL_APPLY &&
-                           memory->trees > memory->trees_at_reading + memory->step;
-    if (memory->allocated >= memory->step || now_us >= memory->read_us || has_grown) {
+    /* The leader has admitted a long write for memory that clients may have taken since. The write
+     * may need it for its keys, or as scratch memory. */
+    const bool has_allocated = memory->allocated >= memory->step;
+    const bool has_grown =
+        node->machine.present == STATE_CALL_APPLY &&
+        (has_allocated || memory->trees > memory->trees_at_reading + memory->step);
+    if (has_allocated || now_us >= memory->read_us || has_grown) {
         memory_read(memory);
     }
     memory->is_outgrown = has_grown && memory->pressure == PRESSURE_CRITICAL;
