@@ -23,9 +23,15 @@ enum {
 
 static bool is_suspect(void *context, const struct raw_request *update)
 {
-    const struct quarantine *quarantine = context;
+    const struct quarantine *quarantine = &((const struct kvapp_node *)context)->quarantine;
     return quarantine_has_suspects(quarantine) &&
            suspects_have(&quarantine->record->suspects, fingerprint_words(update));
+}
+
+static size_t reply_room(void *context)
+{
+    struct kvapp_node *node = context;
+    return larger(memory_request_room(&node->memory) / REPLY_COPIES, REPLY_ROOM_MIN);
 }
 
 void indexer_init(struct kvapp_node *node, uint64_t seed)
@@ -33,7 +39,8 @@ void indexer_init(struct kvapp_node *node, uint64_t seed)
     node->indexer = memory_new(1, sizeof *node->indexer);
     node->machine.search = engine_new(seed);
     node->machine.search->is_suspect = is_suspect;
-    node->machine.search->context = &node->quarantine;
+    node->machine.search->reply_room = reply_room;
+    node->machine.search->context = node;
     waiting_searches_init(&node->indexer->searches);
 }
 
@@ -53,7 +60,6 @@ static void count_memory(struct kvapp_node *node)
 {
     struct indexer *indexer = node->indexer;
     const struct engine_memory memory = engine_memory(node->machine.search);
-    /* The count may be too low, because the simulator loads snapshots outside a turn. */
     node->memory.trees = minus(node->memory.trees + memory.total, indexer->memory);
     indexer->memory = memory.total;
     indexer->provisional_memory = memory.provisional;
@@ -191,7 +197,8 @@ void indexer_step(struct kvapp_node *node)
     struct indexer *indexer = node->indexer;
     struct search_engine *engine = node->machine.search;
     const struct map *map = kv_map_unchecked(node->machine.kv);
-    if (map->database_count <= INDEXES_DATABASE && indexer->memory == 0 &&
+    /* A busy engine may be building the first index, which so far only a script's fork has. */
+    if (map->database_count <= INDEXES_DATABASE && indexer->memory == 0 && !engine->is_busy &&
         list_empty(&engine->dropped) && waiting_searches_none(node)) {
         return;
     }

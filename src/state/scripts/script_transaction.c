@@ -156,6 +156,14 @@ struct execution {
     bool lacks_upload;
 };
 
+/* Returns the room for the next command's reply. Earlier commands may have used up the memory that
+ * was free when the transaction began. */
+static size_t reply_room(const struct execution *execution)
+{
+    const size_t room = lua_interpreter_answer_room(execution->interpreter, execution->state);
+    return least(execution->room, larger(room, REPLY_SIZE_MAX));
+}
+
 /* Executes the next command or script, and appends its reply. Returns false if a script was
  * stopped; then its reply says why. */
 static bool execute(struct execution *execution, struct command_iterator *parts)
@@ -176,7 +184,7 @@ static bool execute(struct execution *execution, struct command_iterator *parts)
     struct reply reply;
     state->work = 0;
     /* A request without a script can get a large reply from the log, which needs less memory. */
-    state->reply_room = execution->has_script ? execution->room : REPLY_SIZE_MAX;
+    state->reply_room = execution->has_script ? reply_room(execution) : REPLY_SIZE_MAX;
     script_state_execute(state, as_batch(part), false, &reply);
     state->steps += state->work / WORK_PER_STEP;
     buf_prefault(execution->replies, reply.data.size);

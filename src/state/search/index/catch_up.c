@@ -433,6 +433,16 @@ static struct search_index *catch_up(struct store *store, const struct catalog_e
     return index;
 }
 
+/* A fork may index any number of keys for one search, and so use up the memory from which the
+ * limits of that search were derived. */
+static void lower_limits(struct store *fork)
+{
+    const struct search_engine *engine = fork->search;
+    const size_t room = engine->reply_room(engine->context);
+    fork->room = least(fork->room, room);
+    fork->scratch_max = least(fork->scratch_max, 2 * room);
+}
+
 static void explain_delay(struct store *store, const struct search_index *index,
                           struct search_error *error)
 {
@@ -478,6 +488,9 @@ struct search_index *engine_acquire(struct store *store, const struct catalog_en
         explain_delay(store, index, error);
         engine_release(engine, index);
         return NULL;
+    }
+    if (is_fork(store) && engine->reply_room != NULL) {
+        lower_limits(store);
     }
     index->uses++;
     return index;

@@ -45,6 +45,8 @@ struct search_engine {
 
     /* Whether an update has recently crashed a server (node/quarantine); or NULL. */
     bool (*is_suspect)(void *context, const struct raw_request *update);
+    /* Returns the largest reply for which memory is free now; or NULL. */
+    size_t (*reply_room)(void *context);
     void *context;
 };
 
