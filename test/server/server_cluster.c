@@ -1,12 +1,21 @@
 #include "server_cluster.h"
 
+static void switch_to(struct cluster *cluster, const struct kvapp_node *node)
+{
+    if (cluster->on_switch != NULL) {
+        cluster->on_switch(cluster, node);
+    }
+}
+
 void run_until(struct cluster *cluster, condition is_true)
 {
     const uint64_t until_us = sim_world_now(cluster->world) + (uint64_t)60 * SECOND_US;
     const struct sim_host *host = NULL;
     while (!is_true(cluster) && (host = sim_world_step(cluster->world, until_us)) != NULL) {
         struct kvapp_node *node = cluster->nodes[sim_host_number(host)];
+        switch_to(cluster, node);
         assert_int_equal(kvapp_node_step(node, 0), 0);
+        switch_to(cluster, NULL);
         if (node->shared.more_work) {
             sim_host_wake(cluster->hosts[sim_host_number(host)]);
         }
@@ -31,6 +40,11 @@ size_t leader_of(const struct cluster *cluster)
 bool has_leader(struct cluster *cluster)
 {
     return leader_of(cluster) < SERVERS;
+}
+
+bool is_founded(struct cluster *cluster)
+{
+    return has_leader(cluster) && cluster->nodes[leader_of(cluster)]->level.used == LEVEL_NEWEST;
 }
 
 bool all_have_applied(struct cluster *cluster)

@@ -20,6 +20,8 @@ struct cluster {
     struct sim_host *hosts[SERVERS];
     struct io *ios[SERVERS];
     struct kvapp_node *nodes[SERVERS]; /* with the ids 1, 2 and 3, at 10.0.0.1:7000 and so on */
+    /* Optional: called before each turn with its server, and afterwards with NULL. */
+    void (*on_switch)(struct cluster *cluster, const struct kvapp_node *node);
     /* For the conditions of a test. */
     struct kvapp_node *chosen;
     int status;
@@ -40,6 +42,9 @@ void set_isolated(struct cluster *cluster, size_t server, bool is_isolated);
 /* Returns the place of the newest leader that has applied something; SERVERS: there is none. */
 size_t leader_of(const struct cluster *cluster);
 bool has_leader(struct cluster *cluster);
+
+/* Whether there is a leader that uses the newest feature level. */
+bool is_founded(struct cluster *cluster);
 
 /* Whether every server has applied the leader's whole log. */
 bool all_have_applied(struct cluster *cluster);

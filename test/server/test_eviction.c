@@ -29,11 +29,6 @@ static bool has_reply(struct cluster *cluster)
     return cluster->status != 1;
 }
 
-static bool is_founded(struct cluster *cluster)
-{
-    return has_leader(cluster) && cluster->nodes[leader_of(cluster)]->level.used == LEVEL_NEWEST;
-}
-
 static void execute(struct cluster *cluster, struct command command)
 {
     struct kvapp_proposal proposal = {.done = on_proposed, .context = &cluster->status};
