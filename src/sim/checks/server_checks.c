@@ -94,6 +94,15 @@ static bool check_base(struct simulation *simulation, struct server *server)
     return true;
 }
 
+/* A server reserves memory for any part of its state that it has not counted as allocated. */
+static void check_state_is_counted(struct simulation *simulation, const struct server *server)
+{
+    if (kv_memory(server->node->machine.kv) > 0 && server->node->memory.trees == 0) {
+        simulation_fail(simulation, "memory", "%s has not counted the state that it loaded",
+                        server->name);
+    }
+}
+
 /* Recovery may only find entries that some server has written. Their contents are compared later,
  * when they are read. */
 void server_checks_after_recovery(struct simulation *simulation, struct server *server)
@@ -105,6 +114,7 @@ void server_checks_after_recovery(struct simulation *simulation, struct server *
     }
     struct storage_recovered restored;
     storage_recovered(server->node->core.storage, &restored);
+    check_state_is_counted(simulation, server);
     server->founder = restored.initial_members.size > 0;
     struct view before = *view;
     view->log = NULL;
