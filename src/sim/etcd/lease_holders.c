@@ -49,7 +49,7 @@ struct holder {
 
     bool exists;                  /* in the reference state machine */
     uint64_t end_ms;              /* there */
-    const struct record *renewed; /* the entry that has set `end_ms` */
+    const struct record *renewed; /* the last entry at which it had its full TTL */
     const struct record *ended;   /* the entry that has ended the lease, or NULL */
     uint64_t calm_us;             /* for how long it has been dead in a calm cluster */
 
@@ -73,11 +73,6 @@ static uint64_t now_us(const struct holder *holder)
     return sim_world_now(holder->holders->simulation->world);
 }
 
-static uint64_t cluster_time_ms(const struct server *leader)
-{
-    return cluster_clock_time_us(&leader->node->clock, io_now_us(leader->io)) / 1000;
-}
-
 /* ---- not too early ---- */
 
 static int64_t lag_us(const struct stamp *stamp)
@@ -93,12 +88,8 @@ static void check_promise(const struct holder *holder)
         return;
     }
     const struct stamp *end = &holder->ended->stamp;
-    /* Cluster time may have caught up with the true time meanwhile, which clocks.c checks. It may
-     * have done so before an early renewal was logged. */
-    const struct stamp *sent = &holder->promised;
-    const struct stamp *logged = &holder->renewed->stamp;
-    const bool lagged_more = sent->time_ms != 0 && lag_us(sent) > lag_us(logged);
-    const int64_t gain_us = lag_us(lagged_more ? sent : logged) - lag_us(end);
+    /* Cluster time may have caught up with the true time meanwhile, which clocks.c checks. */
+    const int64_t gain_us = lag_us(&holder->renewed->stamp) - lag_us(end);
     if (end->true_us + (uint64_t)(gain_us > 0 ? gain_us : 0) + ROUNDING_US <
         holder->promised.true_us + holder->ttl_us) {
         simulation_fail(simulation, "expiry",
@@ -114,17 +105,20 @@ static void check_state(void *state, uint64_t index)
 {
     struct lease_holders *holders = state;
     const struct reference_log *log = holders->simulation->reference_log;
+    const struct record *record = log->committed[index].record;
     for (size_t i = 0; i < HOLDERS; i++) {
         struct holder *holder = &holders->all[i];
         struct etcd_lease lease;
         const bool exists = etcd_lease_find(kv_map(log->reference), holder->lease, &lease);
         if (holder->exists && !exists) {
-            holder->ended = log->committed[index].record;
+            holder->ended = record;
             check_promise(holder);
         }
-        if (exists && (!holder->exists || lease.end_ms != holder->end_ms)) {
+        /* While the leader's clock stands still, a keepalive does not change `end_ms`. */
+        const bool has_full_ttl = holder->end_ms == record->stamp.time_ms + holder->ttl_us / 1000;
+        if (exists && (!holder->exists || lease.end_ms != holder->end_ms || has_full_ttl)) {
             holder->end_ms = lease.end_ms;
-            holder->renewed = log->committed[index].record;
+            holder->renewed = record;
         }
         holder->exists = exists;
     }
@@ -169,7 +163,9 @@ static void check_bound(struct holder *holder)
     const struct server *leader = cluster_leader(simulation->cluster);
     const uint64_t election_us = cluster_election_us(simulation->cluster);
     const uint64_t passed_us = now_us(holder) - holder->tick_us;
-    const uint64_t time_ms = leader == NULL ? holder->tick_time_ms : cluster_time_ms(leader);
+    const uint64_t time_ms =
+        leader == NULL ? holder->tick_time_ms
+                       : cluster_clock_time_us(&leader->node->clock, io_now_us(leader->io)) / 1000;
     if (is_calm(simulation->cluster, leader, holder->tick_index)) {
         /* A slow clock prolongs every lease. */
         holder->calm_us += least(passed_us, 1000 * minus(time_ms, holder->tick_time_ms));
@@ -257,8 +253,6 @@ static void send_request(struct holder *holder, enum api_call call)
     }
     api_put_number(&request, call == API_GRANT ? GRANT_ID : LEASE_ASKED, holder->lease);
     holder->sent = clocks_now(holder->holders->simulation->clocks);
-    const struct server *leader = cluster_leader(holder->holders->simulation->cluster);
-    holder->sent.time_ms = leader == NULL ? 0 : cluster_time_ms(leader);
     holder->is_logged = false;
     holder->next_us = now_us(holder);
     grpc_call_start(&holder->link, &holder->call, api_path(call));
