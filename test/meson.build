@@ -103,9 +103,9 @@ unit_tests = {
     },
     'server': {
         'tests': [
-            'client_idle', 'cluster_time', 'embed', 'etcd_duties', 'eviction', 'interface',
-            'node_log', 'node_parts', 'node_stall', 'node_tls', 'replace_lost', 'replace_plan',
-            'reports', 'write_phases',
+            'client_idle', 'cluster_time', 'embed', 'etcd_duties', 'eviction', 'founding',
+            'interface', 'node_log', 'node_parts', 'node_stall', 'node_tls', 'replace_lost',
+            'replace_plan', 'reports', 'snapshot_pace', 'write_phases',
         ],
         'dependencies': [client, server, raft, io_sim, openssl],
         'helpers': [certificates, server_cluster],
@@ -250,6 +250,17 @@ test(
         'test_kv_memory', 'state/machine/test_kv_memory.c',
         dependencies: [kv, cmocka],
         link_args: '-Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free',
+    ),
+    protocol: 'tap', env: tap, timeout: 120,
+)
+
+# The simulator counts the allocations of a whole server.
+test(
+    'memory_limit',
+    executable(
+        'test_memory_limit', 'server/test_memory_limit.c',
+        link_with: server_cluster,
+        dependencies: [server, sim, cmocka],
     ),
     protocol: 'tap', env: tap, timeout: 120,
 )

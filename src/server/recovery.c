@@ -93,6 +93,32 @@ static int start_raft(struct kvapp_node *node, const struct storage_recovered *r
     return err;
 }
 
+/* A cluster is new until all initial members have connected, even if its servers restart before. */
+static bool is_founding(const struct kvapp_node *node, const struct storage_recovered *restored,
+                        const struct restored_memberships *memberships)
+{
+    if (restored->initial_members.size == 0 || restored->snapshot_index != 0 ||
+        restored->lost_until != 0) {
+        return false;
+    }
+    if (memberships->count == 0) {
+        return true;
+    }
+    const struct raft_membership *newest = &memberships->logged[memberships->count - 1].membership;
+    /* An older version may have logged the membership, so a rollback may have to stay possible. */
+    if (node->options.hold_feature_level || level_of(newest) != LEVEL_FIRST) {
+        return false;
+    }
+    for (size_t i = 0; i < newest->count; i++) {
+        const struct raft_member *member = &newest->members[i];
+        if (member->incarnation == 0 &&
+            raft_find_member(&memberships->initial, member->id) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The state machine is complete: starts Raft, and takes requests from now on. */
 static void on_loaded(struct kvapp_node *node)
 {
@@ -105,12 +131,10 @@ static void on_loaded(struct kvapp_node *node)
     node->cluster_id = restored.cluster_id;
     node->config.id = restored.node_id;
     node->incarnation = restored.incarnation;
-    /* A cluster is new until it logs its first membership, even if its servers restart before. */
-    node->level.founding = restored.initial_members.size > 0 && restored.membership_count == 0 &&
-                           restored.snapshot_index == 0 && restored.lost_until == 0;
     char error[sizeof node->error] = "";
     int err = membership_restore(&node->config, &restored, &memberships, error, sizeof error);
     if (err == 0) {
+        node->level.founding = is_founding(node, &restored, &memberships);
         err = start_raft(node, &restored, &memberships);
         membership_start(node, &memberships, restored.snapshot_index);
         other_cluster_start(node, &memberships,

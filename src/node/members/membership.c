@@ -247,10 +247,13 @@ void membership_log_incarnations(struct kvapp_node *node)
             found += member->incarnation != 0;
         }
     }
-    /* Wait a moment for the other members, so that one entry can hold all incarnations. */
+    /* Wait a moment for the other members, so that one entry can hold all incarnations, and the
+     * level of a new cluster. A longer wait would let a member lose its disk unnoticed. */
+    const bool is_incomplete = unknown > 0 || (level_awaited_founder(node) != NULL &&
+                                               level_understood(node, present) == 0);
     uint64_t now_ms = shared_now_ms(&node->shared);
     uint64_t wait_ms = node->config.timing.election_max_ms;
-    if (found == 0 || (unknown > 0 && now_ms < node->membership.led_since_ms + wait_ms)) {
+    if (found == 0 || (is_incomplete && now_ms < node->membership.led_since_ms + wait_ms)) {
         return;
     }
     if (node->level.founding && unknown == 0) {

@@ -1,0 +1,123 @@
+/* The feature level of a new cluster whose servers restart before the third one has connected. */
+#include "server_cluster.h"
+
+static void kill_server(struct cluster *cluster, size_t server)
+{
+    sim_host_crash(cluster->hosts[server], SIM_CRASH_KILL);
+    kvapp_node_free(cluster->nodes[server]);
+    io_free(cluster->ios[server]);
+}
+
+static void restart(struct cluster *cluster, size_t server, bool holds_level)
+{
+    char error[256];
+    struct kvapp_node_options options;
+    kvapp_node_options_init(&options);
+    options.node_id = server + 1;
+    options.cluster = "10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000";
+    options.data_dir = "/data";
+    options.hold_feature_level = holds_level;
+    kill_server(cluster, server);
+    sim_host_boot(cluster->hosts[server], &cluster->ios[server]);
+    assert_int_equal(
+        node_new_on(cluster->ios[server], &options, error, sizeof error, &cluster->nodes[server]),
+        0);
+}
+
+static const struct raft_membership *members(const struct cluster *cluster)
+{
+    return newest_members(cluster->nodes[leader_of(cluster)]);
+}
+
+static bool has_committed_membership(struct cluster *cluster)
+{
+    if (!has_leader(cluster)) {
+        return false;
+    }
+    const struct core *core = &cluster->nodes[leader_of(cluster)]->core;
+    const uint64_t index = raft_membership(core->raft)->index;
+    return index > 0 && index <= core->commit_index;
+}
+
+static bool third_is_recorded(struct cluster *cluster)
+{
+    return has_committed_membership(cluster) && members(cluster)->members[2].incarnation != 0;
+}
+
+static bool has_led_for_two_heartbeats(struct cluster *cluster)
+{
+    if (!has_leader(cluster)) {
+        return false;
+    }
+    const struct kvapp_node *leader = cluster->nodes[leader_of(cluster)];
+    return shared_now_ms(&leader->shared) >=
+           leader->membership.led_since_ms + 2 * (uint64_t)leader->config.timing.heartbeat_ms;
+}
+
+/* Two servers log a membership without the third. Then all three restart. */
+static void begin(struct cluster *cluster, bool holds_level)
+{
+    cluster_init(cluster);
+    set_isolated(cluster, 2, true);
+    run_until(cluster, has_committed_membership);
+    assert_false(third_is_recorded(cluster));
+    for (size_t i = 0; i < SERVERS; i++) {
+        restart(cluster, i, holds_level);
+    }
+    set_isolated(cluster, 2, false);
+}
+
+static void end_at_level(struct cluster *cluster, uint32_t level)
+{
+    run_until(cluster, third_is_recorded);
+    assert_int_equal(level_of(members(cluster)), level);
+    cluster_done(cluster);
+}
+
+static void a_cluster_is_still_new_after_a_restart(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    begin(&cluster, false);
+    end_at_level(&cluster, LEVEL_NEWEST);
+}
+
+static void a_restart_that_holds_the_level_allows_a_rollback(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    begin(&cluster, true);
+    end_at_level(&cluster, LEVEL_FIRST);
+}
+
+static void the_leader_waits_for_the_level_of_a_restarting_member(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    begin(&cluster, false);
+    set_isolated(&cluster, 1, true);
+    run_until(&cluster, has_led_for_two_heartbeats);
+    set_isolated(&cluster, 1, false);
+    restart(&cluster, 1, false);
+    end_at_level(&cluster, LEVEL_NEWEST);
+}
+
+static void the_third_server_is_recorded_although_a_member_stays_down(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    begin(&cluster, false);
+    set_isolated(&cluster, 1, true);
+    end_at_level(&cluster, LEVEL_FIRST); /* That member may run an older version. */
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_cluster_is_still_new_after_a_restart),
+        cmocka_unit_test(a_restart_that_holds_the_level_allows_a_rollback),
+        cmocka_unit_test(the_leader_waits_for_the_level_of_a_restarting_member),
+        cmocka_unit_test(the_third_server_is_recorded_although_a_member_stays_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
