@@ -128,8 +128,9 @@ static void trap(struct state_machine *machine, void *context)
     if (is_forced ||
         (machine->index == faults->index && (faults->victims & 1u << server->number) != 0)) {
         faults->has_struck = true;
-        /* The process dies at the end of this turn, which may resume the entry before that. */
-        for (;;) {
+        /* The process dies at the end of this turn, which may resume the entry before that. Once
+         * the process is dead, the entry must finish, or its state would leak. */
+        while (!server->muted) {
             fiber_pause(machine->fiber);
         }
     }
