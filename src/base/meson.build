@@ -27,6 +27,7 @@ base_sources = files(
     'log_terms.c',
     'memory.c',
     'metrics_text.c',
+    'milestones.c',
     'number.c',
     'pause.c',
     'portable_math.c',

@@ -83,6 +83,7 @@ struct storage_recovery {
 
     /* recovery_segment.c, recovery_log.c */
     struct log_walk log;
+    struct milestones milestones;
     const struct segment_reader *reader;
     uint64_t number; /* number of the segment that is being read */
     struct file_name segment_file;

@@ -184,8 +184,12 @@ static const struct segment_reader reader = {
 
 static void segment_ended(struct storage_recovery *recovery)
 {
+    const uint64_t first = recovery->dir.vote.first_segment;
+    const uint64_t last = data_dir_last_segment(&recovery->dir);
+    milestones_note(&recovery->milestones, io_now_us(recovery->storage->io),
+                    recovery->number + 1 - first, last + 1 - first);
     count_torn(recovery);
-    if (recovery->number == data_dir_last_segment(&recovery->dir)) {
+    if (recovery->number == last) {
         log_ended(recovery);
     } else {
         recovery_open_segment(recovery, recovery->number + 1, &reader);
@@ -236,5 +240,7 @@ void recovery_log_start(struct storage_recovery *recovery)
                              recovery->storage->path, segment_name(missing).text);
         return;
     }
+    recovery->milestones =
+        (struct milestones){.trace = recovery->storage->trace, .task = "verifying the log"};
     recovery_open_segment(recovery, recovery->dir.vote.first_segment, &reader);
 }

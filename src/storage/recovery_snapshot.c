@@ -109,6 +109,8 @@ static void verify_next(struct storage_recovery *recovery)
                        storage_path(storage, snapshot_name(index).text),
                        storage->identity.cluster_id, on_walk_ready);
     recovery->walk.index = index;
+    recovery->walk.milestones =
+        (struct milestones){.trace = storage->trace, .task = "verifying the snapshot"};
     verify(recovery);
 }
 

@@ -94,6 +94,7 @@ struct storage_snapshot_read {
      */
     void (*on_done)(struct storage_snapshot_read *read, int err, struct slice raw,
                     const char *sentence);
+    const char *task;                  /* for progress reports in the log; NULL: none */
     struct storage_snapshot_meta meta; /* set by the first `on_done`; the membership is valid until
                                           the last one has returned */
     void *backend;                     /* belongs to storage */

@@ -120,6 +120,7 @@ void storage_snapshot_read_next(struct storage *storage, struct storage_snapshot
         snapshot_walk_init(&reader->walk, storage->io, storage_path(storage, reader->name.text),
                            storage->identity.cluster_id, on_walk_ready);
         reader->walk.decompresses = true;
+        reader->walk.milestones = (struct milestones){.trace = storage->trace, .task = owner->task};
     }
     CHECK(!reader->work.busy);
     reader->work.busy = true;

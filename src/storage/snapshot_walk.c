@@ -207,6 +207,7 @@ static void step_over_chunk(struct snapshot_walk *walk)
     walk->offset += SNAPSHOT_CHUNK_HEADER_SIZE + (uint64_t)walk->chunk.stored_size;
     walk->sequence++;
     walk->raw_size += walk->chunk.raw_size;
+    milestones_note(&walk->milestones, io_now_us(walk->io), walk->offset, walk->size);
 }
 
 static enum snapshot_step take_membership(struct snapshot_walk *walk)

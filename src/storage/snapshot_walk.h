@@ -11,6 +11,7 @@
 #ifndef STORAGE_SNAPSHOT_WALK_H
 #define STORAGE_SNAPSHOT_WALK_H
 
+#include "base/milestones.h"
 #include "io/io.h"
 #include "storage/read_retry.h"
 #include "storage/snapshot_format.h"
@@ -52,6 +53,7 @@ struct snapshot_walk {
     struct slice stored; /* the chunk's compressed bytes, valid until the next step */
     bool decompresses;   /* set by the caller, to get the decompressed chunk in `raw` */
     struct buf raw;
+    struct milestones milestones; /* set by the caller, to report progress */
 };
 
 /* Takes ownership of `path`. The first step opens the file. */

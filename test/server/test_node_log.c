@@ -1,4 +1,5 @@
 /* The log of a server: no line is repeated again and again, and each warning says what to do. */
+#include "base/milestones.h"
 #include "front/front.h"
 #include "io/sim.h"
 #include "node/node.h"
@@ -39,6 +40,36 @@ static void repeat(struct log *log, uint64_t *now_us, unsigned seconds, const ch
         log_take(log, *now_us, TRACE_WARN, line);
         log_step(log, *now_us);
     }
+}
+
+static void take_line(void *context, enum trace_level level, const char *line)
+{
+    log_take(context, SECOND_US, level, line);
+}
+
+static struct paper run_task(const char *task, uint64_t duration_us)
+{
+    struct paper paper = {0};
+    struct log log;
+    log_init(&log, write_on_paper, &paper);
+    const struct trace trace = {.sink = take_line, .context = &log, .level = TRACE_INFO};
+    struct milestones milestones = {.trace = &trace, .task = task};
+    for (uint64_t done = 0; done <= 1000; done++) {
+        milestones_note(&milestones, duration_us * done / 1000, done, 1000);
+    }
+    log_flush(&log, SECOND_US);
+    log_done(&log);
+    return paper;
+}
+
+static void only_a_long_task_reports_progress_and_no_report_is_held_back(void **state)
+{
+    (void)state;
+    const struct paper paper = run_task("loading", 20 * SECOND_US);
+    assert_int_equal(paper.lines, 3);
+    assert_string_equal(paper.last, "loading: 75% done");
+    assert_int_equal(run_task("loading", SECOND_US / 2).lines, 0);
+    assert_int_equal(run_task(NULL, 20 * SECOND_US).lines, 0);
 }
 
 static void a_repeated_line_is_written_rarely_and_with_a_count(void **state)
@@ -331,6 +362,7 @@ static void a_link_that_works_one_way_floods_no_log(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_long_task_reports_progress_and_no_report_is_held_back),
         cmocka_unit_test(a_repeated_line_is_written_rarely_and_with_a_count),
         cmocka_unit_test(a_new_line_is_written_at_once),
         cmocka_unit_test(without_a_quorum_the_log_says_what_to_do),

@@ -45,6 +45,8 @@ void replay_start(struct kvapp_node *node)
     replay->is_done = MUTATION(serve_before_replay);
     replay->goal_index = UINT64_MAX;
     replay->started_ms = shared_now_ms(&node->shared);
+    replay->started_index = node->core.commit_index;
+    replay->milestones = (struct milestones){.trace = &node->trace, .task = "replaying the log"};
     if (!replay_mark_is_valid(mark, node->cluster_id, node->incarnation)) {
         return;
     }
@@ -99,6 +101,10 @@ void replay_step(struct kvapp_node *node)
     /* Without a mark, a new member that restarts while it catches up still needs a leader. */
     if (node->replay.is_done) {
         update_mark(node, applied_index);
+    } else {
+        const uint64_t first = node->replay.started_index;
+        milestones_note(&node->replay.milestones, io_now_us(node->io), applied_index - first,
+                        node->apply.recovered_index - first);
     }
 }
 

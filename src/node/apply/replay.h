@@ -14,6 +14,8 @@
 #ifndef NODE_APPLY_REPLAY_H
 #define NODE_APPLY_REPLAY_H
 
+#include "base/milestones.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -40,6 +42,8 @@ struct replay {
     uint64_t marked_index; /* The local log is replayed up to here without a leader. */
     uint64_t goal_index;   /* the highest entry that was ever applied here; UINT64_MAX: unknown */
     uint64_t started_ms;
+    uint64_t started_index; /* of the snapshot */
+    struct milestones milestones;
     /* The term of the first leader that this process heard from, and its commit index at that time.
      * 0: none yet */
     uint64_t first_term;

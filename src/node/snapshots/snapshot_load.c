@@ -65,7 +65,8 @@ void snapshot_load_begin(struct kvapp_node *node, void (*on_loaded)(struct kvapp
     struct snapshot_load *load = &node->load;
     CHECK(load->kv == NULL);
     load->kv = kv_load_begin(&kv_options_default);
-    load->read = (struct storage_snapshot_read){.on_done = on_chunk};
+    load->read =
+        (struct storage_snapshot_read){.on_done = on_chunk, .task = "loading the snapshot"};
     load->on_loaded = on_loaded;
     load->began_us = io_now_us(node->io);
     storage_snapshot_read_next(node->core.storage, &load->read);
