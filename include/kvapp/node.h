@@ -160,7 +160,7 @@ struct kvapp_node_options {
      * as large as the data in memory. */
     uint64_t snapshot_entries;
     uint64_t snapshot_bytes;
-    uint64_t snapshot_rate; /* the rate limit for sending snapshots, in bytes per second */
+    uint64_t snapshot_rate; /* for sending snapshots, in bytes per second [UINT64_MAX: auto] */
     /* The leader transfers its leadership to a voter with a higher priority [1]. */
     uint32_t priority;
     /* The default read mode, for clients that do not choose one (see reads.h): leader, linearizable

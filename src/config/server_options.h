@@ -331,8 +331,10 @@ SERVER_OPTION(ARCHIVE_RETENTION, "archive-retention", OPTION_BYTES, "BYTES", GRO
             "the archive needs a new base backup.")
 
 SERVER_OPTION(SNAPSHOT_RATE, "snapshot-rate", OPTION_BYTES, "BYTES", GROUP_STORAGE,
-    FIELD(snapshot_rate), RANGE(64 * 1024, 64 * GIB), .initial = "64M", .at_run_time = true,
-    .help = "The rate limit for sending a snapshot to another member, in bytes per second.")
+    FIELD(snapshot_rate), RANGE(64 * 1024, 64 * GIB), .off = "auto", .initial = "auto",
+    .at_run_time = true,
+    .help = "The rate limit for sending a snapshot to another member, in bytes per second. auto "
+            "sends as fast as the network and the disks allow, and slows down for clients.")
 
 SERVER_OPTION(PRIORITY, "priority", OPTION_U64, "N", GROUP_CLUSTER,
     FIELD(priority), RANGE(0, 100), .initial = "1", .at_run_time = true,

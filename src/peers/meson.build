@@ -20,6 +20,7 @@ peers_lib = static_library(
     'replace_lost.c',
     'replies_ahead.c',
     'reports.c',
+    'snapshot_pace.c',
     'snapshot_receive.c',
     'snapshot_send.c',
     'tls.c',

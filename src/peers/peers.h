@@ -14,6 +14,7 @@
 #include "peers/large_responses.h"
 #include "peers/messages.h"
 #include "peers/reports.h"
+#include "peers/snapshot_pace.h"
 #include "protocol/native/frame_reader.h"
 #include "protocol/peer/admission.h"
 #include "protocol/peer/peer.h"
@@ -168,12 +169,14 @@ struct snapshot_send {
     uint64_t term;  /* in which this server leads */
     uint64_t index; /* the index that Raft asked for; the snapshot may be newer */
     struct storage_snapshot_file file;
-    bool is_reading;       /* or opening the file */
-    uint64_t start_offset; /* where this transfer began, */
-    uint64_t start_us;     /* and when */
-    uint64_t offset;       /* of the next block */
-    uint64_t offset_max;   /* the highest offset that any transfer of this file has reached, */
-    uint64_t progress_us;  /* and when it did */
+    bool is_reading;        /* or opening the file */
+    uint64_t offset;        /* of the next block */
+    uint64_t offset_max;    /* the highest offset that any transfer of this file has reached, */
+    uint64_t progress_us;   /* and when it did */
+    uint64_t asked_us;      /* when it began to connect, or sent the offer */
+    uint64_t round_trip_us; /* an upper bound, from these two exchanges */
+    uint64_t activity;      /* for the pace */
+    struct snapshot_pace pace;
     struct io_timer rate_timer;
     bool is_delivered;  /* The member has the file, or does not want it. */
     bool was_refused;   /* The member refused the last offer, so repetitions are not logged. */
@@ -204,8 +207,9 @@ void snapshot_send_renew(struct snapshot_send *transfer);
 /* The member has left the cluster. */
 void snapshot_send_leave(struct snapshot_send *transfer);
 
-/* Ends transfers that are outdated, and reports results to Raft. */
-void snapshot_sends_step(struct kvapp_node *node);
+/* Ends transfers that are outdated, and reports results to Raft. `client_bytes` is the total that
+ * this server has received from clients. */
+void snapshot_sends_step(struct kvapp_node *node, uint64_t client_bytes);
 void snapshot_sends_stop(struct peers *peers);
 
 /* ---- inbound.c: a connection on which a peer sends ---- */

@@ -4,7 +4,7 @@
  * are never queued after them.
  *
  *     RAFT_SNAPSHOT_REQUEST ──► open the file ──► connect ──► offer ──► wanted from an offset on
- *         ──► one block after the other, no faster than snapshot_rate ──► installed
+ *         ──► one block after the other (snapshot_pace.h) ──► installed
  *         ──► RAFT_SNAPSHOT_ENDED
  *
  * The file stays open until the follower has acknowledged the snapshot's last entry, even if newer
@@ -22,7 +22,6 @@
 enum {
     OFFER_TIMEOUT_US = 4 * 1000 * 1000,
     PROGRESS_TIMEOUT_US = 30 * 1000 * 1000,
-    BLOCK_SIZE_MIN = 512,
     RETRY_US = 1000 * 1000, /* Raft learns of a failure after this delay, and then tries again. */
     /* How long a file stays open without progress. The member's machine may restart meanwhile. */
     KEEP_FILE_US = 10 * 60 * 1000 * 1000,
@@ -75,43 +74,41 @@ static void end(struct snapshot_send *transfer, bool ok, const char *reason)
     outbound_close(&transfer->outbound, NULL);
 }
 
-/* As many bytes as the rate allows in an eighth of a second, within limits. */
-static size_t block_size(const struct kvapp_node *node)
-{
-    uint64_t size = node->options.snapshot_rate / 8;
-    size = size > BLOCK_SIZE_MIN ? size : BLOCK_SIZE_MIN;
-    return size < SNAPSHOT_PIECE_SIZE ? (size_t)size : SNAPSHOT_PIECE_SIZE;
-}
-
+/* Reads the next block now, or when the pace allows it. */
 static void read_block(struct snapshot_send *transfer)
 {
     struct kvapp_node *node = transfer->outbound.node;
-    uint64_t left = transfer->file.offer.size - transfer->offset;
-    if (left == 0) {
-        return; /* The follower replies when it has installed the snapshot. */
+    if (transfer->outbound.state != OUTBOUND_UP) {
+        return;
     }
-    size_t size = block_size(node);
-    transfer->is_reading = true;
-    storage_snapshot_file_read(node->core.storage, &transfer->file, transfer->offset,
-                               left < size ? (size_t)left : size);
+    const struct snapshot_pace_input input = {
+        .now_us = io_now_us(node->io),
+        .rate = node->options.snapshot_rate,
+        .offset = transfer->offset,
+        .queued = io_stream_memory(node->io, transfer->outbound.stream),
+        .activity = transfer->activity,
+    };
+    const size_t size = snapshot_pace_next(&transfer->pace, &input);
+    const uint64_t left = transfer->file.offer.size - transfer->offset;
+    if (size == 0) {
+        io_timer_set(node->io, &transfer->rate_timer, transfer->pace.resume_us);
+    } else if (left > 0) { /* Otherwise the follower replies when it has installed the snapshot. */
+        io_timer_cancel(node->io, &transfer->rate_timer);
+        transfer->is_reading = true;
+        storage_snapshot_file_read(node->core.storage, &transfer->file, transfer->offset,
+                                   least(left, size));
+    }
 }
 
-/* Reads the next block now, or when the rate allows it. */
 static void send_next(struct snapshot_send *transfer)
 {
     struct kvapp_node *node = transfer->outbound.node;
-    uint64_t sent = transfer->offset - transfer->start_offset;
-    uint64_t next_us = transfer->start_us + sent * 1000 * 1000 / node->options.snapshot_rate;
     if (transfer->offset > transfer->offset_max) {
         transfer->offset_max = transfer->offset;
         transfer->progress_us = io_now_us(node->io);
     }
     outbound_set_timeout(&transfer->outbound, PROGRESS_TIMEOUT_US);
-    if (next_us <= io_now_us(node->io)) {
-        read_block(transfer);
-    } else {
-        io_timer_set(node->io, &transfer->rate_timer, next_us);
-    }
+    read_block(transfer);
 }
 
 static void on_rate_timer(struct io_timer *timer)
@@ -127,6 +124,7 @@ static void connect_to_member(struct snapshot_send *transfer)
           transfer->outbound.id, is_to_witness(transfer) ? "is a witness" : "is too far behind",
           offer->index, offer->size);
     transfer->state = SNAPSHOT_SEND_CONNECTING;
+    transfer->asked_us = io_now_us(transfer->outbound.node->io);
     outbound_connect(&transfer->outbound);
 }
 
@@ -215,10 +213,22 @@ void snapshot_send_up(struct outbound *outbound)
         .time_ms = cluster_clock_now_ms(outbound->node),
     };
     transfer->state = SNAPSHOT_SEND_OFFERED;
+    const uint64_t now_us = io_now_us(outbound->node->io);
+    transfer->round_trip_us = (now_us - transfer->asked_us) / 2; /* TCP's handshake, and ours */
+    transfer->asked_us = now_us;
     snapshot_offer_encode(&offer, send_buffer_begin(&outbound->out));
     send_buffer_end(&outbound->out);
     send_buffer_flush(&outbound->out);
     outbound_set_timeout(outbound, OFFER_TIMEOUT_US);
+}
+
+/* Call it when the offer is answered. A busy member inflates both samples, so the estimate is
+ * capped to keep the link's queue shorter than an election timeout. */
+static uint64_t estimate_round_trip_us(const struct snapshot_send *transfer)
+{
+    const struct kvapp_node *node = transfer->outbound.node;
+    return least(least(transfer->round_trip_us, io_now_us(node->io) - transfer->asked_us),
+                 (uint64_t)node->config.timing.election_min_ms * 1000 / 3);
 }
 
 static void begin_stream(struct snapshot_send *transfer, uint64_t offset)
@@ -230,9 +240,8 @@ static void begin_stream(struct snapshot_send *transfer, uint64_t offset)
               transfer->outbound.id, offset);
     }
     transfer->state = SNAPSHOT_SEND_STREAMING;
-    transfer->start_offset = offset;
     transfer->offset = offset;
-    transfer->start_us = io_now_us(transfer->outbound.node->io);
+    snapshot_pace_init(&transfer->pace, estimate_round_trip_us(transfer));
     send_next(transfer);
 }
 
@@ -322,7 +331,7 @@ static bool leads(const struct snapshot_send *transfer)
     return node->core.role == RAFT_LEADER && raft_term(node->core.raft) == transfer->term;
 }
 
-void snapshot_sends_step(struct kvapp_node *node)
+void snapshot_sends_step(struct kvapp_node *node, uint64_t client_bytes)
 {
     for (size_t i = 0; i < node->peers->outbound_count; i++) {
         struct snapshot_send *transfer = &node->peers->snapshot_sends[i];
@@ -335,6 +344,9 @@ void snapshot_sends_step(struct kvapp_node *node)
             end(transfer, false, "its state may have diverged");
         } else if (active && leaves_gap(transfer)) {
             end(transfer, false, "the log after it was compacted");
+        } else if (active) {
+            /* The log also shows writes that followers have forwarded. */
+            transfer->activity = client_bytes + raft_last_index(node->core.raft);
         }
         if (snapshot_send_index(transfer) != 0 && !active &&
             (!leads(transfer) || is_file_outdated(transfer))) {

@@ -33,6 +33,11 @@ struct part {
     void (*stop)(struct kvapp_node *node);
 };
 
+static void send_snapshots(struct kvapp_node *node)
+{
+    snapshot_sends_step(node, node->front->clients->counts.received_bytes);
+}
+
 static void tick(struct kvapp_node *node)
 {
     if (step_time(node)) {
@@ -89,7 +94,7 @@ static const struct part parts[] = {
     {.step = snapshot_receive_step},
     /* maintain */
     {.step = snapshot_compact},
-    {.step = snapshot_sends_step},
+    {.step = send_snapshots},
     {.step = compaction_step},
     {.step = discard_step},
     {.step = tick},
@@ -165,7 +170,7 @@ static const struct part witness_parts[] = {
     {.step = inbox_step},
     {.step = snapshot_receive_step},
     /* maintain */
-    {.step = snapshot_sends_step},
+    {.step = send_snapshots},
     {.step = compaction_step},
     {.step = tick},
     {.step = cluster_clock_step},

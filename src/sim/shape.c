@@ -32,7 +32,8 @@ static void draw_settings(struct cluster *cluster)
     uint64_t longest = simulation_chance(simulation, 30) ? 20 : 1000;
     cluster->snapshot_entries =
         snapshots ? simulation_draw_wide(simulation, 10, longest) : UINT32_MAX;
-    cluster->snapshot_rate = simulation_draw_wide(simulation, 300, 300 * 1000);
+    const uint64_t rate = simulation_draw_wide(simulation, 300, 300 * 1000);
+    cluster->snapshot_rate = rate > 150 * 1000 ? UINT64_MAX /* auto */ : rate;
     cluster->cache_size = simulation_draw_wide(simulation, 4096, 1024 * 1024);
     cluster->steady = simulation_chance(simulation, 60);
     if (simulation_chance(simulation, 20)) {

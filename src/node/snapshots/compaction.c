@@ -73,7 +73,7 @@ static bool may_keep(struct kvapp_node *node, uint64_t id, uint64_t index, uint6
         (void)snprintf(why, sizeof why, "the disk is nearly full; free some space or enlarge it");
     } else if (storage_log_size(storage, index + 1) > limit(node)) {
         (void)snprintf(why, sizeof why,
-                       "it exceeds %" PRIu64 " bytes; a higher --snapshot-rate may help",
+                       "it exceeds %" PRIu64 " bytes; a higher, fixed --snapshot-rate may help",
                        limit(node));
     } else {
         return true;
