@@ -16,6 +16,7 @@
 #include "node/node.h"
 
 #include "base/mutation.h"
+#include "raft/transfer.h"
 
 #include <inttypes.h>
 
@@ -137,16 +138,15 @@ int leadership_transfer_to_any(struct kvapp_node *node)
     if (witness_voter_count(node) == 0) {
         return step_transfer(node, 0);
     }
-    const struct raft *raft = node->core.raft;
     const struct raft_membership *membership = newest_members(node);
-    uint64_t best = 0;
+    uint64_t ids[MEMBERS_MAX] = {0};
+    size_t count = 0;
     for (size_t i = 0; i < membership->count; i++) {
-        const uint64_t id = membership->members[i].id;
-        if (could_lead(node, &membership->members[i]) &&
-            (best == 0 || raft_match_index(raft, id) > raft_match_index(raft, best))) {
-            best = id;
+        if (could_lead(node, &membership->members[i])) {
+            ids[count++] = membership->members[i].id;
         }
     }
+    const uint64_t best = transfer_best_among(node->core.raft, ids, count);
     return best == 0 ? KV_ERR_INVALID : step_transfer(node, best);
 }
 

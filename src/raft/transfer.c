@@ -13,10 +13,11 @@
  * The target may have crashed, and may lose: the election is an ordinary one. A leader that must
  * step down does so immediately, and first sends TimeoutNow to a voter that has its complete log.
  */
-#include "raft/internal.h"
+#include "raft/transfer.h"
 
 #include "base/assert.h"
 #include "kvapp/err.h"
+#include "raft/internal.h"
 
 #include <inttypes.h>
 
@@ -26,21 +27,38 @@ static bool can_lead(const struct raft *raft, const struct peer *peer)
 }
 
 /* A repairing server would not start an election, so it is never the target. */
+static bool is_better(const struct raft *raft, const struct peer *peer, const struct peer *best)
+{
+    if (!can_lead(raft, peer) || peer->progress.repairing) {
+        return false;
+    }
+    return best == NULL || peer->progress.match > best->progress.match ||
+           (peer->progress.match == best->progress.match &&
+            peer->progress.last_contact_ms > best->progress.last_contact_ms);
+}
+
 const struct peer *transfer_best_target(const struct raft *raft)
 {
     const struct peer *best = NULL;
     for (size_t i = 0; i < raft->peer_count; i++) {
-        const struct peer *peer = &raft->peers[i];
-        if (!can_lead(raft, peer) || peer->progress.repairing) {
-            continue;
-        }
-        if (best == NULL || peer->progress.match > best->progress.match ||
-            (peer->progress.match == best->progress.match &&
-             peer->progress.last_contact_ms > best->progress.last_contact_ms)) {
-            best = peer;
+        if (is_better(raft, &raft->peers[i], best)) {
+            best = &raft->peers[i];
         }
     }
     return best;
+}
+
+uint64_t transfer_best_among(const struct raft *raft, const uint64_t *ids, size_t count)
+{
+    const struct peer *best = NULL;
+    for (size_t i = 0; i < raft->peer_count; i++) {
+        for (size_t j = 0; j < count; j++) {
+            if (raft->peers[i].id == ids[j] && is_better(raft, &raft->peers[i], best)) {
+                best = &raft->peers[i];
+            }
+        }
+    }
+    return best == NULL ? 0 : best->id;
 }
 
 int transfer_check(const struct raft *raft, uint64_t to)
