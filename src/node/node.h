@@ -162,4 +162,10 @@ static inline uint64_t node_state_size(const struct kvapp_node *node)
 /* Stops the node with an error. `sentence` is the human-readable explanation. */
 void node_fail(struct kvapp_node *node, int err, const char *sentence);
 
+/* A data member that restarts as a witness keeps its mark, but has no state to dispute. */
+static inline bool dispute_is_open(const struct kvapp_node *node)
+{
+    return node->dispute.mark.opponent != 0 && !node->config.is_witness;
+}
+
 #endif

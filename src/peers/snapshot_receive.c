@@ -91,8 +91,9 @@ void snapshot_receive_offer(struct kvapp_node *node, const struct snapshot_offer
         send_status(inbound, SNAPSHOT_FAILED, 0, "this server is still finishing another snapshot");
         return;
     }
-    if (node->dispute.is_open) {
-        send_status(inbound, SNAPSHOT_FAILED, 0, "the member keeps its diverged state");
+    if (dispute_is_open(node)) {
+        send_status(inbound, SNAPSHOT_FAILED, 0,
+                    "this server refuses snapshots until the divergence is resolved");
         return;
     }
     discard_note_commit(&node->snapshot.discard, offer->index);
@@ -162,7 +163,7 @@ void snapshot_receive_step(struct kvapp_node *node)
                                transfer->offer.time_ms);
         node->snapshot.received_count++;
         end(transfer, SNAPSHOT_INSTALLED, "");
-    } else if (node->dispute.is_open) {
+    } else if (dispute_is_open(node)) {
         snapshot_receive_stop(node);
     }
 }

@@ -23,10 +23,17 @@ const char dispute_sentence[] = "the data of two servers has diverged, so the cl
 /* ---- the mark ---- */
 
 /* The seed keeps a mark from being used with another data directory. */
-static uint64_t checksum_of(const struct kvapp_node *node, const struct dispute_mark *mark)
+static uint64_t checksum_of(const struct dispute_mark *mark, uint64_t cluster_id,
+                            uint64_t incarnation)
 {
     return hash_bytes_seeded(mark, offsetof(struct dispute_mark, checksum),
-                             node->cluster_id ^ node->incarnation);
+                             cluster_id ^ incarnation);
+}
+
+bool dispute_mark_is_valid(const struct dispute_mark *mark, uint64_t cluster_id,
+                           uint64_t incarnation)
+{
+    return mark->checksum == checksum_of(mark, cluster_id, incarnation);
 }
 
 static void save_mark(struct kvapp_node *node)
@@ -35,7 +42,7 @@ static void save_mark(struct kvapp_node *node)
     if (node->shared.stopped_err == KV_ERR_DIVERGED) {
         mark.opponent = 0; /* The next process has no state to protect, and needs a snapshot. */
     }
-    mark.checksum = checksum_of(node, &mark);
+    mark.checksum = checksum_of(&mark, node->cluster_id, node->incarnation);
     node->quarantine.record->dispute = mark;
     io_mapping_save_soon(&node->quarantine.mapping);
 }
@@ -45,24 +52,24 @@ static void save_mark(struct kvapp_node *node)
 bool dispute_explain(const struct kvapp_node *node, char *text, size_t size)
 {
     const struct dispute_mark *mark = &node->dispute.mark;
-    if (!node->dispute.is_open) {
+    if (!dispute_is_open(node)) {
         return false;
     }
-    (void)snprintf(text, size,
-                   "nodes %" PRIu64 " and %" PRIu64 " have diverged by entry %" PRIu64
-                   ", and refuse clients until it is known which is right. Copy both data "
-                   "directories, restart both servers, and start any stopped member. If this "
-                   "persists, restore `kvapp rewind DIR --to-end` of each on a test server, and "
-                   "compare those with `kvapp migrate --verify`. Then stop the wrong server, and "
-                   "run `kvapp client member remove ID --force` (see RECOVERY.md)",
-                   node->config.id, mark->opponent, mark->index);
+    (void)snprintf(
+        text, size,
+        "nodes %" PRIu64 " and %" PRIu64 " have diverged by entry %" PRIu64
+        ", and refuse clients until it is known which is right. Copy both data "
+        "directories, restart both servers, and start any stopped member. If this "
+        "persists, back up both with `kvapp rewind DIR --to-end`, restore the backups "
+        "on test servers, and compare them with `kvapp migrate --verify`. Then stop the "
+        "wrong server, and run `kvapp client member remove ID --force` (see RECOVERY.md)",
+        node->config.id, mark->opponent, mark->index);
     return true;
 }
 
 static void halt(struct kvapp_node *node)
 {
     char text[HEALTH_SENTENCE_SIZE];
-    node->dispute.is_open = true;
     node->dispute.notice_ms = 0;
     node->digest.sent_ms = 0; /* A third server may end the dispute within a round trip. */
     node->shared.more_work = true;
@@ -74,10 +81,10 @@ static void halt(struct kvapp_node *node)
 void dispute_start(struct kvapp_node *node)
 {
     const struct dispute_mark *saved = &node->quarantine.record->dispute;
-    if (saved->checksum == checksum_of(node, saved)) {
+    if (dispute_mark_is_valid(saved, node->cluster_id, node->incarnation)) {
         node->dispute.mark = *saved;
     }
-    if (node->dispute.mark.opponent != 0 && !node->config.is_witness) {
+    if (dispute_is_open(node)) {
         halt(node);
     }
 }
@@ -85,10 +92,11 @@ void dispute_start(struct kvapp_node *node)
 static void begin(struct kvapp_node *node, uint64_t opponent, uint64_t index)
 {
     struct dispute_mark *mark = &node->dispute.mark;
+    const bool was_open = dispute_is_open(node);
     mark->opponent = opponent;
     mark->index = larger(mark->index, index);
     save_mark(node);
-    if (!node->dispute.is_open) {
+    if (!was_open) {
         halt(node);
     }
 }
@@ -101,9 +109,9 @@ static void end(struct kvapp_node *node, uint64_t id, const char *reason)
 }
 
 /* An earlier match proves nothing: both servers may still be replaying their logs. */
-static bool is_ended_by_match(const struct dispute *dispute, uint64_t index)
+static bool is_ended_by_match(const struct kvapp_node *node, uint64_t index)
 {
-    return dispute->is_open && index >= dispute->mark.index;
+    return dispute_is_open(node) && index >= node->dispute.mark.index;
 }
 
 static void notify(struct kvapp_node *node, uint64_t id, enum dispute_notice_kind kind,
@@ -143,10 +151,10 @@ bool dispute_note_mismatch(struct kvapp_node *node, uint64_t leader, uint64_t in
 {
     /* A leader that is already in a dispute may owe its quorum to its opponent. */
     const bool keeps_quorum = node->dispute.asked_by == leader || may_have_witness(node, leader);
-    if (node->dispute.is_open || (is_data_voter(node, node->config.id) && keeps_quorum)) {
+    if (dispute_is_open(node) || (is_data_voter(node, node->config.id) && keeps_quorum)) {
         begin(node, leader, index);
     }
-    return node->dispute.is_open;
+    return dispute_is_open(node);
 }
 
 void dispute_note_match(struct kvapp_node *node, uint64_t leader, uint64_t index)
@@ -155,7 +163,7 @@ void dispute_note_match(struct kvapp_node *node, uint64_t leader, uint64_t index
         node->dispute.asked_by = 0;
         notify(node, leader, DISPUTE_AGREES, index);
     }
-    if (is_ended_by_match(&node->dispute, index)) {
+    if (is_ended_by_match(node, index)) {
         end(node, leader, "has the same state");
     }
 }
@@ -198,7 +206,7 @@ bool dispute_allows_sending(const struct kvapp_node *node, uint64_t to, uint64_t
     if (node->config.is_witness) {
         return !is_distrusted(dispute, index);
     }
-    if (!dispute->is_open || member_is_witness(node, to)) {
+    if (!dispute_is_open(node) || member_is_witness(node, to)) {
         return true;
     }
     const struct raft_member *opponent = node_member(&node->core, dispute->mark.opponent);
@@ -209,7 +217,7 @@ bool dispute_allows_sending(const struct kvapp_node *node, uint64_t to, uint64_t
 
 void dispute_announce(struct kvapp_node *node, uint64_t to)
 {
-    if (node->dispute.is_open) {
+    if (dispute_is_open(node)) {
         notify(node, to, DISPUTE_OPEN, node->dispute.mark.index);
     }
 }
@@ -233,12 +241,12 @@ static void take_notice(struct kvapp_node *node, uint64_t from, struct dispute_n
         begin(node, from, notice.index);
     } else if (notice.kind == DISPUTE_OPEN) {
         dispute->asked_by = from;
-    } else if (notice.kind == DISPUTE_AGREES && is_ended_by_match(dispute, notice.index)) {
+    } else if (notice.kind == DISPUTE_AGREES && is_ended_by_match(node, notice.index)) {
         if (from != dispute->mark.opponent) {
             notify(node, dispute->mark.opponent, DISPUTE_OUTVOTED, notice.index);
         }
         end(node, from, "has the same state");
-    } else if (notice.kind == DISPUTE_OUTVOTED && dispute->is_open) {
+    } else if (notice.kind == DISPUTE_OUTVOTED && dispute_is_open(node)) {
         give_way(node, from);
     }
 }
@@ -268,9 +276,9 @@ static void send_notices(struct kvapp_node *node)
     for (size_t i = 0; i < members->count; i++) {
         const uint64_t id = members->members[i].id;
         const bool is_witness = member_is_witness(node, id);
-        if (dispute->is_open && is_witness) {
+        if (dispute_is_open(node) && is_witness) {
             dispute_announce(node, id);
-        } else if (dispute->is_open && id == node->core.leader) {
+        } else if (dispute_is_open(node) && id == node->core.leader) {
             notify(node, id, DISPUTE_DIFFERS, dispute->mark.index);
         } else if (is_witness) {
             notify(node, id, DISPUTE_SETTLED, dispute->mark.distrusted_index);
@@ -281,14 +289,14 @@ static void send_notices(struct kvapp_node *node)
 void dispute_step(struct kvapp_node *node)
 {
     struct dispute *dispute = &node->dispute;
-    if (!dispute->is_open && dispute->mark.distrusted_index == 0) {
+    if (!dispute_is_open(node) && dispute->mark.distrusted_index == 0) {
         return;
     }
     if (node->config.is_witness) {
         replace_snapshots(node);
         return;
     }
-    if (dispute->is_open && node_member(&node->core, dispute->mark.opponent) == NULL &&
+    if (dispute_is_open(node) && node_member(&node->core, dispute->mark.opponent) == NULL &&
         node->core.commit_index >=
             larger(dispute->mark.index, raft_membership(node->core.raft)->index)) {
         end(node, dispute->mark.opponent, "was removed");

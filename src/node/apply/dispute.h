@@ -27,9 +27,12 @@ struct dispute_mark {
     uint64_t checksum;
 };
 
+/* Whether the mark was written by the server with this cluster id and incarnation. */
+bool dispute_mark_is_valid(const struct dispute_mark *mark, uint64_t cluster_id,
+                           uint64_t incarnation);
+
 struct dispute {
     struct dispute_mark mark;
-    bool is_open;       /* `mark` has an opponent, and this server is a data member */
     uint64_t asked_by;  /* a leader that wants to know whether this server agrees; 0: none */
     uint64_t notice_ms; /* when to repeat the notices */
 };

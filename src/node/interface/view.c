@@ -55,7 +55,7 @@ uint64_t view_leader(const struct kvapp_node *node)
 
 const char *view_outage(const struct kvapp_node *node)
 {
-    return node->dispute.is_open ? dispute_sentence : NULL;
+    return dispute_is_open(node) ? dispute_sentence : NULL;
 }
 
 uint32_t view_level(const struct kvapp_node *node)

@@ -65,7 +65,7 @@ static bool is_search(const struct command *command)
  * operators could not log in otherwise. */
 static bool rejects(struct kvapp_node *node, const struct request *request, struct slice command)
 {
-    if (node->dispute.is_open && !request->caller->is_maintenance) {
+    if (dispute_is_open(node) && !request->caller->is_maintenance) {
         request_fail(request, KV_ERR_BUSY, dispute_sentence);
         return true;
     }

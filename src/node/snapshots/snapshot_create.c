@@ -66,7 +66,7 @@ static bool is_due(const struct kvapp_node *node)
     uint64_t applied = node_progress(node);
     uint64_t newest = storage_snapshot_newest(node->core.storage);
     if (io_now_us(node->io) < node->snapshot.retry_us || kv_is_in_series(node->machine.kv) ||
-        !quarantine_allows_snapshot(node) || node->dispute.is_open) {
+        !quarantine_allows_snapshot(node) || dispute_is_open(node)) {
         return false;
     }
     if (storage_snapshot_is_missing(node->core.storage)) {

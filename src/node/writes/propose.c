@@ -483,7 +483,7 @@ void propose_batch(struct kvapp_node *node)
     }
     if (!view_is_leader(node)) {
         reject_writes(node, KV_ERR_NOT_LEADER, NULL);
-    } else if (node->dispute.is_open) {
+    } else if (dispute_is_open(node)) {
         reject_writes(node, KV_ERR_BUSY, dispute_sentence);
     } else if (quarantine_is_held(&node->quarantine)) {
         reject_writes(node, KV_ERR_BUSY,

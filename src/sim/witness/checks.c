@@ -56,7 +56,7 @@ void witness_check_turn(struct simulation *simulation, struct server *server)
     const struct kvapp_node *node = server->node;
     struct reference_log *log = simulation->reference_log;
     count_branches(simulation, server);
-    if (node->dispute.is_open) {
+    if (dispute_is_open(node)) {
         simulation_fail(simulation, "witness", "%s disputes a correct state", server->name);
     } else if (!server->is_witness) {
         log->committed[node->snapshot.index].has_snapshot = true;
