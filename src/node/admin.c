@@ -20,8 +20,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-STATIC_CHECK((int)HEALTH_FINDINGS_MAX <= (int)ADMIN_FINDINGS_MAX, "a reply holds all findings");
-
 /* ---- replies ---- */
 
 static void fill_members(const struct kvapp_node *node, struct admin_response *response)
@@ -113,8 +111,9 @@ static void answer_health(struct kvapp_node *node, struct admin_wait *wait)
     response.index = response.text.size > 0 ? health.backup.age_ms : 0;
     response.health.serves_reads = health.serves_reads;
     response.health.serves_writes = health.serves_writes;
-    response.health.finding_count = health.count;
-    for (size_t i = 0; i < health.count; i++) {
+    /* Released clients accept no more. Warnings about indexes and protections are cut first. */
+    response.health.finding_count = least(health.count, ADMIN_FINDINGS_MAX);
+    for (size_t i = 0; i < response.health.finding_count; i++) {
         const struct health_finding *finding = &health.findings[i];
         response.health.findings[i] = (struct admin_finding){
             .member = finding->member,
@@ -277,7 +276,7 @@ static void transfer(struct kvapp_node *node, struct admin_wait *wait)
     } else if (err == KV_ERR_BUSY) {
         answer(node, wait, err, "a leadership transfer is already in progress", NULL);
     } else if (target == 0 && witness_voter_count(node) > 0) {
-        answer(node, wait, err, "no other data member is reachable", NULL);
+        answer(node, wait, err, "no other data member is ready to lead", NULL);
     } else {
         if (target != 0) {
             (void)snprintf(sentence, sizeof sentence, "node %" PRIu64 " is not a voter", target);

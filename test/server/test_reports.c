@@ -232,6 +232,39 @@ static void a_data_member_that_applies_late_reports_a_slow_failover(void **state
     cluster_done(&cluster);
 }
 
+static void leadership_is_not_transferred_to_a_repairing_data_member(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    (void)start_with_witness(&cluster);
+    struct kvapp_node *leader = cluster.nodes[leader_of(&cluster)];
+    struct raft_message response = {
+        .type = RAFT_APPEND_RESPONSE,
+        .from = leader->config.id == 1 ? 2 : 1,
+        .to = leader->config.id,
+        .term = kvapp_node_term(leader),
+        .append_response = {.success = true, .lost = true},
+    };
+    assert_int_equal(step_message(leader, &response, slice_of(NULL, 0)), 0);
+    assert_int_equal(leadership_transfer_to_any(leader), KV_ERR_INVALID);
+    response.append_response.lost = false;
+    assert_int_equal(step_message(leader, &response, slice_of(NULL, 0)), 0);
+    assert_int_equal(leadership_transfer_to_any(leader), 0);
+    assert_int_equal(raft_transfer_target(leader->core.raft), response.from);
+    cluster_done(&cluster);
+}
+
+static void a_very_long_log_needs_a_copy_however_large_the_snapshot_is(void **state)
+{
+    const uint64_t gib = 1 << 30;
+    (void)state;
+    assert_int_equal(copies_request_for_log(7, 40 * gib, 1000 * gib).index, 0);
+    const struct copy_request regular = copies_request_for_log(7, 40 * gib, 40 * gib);
+    assert_true(regular.index == 8 && !regular.is_urgent);
+    const struct copy_request capped = copies_request_for_log(7, 50 * gib, 1000 * gib);
+    assert_true(capped.index == 8 && capped.is_urgent);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -243,6 +276,8 @@ int main(void)
         cmocka_unit_test(only_data_members_are_reported_as_open),
         cmocka_unit_test(a_damaged_snapshot_is_reported_until_it_is_replaced),
         cmocka_unit_test(a_data_member_that_applies_late_reports_a_slow_failover),
+        cmocka_unit_test(leadership_is_not_transferred_to_a_repairing_data_member),
+        cmocka_unit_test(a_very_long_log_needs_a_copy_however_large_the_snapshot_is),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

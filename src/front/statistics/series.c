@@ -98,25 +98,21 @@ void series_of_round_trips(struct front *front, const char *metric, struct buf *
 
 /* ---- witnesses ---- */
 
-static bool skip_prefix(struct slice *text, const char *prefix)
+/* Copies the lines of the witness's own metric, whose name begins with `prefix`. */
+static void relay(struct slice report, const char *prefix, const char *metric, const char *id,
+                  struct buf *out)
 {
-    if (!slice_has_prefix(*text, slice_of_string(prefix))) {
-        return false;
-    }
-    *text = slice_of(text->data + strlen(prefix), text->size - strlen(prefix));
-    return true;
-}
-
-static void relay_line(struct slice line, const char *metric, const char *id, struct buf *out)
-{
-    if (!(skip_prefix(&line, "kvapp_") || skip_prefix(&line, "process_")) ||
-        !skip_prefix(&line, metric + strlen("kvapp_witness_"))) {
-        return;
-    }
-    const bool has_labels = skip_prefix(&line, "{");
-    if (has_labels || skip_prefix(&line, " ")) {
-        buf_print(out, "%s{member=\"%s\"%s%.*s\n", metric, id, has_labels ? "," : "} ",
-                  SLICE_ARGS(line));
+    char name[96];
+    (void)snprintf(name, sizeof name, "\n%s%s", prefix, metric + strlen("kvapp_witness_"));
+    const char *at = (const char *)report.data;
+    const char *end = at + report.size;
+    while ((at = memmem(at, (size_t)(end - at), name, strlen(name))) != NULL) {
+        at += strlen(name);
+        const char *newline = memchr(at, '\n', (size_t)(end - at));
+        if (newline != NULL && (*at == '{' || *at == ' ')) {
+            buf_print(out, "%s{member=\"%s\"%s", metric, id, *at == '{' ? "," : "} ");
+            buf_append(out, at + 1, (size_t)(newline - at));
+        }
     }
 }
 
@@ -124,11 +120,9 @@ void series_of_witnesses(struct front *front, const char *metric, struct buf *ou
 {
     for (struct other_member other = {0}; next_other(front, &other);) {
         const struct slice report = reports_of(front->witness_metrics, other.view.id);
-        for (size_t begin = 0, end = 0; end < report.size; end++) {
-            if (report.data[end] == '\n') {
-                relay_line(slice_of(report.data + begin, end - begin), metric, other.id, out);
-                begin = end + 1;
-            }
+        if (report.size > 0) {
+            relay(report, "kvapp_", metric, other.id, out);
+            relay(report, "process_", metric, other.id, out);
         }
     }
 }

@@ -60,11 +60,11 @@ static bool is_due(struct alarm *alarm, uint64_t now_ms)
 static void warn_leaderless(struct kvapp_node *node, uint64_t seconds)
 {
     char absent[600] = "";
-    struct buf sentence = {0};
-    if (witness_problems_explain(node, HEALTH_WITNESS_LEADS, &sentence) != 0) {
-        TRACE(&node->trace, TRACE_WARN, "no data member has led for %" PRIu64 " s: %.*s", seconds,
-              SLICE_ARGS(buf_slice(&sentence)));
-        buf_done(&sentence);
+    const uint64_t witness = view_of(node).leading_witness;
+    if (witness != 0) {
+        TRACE(&node->trace, TRACE_WARN,
+              "no data member has led for %" PRIu64 " s: node %" PRIu64 ", %s", seconds, witness,
+              witness_leads_text);
     } else if (health_list_absent(node, absent, sizeof absent) > 0) {
         TRACE(&node->trace, TRACE_WARN,
               "no leader for %" PRIu64

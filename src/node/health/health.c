@@ -26,14 +26,8 @@ enum {
     FRESH_HEARTBEATS = 60,
 };
 
-/* Each other member has at most one finding. The six problems that are not counted here are
- * member_away and member_behind, and those of indexes and protections, which only get the room that
- * is left. Eight more never add to a leader's findings, which are the most: starting, stopping, the
- * four that begin with witness_, and one each of the two for memory and for a migration. */
-STATIC_CHECK(HEALTH_PROBLEM_COUNT - 6 - 8 + MEMBERS_MAX <= HEALTH_FINDINGS_MAX, "all findings fit");
-
-__attribute__((format(printf, 4, 5))) static void
-add(struct health *health, enum health_problem problem, uint64_t member, const char *format, ...)
+void health_add(struct health *health, enum health_problem problem, uint64_t member,
+                const char *format, ...)
 {
     struct health_finding *finding = &health->findings[health->count];
     CHECK(health->count < HEALTH_FINDINGS_MAX);
@@ -102,24 +96,27 @@ static void check_member(const struct kvapp_node *node, const struct raft_member
     const uint64_t match = raft_match_index(node->core.raft, member->id);
     const char *error = tls_error(&node->tls, member->id);
     if (!health_takes_part(&node->shared, member->id) && error != NULL) {
-        add(health, HEALTH_MEMBER_AWAY, member->id,
-            "node %" PRIu64 " at %s is running but is not connected, because TLS with it fails: %s",
-            member->id, member->address, error);
+        health_add(health, HEALTH_MEMBER_AWAY, member->id,
+                   "node %" PRIu64
+                   " at %s is running but is not connected, because TLS with it fails: %s",
+                   member->id, member->address, error);
     } else if (!health_takes_part(&node->shared, member->id)) {
-        add(health, HEALTH_MEMBER_AWAY, member->id,
-            "node %" PRIu64 " at %s is not connected: start it, or replace it if its disk is lost",
-            member->id, member->address);
+        health_add(health, HEALTH_MEMBER_AWAY, member->id,
+                   "node %" PRIu64
+                   " at %s is not connected: start it, or replace it if its disk is lost",
+                   member->id, member->address);
     } else if (health_is_behind(node, match)) {
-        add(health, HEALTH_MEMBER_BEHIND, member->id,
+        health_add(
+            health, HEALTH_MEMBER_BEHIND, member->id,
             "node %" PRIu64 " at %s is %" PRIu64
             " entries behind: it is still catching up, or its disk, network or CPU is too slow",
             member->id, member->address, node->core.commit_index - match);
     } else if (error != NULL && strstr(error, "certificate") != NULL) {
         /* While a cluster changes over to TLS, a member may not speak it yet. That is no problem.
          */
-        add(health, HEALTH_CERTIFICATE, member->id,
-            "TLS with node %" PRIu64 " at %s fails, so its connection is not encrypted: %s",
-            member->id, member->address, error);
+        health_add(health, HEALTH_CERTIFICATE, member->id,
+                   "TLS with node %" PRIu64 " at %s fails, so its connection is not encrypted: %s",
+                   member->id, member->address, error);
     }
 }
 
@@ -144,7 +141,8 @@ static void check_protections(const struct kvapp_node *node, struct health *heal
     struct differences differences;
     differences_find(node, &differences);
     for (size_t i = 0; i < differences.count && health->count < HEALTH_FINDINGS_MAX; i++) {
-        add(health, HEALTH_PROTECTIONS, differences.at[i].member, "%s", differences.at[i].sentence);
+        health_add(health, HEALTH_PROTECTIONS, differences.at[i].member, "%s",
+                   differences.at[i].sentence);
     }
 }
 
@@ -157,7 +155,8 @@ void health_hide_protections(struct health *health, uint64_t own_id)
     while (health->count > 0 && health->findings[health->count - 1].problem == HEALTH_PROTECTIONS) {
         health->count--;
     }
-    add(health, HEALTH_PROTECTIONS, own_id,
+    health_add(
+        health, HEALTH_PROTECTIONS, own_id,
         "the members differ in their security options: to see how, run `kvapp client health` as a "
         "user with the permission +info");
 }
@@ -189,23 +188,26 @@ static void check_leader(const struct kvapp_node *node, struct health *health)
         return;
     }
     if (refusal(node) != NULL) {
-        add(health, HEALTH_NO_LEADER, node->config.id, "another server rejects this server: \"%s\"",
-            refusal(node));
+        health_add(health, HEALTH_NO_LEADER, node->config.id,
+                   "another server rejects this server: \"%s\"", refusal(node));
     } else if (node->core.leader != 0 && tls_error(&node->tls, node->core.leader) != NULL) {
-        add(health, HEALTH_NO_LEADER, node->config.id,
+        health_add(
+            health, HEALTH_NO_LEADER, node->config.id,
             "node %" PRIu64
             " is the leader, but is not connected to this server, because TLS with it fails: %s",
             node->core.leader, tls_error(&node->tls, node->core.leader));
     } else if (node->core.leader != 0) {
-        add(health, HEALTH_NO_LEADER, node->config.id,
-            "node %" PRIu64 " is the leader, but is not connected to this server: check the "
-            "network between them if this persists",
-            node->core.leader);
+        health_add(health, HEALTH_NO_LEADER, node->config.id,
+                   "node %" PRIu64 " is the leader, but is not connected to this server: check the "
+                   "network between them if this persists",
+                   node->core.leader);
     } else if (health_list_absent(node, absent, sizeof absent) == 0) {
-        add(health, HEALTH_NO_LEADER, node->config.id,
+        health_add(
+            health, HEALTH_NO_LEADER, node->config.id,
             "no leader is known, although all voters are connected: an election is in progress");
     } else {
-        add(health, HEALTH_NO_LEADER, node->config.id,
+        health_add(
+            health, HEALTH_NO_LEADER, node->config.id,
             "no leader is known, and this server cannot reach %s: start them or fix the network",
             absent);
     }
@@ -216,21 +218,22 @@ static void check_memory(const struct kvapp_node *node, struct health *health)
     char text[HEALTH_SENTENCE_SIZE];
     uint64_t member = 0;
     if (state_machine_lacks_memory(&node->machine)) {
-        add(health, HEALTH_MEMORY_FULL, node->config.id,
-            "node %" PRIu64 " does not have enough memory to apply log entry %" PRIu64
-            ": add memory; the server then resumes automatically or after a restart",
-            node->config.id, kv_applied_index(node->machine.kv) + 1);
+        health_add(health, HEALTH_MEMORY_FULL, node->config.id,
+                   "node %" PRIu64 " does not have enough memory to apply log entry %" PRIu64
+                   ": add memory; the server then resumes automatically or after a restart",
+                   node->config.id, kv_applied_index(node->machine.kv) + 1);
         return;
     }
     const enum memory_left left = memory_look(&node->memory, &member, text, sizeof text);
     const struct memory_account *memory = &node->memory;
     if (left != MEMORY_ENOUGH) {
-        add(health, left == MEMORY_FULL ? HEALTH_MEMORY_FULL : HEALTH_MEMORY_LOW, member, "%s",
-            text);
+        health_add(health, left == MEMORY_FULL ? HEALTH_MEMORY_FULL : HEALTH_MEMORY_LOW, member,
+                   "%s", text);
     } else if (memory->pressure != PRESSURE_NONE &&
                io_now_us(node->io) >= memory->pressed_us + 1000 * PRESSED_MS) {
         memory_advise(MEMORY_CLIENTS, memory->clients.buffers, text, sizeof text);
-        add(health, HEALTH_MEMORY_LOW, node->config.id,
+        health_add(
+            health, HEALTH_MEMORY_LOW, node->config.id,
             "node %" PRIu64
             " does not have enough memory for large requests and replies, so they are delayed; %s",
             node->config.id, text);
@@ -240,13 +243,13 @@ static void check_memory(const struct kvapp_node *node, struct health *health)
 static void add_no_member(const struct kvapp_node *node, struct health *health)
 {
     if (refusal(node) != NULL) {
-        add(health, HEALTH_NO_MEMBER, node->config.id, "another server rejects this server: \"%s\"",
-            refusal(node));
+        health_add(health, HEALTH_NO_MEMBER, node->config.id,
+                   "another server rejects this server: \"%s\"", refusal(node));
     } else {
-        add(health, HEALTH_NO_MEMBER, node->config.id,
-            "node %" PRIu64
-            " is not a member of the cluster: add it with `kvapp client member add`",
-            node->config.id);
+        health_add(health, HEALTH_NO_MEMBER, node->config.id,
+                   "node %" PRIu64
+                   " is not a member of the cluster: add it with `kvapp client member add`",
+                   node->config.id);
     }
 }
 
@@ -304,16 +307,16 @@ static void check_lines(const struct shared *shared, struct health *health)
 {
     struct kvapp_unwritten unwritten;
     if (health_audit_waits(shared->options, &unwritten)) {
-        add(health, HEALTH_AUDIT, shared->config->id,
-            "the audit log of node %" PRIu64 " cannot be written (--audit): %s; %" PRIu64
-            " lines have been dropped so far",
-            shared->config->id, unwritten.cause, unwritten.missing);
+        health_add(health, HEALTH_AUDIT, shared->config->id,
+                   "the audit log of node %" PRIu64 " cannot be written (--audit): %s; %" PRIu64
+                   " lines have been dropped so far",
+                   shared->config->id, unwritten.cause, unwritten.missing);
     }
     if (log_waits(shared->options, &unwritten)) {
-        add(health, HEALTH_LOG, shared->config->id,
-            "the log of node %" PRIu64 " cannot be written (standard error): %s; %" PRIu64
-            " lines have been dropped so far",
-            shared->config->id, unwritten.cause, unwritten.missing);
+        health_add(health, HEALTH_LOG, shared->config->id,
+                   "the log of node %" PRIu64 " cannot be written (standard error): %s; %" PRIu64
+                   " lines have been dropped so far",
+                   shared->config->id, unwritten.cause, unwritten.missing);
     }
 }
 
@@ -346,7 +349,8 @@ static void check_backup(struct kvapp_node *node, struct health *health)
     char age[DURATION_TEXT_SIZE];
     char every[DURATION_TEXT_SIZE];
     if (backup.is_overdue) {
-        add(health, HEALTH_BACKUP, node->config.id,
+        health_add(
+            health, HEALTH_BACKUP, node->config.id,
             "there has been no successful backup for %s, though the interval is %s: start `kvapp "
             "client backup --every`, or check its output for errors",
             number_describe_duration(backup.age_ms, age),
@@ -361,12 +365,14 @@ static void check_archive(struct kvapp_node *node, struct health *health)
     char lag[DURATION_TEXT_SIZE];
     view_archive(node, &archive);
     if (archive.is_overdue && archive.is_retained) {
-        add(health, HEALTH_ARCHIVE, node->config.id,
+        health_add(
+            health, HEALTH_ARCHIVE, node->config.id,
             "the log archive in %s lacks the writes of the last %s: start `kvapp client backup "
             "--log-every`, or check its output for errors",
             archive.note.place, number_describe_duration(archive.lag_ms, lag));
     } else if (archive.is_overdue) {
-        add(health, HEALTH_ARCHIVE_GAP, node->config.id,
+        health_add(
+            health, HEALTH_ARCHIVE_GAP, node->config.id,
             "the log archive in %s lacks the writes of the last %s, and the leader no longer has "
             "entry %" PRIu64 ": start `kvapp client backup --log-every`, or check its output for "
             "errors. It takes a new base backup if no member has that entry",
@@ -378,7 +384,8 @@ static void check_archive(struct kvapp_node *node, struct health *health)
                                     ? slice_of(NULL, 0)
                                     : archives_find_damage(kv_map(node->machine.kv), &room);
     if (damage.size > 0) {
-        add(health, HEALTH_ARCHIVE_DAMAGED, node->config.id,
+        health_add(
+            health, HEALTH_ARCHIVE_DAMAGED, node->config.id,
             "the log archive is damaged: %.*s. The archiver takes a new backup. `kvapp verify` "
             "lists the damage and what can still be restored",
             SLICE_ARGS(damage));
@@ -393,27 +400,30 @@ static void check_migration(struct kvapp_node *node, struct health *health)
         return;
     }
     if (migration.broken > 0) {
-        add(health, HEALTH_LINK_BROKEN, node->config.id,
-            "the copy differs from the source %.150s, because a write has failed (%s): "
-            "KV.FOLLOWING has the full error. Fix the cause, and run `kvapp migrate` with "
-            "--replace",
-            migration.worst.source,
-            migration.worst.error[0] != '\0' ? migration.worst.error
-                                             : "see kvapp migrate's output");
+        health_add(health, HEALTH_LINK_BROKEN, node->config.id,
+                   "the copy differs from the source %.150s, because a write has failed (%s): "
+                   "KV.FOLLOWING has the full error. Fix the cause, and run `kvapp migrate` with "
+                   "--replace",
+                   migration.worst.source,
+                   migration.worst.error[0] != '\0' ? migration.worst.error
+                                                    : "see kvapp migrate's output");
     } else if (migration.fenced_ms > MIGRATION_SILENT_MS_MAX) {
-        add(health, HEALTH_LINK_SILENT, node->config.id,
+        health_add(
+            health, HEALTH_LINK_SILENT, node->config.id,
             "a cut-over from %s began %s ago and has not finished, so both sides may be "
             "refusing writes: run `kvapp migrate` with --cut-over again, or with --roll-back "
             "--force",
             migration.worst.source, number_describe_duration(migration.fenced_ms, silence));
     } else if (migration.silent_ms > MIGRATION_SILENT_MS_MAX &&
                strcmp(migration.worst.phase, LINK_PHASE_CONNECTING) == 0) {
-        add(health, HEALTH_LINK_SILENT, node->config.id,
+        health_add(
+            health, HEALTH_LINK_SILENT, node->config.id,
             "the migration has not reached %s for %s, so the copy may be outdated: check the "
             "source, the network, and that `kvapp migrate` is still running",
             migration.worst.source, number_describe_duration(migration.silent_ms, silence));
     } else if (migration.silent_ms > MIGRATION_SILENT_MS_MAX) {
-        add(health, HEALTH_LINK_SILENT, node->config.id,
+        health_add(
+            health, HEALTH_LINK_SILENT, node->config.id,
             "the migration from %s has not reported for %s, so the copy may be outdated, and "
             "clients still cannot write: run `kvapp migrate` again to resume",
             migration.worst.source, number_describe_duration(migration.silent_ms, silence));
@@ -426,24 +436,11 @@ static void check_indexes(const struct kvapp_node *node, struct health *health)
     if (node->shared.state != NODE_SERVING || node->reads.fresh_ms == UINT64_MAX) {
         return;
     }
-    for (enum health_problem problem = HEALTH_INDEX_MEMORY;
-         problem <= HEALTH_INDEX_KEYS && health->count < HEALTH_FINDINGS_MAX; problem++) {
-        struct buf sentence = {0};
-        if (index_problems_explain(node, problem, &sentence)) {
-            add(health, problem, node->config.id, "%.*s", SLICE_ARGS(buf_slice(&sentence)));
-        }
-        buf_done(&sentence);
-    }
-}
-
-static void check_witnesses(const struct kvapp_node *node, struct health *health)
-{
-    for (enum health_problem problem = HEALTH_NO_REDUNDANCY; problem <= HEALTH_WITNESS_LEVEL;
+    for (enum health_problem problem = HEALTH_INDEX_MEMORY; problem <= HEALTH_INDEX_KEYS;
          problem++) {
         struct buf sentence = {0};
-        const uint64_t member = witness_problems_explain(node, problem, &sentence);
-        if (member != 0) {
-            add(health, problem, member, "%.*s", SLICE_ARGS(buf_slice(&sentence)));
+        if (index_problems_explain(node, problem, &sentence)) {
+            health_add(health, problem, node->config.id, "%.*s", SLICE_ARGS(buf_slice(&sentence)));
         }
         buf_done(&sentence);
     }
@@ -453,40 +450,42 @@ static void check_serving(struct kvapp_node *node, struct health *health)
 {
     char sentence[HEALTH_SENTENCE_SIZE];
     if (other_cluster_explain(node, sentence)) {
-        add(health, HEALTH_OTHER_CLUSTER, node->config.id, "%s", sentence);
+        health_add(health, HEALTH_OTHER_CLUSTER, node->config.id, "%s", sentence);
     }
     check_leader(node, health);
     if (node_member(&node->core, node->config.id) == NULL) {
         add_no_member(node, health);
     }
     if (raft_is_repairing(node->core.raft)) {
-        add(health, HEALTH_REPAIRING, node->config.id,
-            "node %" PRIu64 " lost its log and is recovering it from the other servers: meanwhile "
-            "it counts as down, so do not stop another server",
-            node->config.id);
+        health_add(health, HEALTH_REPAIRING, node->config.id,
+                   "node %" PRIu64
+                   " lost its log and is recovering it from the other servers: meanwhile "
+                   "it counts as down, so do not stop another server",
+                   node->config.id);
     }
     if (node->disk_full.is_full && node->snapshot.discard.needed != 0) {
         char needed[SIZE_TEXT];
         char room[SIZE_TEXT];
-        add(health, HEALTH_DISK_FULL, node->config.id,
+        health_add(
+            health, HEALTH_DISK_FULL, node->config.id,
             "the disk of node %" PRIu64 " is full: a snapshot needs %s, but even without the old "
             "log there is room for only %s; free some space; the server then resumes automatically",
             node->config.id, number_describe_size(node->snapshot.discard.needed, needed),
             number_describe_size(node->snapshot.discard.room, room));
     } else if (node->disk_full.is_full) {
-        add(health, HEALTH_DISK_FULL, node->config.id,
-            "the disk of node %" PRIu64
-            " is full: free some space; the server then resumes automatically",
-            node->config.id);
+        health_add(health, HEALTH_DISK_FULL, node->config.id,
+                   "the disk of node %" PRIu64
+                   " is full: free some space; the server then resumes automatically",
+                   node->config.id);
     }
     if (dispute_explain(node, sentence, sizeof sentence)) {
-        add(health, HEALTH_DIVERGED, node->config.id, "%s", sentence);
+        health_add(health, HEALTH_DIVERGED, node->config.id, "%s", sentence);
     }
     if (quarantine_explain_held(node, sentence)) {
-        add(health, HEALTH_HELD, node->config.id, "%s", sentence);
+        health_add(health, HEALTH_HELD, node->config.id, "%s", sentence);
     }
     if (quarantine_explain_suspects(&node->quarantine, sentence)) {
-        add(health, HEALTH_QUARANTINE, node->config.id, "%s", sentence);
+        health_add(health, HEALTH_QUARANTINE, node->config.id, "%s", sentence);
     }
     if (!node->config.is_witness) {
         check_memory(node, health);
@@ -495,21 +494,21 @@ static void check_serving(struct kvapp_node *node, struct health *health)
     if (node->core.role == RAFT_LEADER) {
         check_members(node, health);
     }
-    check_witnesses(node, health);
+    witness_problems_find(node, health);
     if (view_is_leader(node)) {
         check_backup(node, health);
         check_archive(node, health);
         check_migration(node, health);
     }
     if (view_is_leader(node) && node->user_changes.lacks_admin) {
-        add(health, HEALTH_NO_ADMIN, node->config.id, "%s", no_admin_sentence);
+        health_add(health, HEALTH_NO_ADMIN, node->config.id, "%s", no_admin_sentence);
     }
     char text[NODE_TLS_TEXT_SIZE];
     if (node_tls_explain(&node->tls, text, sizeof text)) {
-        add(health, HEALTH_CERTIFICATE, node->config.id, "%s", text);
+        health_add(health, HEALTH_CERTIFICATE, node->config.id, "%s", text);
     }
     if (health_is_open(&node->tls, &node->machine, sentence)) {
-        add(health, HEALTH_OPEN, node->config.id, "%s", sentence);
+        health_add(health, HEALTH_OPEN, node->config.id, "%s", sentence);
     }
 }
 
@@ -565,14 +564,15 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
     if (node->shared.state == NODE_SERVING) {
         check_serving(node, health);
     } else if (node->shared.state == NODE_STARTING) {
-        add(health, HEALTH_STARTING, node->config.id,
-            node->lacks_data ? "node %" PRIu64 " has an empty data directory and is waiting for "
-                               "the other servers: see its log for details"
-                             : "node %" PRIu64 " is loading its data",
-            node->config.id);
+        health_add(health, HEALTH_STARTING, node->config.id,
+                   node->lacks_data ? "node %" PRIu64
+                                      " has an empty data directory and is waiting for "
+                                      "the other servers: see its log for details"
+                                    : "node %" PRIu64 " is loading its data",
+                   node->config.id);
     } else {
-        add(health, HEALTH_STOPPING, node->config.id, "node %" PRIu64 " is stopping",
-            node->config.id);
+        health_add(health, HEALTH_STOPPING, node->config.id, "node %" PRIu64 " is stopping",
+                   node->config.id);
     }
     if (node->config.is_witness) {
         detail = HEALTH_PUBLIC; /* It has no users, so all its clients are anonymous. */

@@ -11,6 +11,11 @@ struct node_tls;
 struct shared;
 struct state_machine;
 
+/* Adds a finding about a member. HEALTH_FINDINGS_MAX limits how often a problem may be added. */
+__attribute__((format(printf, 4, 5))) void health_add(struct health *health,
+                                                      enum health_problem problem, uint64_t member,
+                                                      const char *format, ...);
+
 /* Whether a linearizable read has succeeded here in the last seconds. Servers make such a read
  * regularly, even without clients. */
 bool health_is_caught_up(const struct kvapp_node *node);

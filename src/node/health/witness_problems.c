@@ -6,6 +6,10 @@
 
 #include <inttypes.h>
 
+const char witness_leads_text[] =
+    "a witness, leads until a data member has caught up, and requests wait "
+    "meanwhile: keep it running, and start any data member that is down";
+
 /* ---- on data members ---- */
 
 /* The voters as the leader sees them. A ready voter is connected, and is not behind. */
@@ -36,63 +40,48 @@ static struct voters count_voters(const struct kvapp_node *node)
     return voters;
 }
 
-static uint64_t explain_on_leader(const struct kvapp_node *node, enum health_problem problem,
-                                  struct buf *out)
+static void check_on_leader(const struct kvapp_node *node, size_t witness_count,
+                            struct health *health)
 {
     const struct voters voters = count_voters(node);
-    if (problem == HEALTH_NO_REDUNDANCY &&
-        (voters.ready <= voters.count / 2 + 1 || voters.ready_data < 2)) {
-        buf_print(out,
-                  "the cluster is one failure from an outage: node %" PRIu64
-                  " leads with %zu of %zu voters up to date, including %zu data member%s. Do not "
-                  "stop another server",
-                  node->config.id, voters.ready, voters.count, voters.ready_data,
-                  voters.ready_data == 1 ? "" : "s");
-        return node->config.id;
+    if (voters.ready <= voters.count / 2 + 1 || voters.ready_data < 2) {
+        health_add(health, HEALTH_NO_REDUNDANCY, node->config.id,
+                   "the cluster is one failure from an outage: node %" PRIu64
+                   " leads with %zu of %zu voters up to date, including %zu data member%s. Do not "
+                   "stop another server",
+                   node->config.id, voters.ready, voters.count, voters.ready_data,
+                   voters.ready_data == 1 ? "" : "s");
     }
-    if (problem == HEALTH_ONE_DATA_VOTER && voters.count - witness_voter_count(node) < 2) {
-        buf_print(out,
-                  "node %" PRIu64
-                  " is the only data member that votes, and a witness cannot take over from it: "
-                  "add a data member, or restart a witness without --witness",
-                  node->config.id);
-        return node->config.id;
+    if (voters.count - witness_count < 2) {
+        health_add(health, HEALTH_ONE_DATA_VOTER, node->config.id,
+                   "node %" PRIu64
+                   " is the only data member that votes, and a witness cannot take over from it: "
+                   "add a data member, or restart a witness without --witness",
+                   node->config.id);
     }
-    if (problem == HEALTH_SLOW_FAILOVER && voters.lagging != 0 && voters.ready_data < 2) {
-        buf_print(out,
-                  "if the leader fails now, clients must wait until node %" PRIu64
-                  " has fetched the missing entries from a witness: check its disk, network and "
-                  "CPU if this persists",
-                  voters.lagging);
-        return voters.lagging;
+    if (voters.lagging != 0 && voters.ready_data < 2) {
+        health_add(health, HEALTH_SLOW_FAILOVER, voters.lagging,
+                   "if the leader fails now, clients must wait until node %" PRIu64
+                   " has fetched the missing entries from a witness: check its disk, network and "
+                   "CPU if this persists",
+                   voters.lagging);
     }
-    return 0;
 }
 
 /* The leader knows only how much a follower has stored, not how much it has applied. */
-static uint64_t explain_on_follower(const struct kvapp_node *node, enum health_problem problem,
-                                    struct buf *out)
+static void check_on_follower(const struct kvapp_node *node, struct health *health)
 {
-    if (problem != HEALTH_SLOW_FAILOVER || node_progress(node) >= node->alarms.overdue_index ||
+    if (node_progress(node) >= node->alarms.overdue_index ||
         !view_of_member(node, node->config.id).is_voter) {
-        return 0;
+        return;
     }
-    buf_print(out,
-              "if node %" PRIu64 " takes over now, clients must wait until it has applied %" PRIu64
-              " entries: check its CPU if this persists",
-              node->config.id, node->core.commit_index - node_progress(node));
-    return node->config.id;
+    health_add(health, HEALTH_SLOW_FAILOVER, node->config.id,
+               "if node %" PRIu64 " takes over now, clients must wait until it has applied %" PRIu64
+               " entries: check its CPU if this persists",
+               node->config.id, node->core.commit_index - node_progress(node));
 }
 
 /* ---- on a witness ---- */
-
-/* While a witness catches up, the entry that raises the level may still be on its way. */
-static bool is_level_too_low(const struct kvapp_node *node)
-{
-    return level_of(newest_members(node)) < LEVEL_WITNESS && !node->level.founding &&
-           raft_last_index(node->core.raft) > 0 &&
-           (node->core.leader == 0 || health_is_caught_up(node));
-}
 
 /* During a resumed transfer, the free space excludes the part that has already arrived. */
 static bool lacks_room(const struct kvapp_node *node)
@@ -102,60 +91,52 @@ static bool lacks_room(const struct kvapp_node *node)
            small_disk_snapshot_size(node) > disk->free + disk->older_size;
 }
 
-static uint64_t explain_on_witness(const struct kvapp_node *node, enum health_problem problem,
-                                   struct buf *out)
+static void check_on_witness(const struct kvapp_node *node, struct health *health)
 {
     const uint64_t id = node->config.id;
-    const uint64_t damaged = node->witness.scrub.damaged_index;
     const struct small_disk *disk = &node->small_disk;
     char needed[SIZE_TEXT];
     char room[SIZE_TEXT];
-    if (problem == HEALTH_WITNESS_DAMAGED && damaged != 0 &&
-        damaged == storage_snapshot_newest(node->core.storage)) {
-        buf_print(out,
-                  "the snapshot of node %" PRIu64
-                  ", a witness, is damaged, so a data member could not catch up from it: do not "
-                  "stop the leader until it has sent a new one, and check the witness's disk",
-                  id);
-    } else if (problem == HEALTH_WITNESS_DISK && lacks_room(node)) {
-        buf_print(out,
-                  "node %" PRIu64
-                  ", a witness, needs up to %s for the next snapshot, but has room for only %s, so "
-                  "its log may fill the disk: give it as much disk space as a data member",
-                  id, number_describe_size(small_disk_snapshot_size(node), needed),
-                  number_describe_size(disk->free + disk->older_size, room));
-    } else if (problem == HEALTH_WITNESS_LEVEL && is_level_too_low(node)) {
-        buf_print(
-            out,
+    if (scrub_found_damage(node)) {
+        health_add(health, HEALTH_WITNESS_DAMAGED, id,
+                   "the snapshot of node %" PRIu64
+                   ", a witness, is damaged, so a data member could not catch up from it: do not "
+                   "stop the leader until it has sent a new one, and check the witness's disk",
+                   id);
+    }
+    if (lacks_room(node)) {
+        health_add(
+            health, HEALTH_WITNESS_DISK, id,
+            "node %" PRIu64
+            ", a witness, needs up to %s for the next snapshot, but has room for only %s, so "
+            "its log may fill the disk: give it as much disk space as a data member",
+            id, number_describe_size(small_disk_snapshot_size(node), needed),
+            number_describe_size(disk->free + disk->older_size, room));
+    }
+    if (witness_level_is_too_low(node)) {
+        health_add(
+            health, HEALTH_WITNESS_LEVEL, id,
             "node %" PRIu64
             " is a witness, which needs feature level %d, but the cluster is at level %" PRIu32
             ": upgrade all servers and run `kvapp client upgrade finish`, or restart it without "
             "--witness",
             id, LEVEL_WITNESS, level_of(newest_members(node)));
-    } else {
-        return 0;
     }
-    return id;
 }
 
-uint64_t witness_problems_explain(const struct kvapp_node *node, enum health_problem problem,
-                                  struct buf *out)
+void witness_problems_find(const struct kvapp_node *node, struct health *health)
 {
-    const uint64_t leading = problem == HEALTH_WITNESS_LEADS ? view_of(node).leading_witness : 0;
+    const uint64_t leading = view_of(node).leading_witness;
     if (leading != 0) {
-        buf_print(out,
-                  "node %" PRIu64
-                  ", a witness, leads until a data member has caught up, and requests wait "
-                  "meanwhile: keep it running, and start any data member that is down",
-                  leading);
-        return leading;
+        health_add(health, HEALTH_WITNESS_LEADS, leading, "node %" PRIu64 ", %s", leading,
+                   witness_leads_text);
     }
+    const size_t witness_count = witness_voter_count(node);
     if (node->config.is_witness) {
-        return explain_on_witness(node, problem, out);
+        check_on_witness(node, health);
+    } else if (witness_count > 0 && view_is_leader(node)) {
+        check_on_leader(node, witness_count, health);
+    } else if (witness_count > 0) {
+        check_on_follower(node, health);
     }
-    if (witness_voter_count(node) == 0) {
-        return 0;
-    }
-    return view_is_leader(node) ? explain_on_leader(node, problem, out)
-                                : explain_on_follower(node, problem, out);
 }

@@ -2,16 +2,13 @@
 #ifndef NODE_HEALTH_WITNESS_PROBLEMS_H
 #define NODE_HEALTH_WITNESS_PROBLEMS_H
 
-#include "protocol/native/health_problem.h"
-
-#include <stdint.h>
-
-struct buf;
+struct health;
 struct kvapp_node;
 
-/* Appends the cause and the remedy, and returns the id of the member that has the problem. Returns
- * 0 if this server does not detect it. */
-uint64_t witness_problems_explain(const struct kvapp_node *node, enum health_problem problem,
-                                  struct buf *out);
+/* Adds the problems that this server detects. */
+void witness_problems_find(const struct kvapp_node *node, struct health *health);
+
+/* The explanation of HEALTH_WITNESS_LEADS, which follows "node ID, ". */
+extern const char witness_leads_text[];
 
 #endif

@@ -11,8 +11,9 @@
 
 struct kvapp_node;
 
-/* Released clients accept no more than 32 findings. */
-enum { HEALTH_FINDINGS_MAX = 32, HEALTH_SENTENCE_SIZE = 640 };
+/* Each problem is found at most once, and a leader adds at most one finding per member. Only
+ * HEALTH_PROTECTIONS repeats, in the room that is left. */
+enum { HEALTH_FINDINGS_MAX = HEALTH_PROBLEM_COUNT + MEMBERS_MAX, HEALTH_SENTENCE_SIZE = 640 };
 
 struct health_finding {
     enum health_problem problem;

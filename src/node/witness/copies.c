@@ -39,19 +39,24 @@ static void ask_if_space_is_short(struct kvapp_node *node)
     }
 }
 
+struct copy_request copies_request_for_log(uint64_t newest, uint64_t log_size, uint64_t due_size)
+{
+    const bool is_urgent = log_size >= LOG_SIZE_MAX;
+    return (struct copy_request){.index = is_urgent || log_size >= due_size ? newest + 1 : 0,
+                                 .is_urgent = is_urgent};
+}
+
 static struct copy_request next_request(const struct kvapp_node *node)
 {
     const struct storage *storage = node->core.storage;
     const uint64_t newest = storage_snapshot_newest(storage);
-    const uint64_t log_size = storage_log_size(storage, newest + 1);
-    const bool is_damaged = newest > 0 && node->witness.scrub.damaged_index == newest;
-    if (is_damaged || node->snapshot.wanted > newest || log_size >= LOG_SIZE_MAX) {
+    if (scrub_found_damage(node) || node->snapshot.wanted > newest) {
         return (struct copy_request){.index = larger(node->snapshot.wanted, newest + 1),
                                      .is_urgent = true};
     }
-    const bool is_due =
-        log_size >= larger(node->options.snapshot_bytes, storage_snapshot_newest_size(storage));
-    return (struct copy_request){.index = is_due ? newest + 1 : 0};
+    const uint64_t due_size =
+        larger(node->options.snapshot_bytes, storage_snapshot_newest_size(storage));
+    return copies_request_for_log(newest, storage_log_size(storage, newest + 1), due_size);
 }
 
 static void compact_after_copy(struct kvapp_node *node)

@@ -81,3 +81,9 @@ uint64_t scrub_next_us(struct kvapp_node *node)
 {
     return node->witness.scrub.read.backend == NULL ? UINT64_MAX : node->witness.scrub.due_us;
 }
+
+bool scrub_found_damage(const struct kvapp_node *node)
+{
+    const uint64_t damaged = node->witness.scrub.damaged_index;
+    return damaged != 0 && damaged == storage_snapshot_newest(node->core.storage);
+}

@@ -1,5 +1,6 @@
 #include "node/witness/witness.h"
 
+#include "node/health/health.h"
 #include "node/node.h"
 
 #include <inttypes.h>
@@ -23,6 +24,14 @@ size_t witness_voter_count(const struct kvapp_node *node)
     return count;
 }
 
+/* While a witness catches up, the entry that raises the level may still be on its way. */
+bool witness_level_is_too_low(const struct kvapp_node *node)
+{
+    return level_of(newest_members(node)) < LEVEL_WITNESS && !node->level.founding &&
+           raft_last_index(node->core.raft) > 0 &&
+           (node->core.leader == 0 || health_is_caught_up(node));
+}
+
 /* A low level is no reason to exit: the entry that raises it may not have arrived yet. */
 void witness_log_start(struct kvapp_node *node)
 {
@@ -34,12 +43,11 @@ void witness_log_start(struct kvapp_node *node)
               "this witness is the only member, as after `kvapp recover`, so no server can serve "
               "clients or add members: restart it without --witness");
     }
-    const uint32_t level = level_of(newest_members(node));
-    if (level < LEVEL_WITNESS && !node->level.founding && raft_last_index(node->core.raft) > 0) {
+    if (witness_level_is_too_low(node)) {
         TRACE(&node->trace, TRACE_WARN,
               "the cluster was last at feature level %" PRIu32
               ", and servers below level %d refuse a witness: upgrade all servers, and run `kvapp "
               "client upgrade finish`",
-              level, LEVEL_WITNESS);
+              level_of(newest_members(node)), LEVEL_WITNESS);
     }
 }

@@ -53,6 +53,8 @@ struct witness {
 bool member_is_witness(const struct kvapp_node *node, uint64_t id);
 /* Returns the number of voters for which member_is_witness holds. */
 size_t witness_voter_count(const struct kvapp_node *node);
+/* Witness: whether the cluster's feature level does not support witnesses. */
+bool witness_level_is_too_low(const struct kvapp_node *node);
 /* Logs that the witness has started. */
 void witness_log_start(struct kvapp_node *node);
 
@@ -60,6 +62,9 @@ void witness_log_start(struct kvapp_node *node);
 
 /* Witness: requests a snapshot when one is due, and compacts the log when it has arrived. */
 void copies_step(struct kvapp_node *node);
+/* Returns the request for `log_size` bytes of log after the snapshot of entry `newest`, if a
+ * regular copy is due after `due_size` bytes. */
+struct copy_request copies_request_for_log(uint64_t newest, uint64_t log_size, uint64_t due_size);
 /* Witness: whether a copy will arrive even if the log takes no more entries. */
 bool copies_are_pending(const struct kvapp_node *node);
 int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice payload);
@@ -71,5 +76,7 @@ int copies_take_response(struct kvapp_node *node, uint64_t from, struct slice pa
 void scrub_start(struct kvapp_node *node, void (*on_started)(struct kvapp_node *node));
 void scrub_step(struct kvapp_node *node);
 uint64_t scrub_next_us(struct kvapp_node *node);
+/* Whether the newest snapshot is known to be damaged. */
+bool scrub_found_damage(const struct kvapp_node *node);
 
 #endif

@@ -70,11 +70,11 @@ static void describe(const struct kvapp_node *node, char ret_lines[TEXT_SIZE])
         (void)snprintf(ret_lines, TEXT_SIZE, "STOPPING=1\nSTATUS=%s", node->error);
     } else if (node->shared.state != NODE_SERVING) {
         (void)snprintf(ret_lines, TEXT_SIZE, "STOPPING=1\nSTATUS=stopping");
-    } else if (node->core.leader != kvapp_node_leader(node)) {
+    } else if (view_of(node).leading_witness != 0) {
         (void)snprintf(ret_lines, TEXT_SIZE,
                        "READY=1\nSTATUS=node %" PRIu64
                        ", a witness, leads until a data member has caught up",
-                       kvapp_node_leader(node));
+                       view_of(node).leading_witness);
     } else if (node->core.leader == 0) {
         (void)snprintf(ret_lines, TEXT_SIZE, "READY=1\nSTATUS=no leader is known");
     } else if (node->core.role == RAFT_LEADER) {
