@@ -21,6 +21,7 @@
 #define TOOLS_INSPECT_INSPECT_H
 
 #include "config/options.h"
+#include "node/apply/dispute.h"
 #include "node/apply/replay.h"
 #include "node/quarantine/decisions.h"
 #include "storage/batch.h"
@@ -151,6 +152,8 @@ void inspection_reread_vote(struct inspection *inspection);
 
 /* Returns how far the server has applied its log, from its crash record; zeros: unknown. */
 struct replay_mark inspection_read_mark(const struct inspection *inspection);
+/* Returns the server's dispute, from its crash record; zeros: none is known. */
+struct dispute_mark inspection_read_dispute(const struct inspection *inspection);
 
 /* Returns the first finding that keeps a server from starting, or NULL. */
 const struct finding *inspection_refusal(const struct inspection *inspection);

@@ -357,20 +357,40 @@ void inspection_reread_vote(struct inspection *inspection)
     pieces_done(&pieces);
 }
 
+/* Reads one field, because the crash records of older versions are shorter. */
+static bool read_crash_record(const struct inspection *inspection, off_t offset, size_t size,
+                              void *ret_field)
+{
+    const int file =
+        openat(inspection->folder, CRASH_RECORD_NAME, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (file < 0) {
+        return false;
+    }
+    const bool is_read = pread(file, ret_field, size, offset) == (ssize_t)size;
+    (void)close(file);
+    return is_read;
+}
+
 struct replay_mark inspection_read_mark(const struct inspection *inspection)
 {
     const struct identity *identity = data_dir_owner(&inspection->dir);
     struct replay_mark mark;
-    const int file =
-        openat(inspection->folder, CRASH_RECORD_NAME, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (file < 0) {
-        return (struct replay_mark){0};
-    }
-    const ssize_t size = pread(file, &mark, sizeof mark, offsetof(struct crash_record, mark));
-    (void)close(file);
-    const bool is_valid = size == (ssize_t)sizeof mark && identity != NULL &&
-                          replay_mark_is_valid(&mark, identity->cluster_id, identity->incarnation);
+    const bool is_valid =
+        identity != NULL &&
+        read_crash_record(inspection, offsetof(struct crash_record, mark), sizeof mark, &mark) &&
+        replay_mark_is_valid(&mark, identity->cluster_id, identity->incarnation);
     return is_valid ? mark : (struct replay_mark){0};
+}
+
+struct dispute_mark inspection_read_dispute(const struct inspection *inspection)
+{
+    const struct identity *identity = data_dir_owner(&inspection->dir);
+    struct dispute_mark mark;
+    const bool is_valid =
+        identity != NULL &&
+        read_crash_record(inspection, offsetof(struct crash_record, dispute), sizeof mark, &mark) &&
+        dispute_mark_is_valid(&mark, identity->cluster_id, identity->incarnation);
+    return is_valid ? mark : (struct dispute_mark){0};
 }
 
 /* ---- the whole ---- */

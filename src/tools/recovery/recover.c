@@ -262,16 +262,23 @@ static int report(const struct options *options, const struct log_replay *replay
     size_t count = options->argument_count;
     struct recover_candidate *candidates = memory_new(count, sizeof *candidates);
     bool all_usable = true;
+    bool has_dispute = false;
     for (size_t i = 0; i < count; i++) {
         recover_candidate_read(&candidates[i], (const char *)options->arguments[i].data);
         recover_candidate_print(&candidates[i]);
         all_usable = all_usable && candidates[i].unusable[0] == '\0';
+        has_dispute = has_dispute || candidates[i].opponent != 0;
     }
     const struct recover_candidate *best = recover_candidates_best(candidates, count);
     int exit_status = all_usable ? EXIT_DONE : EXIT_FAILED;
     if (best != NULL && !are_of_one_cluster(candidates, count, best)) {
         exit_status =
             tool_error("recover", EXIT_FAILED, "the directories belong to different clusters");
+    } else if (has_dispute && count > 1) {
+        exit_status = tool_error("recover", EXIT_FAILED,
+                                 "the servers have diverged, so the most recent log may belong to "
+                                 "the wrong state: compare the states (see RECOVERY.md), and "
+                                 "specify only the correct server's directory");
     } else if (best != NULL && !log_replay_check_skipped(replay, best->oldest_base + 1,
                                                          best->last_index, error, sizeof error)) {
         exit_status = tool_error("recover", EXIT_FAILED, "%s", error);

@@ -47,6 +47,7 @@ static void take_what_is_there(struct recover_candidate *candidate, struct inspe
     candidate->identity = inspection->dir.identity;
     candidate->term = inspection->dir.vote.term;
     candidate->outdated = inspection->dir.vote.outdated;
+    candidate->opponent = inspection_read_dispute(inspection).opponent;
     const struct data_snapshot *newest = data_dir_snapshot(&inspection->dir);
     if (newest != NULL) {
         candidate->snapshot = newest->index;
@@ -128,6 +129,14 @@ static void print_loss(const struct recover_candidate *candidate)
     printf(
         "  lost       any writes acknowledged after entry %" PRIu64 "%s\n", candidate->last_index,
         candidate->outdated ? "; such writes exist, because this directory is an older copy" : "");
+    if (candidate->opponent != 0) {
+        printf("  diverged   from node %" PRIu64
+               ", which may have acknowledged such writes. To list them, run\n"
+               "             `kvapp inspect DIR --from %" PRIu64
+               "` on its directory. If possible, remove the\n"
+               "             wrong server instead, which loses no writes (see RECOVERY.md)\n",
+               candidate->opponent, candidate->last_index + 1);
+    }
 }
 
 void recover_candidate_print(const struct recover_candidate *candidate)

@@ -15,6 +15,7 @@ struct recover_candidate {
     uint64_t oldest_base; /* The entries after this index can be replayed, and thus skipped. */
     uint64_t last_index;  /* last index in log and snapshot; 0: there are no entries */
     uint64_t last_term;
+    uint64_t opponent; /* the server from whose state this one has diverged; 0: none */
     bool has_membership;
     struct raft_membership membership; /* the newest one, committed or not */
     uint64_t membership_index;         /* index of its entry or snapshot; 0: initial members */
