@@ -33,14 +33,17 @@ def run_program(words: list[str], servers: list[Server], environment: dict[str, 
                  ["swapped true false", "listed 2 4", "watched 1 2 4 gone"], "what it prints")
 
 
-def check(env: Environment, words: list[str], fails_over: bool = False, **environment: str) -> None:
-    """A library that fails over gets all endpoints, with the witness first."""
+def check(env: Environment, words: list[str], skips_witness: bool = False,
+          **environment: str) -> None:
+    """Each program gets both data members, with the leader last. A library that skips a witness
+    gets that too, as its first endpoint."""
     run_program(words, etcd.cluster(env).followers()[:1], environment)
     cluster = etcd.cluster(env, witness=True)
     for server in cluster.servers:
         server.kill()
         leader = cluster.wait_leader()
-        run_program(words, cluster.servers[::-1] if fails_over else [leader], environment)
+        servers = [cluster.server(3), cluster.server(3 - leader.id), leader]
+        run_program(words, servers if skips_witness else servers[1:], environment)
         server.start()
         cluster.wait_equal()
 
@@ -48,7 +51,7 @@ def check(env: Environment, words: list[str], fails_over: bool = False, **enviro
 @case(timeout=300)
 def go_client_works(env):
     check(env, libraries.golang(env, programs.source("clients/main.go"),
-                                "go.etcd.io/etcd/client/v3@" + programs.ETCD), fails_over=True)
+                                "go.etcd.io/etcd/client/v3@" + programs.ETCD), skips_witness=True)
 
 
 @case(timeout=120)
@@ -64,14 +67,14 @@ def python_etcd3gw_works_through_the_gateway(env):
 @case(timeout=120)
 def node_etcd3_works(env):
     folder = os.path.join(CLIENTS, "node")
-    check(env, ["node", os.path.join(folder, "client.js")], fails_over=True,
+    check(env, ["node", os.path.join(folder, "client.js")], skips_witness=True,
           NODE_PATH=npm.packages(env, folder))
 
 
 @case(timeout=300)
 def jetcd_works(env):
     check(env, libraries.java(env, programs.source("clients/Main.java"),
-                              "io.etcd:jetcd-core:0.8.6"), fails_over=True)
+                              "io.etcd:jetcd-core:0.8.6"), skips_witness=True)
 
 
 @case(timeout=600)

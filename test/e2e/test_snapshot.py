@@ -20,11 +20,6 @@ KILLS = 20
 ENTRIES = 200
 
 
-def snapshots_of(server):
-    return sorted(name for name in os.listdir(server.data)
-                  if re.fullmatch(r"snapshot-[0-9a-f]{16}", name))
-
-
 def taken(server):
     return len(re.findall(r"took a snapshot at entry \d+ in", server.log()))
 
@@ -58,7 +53,7 @@ def start_again(server):
 
 def damage_newest(server):
     """Flips a bit in the middle of its newest snapshot, and gives the file's name."""
-    newest = os.path.join(server.data, snapshots_of(server)[-1])
+    newest = server.snapshots()[-1]
     flip_in_file(newest, os.path.getsize(newest) // 2)
     return os.path.basename(newest)
 
@@ -110,7 +105,7 @@ def all_servers_restart_from_their_snapshots(env):
     cluster.wait_equal()
     for server in cluster.servers:
         wait_until(lambda one=server: taken(one) >= 3, 10, "snapshots on each")
-        expect(1 <= len(snapshots_of(server)) <= 2, "two are kept", snapshots_of(server))
+        expect(1 <= len(server.snapshots()) <= 2, "two are kept", server.snapshots())
     cluster.stop()
     cluster.start()
     cluster.wait_equal()
@@ -273,7 +268,7 @@ def a_damaged_newest_snapshot_is_replaced_by_the_one_before(env):
     written = fill(cluster, 150, 200, rounds=6)
     cluster.wait_equal()
     victim = cluster.followers()[0]
-    wait_until(lambda: len(snapshots_of(victim)) == 2, 10, "two snapshots")
+    wait_until(lambda: len(victim.snapshots()) == 2, 10, "two snapshots")
     victim.terminate()
     newest = damage_newest(victim)
     victim.start()
@@ -304,7 +299,7 @@ def a_server_whose_state_differs_from_the_leaders_stops_and_is_rebuilt(env):
     written = fill(cluster, 150, 200, rounds=3)
     states = cluster.wait_equal()
     victim = cluster.followers()[0]
-    wait_until(lambda: len(snapshots_of(victim)) == 2, 10, "two snapshots")
+    wait_until(lambda: len(victim.snapshots()) == 2, 10, "two snapshots")
     victim.terminate()
     env.storage(victim.data, "of", str(states[0].cluster_id), str(victim.id), "forge")
     victim.start()

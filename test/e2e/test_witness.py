@@ -7,9 +7,10 @@ import contextlib
 import glob
 import os
 import random
-import shutil
+import re
 import sys
 import time
+import urllib.request
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
@@ -27,11 +28,6 @@ MEMORY_MIB = 64
 SMALL = ["--segment-size", "4M", "--snapshot-bytes", "4M"]
 # Only the witness's lack of space causes snapshots.
 RARE = ["--segment-size", "4M", "--snapshot-bytes", "1G"]
-RECEIVES = "is sending a snapshot"
-
-
-def snapshots_of(server: Server) -> list[str]:
-    return sorted(glob.glob(os.path.join(server.data, "snapshot-*")))
 
 
 def damage(path: str) -> None:
@@ -45,11 +41,6 @@ def small_witness(cluster: Cluster, mib: int = DISK_MIB) -> Iterator[list[Server
             yield cluster.start().servers
         finally:
             cluster.server(3).kill()
-
-
-def destroy(server: Server) -> None:
-    server.kill()
-    shutil.rmtree(server.data)
 
 
 def write_without_retries(store: Store, server: Server, mib: int) -> None:
@@ -68,7 +59,7 @@ def kill_during_transfers(witness: Server, receiver: Server, work: Callable[[], 
         working = pool.submit(work)
         while not working.done():
             time.sleep(0.005)
-            newest = max(snapshots_of(receiver), default="")
+            newest = max(receiver.snapshots(), default="")
             with contextlib.suppress(FileNotFoundError):
                 if os.path.getsize(receiver.data + "/snapshot.part") and newest not in killed:
                     killed.add(newest)
@@ -91,7 +82,7 @@ def survive_outage(env, data_mib: int, disk_mib: int, options: list[str], kills:
             expect(count >= 10, "the witness was killed during the copies", count)
         else:
             write_without_retries(store, first, 10 * disk_mib)
-        destroy(first)
+        first.destroy()
         second.start()
         if kills:
             count = kill_during_transfers(witness, second, lambda: cluster.wait_leader(120))
@@ -123,14 +114,26 @@ def large_store_survives_kills_during_each_transfer(env) -> None:
     survive_outage(env, 10 * MEMORY_MIB, 2048, ["--snapshot-rate", "1G"], kills=True)
 
 
-@case()
+def witness_snapshot_counts(server: Server) -> dict[str, int]:
+    with urllib.request.urlopen(f"http://{server.http_address}/metrics", timeout=10) as page:
+        return {event: int(count) for event, count in re.findall(
+            r'witness_snapshots_total{member="3",event="(\w+)"} (\d+)', page.read().decode())}
+
+
+@case(timeout=90)
 def it_copies_few_of_the_leaders_snapshots(env) -> None:
-    cluster = env.witness_cluster(arguments=SMALL + ["--snapshot-entries", "16"])
-    witness = cluster.server(3)
-    Store(cluster, 1).write(32)
-    wait_until(lambda: snapshots_of(witness), 10, "it has a snapshot")
-    expect(witness.log().count(RECEIVES) <= 16, "copies are paced by the size of the log")
-    expect("took a snapshot" not in witness.log(), "it takes none itself")
+    cluster = env.witness_cluster(arguments=SMALL)
+    first, second, witness = cluster.servers
+    second.terminate()  # The witness now stores each write, so it never catches up by snapshot.
+    store = Store(cluster, 1)
+    for _ in range(16):
+        store.write(1)
+        expect_equal(resp.ask(first.client_address, "SAVE"), b"OK")
+        time.sleep(0.1)  # Without pacing, this would be enough for a copy.
+    wait_until(witness.snapshots, 10, "it has a snapshot")
+    counts = wait_until(lambda: witness_snapshot_counts(first), 20, "its metrics")
+    expect(counts["received"] <= 8, "copies are paced by the size of the log", counts)
+    expect_equal(counts["taken"], 0, "its own snapshots")
 
 
 @case()
@@ -139,7 +142,7 @@ def a_slow_copy_outlasts_the_leaders_compactions(env) -> None:
     first, second, witness = cluster.servers
     second.terminate()
     store = Store(cluster, 3)
-    wait_until(lambda: store.write(1) or snapshots_of(witness), 20, "the copy arrives")
+    wait_until(lambda: store.write(1) or witness.snapshots(), 20, "the copy arrives")
     expect("no longer retained for node 3" not in first.log(), "the copy holds back no log")
 
 
@@ -164,7 +167,7 @@ def a_request_waits_for_the_hand_over(env) -> None:
     second.terminate()
     cluster.wait_leader()
     expect_equal(resp.ask(first.client_address, "SET", "count", "41", "EX", "1000"), b"OK")
-    destroy(first)
+    first.destroy()
     second.start()
     wait_until(second.status, 10, "B runs")
     expect_equal(resp.ask(second.client_address, "INCR", "count"), 42)
@@ -177,16 +180,14 @@ def a_member_is_converted_in_both_directions(env) -> None:
     cluster = env.cluster(arguments=["--snapshot-bytes", "16K"])
     load = env.writers(cluster, 2, rate=500)
     member = cluster.wait_leader()
-    wait_until(lambda: snapshots_of(member), 15, "it has its own snapshot")
+    wait_until(member.snapshots, 15, "it has its own snapshot")
     member.terminate()
-    own = snapshots_of(member)
+    own = member.snapshots()
     member.arguments.append("--witness")
     member.start()
-    wait_until(lambda: set(snapshots_of(member)) - set(own), 20, "it has copied a snapshot")
+    wait_until(lambda: set(member.snapshots()) - set(own), 20, "it has copied a snapshot")
     expect("keys loaded" not in member.log(), "it loads nothing")
-    member.terminate()
-    member.arguments.remove("--witness")
-    member.start()
+    member.restart_as_data_member()
     acknowledged = load.stop()
     expect_equal(len(cluster.wait_equal()), 3, "members with the same state")
     check_all_there(cluster, acknowledged)
@@ -195,7 +196,7 @@ def a_member_is_converted_in_both_directions(env) -> None:
 def with_two_snapshots(cluster: Cluster) -> Store:
     store = Store(cluster, 2)
     wait_until(lambda: store.write(4) or all(
-        len(snapshots_of(server)) == 2 for server in cluster.running), 20, "two snapshots")
+        len(server.snapshots()) == 2 for server in cluster.running), 20, "two snapshots")
     cluster.wait_equal()
     return store
 
@@ -206,7 +207,7 @@ def each_server_recovers_from_damaged_files(env) -> None:
     for server in cluster.servers:
         store = with_two_snapshots(cluster)
         server.terminate()
-        for path in snapshots_of(server) + glob.glob(server.data + "/log-*"):
+        for path in server.snapshots() + glob.glob(server.data + "/log-*"):
             damage(path)
         server.start()
         store.write(1)
@@ -221,7 +222,7 @@ def it_finds_latent_damage_and_gets_a_new_snapshot_in_an_idle_cluster(env) -> No
     witness = cluster.followers()[0]
     cluster.wait_equal()
     expect_equal(env.client(cluster, "snapshot").returncode, 0, "the status")
-    path = snapshots_of(witness)[-1]
+    path = witness.snapshots()[-1]
     witness.arguments.append("--witness")
 
     def damage_during_scrub() -> bool:
@@ -237,7 +238,7 @@ def it_finds_latent_damage_and_gets_a_new_snapshot_in_an_idle_cluster(env) -> No
         return False
 
     wait_until(damage_during_scrub, 60, "the scrub finds the damage")
-    wait_until(lambda: snapshots_of(witness)[-1] != path, 20, "a new snapshot arrives")
+    wait_until(lambda: witness.snapshots()[-1] != path, 20, "a new snapshot arrives")
 
 
 @case(timeout=60)
@@ -246,9 +247,9 @@ def its_older_snapshot_replaces_a_damaged_one_in_a_hand_over(env) -> None:
     first, second, witness = cluster.servers
     second.terminate()
     store = with_two_snapshots(cluster)
-    destroy(first)
+    first.destroy()
     wait_until(lambda: witness.status().leader == 0, 10, "no further copy can arrive")
-    damage(snapshots_of(witness)[-1])
+    damage(witness.snapshots()[-1])
     second.start()
     expect(witness.wait(30) != 0 and "Restart it" in witness.log(), "it asks for a restart")
     witness.start()

@@ -142,9 +142,7 @@ def a_former_witness_learns_of_existing_subscriptions(env: Environment) -> None:
                        for server in (leader, follower)]
         for subscriber in subscribers:
             subscriber.ask("SUBSCRIBE", "news")
-        witness.terminate()
-        witness.arguments.remove("--witness")
-        witness.start()
+        witness.restart_as_data_member()
         cluster.wait_equal()
         wait_until(lambda: resp.ask(witness.client_address, "PUBLISH", "news", "hello") == 2,
                    WAIT_S, "both subscribers are known")

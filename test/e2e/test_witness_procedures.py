@@ -1,17 +1,15 @@
 """Setup, replacement, backups, recovery and the other tools, in clusters with a witness."""
 
-import glob
 import json
 import os
 import re
-import shutil
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 from administrators import wait_for_log
 from archives import Archive, Writes
-from cluster import Cluster, Environment, Server, check_all_there, fill, members, voters
+from cluster import Cluster, Environment, check_all_there, fill, members, voters
 from migrating import Migrate, Redis
 from tap import case, expect, expect_equal, run, wait_until
 from undoing import Shell, suggested
@@ -37,11 +35,6 @@ def wait_for_voters(env: Environment, cluster: Cluster, ids: list[int], witness:
     wait_until(lambda: voters(env, cluster) == ids, WAIT_S, f"the voters are {ids}")
     expect_equal([number for number, one in members(env, cluster).items() if one.get("witness")],
                  [witness], "the witnesses")
-
-
-def destroy(server: Server) -> None:
-    server.kill()
-    shutil.rmtree(server.data)
 
 
 @case()
@@ -118,13 +111,13 @@ def lost_directories_are_replaced_until_only_the_witness_has_data(env: Environme
     witness, *others = cluster.servers
     written = fill(cluster, 150, 500)
     for server, ids, number in ((others[0], [1, 3, 1002], 1), (witness, [3, 1001, 1002], 1001)):
-        destroy(server)
+        server.destroy()
         server.start()
         wait_for_voters(env, cluster, ids, witness=number)
     check_all_there(cluster, written)
     cluster.wait_equal()
     for server in others:
-        destroy(server)
+        server.destroy()
     for server in others:
         server.start()
     wait_for_log(others[0], "`kvapp recover`")
@@ -178,21 +171,18 @@ def a_backup_is_restored_and_a_witness_added(env: Environment) -> None:
 def a_cluster_is_recovered_from_the_witness_alone(env: Environment) -> None:
     cluster, shell = cluster_with_witness_first(env, *SNAPSHOTS), Shell(env)
     witness = cluster.servers[0]
-    destroy(cluster.servers[1])
+    cluster.servers[1].destroy()
     written = fill(cluster, 150, 500)
-    wait_until(lambda: glob.glob(witness.data + "/snapshot-" + "?" * 16), WAIT_S,
-               "a copied snapshot")
+    wait_until(witness.snapshots, WAIT_S, "a copied snapshot")
     written |= fill(cluster, 3, 10, prefix=b"late")
-    destroy(cluster.servers[2])
+    cluster.servers[2].destroy()
     witness.kill()
     shell.run(f"kvapp inspect {witness.data} && kvapp verify --apply {witness.data}")
     output = shell.run(suggested(shell.run("kvapp recover " + witness.data), "recover"))
     expect("--witness" in output, "the advice", output)
     witness.start("--cluster", witness.address)
     wait_for_log(witness, "restart it without --witness")
-    witness.terminate()
-    witness.arguments.remove("--witness")
-    witness.start("--cluster", witness.address)
+    witness.restart_as_data_member("--cluster", witness.address)
     check_all_there(cluster, written)
 
 

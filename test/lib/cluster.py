@@ -187,6 +187,15 @@ class Server:
         self.process.kill()
         self.process.wait()
 
+    def destroy(self) -> None:
+        self.kill()
+        shutil.rmtree(self.data)
+
+    def restart_as_data_member(self, *more: str) -> None:
+        self.terminate()
+        self.arguments.remove("--witness")
+        self.start(*more)
+
     def pause(self):
         self.paused = True
         self.process.send_signal(signal.SIGSTOP)
@@ -218,6 +227,10 @@ class Server:
     def status(self, timeout=10.0):
         """Returns None if the server does not serve. A server that is only busy gets its time."""
         return native.status_of(self.client_address, timeout)
+
+    def snapshots(self) -> list[str]:
+        """The paths of the snapshots, oldest first."""
+        return sorted(glob.glob(os.path.join(self.data, "snapshot-" + "?" * 16)))
 
     def is_logging(self) -> bool:
         """Whether a log thread is runnable or waits for the disk."""

@@ -4,6 +4,7 @@
 
 #include "base/memory.h"
 #include "kvapp/err.h"
+#include "storage/storage_internal.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -426,6 +427,47 @@ static void a_flush_from_the_callback_of_a_flush_is_stored(void **state)
     scene_close(&scene);
 }
 
+/* Appends entries of about 5 KB, and stores them in batches of `batch_count`. */
+static void store_batches(struct scene *scene, uint64_t term, size_t count, size_t batch_count)
+{
+    for (size_t i = 1; i <= count; i++) {
+        scene_append(scene, term, 5000 + i);
+        if (i % batch_count == 0) {
+            scene_flush(scene);
+            scene_settle(scene);
+        }
+    }
+}
+
+static void entries_are_read_from_the_large_extents_of_a_long_log(void **state)
+{
+    enum { OLD_EXTENTS = 100000 }; /* These empty extents stand for gigabytes of older entries. */
+    struct place *place = *state;
+    struct scene scene;
+    scene_init(&scene, place->io, place->path);
+    scene.options.segment_size = 4 * 1024 * 1024;
+    scene.options.cache_size = 1;
+    assert_int_equal(scene_open(&scene), 0);
+    struct extents *extents = &scene.storage->extents;
+    extents_done(extents);
+    extents->at = memory_new(OLD_EXTENTS, sizeof extents->at[0]);
+    extents->count = extents->capacity = OLD_EXTENTS;
+
+    store_batches(&scene, 1, 100, 10);  /* These batches share extents. */
+    store_batches(&scene, 1, 200, 200); /* This batch is split. */
+    storage_truncate(scene.storage, 251);
+    store_batches(&scene, 2, 100, 50);
+    assert_true(storage_cached_from(scene.storage) > 300);
+    assert_in_range(extents->count - OLD_EXTENTS, 3, 10);
+    check_all(&scene, 1, 350);
+
+    struct scene_read read = {0};
+    assert_int_equal(scene_read(&scene, &read, 251, 251, 1), 0);
+    scene_check_entry(buf_slice(&read.entries), 251, 2, 5001);
+    buf_done(&read.entries);
+    scene_close(&scene);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -442,6 +484,7 @@ int main(void)
         CASE(a_write_the_system_refuses_stops_storage_with_its_reason),
         CASE(a_path_that_is_no_directory_is_refused_with_its_name),
         CASE(a_flush_from_the_callback_of_a_flush_is_stored),
+        CASE(entries_are_read_from_the_large_extents_of_a_long_log),
     };
     struct io *io;
     char reason[256];

@@ -1,7 +1,6 @@
 """Helpers for tests that run kvapp_planted (planted_bugs.c)."""
 
 import contextlib
-import glob
 import os
 import re
 import signal
@@ -110,15 +109,11 @@ def poison(kind: str) -> tuple[str, ...]:
     return ("HSET", "victim", "field", "execute:" + kind)
 
 
-def snapshots_of(server: Server) -> list[str]:
-    return sorted(glob.glob("snapshot-" + "?" * 16, root_dir=server.data))
-
-
 def copy_snapshot_to(witness: Server, cluster: Cluster) -> None:
     """Needs --snapshot-bytes 64K. The leader takes one snapshot. If that is its first, all servers
     keep their whole log."""
     leader = cluster.wait_leader()
-    before = snapshots_of(witness)
+    before = witness.snapshots()
     attempt(leader, ("DEL", "x" * 35000, "y" * 35000))
     attempt(leader, ("BGSAVE",))
-    wait_until(lambda: snapshots_of(witness)[-1:] > before[-1:], 30, "the witness has a copy")
+    wait_until(lambda: witness.snapshots()[-1:] > before[-1:], 30, "the witness has a copy")

@@ -1,19 +1,20 @@
 """Diverged states in clusters with witnesses. One server has a planted bug (planted_bugs.c) that
 executes a command twice."""
 
-import json
 import os
 import sys
 import time
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../front/etcd")]
 
 # pylint: disable=wrong-import-position
 from cluster import Cluster, Environment, Server
-from planted import attempt, copy_snapshot_to, health, planted, snapshots_of, wait_for_writes
+from planted import attempt, copy_snapshot_to, health, planted, wait_for_writes
 from tap import case, expect, expect_equal, run, wait_until
+
+import etcd
 
 KEY = "victim"
 BUG = {"PLANTED_DIVERGENCE": "1"}
@@ -33,7 +34,7 @@ def start(env: Environment, leader: int, size: int = 3) -> Cluster:
         "--segment-size", "4M", "--snapshot-bytes", "64K",
         "--election-timeout-min", "1000", "--election-timeout-max", "2000"])
     for server in cluster.servers:
-        server.arguments += ["--etcd-port", str(env.ports.take())]
+        etcd.open_port(env, server)
         server.start(environment=BUG if server.id == 1 else None)
     cluster.wait_settled(WAIT_S)
     lead(env, cluster, cluster.server(leader))
@@ -41,9 +42,7 @@ def start(env: Environment, leader: int, size: int = 3) -> Cluster:
 
 
 def stop_as_data_member(cluster: Cluster, server: Server) -> None:
-    server.terminate()
-    server.arguments.remove("--witness")
-    server.start()
+    server.restart_as_data_member()
     cluster.wait_settled(WAIT_S)
     server.terminate()
 
@@ -51,16 +50,9 @@ def stop_as_data_member(cluster: Cluster, server: Server) -> None:
 def compact_log(server: Server) -> None:
     for number in range(3):
         attempt(server, ("SET", "other", str(number)))
-        before = snapshots_of(server)
-        wait_until(lambda old=before: attempt(server, ("BGSAVE",)) and snapshots_of(server) != old,
+        before = server.snapshots()
+        wait_until(lambda old=before: attempt(server, ("BGSAVE",)) and server.snapshots() != old,
                    WAIT_S, "a snapshot")
-
-
-def lease_ttl(server: Server, method: str, **fields: int) -> int:
-    port = server.arguments[server.arguments.index("--etcd-port") + 1]
-    with urllib.request.urlopen(f"http://127.0.0.1:{port}/v3/lease/{method}",
-                                json.dumps(fields).encode(), WAIT_S) as response:
-        return int(json.load(response).get("TTL", 0))
 
 
 def diverge(cluster: Cluster) -> None:
@@ -114,7 +106,7 @@ def the_operator_removes_a_diverged_leader_whose_snapshot_the_witness_has(env: E
     right.kill()
     diverge(cluster)
     copy_snapshot_to(witness, cluster)
-    tainted = set(snapshots_of(witness))
+    tainted = set(witness.snapshots())
     witness.kill()  # So the follower never learns its role.
     right.start()
     expect_halted(wrong, right)
@@ -129,10 +121,8 @@ def the_operator_removes_a_diverged_leader_whose_snapshot_the_witness_has(env: E
     witness.start()
     remove(env, cluster, wrong)
     expect_correct(right)
-    wait_until(lambda: not tainted & set(snapshots_of(witness)), WAIT_S, "they are replaced")
-    witness.terminate()
-    witness.arguments.remove("--witness")
-    witness.start()
+    wait_until(lambda: not tainted & set(witness.snapshots()), WAIT_S, "they are replaced")
+    witness.restart_as_data_member()
     expect_correct(witness)
 
 
@@ -145,13 +135,34 @@ def a_diverged_follower_halts_the_cluster_until_a_restart_fixes_it(env: Environm
     for server in (wrong, right):
         attempt(server, ("BGSAVE",))
     time.sleep(0.5)
-    expect_equal(snapshots_of(wrong) + snapshots_of(right), [], "snapshots")
+    expect_equal(wrong.snapshots() + right.snapshots(), [], "snapshots")
     wrong.kill()
     right.kill()
     right.start()
     expect_halted(right)  # It remembers the dispute.
     wrong.start()
     expect_correct(wrong, right)
+
+
+@case(timeout=120)
+def recover_warns_of_a_dispute_and_does_not_choose_a_state(env: Environment) -> None:
+    def preview(*servers: Server) -> tuple[int, bool, bool]:
+        done = env.run("recover", *(server.data for server in servers))
+        return done.returncode, b"diverged   from node 1" in done.stdout, b"--yes" in done.stdout
+
+    cluster = start(env, leader=2)
+    wrong, right, _ = cluster.servers
+    diverge(cluster)
+    expect_halted(wrong, right)
+    wrong.kill()
+    right.kill()
+    expect_equal(preview(right), (0, True, True), "status, warning and command for one server")
+    expect_equal(preview(wrong, right), (1, True, False), "the same for both")
+    wrong.start()
+    right.start()
+    expect_correct(wrong, right)
+    cluster.stop()
+    expect_equal(preview(wrong, right), (0, False, True), "the same after the dispute")
 
 
 @case(timeout=120)
@@ -174,7 +185,7 @@ def a_server_in_a_dispute_refuses_the_snapshot_of_an_unaware_leader(env: Environ
     wait_until(lambda: witness.status().role == "leader", WAIT_S, "the witness leads")
     time.sleep(1.5)
     expect("sending the snapshot" not in witness.log(), "the witness offers no snapshot")
-    expect_equal(snapshots_of(right), [], "snapshots")
+    expect_equal(right.snapshots(), [], "snapshots")
 
 
 @case(timeout=120)
@@ -226,14 +237,15 @@ def a_witness_that_is_far_behind_helps_to_remove_the_wrong_server(env: Environme
     wrong, right, witness = cluster.servers
     witness.terminate()
     compact_log(right)
-    lease_s = lease_ttl(right, "grant", ID=7, TTL=10)
+    lease_s = int(etcd.post(right, "lease/grant", {"ID": 7, "TTL": 10})["TTL"])
     diverge(cluster)
     expect_halted(wrong, right)
     witness.start()
     time.sleep(lease_s)
     remove(env, cluster, wrong)
     expect_correct(right)
-    expect(lease_ttl(right, "timetolive", ID=7) > 0, "a lease outlasts the halt")
+    lease = etcd.post(right, "lease/timetolive", {"ID": 7})
+    expect(int(lease.get("TTL", 0)) > 0, "a lease outlasts the halt")
 
 
 @case(timeout=120)

@@ -7,8 +7,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 # pylint: disable=wrong-import-position
 from cluster import Cluster, Environment, Server
-from planted import (attempt, copy_snapshot_to, health, is_held, planted, poison, snapshots_of,
-                     supervised, wait_for_writes)
+from planted import (attempt, copy_snapshot_to, health, is_held, planted, poison, supervised,
+                     wait_for_writes)
 from tap import case, expect, expect_equal, run, wait_until
 
 WAIT_S = 40
@@ -38,9 +38,7 @@ def a_write_is_voided_although_the_witness_has_lost_its_crash_record(env: Enviro
         attempt(members[0], poison("check"))
         wait_until(lambda: "is void" in members[0].log(), WAIT_S, "the entry is voided")
         wait_for_writes(members, WAIT_S)
-        witness.terminate()
-        witness.arguments.remove("--witness")
-        witness.start()
+        witness.restart_as_data_member()
         cluster.wait_equal()
         expect_equal(supervisor.deaths[witness.id], 0, "deaths of the converted witness")
 
@@ -111,8 +109,8 @@ def a_witness_whose_snapshot_has_a_voided_entry_is_rebuilt(env: Environment) -> 
     cluster = leave_snapshot_on_witness(env)
     *members, witness = cluster.servers
     witness.kill()
-    for name in snapshots_of(members[0]) + ["CRASHES"]:
-        os.remove(os.path.join(members[0].data, name))
+    for path in members[0].snapshots() + [os.path.join(members[0].data, "CRASHES")]:
+        os.remove(path)
     with supervised(cluster):
         for member in members:
             member.binary = planted(env)

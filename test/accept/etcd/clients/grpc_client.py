@@ -3,7 +3,9 @@ import sys
 
 import etcd3  # pylint: disable=import-error # installed by ./dev accept only
 
-host, port = sys.argv[1].removeprefix("http://").split(":")
+# The library takes one host, but gRPC accepts a list of addresses there, and fails over.
+TARGET = "ipv4:" + ",".join(url.removeprefix("http://") for url in sys.argv[1:])
+host, port = TARGET.rsplit(":", 1)
 client = etcd3.client(host, port)
 first = client.put("python/a", "1").header.revision
 print("swapped", client.replace("python/a", "1", "2"), client.replace("python/a", "1", "3"))
