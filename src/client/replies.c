@@ -305,8 +305,8 @@ static struct route_decision follow_redirect(struct endpoint *endpoint, enum rou
     char address[ADDRESS_SIZE_MAX];
     text_copy(address, sizeof address, redirect->address);
     struct endpoint *leader = endpoint_at(client, address, redirect->leader_id);
-    /* A read for any server tries the next one, which is the leader if only a witness was listed.
-     */
+    /* Only a witness redirects a ROUTE_ANY read. Try the next endpoint: endpoint_at has added the
+     * leader, in case the application listed only the witness. */
     if (leader == NULL || route == ROUTE_ANY) {
         return route_no_leader(&client->routes[route]);
     }

@@ -42,7 +42,7 @@ struct protocol {
     const char *preface;
     bool has_probes;  /* It serves health probes on spare connections (spare.h). */
     bool reads_ahead; /* Its clients may send everything before they read (read_ahead.h). */
-    /* A witness has no users, so it turns away the clients of all other protocols. */
+    /* Whether a witness, which cannot check logins, accepts this protocol (witness_gate.h). */
     bool runs_on_witness;
     const char *too_many_error; /* for a client beyond --clients-max; NULL: it gets no reply */
     /* Whether the connection is exempt from --tls require. NULL: none is. */

@@ -61,7 +61,8 @@ bool view_is_serving(const struct kvapp_node *node);
 /* A witness serves no requests, so it never counts as the leader here. */
 bool view_is_leader(const struct kvapp_node *node);
 uint64_t view_leader(const struct kvapp_node *node); /* its id; 0: none is known */
-/* Returns why this server refuses all reads and writes despite a leader (static), or NULL. */
+/* If this server refuses all reads and writes even when it has a leader, returns the reason as a
+ * static string. Otherwise returns NULL. */
 const char *view_outage(const struct kvapp_node *node);
 uint32_t view_level(const struct kvapp_node *node); /* the feature level that the cluster uses */
 uint64_t view_time_ms(struct kvapp_node *node);     /* the cluster time */

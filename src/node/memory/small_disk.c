@@ -118,8 +118,8 @@ static void read_space(struct kvapp_node *node, const struct storage_stats *stat
     }
 }
 
-/* A witness cannot discard its log, and a partly received copy may already take the room. So it
- * only gives up on a snapshot that has failed to fit. */
+/* Whether the next snapshot may fit into `room`. A witness assumes so until it has refused an offer
+ * for lack of space: it cannot discard its log instead, and `room` excludes a partial copy. */
 static bool may_fit(const struct kvapp_node *node, uint64_t size, uint64_t room)
 {
     if (!node->config.is_witness) {
@@ -161,7 +161,8 @@ static uint64_t log_headroom(const struct kvapp_node *node, const struct storage
     const struct small_disk *disk = &node->small_disk;
     const uint64_t logged = stats->bytes - disk->free_written + stats->unwritten_bytes;
     const uint64_t size = small_disk_snapshot_size(node);
-    /* A witness deletes its older snapshot only when the copy begins, too late for the log. */
+    /* A witness deletes its older snapshot only when the copy begins, so that space is available to
+     * the copy, but not to the log. */
     const uint64_t older =
         node->config.is_witness ? least(disk->older_size, size) : disk->older_size;
     const uint64_t free = disk->free + (disk->is_short ? older : 0);

@@ -34,8 +34,8 @@ struct small_disk {
     uint64_t newest_size;  /* its size, */
     uint64_t older_size;   /* and that of the snapshot before it */
     uint64_t newest_state; /* the size of the state when the newest one appeared */
-    uint64_t copy_us;      /* witness: since when it has waited for a copy; 0: it does not, */
-    uint64_t copy_reserve; /* and the space that it withheld from the log then */
+    uint64_t copy_us;      /* witness: when it began to wait for a copy; 0: it is not waiting */
+    uint64_t copy_reserve; /* witness: bytes withheld from the log at `copy_us` */
     bool is_known;         /* `free` has been read. */
     bool keeps_room;       /* There is room for a snapshot, and the log must leave it free. */
     bool is_short;         /* The next snapshot may not fit beside two older ones. */

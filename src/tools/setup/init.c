@@ -53,9 +53,9 @@ static int parse_servers(struct init *init, const struct options *options, char 
         err = host_list_parse(witnesses, witness_count, &init->witnesses, error, error_size);
     }
     if (err == 0 && 2 * init->witnesses.count >= init->members.count) {
-        err = EXPLAINED(
-            KV_ERR_INVALID, error, error_size,
-            "most servers must be data members: three may include one witness, and five two");
+        err = EXPLAINED(KV_ERR_INVALID, error, error_size,
+                        "a majority of the servers must be data members: use at most one witness "
+                        "among three servers, or two among five");
     }
     free(hosts);
     return err;
