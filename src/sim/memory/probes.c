@@ -8,7 +8,6 @@
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/cluster.h"
-#include "sim/faults/operator.h"
 #include "sim/memory/ceiling.h"
 #include "state/commands/large/uploads.h"
 #include "state/machine/kv.h"
@@ -180,22 +179,6 @@ static void probe_slow_reader(struct pressure *pressure)
     expect_served(pressure, reader, "a slow read");
 }
 
-/* Whether the cluster logged its first membership before all members had connected. Such a cluster
- * may need `upgrade finish`: see docs/UPGRADING.md. */
-static bool had_late_founder(const struct reference_log *log)
-{
-    const struct raft_membership *first = NULL;
-    for (uint64_t index = 1; index <= log->committed_count && first == NULL; index++) {
-        first = log->committed[index].record->membership;
-    }
-    for (size_t i = 0; first != NULL && i < first->count; i++) {
-        if (first->members[i].incarnation == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void pressure_probe(struct simulation *simulation)
 {
     struct pressure *pressure = clients_find(simulation, &pressure_kind);
@@ -203,12 +186,7 @@ void pressure_probe(struct simulation *simulation)
         redis_link_heal(&pressure->clients[i].link, true);
     }
     settle(pressure);
-    const struct reference_log *log = simulation->reference_log;
-    if (level_of(log->membership->membership) < LEVEL_NEWEST && had_late_founder(log)) {
-        operator_inject(simulation->operators, FAULT_UPGRADE);
-        settle(pressure);
-    }
-    pressure->is_cache = kv_policy(log->reference) != POLICY_NOEVICTION;
+    pressure->is_cache = kv_policy(simulation->reference_log->reference) != POLICY_NOEVICTION;
     if (simulation_chance(simulation, 30)) {
         probe_slow_reader(pressure);
     } else {
