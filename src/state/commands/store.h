@@ -62,6 +62,7 @@ struct store {
     struct search_engine *search; /* of this server; NULL in a log entry, and in tools */
     bool awaits_index;            /* A search has failed only because its index is not ready. */
     struct slice user;            /* the caller's key rules, with USES_USER: catalog_may_read */
+    struct buf count_cache;       /* recent results of PFCOUNT; not part of the state */
 };
 
 /* Whether a command may use `size` bytes of scratch memory, for example to sort. If not, it must
@@ -91,6 +92,7 @@ static inline void store_free_buffers(struct store *store)
     buf_done(&store->page);
     buf_done(&store->value);
     buf_done(&store->replies);
+    buf_done(&store->count_cache);
 }
 
 #endif

@@ -13,6 +13,11 @@ static bool is_provisional(const struct item *item)
     return item_is_long_string(item) && item->digest == provisional_digest(item);
 }
 
+bool item_digest_covers_string(const struct item *item)
+{
+    return item_is_long_string(item) && !is_provisional(item);
+}
+
 uint64_t item_digest_defer(struct map *map, const struct item_place *place, const struct item *item)
 {
     if (!item_is_long_string(item) || !map_is_for_clients(map) ||

@@ -43,6 +43,9 @@ static inline bool item_is_long_string(const struct item *item)
     return item != NULL && item->type == TYPE_STRING && item->value.size >= DIGEST_VALUE_SIZE_MIN;
 }
 
+/* Whether the item is a long string whose stored digest covers its current value. */
+bool item_digest_covers_string(const struct item *item);
+
 /* Returns the digest for an item that is about to be stored at the place, and whose value is
  * already in the map. */
 uint64_t item_digest_defer(struct map *map, const struct item_place *place,

@@ -1,15 +1,26 @@
 /* PFADD, PFCOUNT and PFMERGE. Unlike in Redis, PFCOUNT writes nothing: the count that a counter
- * caches stays marked as outdated. */
+ * caches stays marked as outdated. Each server caches recent counts outside the state instead. */
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "base/pause.h"
 #include "command/command_row.h"
 #include "state/commands/arguments.h"
 #include "state/commands/effects/verbatim.h"
 #include "state/types/string/hyperloglog.h"
+#include "state/values/item_digest.h"
 
 #include <stdlib.h>
 
-enum { REGISTERS_WORK = 3 * HYPERLOGLOG_REGISTERS }; /* of looking at all registers */
+enum {
+    REGISTERS_WORK = 3 * HYPERLOGLOG_REGISTERS, /* of looking at all registers */
+    CACHED_COUNTS = 1024,
+};
+
+/* An entry of store->count_cache. It is keyed by content, so no write needs to invalidate it. */
+struct cached_count {
+    uint64_t hash; /* 0: unused */
+    uint64_t count;
+};
 
 static bool fail_damaged(struct store *store)
 {
@@ -94,6 +105,26 @@ static bool merge_keys(struct store *store, struct reader keys, uint8_t *registe
     return true;
 }
 
+/* As hyperloglog_count. */
+static bool count_with_cache(struct buf *cache, const struct item *item, uint64_t *ret_count)
+{
+    if (cache->size == 0) {
+        const size_t size = CACHED_COUNTS * sizeof(struct cached_count);
+        memset(buf_extend(cache, size), 0, size);
+    }
+    const uint64_t hash =
+        item_digest_covers_string(item) ? item->digest : item_digest_compute(item, false);
+    struct cached_count *entry = (struct cached_count *)cache->data + hash % CACHED_COUNTS;
+    if (entry->hash != hash || hash == 0) {
+        if (!hyperloglog_count(item->value, &entry->count)) {
+            return false;
+        }
+        entry->hash = hash;
+    }
+    *ret_count = entry->count;
+    return true;
+}
+
 static void count_one(struct store *store, const struct item *item, struct reply *reply)
 {
     uint64_t count = 0;
@@ -101,10 +132,12 @@ static void count_one(struct store *store, const struct item *item, struct reply
         return;
     }
     if (item != NULL && !hyperloglog_cached(item->value, &count)) {
-        if (!spend_work(store, REGISTERS_WORK, reply)) {
+        /* Assumes a miss: all servers must count the same work, but their caches differ. */
+        const uint64_t work = least(4 * item->value.size, HYPERLOGLOG_REGISTERS);
+        if (!spend_work(store, work_estimate(store, work, REGISTERS_WORK), reply)) {
             return;
         }
-        if (!hyperloglog_count(item->value, &count)) {
+        if (!count_with_cache(&store->count_cache, item, &count)) {
             (void)fail_damaged(store);
             return;
         }

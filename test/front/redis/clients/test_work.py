@@ -139,6 +139,28 @@ def edits_of_a_long_string_survive_a_rollback_a_copy_and_a_restart(env: Environm
 
 
 @case()
+def cached_counts_follow_the_writes_to_a_counter(env: Environment) -> None:
+    with connect(env.cluster(size=1).wait_settled()) as client:
+        for first in range(0, 3000, 100):  # sparse at first, then dense
+            client.ask("PFADD", "a", *range(first, first + 100))
+            uncached = client.ask("PFCOUNT", "a", "a")
+            expect_equal(client.pipeline([["PFCOUNT", "a"]] * 2), [uncached] * 2)
+
+
+@case()
+def counters_that_are_edited_in_place_keep_separate_cached_counts(env: Environment) -> None:
+    """The two keys differ only in their bytes, which a provisional digest does not cover."""
+    requests: list[Request] = []
+    for database in (1, 2):
+        requests += [["SELECT", database], ["PFADD", "a", *range(database * 3000)],
+                     ["SETRANGE", "a", 100, "A"], ["PFCOUNT", "a"], ["PFCOUNT", "a", "a"]]
+    with connect(env.cluster(size=1).wait_settled()) as client:
+        replies = transaction(client, requests)
+    expect_equal(replies[3::5], replies[4::5], "counts with and without the cache")
+    expect(replies[3] < replies[8], "the counts are", replies[3::5])
+
+
+@case()
 def subtracting_many_small_sets_reads_each_set_once(env: Environment) -> None:
     server = env.cluster(size=1, arguments=["--command-time-limit", "50"]).wait_settled()
     with connect(server) as client:

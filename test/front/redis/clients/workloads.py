@@ -72,6 +72,7 @@ WORKLOADS = [Workload(*row) for row in [
     (6, "GET string"),
     (20, "LCS one two LEN"),
     (5000, "PFADD counter new#"),
+    (1000, "SETRANGE counter 20 #; PFCOUNT counter"),
     (100, "PFCOUNT counter counter; PFMERGE merged counter"),
     (5000, "INCRBYFLOAT float 0.1"),
     (20, "KEYS *nothing"),
