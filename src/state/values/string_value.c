@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "base/pause.h"
+#include "state/tree/elements_node.h"
 #include "state/values/collection.h"
 
 #include <endian.h>
@@ -96,6 +97,20 @@ static struct slice without_last_zeros(struct slice bytes)
     return bytes;
 }
 
+/* Overwrites stored bytes of one block in place. */
+static void patch_block(struct elements *blocks, size_t offset, struct slice bytes)
+{
+    const uint32_t key = block_key(offset);
+    struct elements_place place;
+    struct element block;
+    CHECK(elements_find(blocks, slice_of(&key, sizeof key), &place));
+    elements_own(blocks, &place);
+    CHECK(elements_at(blocks, &place, &block));
+    elements_digest_remove(blocks, &place, 1);
+    memcpy((uint8_t *)block.value.data + offset % STRING_BLOCK_SIZE, bytes.data, bytes.size);
+    elements_digest_insert(blocks, &place, &block);
+}
+
 /* Overwrites bytes that are all in one block. */
 static void write_block(struct string_value *string, size_t offset, struct slice bytes)
 {
@@ -103,11 +118,15 @@ static void write_block(struct string_value *string, size_t offset, struct slice
     uint8_t room[STRING_BLOCK_SIZE];
     const struct slice before = stored_block(string, offset);
     const size_t at = offset % STRING_BLOCK_SIZE;
+    if (at + bytes.size < before.size) { /* The last byte stays, so the block keeps its size. */
+        patch_block(&string->blocks, offset, bytes);
+        return;
+    }
     struct slice after = bytes;
-    if (at > 0 || bytes.size < before.size) {
+    if (at > 0) {
         const struct string_value block = string_value_of_bytes(before);
-        after = slice_of(room, before.size > at + bytes.size ? before.size : at + bytes.size);
-        string_value_read(&block, 0, after.size, room);
+        after = slice_of(room, at + bytes.size);
+        string_value_read(&block, 0, at, room);
         memcpy(room + at, bytes.data, bytes.size);
     }
     after = without_last_zeros(after);
