@@ -34,6 +34,9 @@ size_t common_prefix_size(struct slice a, struct slice b)
     while (limit - size >= BLOCK && memcmp(a.data + size, b.data + size, BLOCK) == 0) {
         size += BLOCK;
     }
+    while (limit - size >= 8 && get_u64(a.data + size) == get_u64(b.data + size)) {
+        size += 8;
+    }
     while (size < limit && a.data[size] == b.data[size]) {
         size++;
     }

@@ -11,6 +11,7 @@ enum {
     AFTER_BITS = 20, /* of which the last ones are an exponent */
     EXPONENT_BITS = 4,
     SIZE_BITS = 5,
+    SIZE_MODULUS = 1 << SIZE_BITS,
     BYTE_BITS = 8,
     HASH_BITS = 20,
     SPARE_MAX = 48,
@@ -70,9 +71,12 @@ static bool walk_next(const struct elements *keys, struct elements_place *place,
 /* The hash of a text, byte by byte. */
 static const uint64_t hash_start = 0xcbf29ce484222325;
 
-static uint64_t hash_next(uint64_t hash, uint8_t byte)
+static uint64_t hash_extend(uint64_t hash, struct slice bytes)
 {
-    return (hash ^ byte) * 0x100000001b3;
+    for (size_t i = 0; i < bytes.size; i++) {
+        hash = (hash ^ bytes.data[i]) * 0x100000001b3;
+    }
+    return hash;
 }
 
 static uint64_t hash_end(uint64_t hash)
@@ -85,18 +89,14 @@ static uint64_t hash_of(struct slice prefix)
     if (prefix.size > SHORT_KEY_SIZE_MAX) {
         return hash_end(hash_bytes_seeded(prefix.data, prefix.size, hash_start));
     }
-    uint64_t hash = hash_start;
-    for (size_t i = 0; i < prefix.size; i++) {
-        hash = hash_next(hash, prefix.data[i]);
-    }
-    return hash_end(hash);
+    return hash_end(hash_extend(hash_start, prefix));
 }
 
 /* What a cursor says. */
 struct fields {
     uint64_t after; /* how many keys follow the position, about */
     uint64_t error; /* by how many that can be wrong */
-    unsigned size;  /* of the prefix, modulo 1 << SIZE_BITS */
+    unsigned size;  /* of the prefix, modulo SIZE_MODULUS */
     uint8_t byte;
     uint64_t hash;
 };
@@ -109,7 +109,7 @@ static uint64_t encode(uint64_t after, struct slice prefix, uint8_t byte)
     CHECK(exponent < 1 << EXPONENT_BITS);
     uint64_t cursor = hash_of(prefix);
     cursor = cursor << BYTE_BITS | byte;
-    cursor = cursor << SIZE_BITS | prefix.size % (1 << SIZE_BITS);
+    cursor = cursor << SIZE_BITS | prefix.size % SIZE_MODULUS;
     cursor = cursor << (AFTER_BITS - EXPONENT_BITS) | after >> exponent;
     return cursor << EXPONENT_BITS | exponent;
 }
@@ -155,41 +155,53 @@ static bool is_first(struct slice prefix, uint8_t byte, const struct buf *positi
     return ours < theirs || (ours == theirs && prefix.size < found.size);
 }
 
-/* Looks whether a prefix of the key is the wanted one. */
-static void look_at(struct slice key, const struct fields *wanted, struct buf *ret_position)
+/* The key that a search has looked at last. */
+struct previous_key {
+    struct slice key;
+    /* Unfinished hashes of its short prefixes whose size fits the cursor. */
+    uint64_t hashes[SHORT_KEY_SIZE_MAX / SIZE_MODULUS + 1];
+};
+
+/* Checks whether a short prefix of the key is the wanted one. Skips the prefixes below `size_min`,
+ * whose hashes the previous key has left. */
+static void try_short_prefixes(struct slice key, size_t size_min, uint64_t hashes[],
+                               const struct fields *wanted, struct buf *ret_position)
 {
-    uint64_t hash = hash_start;
-    for (size_t size = 0;; size++) {
+    const size_t size_max = least(key.size, SHORT_KEY_SIZE_MAX);
+    for (size_t i = 0, size = wanted->size; size <= size_max; i++, size += SIZE_MODULUS) {
+        if (size < size_min) {
+            continue;
+        }
         const struct slice prefix = slice_of(key.data, size);
-        if (size % (1 << SIZE_BITS) == wanted->size && hash_end(hash) == wanted->hash &&
-            is_first(prefix, wanted->byte, ret_position)) {
+        hashes[i] = i == 0 ? hash_extend(hash_start, prefix)
+                           : hash_extend(hashes[i - 1],
+                                         slice_of(slice_end(prefix) - SIZE_MODULUS, SIZE_MODULUS));
+        if (hash_end(hashes[i]) == wanted->hash && is_first(prefix, wanted->byte, ret_position)) {
             set_position(prefix, wanted->byte, ret_position);
         }
-        if (size == key.size) {
-            return;
-        }
-        hash = hash_next(hash, key.data[size]);
     }
 }
 
 static void try_long_prefix(struct slice prefix, const struct fields *wanted,
                             struct buf *ret_position)
 {
-    if (prefix.size > SHORT_KEY_SIZE_MAX && prefix.size % (1 << SIZE_BITS) == wanted->size &&
+    if (prefix.size > SHORT_KEY_SIZE_MAX && prefix.size % SIZE_MODULUS == wanted->size &&
         is_first(prefix, wanted->byte, ret_position) && hash_of(prefix) == wanted->hash) {
         set_position(prefix, wanted->byte, ret_position);
     }
 }
 
-/* As look_at, for a key of any size. Returns the cost, which counts toward LOOK_BYTES_MAX. */
-static size_t look_after(struct slice before, struct slice key, const struct fields *wanted,
-                         struct buf *ret_position)
+/* Tries the prefixes of the next key. Returns the cost, which counts toward LOOK_BYTES_MAX. */
+static size_t look_after(struct previous_key *previous, struct slice key,
+                         const struct fields *wanted, struct buf *ret_position)
 {
-    look_at(slice_of(key.data, least(key.size, SHORT_KEY_SIZE_MAX)), wanted, ret_position);
+    const size_t common = common_prefix_size(previous->key, key);
+    try_short_prefixes(key, previous->key.data == NULL ? 0 : common + 1, previous->hashes, wanted,
+                       ret_position);
+    previous->key = key;
     if (key.size <= SHORT_KEY_SIZE_MAX) {
         return key.size;
     }
-    const size_t common = common_prefix_size(before, key);
     try_long_prefix(slice_of(key.data, common), wanted, ret_position);
     if (wanted->byte == 0) {
         try_long_prefix(key, wanted, ret_position);
@@ -212,13 +224,12 @@ static void find(const struct elements *keys, uint64_t cursor, struct buf *ret_p
         const uint64_t first = place > reach ? place - reach : 0;
         struct elements_place walk;
         elements_seek(keys, first, &walk);
-        struct slice before = {0};
+        struct previous_key previous = {0};
         struct slice key;
         for (uint64_t rank = first;
              rank < place + reach && looked_bytes < LOOK_BYTES_MAX && walk_next(keys, &walk, &key);
              rank++) {
-            looked_bytes += look_after(before, key, &wanted, ret_position);
-            before = key;
+            looked_bytes += look_after(&previous, key, &wanted, ret_position);
         }
         is_all = ret_position->size > 0 || (first == 0 && place + reach >= count);
     }
