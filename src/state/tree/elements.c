@@ -83,12 +83,12 @@ bool elements_find(const struct elements *elements, struct slice key,
     return order == 0;
 }
 
-/* Loads the heads of an inner node, or the first half of a leaf. */
-static void prefetch_node(const struct elements_node *node)
+/* Loads the heads or the counts of an inner node, or the first half of a leaf. */
+static void prefetch_node(const void *from)
 {
 #pragma GCC unroll 16
     for (size_t at = 0; at < offsetof(struct elements_inner, counts); at += CACHE_LINE) {
-        __builtin_prefetch((const char *)node + at);
+        __builtin_prefetch((const char *)from + at);
     }
 }
 
@@ -157,6 +157,37 @@ void elements_seek(const struct elements *elements, uint64_t rank, struct elemen
     CHECK(at <= slice_end(bytes));
     ret_place->index = (uint16_t)rank;
     ret_place->offset = (uint32_t)(at - bytes.data);
+}
+
+void elements_prefetch_ranks(const struct elements *elements, const uint64_t ranks[], size_t count)
+{
+    CHECK(count <= PREFETCH_MAX);
+    struct {
+        struct elements_node *const *node;
+        uint64_t count; /* of the elements below the node */
+        uint64_t rank;  /* among these */
+    } paths[PREFETCH_MAX];
+    for (size_t i = 0; i < count; i++) {
+        paths[i].node = &elements->root;
+        paths[i].count = elements->count;
+        paths[i].rank = ranks[i];
+    }
+    for (unsigned level = elements->root == NULL ? 0 : elements->root->level; level > 0; level--) {
+        for (size_t i = 0; i < count; i++) {
+            const struct elements_inner *inner = inner_of(*paths[i].node);
+            uint64_t first;
+            const unsigned slot = child_with_rank(inner, paths[i].count, paths[i].rank, &first);
+            paths[i].node = &inner->children[slot];
+            paths[i].count = inner->counts[slot];
+            paths[i].rank -= first;
+            __builtin_prefetch(paths[i].node);
+        }
+        for (size_t i = 0; i < count; i++) {
+            const struct elements_node *node = *paths[i].node;
+            __builtin_prefetch(node);
+            prefetch_node(level > 1 ? (const void *)inner_of(node)->counts : node);
+        }
+    }
 }
 
 /* Returns how many elements are below the children before this one. Counts from the nearer end, as

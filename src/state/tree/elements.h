@@ -107,6 +107,9 @@ enum { PREFETCH_MAX = 64 };
  * keys at once, so that their cache misses overlap. */
 void elements_prefetch(const struct elements *elements, const struct slice keys[], size_t count);
 
+/* The same for elements_seek. All ranks must exist. */
+void elements_prefetch_ranks(const struct elements *elements, const uint64_t ranks[], size_t count);
+
 /* Returns the element at the place, or false at the end. The slices are valid until the next
  * write. */
 bool elements_at(const struct elements *elements, struct elements_place *place,

@@ -11,6 +11,7 @@ enum {
     PROBES_MAX = 2 * SAMPLE_MAX, /* After a walk that has looked at so many keys, none follows. */
     ITEM_OVERHEAD = 24,          /* bytes of a key in its leaf, beside its name and value */
     IDLE_BITS = 40,
+    PREFETCHED_KEYS = 32,
 };
 
 struct sample {
@@ -53,7 +54,7 @@ static int compare_victims(const void *one, const void *other)
     if (a->revision != b->revision) {
         return a->revision < b->revision ? -1 : 1;
     }
-    return a->database != b->database ? a->database - b->database : slice_compare(a->key, b->key);
+    return (a->position > b->position) - (a->position < b->position);
 }
 
 /* ---- the sample ---- */
@@ -77,6 +78,7 @@ static void look_at(struct sample *sample, unsigned database, const struct item 
             .revision = item->facts.modify,
             .memory = ITEM_OVERHEAD + item->key.size + item_value_memory(item),
             .worth = worth_of(sample, database, item),
+            .position = (uint32_t)sample->found,
             .database = (uint8_t)database,
         };
     }
@@ -93,10 +95,29 @@ static const struct items *items_of(const struct sample *sample, unsigned databa
     return has_none ? NULL : items;
 }
 
+static uint64_t next_step(struct prng *steps, uint64_t stride)
+{
+    return prng_between(steps, 1, 2 * stride - 1);
+}
+
+/* Prefetches the keys that a walk will visit next, by drawing its steps from a copy of the
+ * generator. */
+static void prefetch(const struct items *items, struct prng steps, uint64_t rank, uint64_t stride)
+{
+    uint64_t ranks[PREFETCHED_KEYS];
+    size_t count = 0;
+    for (; count < PREFETCHED_KEYS && rank < items_count(items);
+         rank += next_step(&steps, stride)) {
+        ranks[count++] = rank;
+    }
+    elements_prefetch_ranks(&items->elements, ranks, count);
+}
+
 /* Looks at one key in `stride`. If only keys with an expiry may go, it jumps over the others. */
 static void walk(struct sample *sample, uint64_t stride)
 {
-    struct prng *chance = sample->search->chance;
+    struct prng steps;
+    prng_init(&steps, prng_next(sample->search->chance));
     sample->found = 0;
     sample->probes = 0;
     for (unsigned database = 0; database < DATABASES; database++) {
@@ -104,8 +125,14 @@ static void walk(struct sample *sample, uint64_t stride)
         if (items == NULL) {
             continue;
         }
-        for (uint64_t rank = prng_between(chance, 0, stride - 1); rank < items_count(items);
-             rank += prng_between(chance, 1, 2 * stride - 1)) {
+        /* A jump would invalidate the prefetched ranks. */
+        const bool may_jump =
+            policy_needs_expiry(sample->policy) && items->expiring < items_count(items);
+        for (uint64_t rank = prng_between(&steps, 0, stride - 1); rank < items_count(items);
+             rank += next_step(&steps, stride)) {
+            if (!may_jump && sample->probes % PREFETCHED_KEYS == 0) {
+                prefetch(items, steps, rank, stride);
+            }
             struct elements_place place;
             struct item room;
             elements_seek(&items->elements, rank, &place);

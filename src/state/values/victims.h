@@ -12,8 +12,9 @@
 struct victim {
     struct slice key; /* valid until the next write to the map */
     uint64_t revision;
-    uint64_t memory; /* about what its deletion frees */
-    uint64_t worth;  /* by the policy; the lowest is evicted first */
+    uint64_t memory;   /* about what its deletion frees */
+    uint64_t worth;    /* by the policy; the lowest is evicted first */
+    uint32_t position; /* among the sampled keys, in the order of databases and names */
     uint8_t database;
 };
 
