@@ -95,7 +95,7 @@ enum command_trait {
     READS_INDEX = 1 << 16,
     /* It does not name its keys, so it checks the user's permissions itself. */
     USES_USER = 1 << 17,
-    APPENDS_ARGUMENTS = 1 << 18, /* It stores its arguments in bulk, without a lookup for each. */
+    APPENDS_ARGUMENTS = 1 << 18, /* It adds its arguments to an end of a list, without lookups. */
 };
 
 typedef void operation_function(struct store *store, const struct command *command,

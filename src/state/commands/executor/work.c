@@ -7,7 +7,7 @@
 
 enum {
     WORK_ARGUMENT = 800,    /* Most arguments of a long request are looked up or stored. */
-    WORK_APPENDED = 120,    /* for each argument, with APPENDS_ARGUMENTS */
+    WORK_APPENDED = 200,    /* for each argument, with APPENDS_ARGUMENTS */
     WORK_REPLY_VALUE = 150, /* for each value of an array */
     HASHED_BYTES = 4,       /* that one unit copies and hashes */
 };
