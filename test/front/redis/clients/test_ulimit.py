@@ -104,6 +104,8 @@ def a_flushed_store_takes_large_requests_and_fills_again(env: Environment) -> No
             expect_equal(redis.ask("FLUSHALL"), b"OK", "FLUSHALL")
             wait_until(lambda: redis.ask("EVAL", STORE, 1, "job", b"j" * 12 * MB) == 1, 30,
                        "a script stores 12 MB")
+            wait_until(lambda: b"rdb_bgsave_in_progress:0" in redis.ask("INFO", "persistence"), 60,
+                       "no snapshot holds the flushed keys")
             expect_equal(redis.ask("EVAL", "return #string.rep('x', 3e7)", 0), 30 * MB, "a string")
             redis.ask("DEL", "job")
         expect(min(counts) > max(counts) * 3 // 4, "the jobs that it holds", counts)
