@@ -136,7 +136,7 @@ def it_resumes_after_failures_and_no_write_is_lost_in_either_direction(env: Envi
 @case()
 def a_lost_backlog_causes_a_new_copy_and_a_promoted_replica_does_not(env: Environment) -> None:
     cluster, redis = env.cluster(size=1), Redis(env)
-    redis.send(("SET", "stale", 1))
+    redis.send(("MSET", "stale", 1, "kept", 1))
     Migrate(env, cluster, redis.url).wait_for("caught up").stop_quietly()
     redis.send(("DEL", "stale"), ("DEBUG", "CHANGE-REPL-ID"), ("SELECT", 3), ("SET", "a", 1))
     migrate = Migrate(env, cluster, redis.url).wait_for("cannot resume").wait_for("caught up")
