@@ -40,7 +40,8 @@ def small_witness(cluster: Cluster, mib: int = DISK_MIB) -> Iterator[list[Server
         try:
             yield cluster.start().servers
         finally:
-            cluster.server(3).kill()
+            if cluster.server(3).running:  # Otherwise its exit must be reported.
+                cluster.server(3).kill()
 
 
 def write_without_retries(store: Store, server: Server, mib: int) -> None:
@@ -102,6 +103,24 @@ def no_write_is_refused_or_lost_in_a_long_outage(env) -> None:
 @case(timeout=90)
 def no_write_is_lost_if_the_witness_is_killed_during_each_transfer(env) -> None:
     survive_outage(env, 8, DISK_MIB, RARE + ["--snapshot-rate", "24M"], kills=True)
+
+
+@case(timeout=90)
+def its_log_leaves_room_while_a_broken_copy_awaits_its_retry(env) -> None:
+    cluster = env.witness_cluster(start=False, arguments=RARE + ["--snapshot-rate", "24M"],
+                                  binary=release_of(env))
+    cluster.server(3).arguments += ["--snapshot-bytes", "4M"]
+    store = Store(cluster, 8)
+    with small_witness(cluster) as (first, second, witness):
+        second.terminate()
+        store.write(8)
+        expect_equal(resp.ask(first.client_address, "SAVE"), b"OK")
+        wait_until(lambda: glob.glob(witness.data + "/snapshot*"), 20, "the copy begins")
+        witness.kill()
+        witness.start()
+        store.write(2 * DISK_MIB)
+        expect("the disk is full" not in witness.log(), "its disk never fills up")
+        store.check()
 
 
 @case(timeout=900, nightly=True)

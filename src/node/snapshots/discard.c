@@ -114,8 +114,7 @@ static bool has_whole_state(const struct kvapp_node *node, uint64_t index)
 {
     const struct kv *kv = node->machine.kv;
     return node->load.kv == NULL && !node->load.has_dropped_state && !kv_is_suspended(kv) &&
-           !kv_is_in_series(kv) && !quarantine_is_active(&node->quarantine) &&
-           quarantine_allows_snapshot(node) && !dispute_is_open(node) &&
+           !quarantine_is_active(&node->quarantine) && snapshot_is_allowed(node) &&
            index >= storage_snapshot_newest(node->core.storage) &&
            raft_membership_at(node->core.raft, index)->count > 0;
 }

@@ -57,6 +57,12 @@ static bool log_is_long(const struct kvapp_node *node)
            bytes >= larger(node->snapshot.memory_peak, node->snapshot.older_memory_peak);
 }
 
+bool snapshot_is_allowed(const struct kvapp_node *node)
+{
+    return !kv_is_in_series(node->machine.kv) && quarantine_allows_snapshot(node) &&
+           !dispute_is_open(node);
+}
+
 /*
  * A snapshot costs as much as the state is large, so the log may grow to that size before the next
  * one: writing snapshots then never costs more than writing the log did (thesis 5.1.2).
@@ -65,8 +71,7 @@ static bool is_due(const struct kvapp_node *node)
 {
     uint64_t applied = node_progress(node);
     uint64_t newest = storage_snapshot_newest(node->core.storage);
-    if (io_now_us(node->io) < node->snapshot.retry_us || kv_is_in_series(node->machine.kv) ||
-        !quarantine_allows_snapshot(node) || dispute_is_open(node)) {
+    if (io_now_us(node->io) < node->snapshot.retry_us || !snapshot_is_allowed(node)) {
         return false;
     }
     if (storage_snapshot_is_missing(node->core.storage)) {
@@ -101,14 +106,13 @@ bool snapshot_offer_to(struct kvapp_node *node, uint64_t id, uint64_t index)
 {
     const uint64_t newest = storage_snapshot_newest(node->core.storage);
     struct peer_view peer;
-    if (index > node_progress(node) || !shared_find_peer(&node->shared, id, &peer) ||
-        peer.has_transfer) {
+    if (index > node_progress(node) || !shared_find_peer(&node->shared, id, &peer)) {
         return false;
     }
-    if (newest < index) {
-        if (node->snapshot.wanted < index) {
-            (void)snapshot_ask(node);
-        }
+    if (newest < index && node->snapshot.wanted < index) {
+        (void)snapshot_ask(node);
+    }
+    if (newest < index || peer.has_transfer) {
         return false;
     }
     const struct raft_message request = {

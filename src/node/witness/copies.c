@@ -8,6 +8,9 @@
  * A copy is due when the log after the newest snapshot is larger than that file, so copies at most
  * double the traffic. The witness then waits for the leader's next regular snapshot. If disk space
  * is short or a file is damaged, the request is urgent, and the leader takes a snapshot for it.
+ *
+ * A log that has used the copy's disk space can never be compacted. So the witness reserves that
+ * space for as long as it takes, unless the leader replies that the copy is blocked.
  */
 #include "base/amounts.h"
 #include "base/mutation.h"
@@ -17,12 +20,6 @@
 static const uint64_t LOG_SIZE_MAX = 48ULL * 1024 * 1024 * 1024;
 
 /* ---- the witness ---- */
-
-static void await_copy(struct kvapp_node *node)
-{
-    node->witness.copies.awaited_ms =
-        shared_now_ms(&node->shared) + node->config.timing.election_max_ms;
-}
 
 static void ask_if_space_is_short(struct kvapp_node *node)
 {
@@ -35,7 +32,6 @@ static void ask_if_space_is_short(struct kvapp_node *node)
         const uint64_t middle = stored - (stored - newest) / 2;
         node->snapshot.wanted = storage_compact_frees(node->core.storage, middle) ? middle : stored;
         node->witness.copies.request_ms = 0;
-        await_copy(node);
     }
 }
 
@@ -75,7 +71,7 @@ void copies_step(struct kvapp_node *node)
     struct snapshot_copies *copies = &node->witness.copies;
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (node->shared.callbacks->is_receiving_snapshot(node)) {
-        await_copy(node); /* The transfer may break, and resume. */
+        copies->leader.is_blocked = false;
         return;
     }
     if (copies->leader.state_size == 0) {
@@ -87,7 +83,10 @@ void copies_step(struct kvapp_node *node)
     }
     compact_after_copy(node);
     ask_if_space_is_short(node);
-    if (now_ms < copies->request_ms) {
+    /* Any entry may unblock the copy, and the log could fill the disk within a heartbeat. */
+    const uint64_t last_index = raft_last_index(node->core.raft);
+    if (now_ms < copies->request_ms &&
+        (!copies->leader.is_blocked || last_index == copies->request_index)) {
         return;
     }
     struct send_buffer *out = level_send_buffer(&node->shared, node->core.leader, LEVEL_WITNESS);
@@ -96,25 +95,30 @@ void copies_step(struct kvapp_node *node)
         copy_request_encode(&request, send_buffer_begin(out));
         send_buffer_end(out);
         copies->request_ms = now_ms + node->config.timing.heartbeat_ms;
-    } else if (node->small_disk.needs_snapshot) {
-        await_copy(node); /* The next leader's entries arrive before its response. */
+        copies->request_index = last_index;
+    } else {
+        copies->has_response = false;
+        copies->leader.is_blocked = false;
     }
 }
 
 int copies_take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     (void)from;
-    const int err = copy_response_decode(payload, &node->witness.copies.leader);
-    if (err == 0 && node->witness.copies.leader.is_coming) {
-        await_copy(node);
-    }
-    return err;
+    node->witness.copies.has_response = true;
+    return copy_response_decode(payload, &node->witness.copies.leader);
 }
 
 bool copies_are_pending(const struct kvapp_node *node)
 {
-    return node->shared.callbacks->is_receiving_snapshot(node) ||
-           shared_now_ms(&node->shared) < node->witness.copies.awaited_ms;
+    const struct snapshot_copies *copies = &node->witness.copies;
+    if (node->shared.callbacks->is_receiving_snapshot(node)) {
+        return true;
+    }
+    /* A restarted witness cannot ask until it learns what is committed. */
+    return node->snapshot.wanted > storage_snapshot_newest(node->core.storage)
+               ? !copies->leader.is_blocked
+               : node->small_disk.needs_snapshot && !copies->has_response;
 }
 
 /* ---- the leader ---- */
@@ -123,10 +127,13 @@ bool copies_are_pending(const struct kvapp_node *node)
  * not, the witness must keep accepting entries, because the quorum may depend on it. */
 static bool can_provide(const struct kvapp_node *node, uint64_t index)
 {
-    const struct snapshot *snapshot = &node->snapshot;
-    return storage_snapshot_newest(node->core.storage) >= index ||
-           (!snapshot->has_failed &&
-            (snapshot->state != SNAPSHOT_IDLE || snapshot->releasing != NULL));
+    if (storage_snapshot_newest(node->core.storage) >= index) {
+        return true;
+    }
+    const uint64_t reachable =
+        quarantine_is_active(&node->quarantine) ? node_progress(node) : node->core.commit_index;
+    return !node->snapshot.has_failed && (node->snapshot.state != SNAPSHOT_IDLE ||
+                                          (index <= reachable && snapshot_is_allowed(node)));
 }
 
 int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice payload)
@@ -149,7 +156,7 @@ int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice pay
         const struct copy_response response = {
             .state_size = kv_memory(node->machine.kv),
             .is_cache = node->memory.is_cache,
-            .is_coming = request.is_urgent && can_provide(node, request.index),
+            .is_blocked = request.is_urgent && !can_provide(node, request.index),
         };
         copy_response_encode(&response, send_buffer_begin(out));
         send_buffer_end(out);

@@ -29,8 +29,9 @@ enum {
 struct snapshot_copies {
     struct copy_response leader; /* the newest one; zeroed until there is one */
     uint64_t request_ms;         /* when to send the next request */
-    uint64_t awaited_ms;         /* until when an urgent copy counts as being on its way */
+    uint64_t request_index;      /* the log's last entry at the previous request */
     uint64_t compacted_index;    /* of the snapshot after which the log was last compacted */
+    bool has_response;           /* since this server last had no leader */
 };
 
 struct snapshot_scrub {

@@ -147,7 +147,7 @@ DEFINE_MESSAGE(copy_request, FRAME_COPY_REQUEST)
 static void copy_response_fields(struct codec *codec, struct copy_response *response)
 {
     codec_u64(codec, &response->state_size);
-    codec_flags(codec, &response->is_cache, &response->is_coming, NULL);
+    codec_flags(codec, &response->is_cache, &response->is_blocked, NULL);
 }
 
 DEFINE_MESSAGE(copy_response, FRAME_COPY_RESPONSE)

@@ -136,7 +136,7 @@ struct copy_request {
 struct copy_response {
     uint64_t state_size; /* in the leader's memory; its next snapshot is no larger */
     bool is_cache;       /* The cluster has an eviction policy. */
-    bool is_coming;      /* The urgent snapshot will arrive even if nothing more is committed. */
+    bool is_blocked;     /* The urgent snapshot has failed, or needs a further commit. */
 };
 
 void copy_request_encode(const struct copy_request *request, struct buf *out);

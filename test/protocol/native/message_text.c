@@ -635,7 +635,7 @@ static void copy_text(const struct message *message, struct buf *out)
     } else {
         NUMBER(&message->copy_answer, state_size);
         NUMBER(&message->copy_answer, is_cache);
-        NUMBER(&message->copy_answer, is_coming);
+        NUMBER(&message->copy_answer, is_blocked);
     }
 }
 

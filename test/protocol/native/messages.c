@@ -741,7 +741,7 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
     case MESSAGE_COPY_RESPONSE:
         message->copy_answer.state_size = any_u64(prng);
         message->copy_answer.is_cache = any_bool(prng);
-        message->copy_answer.is_coming = any_bool(prng);
+        message->copy_answer.is_blocked = any_bool(prng);
         return;
     case MESSAGE_DISPUTE_NOTICE:
         message->dispute.index = any_u64(prng);
