@@ -3,6 +3,7 @@
 
 #include "front/front.h"
 #include "sim/memory/heap.h"
+#include "state/commands/large/uploads.h"
 
 enum { KIB = 1024, MIB = 1024 * KIB, CHUNK_SIZE = 64 * KIB, LIMIT_SIZE = 160 * MIB };
 
@@ -252,6 +253,34 @@ static void clients_are_evicted_in_time_for_the_scratch_memory_of_a_write(void *
     assert_in_range(f->heap.peak, 0, f->heap.ceiling);
 }
 
+/* ---- large writes ---- */
+
+static bool has_nearly_uploaded(struct cluster *cluster)
+{
+    const struct map *map = kv_map(cluster->chosen->machine.kv);
+    return map != NULL && uploads_memory(map) > 13 * MIB;
+}
+
+static void a_cache_makes_room_for_the_values_of_a_large_mset(void **state)
+{
+    enum { COUNT = 14 * MIB / CHUNK_SIZE };
+    struct fixture *f = *state;
+    put(f, "CONFIG SET maxmemory-policy allkeys-lru");
+    put_hashes(f, 40 * MIB);
+    execute(f);
+    leave_free(f, 118 * MIB);
+    buf_print(&f->client->out, "*%d\r\n$4\r\nMSET\r\n", 1 + 2 * COUNT);
+    for (int i = 0; i < COUNT; i++) {
+        buf_print(&f->client->out, "$9\r\n%09d\r\n$%d\r\n%0*d\r\n", i, CHUNK_SIZE, CHUNK_SIZE, 0);
+    }
+    send_requests(f);
+    run_until(&f->cluster, has_nearly_uploaded);
+    leave_free(f, 31 * MIB);
+    run_until(&f->cluster, has_replies);
+    assert_true(has_received(f, "+OK"));
+    assert_in_range(f->heap.peak, 0, f->heap.ceiling - f->cluster.chosen->memory.kept / 2);
+}
+
 /* ---- replies on a fork ---- */
 
 /* Executes the requests twice. They must be refused with `size` bytes free, and succeed with much
@@ -321,6 +350,7 @@ int main(void)
         TEST(an_evicted_client_releases_its_transaction_during_an_upload),
         TEST(a_closed_client_releases_its_transaction_during_an_upload),
         TEST(clients_are_evicted_in_time_for_the_scratch_memory_of_a_write),
+        TEST(a_cache_makes_room_for_the_values_of_a_large_mset),
         TEST(a_reply_cannot_use_the_memory_that_earlier_writes_have_taken),
         TEST(a_search_cannot_use_the_memory_that_indexing_has_taken),
         TEST(the_first_index_has_a_limit_in_the_transaction_that_creates_it),

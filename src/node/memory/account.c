@@ -34,14 +34,12 @@ void memory_step(struct kvapp_node *node)
     memory_report_if_due(memory);
     /* The leader has admitted a long write for memory that clients may have taken since. The write
      * may need it for its keys, or as scratch memory. */
-    const bool has_allocated = memory->allocated >= memory->step;
-    const bool has_grown =
-        node->machine.present == STATE_CALL_APPLY &&
-        (has_allocated || memory->trees > memory->trees_at_reading + memory->step);
-    if (has_allocated || now_us >= memory->read_us || has_grown) {
+    const bool is_applying = node->machine.present == STATE_CALL_APPLY;
+    if (memory->allocated >= memory->step || now_us >= memory->read_us ||
+        (is_applying && memory->trees > memory->trees_at_reading + memory->step)) {
         memory_read(memory);
     }
-    memory->is_outgrown = has_grown && memory->pressure == PRESSURE_CRITICAL;
+    memory->is_outgrown = is_applying && memory->pressure == PRESSURE_CRITICAL;
     if (memory->is_cache) {
         memory_reports_hear_held(&memory->members, now_us, node->config.id, memory->held);
         memory_compare_members(memory);

@@ -266,13 +266,29 @@ static bool needs_reserve(const struct memory_account *account, struct slice wri
            write_needs_space(write) && !memory_spares(account, write);
 }
 
+/* Returns what a JOIN needs before its budget can stop it: a copy of its upload, and its growth. */
+static uint64_t needed_to_join(const struct kvapp_node *node, const struct request *request,
+                               struct slice write)
+{
+    const uint64_t size = memory_joined_size(write);
+    if (size == 0) {
+        return 0;
+    }
+    /* This is the sender's estimate, plus half of it for a temporary copy of the new data. */
+    const uint64_t estimated = bitop_growth(NULL, write) / 2 * 3;
+    /* Light commands such as MSET ignore the budget. Their values take the upload's place, unless
+     * it is kept for a retry (state/machine/join.c). */
+    const bool keeps_upload =
+        eviction_room_max(node) > 0 || (!request->takes_stream && node->level.used >= LEVEL_WORK);
+    const bool adds_values =
+        keeps_upload && write_needs_space(write) && !memory_spares(&node->memory, write);
+    return size + larger(estimated, adds_values ? size : 0);
+}
+
 bool memory_rejects_large_write(const struct memory_account *account, const struct request *request,
                                 struct slice write)
 {
-    /* For a JOIN, bitop_growth returns the growth that the sender has estimated. Add half of that
-     * for the command's temporary copy of the new data. */
-    const uint64_t size = memory_joined_size(write);
-    const uint64_t joined = size == 0 ? 0 : size + bitop_growth(NULL, write) / 2 * 3;
+    const uint64_t joined = needed_to_join(account->node, request, write);
     if (joined <= memory_system_room(account) && !needs_reserve(account, write)) {
         return false;
     }
