@@ -81,6 +81,7 @@ tools_lib = static_library(
     'migrate/applier.c',
     'migrate/copy.c',
     'migrate/etcd/compare.c',
+    'migrate/etcd/copy_scan.c',
     'migrate/etcd/cut_over.c',
     'migrate/etcd/etcd.c',
     'migrate/etcd/follower.c',

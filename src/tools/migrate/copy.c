@@ -108,14 +108,20 @@ static bool apply_staged(struct link_follower *follower)
     return true;
 }
 
+bool follow_counts_new_keys(const struct link_follower *follower)
+{
+    return follower->applier.divert != NULL &&
+           (follower->group != NULL || !follower->has_same_history);
+}
+
 bool follow_count_key(struct link_follower *follower, uint64_t database, struct slice name)
 {
     follower->key_count++;
-    return follower->applier.divert == NULL ||
+    return !follow_counts_new_keys(follower) ||
            new_keys_add(&follower->new_keys, &follower->applier, database, name);
 }
 
-/* Refuses a copy from a restarted or replaced source if half of a shard's keys are missing. */
+/* Refuses a copy from a restarted or replaced source if it lacks too many of the old keys. */
 static bool has_enough_keys(struct link_follower *follower, uint64_t old_count)
 {
     struct link_group alone = {.count = 1};
@@ -152,7 +158,7 @@ static bool has_enough_keys(struct link_follower *follower, uint64_t old_count)
     return applier_fail(
         &follower->applier,
         "the source may have lost its data: it has at most %" PRIu64 " of the cluster's %" PRIu64
-        " keys. To keep them and accept writes there, send KV.FOLLOW STOP to the cluster. "
+        " keys. To keep them and let the cluster accept writes, send it KV.FOLLOW STOP. "
         "To delete them and copy the source, start again with --replace.",
         count, old_count);
 }

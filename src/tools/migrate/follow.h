@@ -47,7 +47,7 @@ struct link_group {
     atomic_uint_least64_t key_count;
     atomic_uint_least64_t new_key_count;
     atomic_bool has_new_history;
-    atomic_bool may_be_refilled; /* A shard has a new history, and no or mostly new keys. */
+    atomic_bool may_be_refilled; /* At most half of the keys of a restarted shard are old. */
     atomic_bool may_be_emptied;  /* Such a shard has none of the cluster's keys. */
 };
 
@@ -87,6 +87,9 @@ enum link_end follow_run(struct link_follower *follower);
 
 /* copy.c: the transition through "copying". */
 bool follow_copy(struct link_follower *follower);
+
+/* Whether the present copy is only accepted if it has enough of the cluster's keys. */
+bool follow_counts_new_keys(const struct link_follower *follower);
 
 /* Counts a Redis key of the copy. Returns false if the link has ended. */
 bool follow_count_key(struct link_follower *follower, uint64_t database, struct slice name);

@@ -1,10 +1,11 @@
 #include "tools/migrate/new_keys.h"
 
 #include "base/amounts.h"
+#include "tools/migrate/migrate.h"
 
 enum { LOOKUP_COUNT_MAX = 1000, LOOKUP_SIZE_MAX = 64 * 1024 };
 
-/* Closes the channel if it fails. A user without permission for EXISTS finds no new keys. */
+/* Closes the channel if it fails. */
 static bool look_up_batch(struct new_keys *keys, struct channel *channel)
 {
     struct response reply;
@@ -22,7 +23,15 @@ static bool look_up_batch(struct new_keys *keys, struct channel *channel)
     if (error_is_transient(&reply)) {
         return channel_fail(channel, "%.*s", SHOWN(reply.text));
     }
-    keys->count += reply.type == ':' ? minus(keys->batch_count, (uint64_t)reply.number) : 0;
+    if (reply.type == ':') {
+        keys->count += minus(keys->batch_count, (uint64_t)reply.number);
+    } else if (!keys->has_warned) {
+        /* Released versions did not need this permission. */
+        keys->has_warned = true;
+        migrate_say("Warning: only key counts can show that the source has lost data. Let the "
+                    "cluster's user run EXISTS on all keys: %.*s",
+                    SHOWN(reply.text));
+    }
     return true;
 }
 

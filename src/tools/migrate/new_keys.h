@@ -9,6 +9,7 @@ struct new_keys {
     struct buf batch; /* the arguments of the next EXISTS */
     size_t batch_count;
     uint64_t database; /* of the batch */
+    bool has_warned;
 };
 
 /* Both functions may wait for the cluster. They return false if the link has ended. */

@@ -208,6 +208,10 @@ def an_emptied_etcd_is_noticed_after_it_has_passed_the_old_revision(env: Environ
         Migrate(env, cluster, source.url).expect_exit(1, "replaced or restored")
         new.call("KV/Compact", {1: revision})
         Migrate(env, cluster, source.url).expect_exit(1, "may have lost its data")
+        put_many(new, b"more", 300, 1)
+        new.put(b"old00007", b"1")
+        new.call("KV/Compact", {1: new.put(b"z", b"1")})
+        Migrate(env, cluster, source.url).expect_exit(1, "1 of the cluster's 200 keys")
     expect_equal(len(contents(rpc.Client(cluster.servers[0]))[1]), 200, "the keys of the copy")
 
 

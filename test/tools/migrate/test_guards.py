@@ -122,6 +122,17 @@ def new_keys_do_not_hide_an_emptied_source(env: Environment) -> None:
         expect_equal(resp.ask(cluster.servers[0].client_address, "GET", "a"), b"1", "the copy")
 
 
+@case(timeout=60)
+def a_user_who_cannot_look_up_keys_is_warned(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env)
+    redis.send(("DEBUG", "POPULATE", 100))
+    Migrate(env, cluster, redis.url).wait_for("caught up").stop_quietly()
+    expect_equal(resp.ask(cluster.servers[0].client_address, "ACL", "SETUSER", "default",
+                          "-exists"), b"OK")
+    redis.send(("DEBUG", "CHANGE-REPL-ID"))
+    Migrate(env, cluster, redis.url).wait_for("run EXISTS").wait_for("caught up")
+
+
 @case(timeout=90)
 def a_new_copy_that_fails_halfway_leaves_the_old_one(env: Environment) -> None:
     def count(server: Redis, sizes: list[int], data: bytes) -> None:

@@ -3,9 +3,9 @@
 #include "base/escape.h"
 #include "base/protobuf.h"
 #include "state/etcd/import.h"
+#include "tools/migrate/etcd/copy_scan.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 enum {
     LISTED_MAX = 20,
@@ -111,57 +111,12 @@ bool etcd_check(struct etcd_follower *follower)
 
 /* ---- --verify ---- */
 
-/* The cluster's side of the comparison. */
-struct copy_scan {
-    char revision[24];
-    struct buf page;
-    struct response rest; /* of the page */
-    struct slice cursor;  /* in the page */
-    struct slice key;     /* the current one; empty at the end */
-    int64_t digest;
-};
-
-static bool read_copy_page(struct etcd_follower *follower, struct copy_scan *scan)
-{
-    struct channel *channel = &follower->migration->target.channel;
-    struct response reply;
-    request_put_key(&channel->out, WORDS("KV.ETCDSCAN", scan->revision), scan->cursor);
-    if (!channel_read(channel, &reply)) {
-        return etcd_follower_lose_target(follower);
-    }
-    if (reply.type != '*') {
-        return etcd_follower_fail(
-            follower, SETBACK_FINAL,
-            "the cluster cannot list revision %s, perhaps because its copy is "
-            "not complete yet: %.*s",
-            scan->revision, SHOWN(reply.text));
-    }
-    buf_clear(&scan->page);
-    buf_append_slice(&scan->page, reply.text);
-    scan->rest = reply;
-    scan->rest.text = buf_slice(&scan->page);
-    scan->cursor = response_next(&scan->rest).text;
-    return true;
-}
-
-static bool next_copied(struct etcd_follower *follower, struct copy_scan *scan)
-{
-    while (scan->rest.text.size == 0 && (scan->cursor.size > 0 || scan->page.size == 0)) {
-        if (!read_copy_page(follower, scan)) {
-            return false;
-        }
-    }
-    scan->key = response_next(&scan->rest).text;
-    scan->digest = response_next(&scan->rest).number;
-    return true;
-}
-
 static bool compare_keys(struct etcd_follower *follower, struct etcd_scan *original,
                          struct copy_scan *copy, uint64_t *differences)
 {
     struct slice key_value;
     bool is_read =
-        etcd_source_scan(&follower->source, original, &key_value) && next_copied(follower, copy);
+        etcd_source_scan(&follower->source, original, &key_value) && copy_scan_next(copy, follower);
     while (is_read && (key_value.size > 0 || copy->key.size > 0)) {
         const struct slice key = protobuf_bytes(key_value, KV_KEY);
         const int order = key_value.size == 0   ? 1
@@ -174,7 +129,7 @@ static bool compare_keys(struct etcd_follower *follower, struct etcd_scan *origi
             list_key(differences, "differs", key);
         }
         is_read = (order > 0 || etcd_source_scan(&follower->source, original, &key_value)) &&
-                  (order < 0 || next_copied(follower, copy));
+                  (order < 0 || copy_scan_next(copy, follower));
     }
     return is_read;
 }
@@ -189,22 +144,22 @@ bool etcd_verify(struct etcd_follower *follower)
     const int64_t revision = keyspace.revision;
     const int64_t newest = follower->source.revision;
     struct etcd_scan original = {.revision = revision < newest ? revision : newest};
-    struct copy_scan copy = {0};
+    struct copy_scan copy = {.revision = original.revision};
     uint64_t differences = 0;
     if (revision == 1 && newest > 1) {
         return etcd_follower_fail(follower, SETBACK_FINAL, "the cluster has no copy of etcd yet");
     }
-    (void)snprintf(copy.revision, sizeof copy.revision, "%" PRId64, original.revision);
     const bool is_read = compare_keys(follower, &original, &copy, &differences);
     etcd_scan_done(&original);
-    buf_done(&copy.page);
+    copy_scan_done(&copy);
     if (is_read && differences > 0) {
         return etcd_follower_fail(follower, SETBACK_FINAL,
-                                  "keys that differ at revision %s: %" PRIu64, copy.revision,
-                                  differences);
+                                  "keys that differ at revision %" PRId64 ": %" PRIu64,
+                                  copy.revision, differences);
     }
     if (is_read) {
-        migrate_say("All %" PRIu64 " keys are equal at revision %s, with their revisions, versions "
+        migrate_say("All %" PRIu64 " keys are equal at revision %" PRId64
+                    ", with their revisions, versions "
                     "and leases. etcd is at revision %" PRId64 ".",
                     original.count, copy.revision, newest);
     }

@@ -4,6 +4,7 @@
 #include "base/protobuf.h"
 #include "state/etcd/import.h"
 #include "state/etcd/messages.h"
+#include "tools/migrate/etcd/copy_scan.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -265,7 +266,24 @@ static bool add_event(struct etcd_follower *follower, struct slice key_value, bo
     return true;
 }
 
-static bool load_keys(struct etcd_follower *follower, struct etcd_scan *scan)
+/* Counts the key if the old copy lacks it. Keys arrive in order. An incomplete copy cannot be
+ * listed, so only its size protects it. */
+static bool count_if_new(struct etcd_follower *follower, struct copy_scan *old, struct slice key)
+{
+    if (!follow_counts_new_keys(&follower->base) || old->lacks_revision) {
+        return true;
+    }
+    while (old->page.size == 0 || (old->key.size > 0 && slice_compare(old->key, key) < 0)) {
+        if (!drain(follower) || !copy_scan_next(old, follower)) {
+            follower->setback = old->lacks_revision ? SETBACK_AT_SOURCE : follower->setback;
+            return old->lacks_revision;
+        }
+    }
+    follower->base.new_keys.count += !slice_equal(old->key, key);
+    return true;
+}
+
+static bool load_keys(struct etcd_follower *follower, struct etcd_scan *scan, struct copy_scan *old)
 {
     for (;; follower->base.key_count++) {
         struct slice key_value;
@@ -286,7 +304,8 @@ static bool load_keys(struct etcd_follower *follower, struct etcd_scan *scan)
         if (key_value.size == 0) {
             return true;
         }
-        if (!add_event(follower, key_value, false)) {
+        if (!count_if_new(follower, old, protobuf_bytes(key_value, KV_KEY)) ||
+            !add_event(follower, key_value, false)) {
             return false;
         }
     }
@@ -308,12 +327,14 @@ static bool copy(struct etcd_follower *follower)
         return false;
     }
     struct etcd_scan scan = {.revision = newest - has_previous};
+    struct copy_scan old = {.revision = keyspace.revision};
     follower->revision = scan.revision;
     follower->shown_us = now_us(follower);
     migrate_say("Copying %s at revision %" PRId64 ".", follower->link.source, newest);
     etcd_follower_queue(follower, "BEGIN", slice_of(NULL, 0));
-    const bool is_loaded =
-        etcd_follower_queue_users(follower) && submit(follower, true) && load_keys(follower, &scan);
+    const bool is_loaded = etcd_follower_queue_users(follower) && submit(follower, true) &&
+                           load_keys(follower, &scan, &old);
+    copy_scan_done(&old);
     etcd_scan_done(&scan);
     if (is_loaded && !has_previous) {
         etcd_follower_queue(follower, "OPEN", slice_of(NULL, 0));

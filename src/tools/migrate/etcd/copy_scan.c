@@ -1,0 +1,45 @@
+#include "tools/migrate/etcd/copy_scan.h"
+
+#include <inttypes.h>
+
+static bool read_page(struct copy_scan *scan, struct etcd_follower *follower)
+{
+    struct channel *channel = &follower->migration->target.channel;
+    struct response reply;
+    request_put_key(&channel->out, WORDS("KV.ETCDSCAN", decimal((uint64_t)scan->revision).text),
+                    scan->cursor);
+    if (!channel_read(channel, &reply)) {
+        return etcd_follower_lose_target(follower);
+    }
+    if (reply.type != '*') {
+        scan->lacks_revision = response_is_error(&reply, "ERR");
+        return etcd_follower_fail(
+            follower, error_is_transient(&reply) ? SETBACK_TEMPORARY : SETBACK_FINAL,
+            "the cluster cannot list revision %" PRId64 "%s: %.*s", scan->revision,
+            scan->lacks_revision ? ", perhaps because its copy is not complete yet" : "",
+            SHOWN(reply.text));
+    }
+    buf_clear(&scan->page);
+    buf_append_slice(&scan->page, reply.text);
+    scan->rest = reply;
+    scan->rest.text = buf_slice(&scan->page);
+    scan->cursor = response_next(&scan->rest).text;
+    return true;
+}
+
+bool copy_scan_next(struct copy_scan *scan, struct etcd_follower *follower)
+{
+    while (scan->rest.text.size == 0 && (scan->cursor.size > 0 || scan->page.size == 0)) {
+        if (!read_page(scan, follower)) {
+            return false;
+        }
+    }
+    scan->key = response_next(&scan->rest).text;
+    scan->digest = response_next(&scan->rest).number;
+    return true;
+}
+
+void copy_scan_done(struct copy_scan *scan)
+{
+    buf_done(&scan->page);
+}

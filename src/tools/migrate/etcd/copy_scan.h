@@ -1,0 +1,22 @@
+/* Lists the keys of the cluster's copy of etcd, in order. No transaction may be in flight. */
+#ifndef TOOLS_MIGRATE_ETCD_COPY_SCAN_H
+#define TOOLS_MIGRATE_ETCD_COPY_SCAN_H
+
+#include "tools/migrate/etcd/follower.h"
+
+/* Set `revision`, and zero the rest. */
+struct copy_scan {
+    int64_t revision;
+    struct buf page;
+    struct response rest; /* of the page */
+    struct slice cursor;  /* in the page */
+    struct slice key;     /* the current one; empty at the end */
+    int64_t digest;
+    bool lacks_revision; /* The scan has failed because the copy is incomplete. */
+};
+
+/* Moves to the first or next key. Returns false after a setback. */
+bool copy_scan_next(struct copy_scan *scan, struct etcd_follower *follower);
+void copy_scan_done(struct copy_scan *scan);
+
+#endif
