@@ -34,7 +34,8 @@ void replicas_init(struct run *run)
     run->leader = kv_new(&options);
     run->follower = kv_new(&options);
     run->mirror = kv_new(&options);
-    CHECK(event_classes_parse(slice_of_string("AKEn"), &kv_store(run->leader)->map.notify));
+    const char *events = generate_below(&run->generator, 2) == 0 ? "" : "AKEn";
+    CHECK(event_classes_parse(slice_of_string(events), &kv_store(run->leader)->map.notify));
     kv_store(run->follower)->map.notify = kv_map(run->leader)->notify;
     run->search = engine_new(1);
     kv_note_written(run->leader, WAITS_FOR_ELEMENTS, true);
