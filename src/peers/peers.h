@@ -175,7 +175,7 @@ struct snapshot_send {
     uint64_t progress_us;   /* and when it did */
     uint64_t asked_us;      /* when it began to connect, or sent the offer */
     uint64_t round_trip_us; /* an upper bound, from these two exchanges */
-    uint64_t activity;      /* for the pace */
+    uint64_t activity;      /* changes with each client request */
     struct snapshot_pace pace;
     struct io_timer rate_timer;
     bool is_delivered;  /* The member has the file, or does not want it. */

@@ -29,7 +29,7 @@ struct snapshot_pace {
     uint64_t window;
     uint64_t block_size; /* of the block that is being sent; 0: none */
     uint64_t block_us;   /* when that block began */
-    uint64_t activity;   /* when the previous block ended */
+    uint64_t activity;   /* the input's value when the previous block ended */
     uint64_t busy_until_us;
     uint64_t resume_us;
 };

@@ -4,7 +4,6 @@ queue, since latencies depend on the machine's load. See also test/server/test_s
 """
 
 import contextlib
-import glob
 import json
 import os
 import statistics
@@ -64,7 +63,7 @@ def catch_up(env, cluster: Cluster) -> list[float]:
 
         def has_arrived() -> list[str]:
             samples.append(queue_ms())
-            return glob.glob(os.path.join(member.data, "snapshot-0*"))
+            return member.snapshots()
         wait_until(has_arrived, 40, "the snapshot arrives")
     store.check()
     return samples

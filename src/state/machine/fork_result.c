@@ -21,7 +21,7 @@ struct fork_result {
     struct dirty_keys dirty;
     struct usage_journal uses;
     uint32_t notify;
-    struct buf events; /* sized, for each entry; empty if there are none at all */
+    struct buf events; /* each entry's events after their size; empty if no entry has any */
     unsigned database_count;
     struct database databases[];
 };

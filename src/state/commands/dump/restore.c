@@ -102,7 +102,8 @@ static void execute_dump(struct store *store, struct reader *arguments, struct r
         return;
     }
     const uint64_t count = item_has_trees(item) ? item_trees(item).count : 0;
-    const uint64_t byte_work = (item->type & ITEM_TYPE) == TYPE_JSON ? 6 : 2; /* It becomes text. */
+    /* A JSON document is serialized as text, which is slower than copying. */
+    const uint64_t byte_work = (item->type & ITEM_TYPE) == TYPE_JSON ? 6 : 2;
     note_new_work(store, count * WORK_ELEMENT_READ + byte_work * size);
     buf_put_u8(page, VALUE_BYTES);
     buf_put_u32(page, 0);
