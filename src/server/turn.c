@@ -13,7 +13,7 @@
 #include "state/tree/tree_memory.h"
 
 enum {
-    TOGETHER_US = 50, /* Requests that arrive within this time of each other share a turn. */
+    TOGETHER_US = 100, /* Requests that arrive within this time of each other share a turn. */
     DRAIN_MS = 1000,  /* how long open requests may take when the server stops */
     /* how long it may then take to send errors for requests that are still open */
     LAST_REPLIES_MS = 200,
@@ -90,14 +90,17 @@ void kvapp_node_stop(struct kvapp_node *node)
 
 /* ---- the turn ---- */
 
-/* Lets the io collect the clients that return for the next write batch: a turn for each of them
- * would cost more than the batch. Reads would have to wait, too, so there must be none. */
+/* Lets the io collect the clients that the next batch waits for: a turn for each of them would cost
+ * more than the batch. Other requests would have to wait, too, so there must be none. */
 static void expect_clients(struct kvapp_node *node)
 {
-    const struct write_delay *delay = &node->proposer.delay;
+    const struct write_delay *writes = &node->proposer.delay;
+    const struct read_delay *reads = &node->reads.delay;
     const uint64_t now_us = io_now_us(node->io);
-    if (delay->expects_clients && now_us < delay->due_us && reads_none(node)) {
-        io_expect(node->io, write_delay_missing_clients(delay), now_us + TOGETHER_US);
+    if (writes->expects_clients && now_us < writes->due_us && reads_none(node)) {
+        io_expect(node->io, write_delay_missing_clients(writes), now_us + TOGETHER_US);
+    } else if (reads->until_us != 0 && !reads->under_way && propose_is_drained(node)) {
+        io_expect(node->io, read_delay_missing_clients(reads), now_us + TOGETHER_US);
     }
 }
 

@@ -426,15 +426,16 @@ static void four_readers_do_not_wait_for_each_other(void **state)
     assert_false(read_delay_is_active(&readers.delay, 5000));
 }
 
-static void a_quarter_of_many_readers_shares_a_round(void **state)
+static void nearly_half_of_many_readers_share_a_round(void **state)
 {
     (void)state;
     struct readers readers = {0};
     see(&readers, 40);
-    ask_to_read(&readers, 4800, 9);
-    ask_to_read(&readers, 4801, 9); /* the same ones again */
+    ask_to_read(&readers, 4800, 17);
+    ask_to_read(&readers, 4801, 17); /* the same ones again */
     assert_true(read_delay_is_active(&readers.delay, 4801));
-    ask_to_read(&readers, 4802, 10);
+    assert_int_equal(read_delay_missing_clients(&readers.delay), 1);
+    ask_to_read(&readers, 4802, 18);
     assert_false(read_delay_is_active(&readers.delay, 4802));
 }
 
@@ -499,7 +500,7 @@ int main(void)
         cmocka_unit_test(slow_clients_are_rarely_waited_for),
         cmocka_unit_test(a_slow_client_does_not_double_the_time_of_a_fast_one),
         cmocka_unit_test(four_readers_do_not_wait_for_each_other),
-        cmocka_unit_test(a_quarter_of_many_readers_shares_a_round),
+        cmocka_unit_test(nearly_half_of_many_readers_share_a_round),
         cmocka_unit_test(readers_wait_a_third_of_a_millisecond_for_others),
         cmocka_unit_test(a_heartbeat_round_without_replies_delays_reads_only_briefly),
         cmocka_unit_test(readers_that_are_gone_are_not_waited_for),

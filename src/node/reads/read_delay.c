@@ -1,10 +1,12 @@
 #include "node/reads/read_delay.h"
 
+#include "base/amounts.h"
+
 enum {
     WINDOW_US = 1000,
     UNDER_WAY_US = 1000, /* the longest wait for the end of a round */
     AFTER_US = 333,      /* the longest wait for more clients after a round */
-    SHARE = 4,           /* A round begins when a quarter of the recent clients have a read. */
+    FEW_CLIENTS = 4,     /* They would be 25% slower if they waited for each other. */
 };
 
 static void window_move(struct read_delay *delay, uint64_t now_us)
@@ -49,6 +51,11 @@ void read_delay_batch_done(struct read_delay *delay, uint64_t now_us)
     }
 }
 
+size_t read_delay_missing_clients(const struct read_delay *delay)
+{
+    return minus(minus(delay->seen, FEW_CLIENTS) / 2, delay->ready);
+}
+
 bool read_delay_is_active(struct read_delay *delay, uint64_t now_us)
 {
     window_move(delay, now_us); /* If only followers ask for the read index, no client of this
@@ -56,7 +63,7 @@ bool read_delay_is_active(struct read_delay *delay, uint64_t now_us)
     uint64_t until_us = 0;
     if (delay->under_way) {
         until_us = delay->begun_us + UNDER_WAY_US;
-    } else if (delay->ready * SHARE < delay->seen) {
+    } else if (read_delay_missing_clients(delay) > 0) {
         until_us = delay->done_us + AFTER_US;
     }
     delay->until_us = now_us < until_us ? until_us : 0;

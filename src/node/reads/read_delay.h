@@ -1,13 +1,12 @@
 /*
  * Decides when the leader starts the next heartbeat round for reads. A round writes nothing and is
  * short, so it could start as soon as the previous one ends. But with many staggered clients, each
- * round would serve only a few, and the servers would do nothing else. So a round waits until a
- * quarter of the clients seen in the last millisecond have a read, or for a third of a millisecond.
- * Four clients never wait for each other; with fifty, about a dozen share a round.
+ * round would serve only a few, and the servers would do nothing else. So a round waits until
+ * nearly half of the clients seen in the last millisecond have a read, or for a third of a
+ * millisecond. Up to seven clients never wait for each other; with fifty, about two dozen share a
+ * round.
  *
  * Times are microseconds of one monotonic clock.
- *
- * Waiting for half of the clients is slightly faster with fifty clients, but 25% slower with four.
  */
 #ifndef NODE_READS_READ_DELAY_H
 #define NODE_READS_READ_DELAY_H
@@ -48,6 +47,9 @@ void read_delay_batch_begun(struct read_delay *delay, uint64_t now_us);
 
 /* Records that no round is in flight. Further calls do nothing until the next round begins. */
 void read_delay_batch_done(struct read_delay *delay, uint64_t now_us);
+
+/* Returns how many more clients the next round waits for. */
+size_t read_delay_missing_clients(const struct read_delay *delay);
 
 /* Returns whether the reads should wait for more clients, and sets until_us. */
 bool read_delay_is_active(struct read_delay *delay, uint64_t now_us);
