@@ -75,8 +75,7 @@ void snapshot_take(struct kvapp_node *node);
  * or 0. On a full disk, the node tries immediately and then every ten seconds.
  */
 uint64_t snapshot_ask(struct kvapp_node *node);
-/* Whether the present state may be saved: it is not within a series of entries, and not in doubt.
- */
+/* Whether the present state may be saved: it is not in doubt, nor halfway through a series. */
 bool snapshot_is_allowed(const struct kvapp_node *node);
 /* Leader: offers a snapshot that covers entry `index` to a member that needs one although it has
  * the log. Returns false if the caller must try again later, for example because the snapshot has

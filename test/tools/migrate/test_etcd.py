@@ -215,6 +215,20 @@ def an_emptied_etcd_is_noticed_after_it_has_passed_the_old_revision(env: Environ
     expect_equal(len(contents(rpc.Client(cluster.servers[0]))[1]), 200, "the keys of the copy")
 
 
+@case(timeout=60)
+def an_etcd_that_has_replaced_most_keys_is_copied_again(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with Etcd(env) as source:
+        client = rpc.Client(source)
+        client.put(b"stable", b"1")
+        for prefix in b"event-a", b"event-b":
+            client.call("KV/DeleteRange", {1: b"e", 2: b"f"})
+            put_many(client, prefix, 200, 1)
+            client.call("KV/Compact", {1: client.put(b"last", prefix)})
+            with following(env, cluster, source.url):
+                wait_equal(client, rpc.Client(cluster.servers[0]))
+
+
 @case(timeout=120)
 def a_failed_cut_over_explains_its_state_and_can_be_repeated(env: Environment) -> None:
     cluster = env.cluster(size=1)

@@ -158,9 +158,8 @@ bool etcd_verify(struct etcd_follower *follower)
                                   copy.revision, differences);
     }
     if (is_read) {
-        migrate_say("All %" PRIu64 " keys are equal at revision %" PRId64
-                    ", with their revisions, versions "
-                    "and leases. etcd is at revision %" PRId64 ".",
+        migrate_say("All %" PRIu64 " keys are equal at revision %" PRId64 ", with their "
+                    "revisions, versions and leases. etcd is at revision %" PRId64 ".",
                     original.count, copy.revision, newest);
     }
     return is_read;

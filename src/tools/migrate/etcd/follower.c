@@ -266,24 +266,36 @@ static bool add_event(struct etcd_follower *follower, struct slice key_value, bo
     return true;
 }
 
-/* Counts the key if the old copy lacks it. Keys arrive in order. An incomplete copy cannot be
- * listed, so only its size protects it. */
-static bool count_if_new(struct etcd_follower *follower, struct copy_scan *old, struct slice key)
+/* The cluster's keys, while they are compared with a new copy. */
+struct old_copy {
+    struct copy_scan scan;
+    bool is_compared;
+};
+
+/* Counts the key if the old copy lacks it. Keys arrive in order. Only the sizes of the copies
+ * matter if an unchanged key shows that etcd was not emptied, or if the old copy is incomplete. */
+static bool count_if_new(struct etcd_follower *follower, struct old_copy *old,
+                         struct slice key_value)
 {
-    if (!follow_counts_new_keys(&follower->base) || old->lacks_revision) {
-        return true;
-    }
-    while (old->page.size == 0 || (old->key.size > 0 && slice_compare(old->key, key) < 0)) {
-        if (!drain(follower) || !copy_scan_next(old, follower)) {
-            follower->setback = old->lacks_revision ? SETBACK_AT_SOURCE : follower->setback;
-            return old->lacks_revision;
+    struct copy_scan *scan = &old->scan;
+    const struct slice key = protobuf_bytes(key_value, KV_KEY);
+    while (scan->page.size == 0 || (scan->key.size > 0 && slice_compare(scan->key, key) < 0)) {
+        if (!drain(follower) || !copy_scan_next(scan, follower)) {
+            old->is_compared = false;
+            follower->setback = scan->lacks_revision ? SETBACK_AT_SOURCE : follower->setback;
+            return scan->lacks_revision;
         }
     }
-    follower->base.new_keys.count += !slice_equal(old->key, key);
+    if (!slice_equal(scan->key, key)) {
+        follower->base.new_keys.count++;
+    } else if (scan->digest == etcd_import_digest(key_value)) {
+        follower->base.new_keys.count = 0;
+        old->is_compared = false;
+    }
     return true;
 }
 
-static bool load_keys(struct etcd_follower *follower, struct etcd_scan *scan, struct copy_scan *old)
+static bool load_keys(struct etcd_follower *follower, struct etcd_scan *scan, struct old_copy *old)
 {
     for (;; follower->base.key_count++) {
         struct slice key_value;
@@ -304,7 +316,7 @@ static bool load_keys(struct etcd_follower *follower, struct etcd_scan *scan, st
         if (key_value.size == 0) {
             return true;
         }
-        if (!count_if_new(follower, old, protobuf_bytes(key_value, KV_KEY)) ||
+        if ((old->is_compared && !count_if_new(follower, old, key_value)) ||
             !add_event(follower, key_value, false)) {
             return false;
         }
@@ -327,14 +339,15 @@ static bool copy(struct etcd_follower *follower)
         return false;
     }
     struct etcd_scan scan = {.revision = newest - has_previous};
-    struct copy_scan old = {.revision = keyspace.revision};
+    struct old_copy old = {.scan.revision = keyspace.revision,
+                           .is_compared = follow_counts_new_keys(&follower->base)};
     follower->revision = scan.revision;
     follower->shown_us = now_us(follower);
     migrate_say("Copying %s at revision %" PRId64 ".", follower->link.source, newest);
     etcd_follower_queue(follower, "BEGIN", slice_of(NULL, 0));
     const bool is_loaded = etcd_follower_queue_users(follower) && submit(follower, true) &&
                            load_keys(follower, &scan, &old);
-    copy_scan_done(&old);
+    copy_scan_done(&old.scan);
     etcd_scan_done(&scan);
     if (is_loaded && !has_previous) {
         etcd_follower_queue(follower, "OPEN", slice_of(NULL, 0));
