@@ -110,36 +110,37 @@ static void on_op_done(struct io_file_op *op, int64_t result)
 
 /* ---- opening ---- */
 
-static void open_named(struct snapshot_tempfile *tempfile, unsigned flags)
-{
-    storage_open_file(tempfile->storage, begin(tempfile, "opening", opened), tempfile->name, flags);
-}
-
 static void older_removed(struct snapshot_tempfile *tempfile)
 {
-    open_named(tempfile, IO_OPEN_CREATE);
+    storage_open_file(tempfile->storage, begin(tempfile, "opening", opened), tempfile->name,
+                      tempfile->size == 0 ? IO_OPEN_CREATE : 0);
 }
 
 /* On a full disk, the older snapshot gives its space and its inode to the new one. It does
  * the same for a received snapshot if the disk was full recently. */
-static void removed(struct snapshot_tempfile *tempfile)
+static void make_room_and_open(struct snapshot_tempfile *tempfile)
 {
     struct storage *storage = tempfile->storage;
     const uint64_t older = storage->snapshots.older;
-    if (tempfile->result < 0 && tempfile->result != -ENOENT) {
-        answer(tempfile, tempfile->result);
-        return;
-    }
     const bool is_short =
         storage_is_full(storage) || storage->snapshots.keeps_one ||
         (!tempfile->renews && io_now_us(storage->io) < storage->prealloc.short_until_us);
     if (older == 0 || !is_short) {
-        open_named(tempfile, IO_OPEN_CREATE);
+        older_removed(tempfile);
         return;
     }
     storage->snapshots.older = 0;
     storage_unlink_file(storage, begin(tempfile, "removing the older snapshot", older_removed),
                         snapshot_name(older).text);
+}
+
+static void removed(struct snapshot_tempfile *tempfile)
+{
+    if (tempfile->result < 0 && tempfile->result != -ENOENT) {
+        answer(tempfile, tempfile->result);
+        return;
+    }
+    make_room_and_open(tempfile);
 }
 
 void snapshot_tempfile_create(struct snapshot_tempfile *tempfile)
@@ -157,7 +158,7 @@ void snapshot_tempfile_resume(struct snapshot_tempfile *tempfile, uint64_t size)
         return;
     }
     tempfile->size = size;
-    open_named(tempfile, 0);
+    make_room_and_open(tempfile);
 }
 
 /* ---- appending ---- */

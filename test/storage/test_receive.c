@@ -97,6 +97,28 @@ static void a_transfer_may_be_abandoned_at_any_moment_of_its_start(void **state)
 }
 
 /* More has come than the snapshot that is offered has: it is not the same. */
+static void a_resumed_transfer_deletes_the_older_snapshot_if_space_is_short(void **state)
+{
+    struct bench *bench = *state;
+    struct shots *shots = &bench->shots;
+    struct storage *storage = bench->scene.storage;
+    for (uint64_t index = 5; index < 7; index++) {
+        const struct storage_snapshot_offer earlier = shots_make(0xc1, index, 2, &bench->file);
+        assert_true(shots_receive(shots, &earlier, buf_slice(&bench->file), 100));
+    }
+    const struct storage_snapshot_offer offer = shots_make(0xc1, 7, 2, &bench->file);
+    assert_true(shots_receive_begin(shots, &offer));
+    assert_true(shots_receive_bytes(shots, 0, slice_of(bench->file.data, bench->file.size - 1)));
+    for (int is_short = 0; is_short < 2; is_short++) {
+        storage_receive_abandon(storage);
+        storage_snapshot_keep_one(storage, is_short);
+        assert_true(shots_receive_begin(shots, &offer));
+        assert_true(shots->receive.offset > 0);
+        assert_int_equal(storage_snapshot_oldest(storage), is_short ? 0 : 5);
+    }
+    storage_receive_abandon(storage);
+}
+
 static void a_transfer_does_not_continue_a_longer_file(void **state)
 {
     struct bench *bench = *state;
@@ -233,6 +255,8 @@ int main(void)
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_transfer_may_be_abandoned_at_any_moment_of_its_start,
                                         set_up, tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_resumed_transfer_deletes_the_older_snapshot_if_space_is_short, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_transfer_does_not_continue_a_longer_file, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(an_interrupted_transfer_is_verified_before_it_continues,
