@@ -105,22 +105,38 @@ def no_write_is_lost_if_the_witness_is_killed_during_each_transfer(env) -> None:
     survive_outage(env, 8, DISK_MIB, RARE + ["--snapshot-rate", "24M"], kills=True)
 
 
-@case(timeout=90)
-def its_log_leaves_room_while_a_broken_copy_awaits_its_retry(env) -> None:
-    cluster = env.witness_cluster(start=False, arguments=RARE + ["--snapshot-rate", "24M"],
+@contextlib.contextmanager
+def during_copy(env, rate: str, disk_mib: int) -> Iterator[Store]:
+    """B is down, and the witness has begun a copy. Its disk must never fill up."""
+    cluster = env.witness_cluster(start=False, arguments=RARE + ["--snapshot-rate", rate],
                                   binary=release_of(env))
     cluster.server(3).arguments += ["--snapshot-bytes", "4M"]
     store = Store(cluster, 8)
-    with small_witness(cluster) as (first, second, witness):
+    with small_witness(cluster, disk_mib) as (first, second, witness):
         second.terminate()
         store.write(8)
         expect_equal(resp.ask(first.client_address, "SAVE"), b"OK")
         wait_until(lambda: glob.glob(witness.data + "/snapshot*"), 20, "the copy begins")
-        witness.kill()
-        witness.start()
-        store.write(2 * DISK_MIB)
+        yield store
         expect("the disk is full" not in witness.log(), "its disk never fills up")
         store.check()
+
+
+@case(timeout=90)
+def its_log_leaves_room_while_a_broken_copy_awaits_its_retry(env) -> None:
+    with during_copy(env, "24M", DISK_MIB) as store:
+        store.cluster.server(3).kill()
+        store.cluster.server(3).start()
+        store.write(2 * DISK_MIB)
+
+
+@case(timeout=90)
+def its_log_leaves_room_if_large_entries_do_not_fill_segments(env) -> None:
+    value = random.randbytes(1 << 20)
+    with during_copy(env, "3M", 2 * DISK_MIB) as store, resp.Connection(
+            store.cluster.server(1).client_address, timeout=60) as connection:
+        for _ in range(100):
+            expect_equal(connection.pipeline([("SET", "large", value)]), [b"OK"])
 
 
 @case(timeout=900, nightly=True)

@@ -112,6 +112,7 @@ static void read_space(struct kvapp_node *node, const struct storage_stats *stat
     disk->is_known = true;
     disk->log_size = storage_log_size(node->core.storage, disk->newest_index + 1);
     disk->free_written = stats->bytes;
+    disk->segments = stats->segment_count;
     if (node->memory.is_cache) {
         find_state_max(node, stats);
         warn(node);
@@ -159,7 +160,11 @@ static void plan_snapshot(struct kvapp_node *node, const struct storage_stats *s
 static uint64_t log_headroom(const struct kvapp_node *node, const struct storage_stats *stats)
 {
     const struct small_disk *disk = &node->small_disk;
-    const uint64_t logged = stats->bytes - disk->free_written + stats->unwritten_bytes;
+    /* Large entries leave the ends of segments unused. */
+    const uint64_t filled =
+        minus(stats->segment_count, disk->segments) * node->options.segment_size;
+    const uint64_t logged =
+        larger(stats->bytes - disk->free_written, filled) + stats->unwritten_bytes;
     const uint64_t size = small_disk_snapshot_size(node);
     /* A witness deletes its older snapshot only when the copy begins, so that space is available to
      * the copy, but not to the log. */

@@ -26,6 +26,7 @@ struct small_disk {
     uint64_t read_written; /* bytes that the log had written at the last reading */
     uint64_t free;         /* bytes, at the last reading without a running snapshot */
     uint64_t free_written; /* bytes that the log had written then */
+    uint64_t segments;     /* the log's number of segments then */
     uint64_t log_size;     /* of the log after the newest snapshot, at that time */
     uint64_t capacity;     /* `free` plus the size of the log and the snapshots */
     uint64_t capacity_us;  /* when a reading last confirmed `capacity` */

@@ -66,12 +66,18 @@ static void compact_after_copy(struct kvapp_node *node)
     }
 }
 
+/* Any entry may unblock the copy, so the leader's reply is valid only until the log grows. */
+static bool is_blocked(const struct kvapp_node *node)
+{
+    const struct snapshot_copies *copies = &node->witness.copies;
+    return copies->leader.is_blocked && copies->response_index == raft_last_index(node->core.raft);
+}
+
 void copies_step(struct kvapp_node *node)
 {
     struct snapshot_copies *copies = &node->witness.copies;
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (node->shared.callbacks->is_receiving_snapshot(node)) {
-        copies->leader.is_blocked = false;
         return;
     }
     if (copies->leader.state_size == 0) {
@@ -83,10 +89,9 @@ void copies_step(struct kvapp_node *node)
     }
     compact_after_copy(node);
     ask_if_space_is_short(node);
-    /* Any entry may unblock the copy, and the log could fill the disk within a heartbeat. */
-    const uint64_t last_index = raft_last_index(node->core.raft);
-    if (now_ms < copies->request_ms &&
-        (!copies->leader.is_blocked || last_index == copies->request_index)) {
+    if (copies->leader.is_blocked && !is_blocked(node)) {
+        copies->leader.is_blocked = false;
+    } else if (now_ms < copies->request_ms) {
         return;
     }
     struct send_buffer *out = level_send_buffer(&node->shared, node->core.leader, LEVEL_WITNESS);
@@ -95,10 +100,8 @@ void copies_step(struct kvapp_node *node)
         copy_request_encode(&request, send_buffer_begin(out));
         send_buffer_end(out);
         copies->request_ms = now_ms + node->config.timing.heartbeat_ms;
-        copies->request_index = last_index;
     } else {
         copies->has_response = false;
-        copies->leader.is_blocked = false;
     }
 }
 
@@ -106,6 +109,7 @@ int copies_take_response(struct kvapp_node *node, uint64_t from, struct slice pa
 {
     (void)from;
     node->witness.copies.has_response = true;
+    node->witness.copies.response_index = raft_last_index(node->core.raft);
     return copy_response_decode(payload, &node->witness.copies.leader);
 }
 
@@ -117,7 +121,7 @@ bool copies_are_pending(const struct kvapp_node *node)
     }
     /* A restarted witness cannot ask until it learns what is committed. */
     return node->snapshot.wanted > storage_snapshot_newest(node->core.storage)
-               ? !copies->leader.is_blocked
+               ? !is_blocked(node)
                : node->small_disk.needs_snapshot && !copies->has_response;
 }
 

@@ -29,7 +29,7 @@ enum {
 struct snapshot_copies {
     struct copy_response leader; /* the newest one; zeroed until there is one */
     uint64_t request_ms;         /* when to send the next request */
-    uint64_t request_index;      /* the log's last entry at the previous request */
+    uint64_t response_index;     /* the log's last entry when `leader` arrived */
     uint64_t compacted_index;    /* of the snapshot after which the log was last compacted */
     bool has_response;           /* since this server last had no leader */
 };
