@@ -14,7 +14,7 @@
 
 enum {
     TOGETHER_US = 100, /* Requests that arrive within this time of each other share a turn. */
-    DRAIN_MS = 1000,  /* how long open requests may take when the server stops */
+    DRAIN_MS = 1000,   /* how long open requests may take when the server stops */
     /* how long it may then take to send errors for requests that are still open */
     LAST_REPLIES_MS = 200,
 };
