@@ -5,6 +5,16 @@
 
 enum { LOOKUP_COUNT_MAX = 1000, LOOKUP_SIZE_MAX = 64 * 1024 };
 
+void new_keys_warn(struct new_keys *keys, const char *command, struct slice error)
+{
+    if (!keys->has_warned) {
+        keys->has_warned = true;
+        migrate_say("Warning: the keys cannot be compared, so data loss at the source may go "
+                    "unnoticed. Let the cluster's user run %s: %.*s",
+                    command, SHOWN(error));
+    }
+}
+
 /* Closes the channel if it fails. */
 static bool look_up_batch(struct new_keys *keys, struct channel *channel)
 {
@@ -25,12 +35,8 @@ static bool look_up_batch(struct new_keys *keys, struct channel *channel)
     }
     if (reply.type == ':') {
         keys->count += minus(keys->batch_count, (uint64_t)reply.number);
-    } else if (!keys->has_warned) {
-        /* Released versions did not need this permission. */
-        keys->has_warned = true;
-        migrate_say("Warning: only key counts can show that the source has lost data. Let the "
-                    "cluster's user run EXISTS on all keys: %.*s",
-                    SHOWN(reply.text));
+    } else {
+        new_keys_warn(keys, "EXISTS on all keys", reply.text);
     }
     return true;
 }

@@ -216,6 +216,26 @@ def an_emptied_etcd_is_noticed_after_it_has_passed_the_old_revision(env: Environ
 
 
 @case(timeout=60)
+def an_identical_first_key_does_not_hide_an_emptied_etcd(env: Environment) -> None:
+    def fill(client: rpc.Client, prefix: bytes, count: int) -> None:
+        client.put(b"setup", b"done")
+        client.call("KV/Compact", {1: [client.put(prefix % n, b"1") for n in range(count)][-1]})
+
+    cluster = env.cluster(size=1)
+    with Etcd(env) as source:
+        fill(rpc.Client(source), b"old%d", 20)
+        with following(env, cluster, source.url):
+            source.stop_quietly()
+        shutil.rmtree(source.data)
+        source.start()
+        fill(rpc.Client(source), b"new%d", 30)
+        Migrate(env, cluster, source.url).expect_exit(1, "1 of the cluster's 21 keys")
+        expect_equal(resp.ask(cluster.servers[0].client_address, "ACL", "SETUSER", "default",
+                              "-kv.etcdscan"), b"OK")
+        Migrate(env, cluster, source.url).wait_for("run KV.ETCDSCAN").wait_for("Following")
+
+
+@case(timeout=60)
 def an_etcd_that_has_replaced_most_keys_is_copied_again(env: Environment) -> None:
     cluster = env.cluster(size=1)
     with Etcd(env) as source:

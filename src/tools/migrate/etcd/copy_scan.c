@@ -6,17 +6,24 @@ static bool read_page(struct copy_scan *scan, struct etcd_follower *follower)
 {
     struct channel *channel = &follower->migration->target.channel;
     struct response reply;
+    scan->has_begun = true;
     request_put_key(&channel->out, WORDS("KV.ETCDSCAN", decimal((uint64_t)scan->revision).text),
                     scan->cursor);
     if (!channel_read(channel, &reply)) {
         return etcd_follower_lose_target(follower);
     }
+    if (scan->is_optional && response_is_error(&reply, "NOPERM")) {
+        new_keys_warn(&follower->base.new_keys, "KV.ETCDSCAN", reply.text);
+        scan->is_denied = true;
+        scan->cursor = slice_of(NULL, 0);
+        return true;
+    }
     if (reply.type != '*') {
-        scan->lacks_revision = response_is_error(&reply, "ERR");
         return etcd_follower_fail(
             follower, error_is_transient(&reply) ? SETBACK_TEMPORARY : SETBACK_FINAL,
             "the cluster cannot list revision %" PRId64 "%s: %.*s", scan->revision,
-            scan->lacks_revision ? ", perhaps because its copy is not complete yet" : "",
+            response_is_error(&reply, "ERR") ? ", perhaps because its copy is not complete yet"
+                                             : "",
             SHOWN(reply.text));
     }
     buf_clear(&scan->page);
@@ -29,7 +36,7 @@ static bool read_page(struct copy_scan *scan, struct etcd_follower *follower)
 
 bool copy_scan_next(struct copy_scan *scan, struct etcd_follower *follower)
 {
-    while (scan->rest.text.size == 0 && (scan->cursor.size > 0 || scan->page.size == 0)) {
+    while (scan->rest.text.size == 0 && (scan->cursor.size > 0 || !scan->has_begun)) {
         if (!read_page(scan, follower)) {
             return false;
         }

@@ -4,15 +4,17 @@
 
 #include "tools/migrate/etcd/follower.h"
 
-/* Set `revision`, and zero the rest. */
+/* Set the first two fields, and zero the rest. */
 struct copy_scan {
-    int64_t revision;
+    int64_t revision; /* 0: the newest one, even of an incomplete copy */
+    bool is_optional; /* A missing permission only causes a warning, and ends the scan. */
+    bool is_denied;
+    bool has_begun;
     struct buf page;
     struct response rest; /* of the page */
     struct slice cursor;  /* in the page */
     struct slice key;     /* the current one; empty at the end */
     int64_t digest;
-    bool lacks_revision; /* The scan has failed because the copy is incomplete. */
 };
 
 /* Moves to the first or next key. Returns false after a setback. */

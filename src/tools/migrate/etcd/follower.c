@@ -269,28 +269,29 @@ static bool add_event(struct etcd_follower *follower, struct slice key_value, bo
 /* The cluster's keys, while they are compared with a new copy. */
 struct old_copy {
     struct copy_scan scan;
-    bool is_compared;
+    uint64_t revision;
+    bool has_unchanged_key;
+    bool is_contradicted; /* etcd has a write from that revision or earlier that the copy lacks. */
 };
 
-/* Counts the key if the old copy lacks it. Keys arrive in order. Only the sizes of the copies
- * matter if an unchanged key shows that etcd was not emptied, or if the old copy is incomplete. */
-static bool count_if_new(struct etcd_follower *follower, struct old_copy *old,
-                         struct slice key_value)
+/* Compares the next key of the new copy with the old copy. Keys arrive in order. */
+static bool compare_key(struct etcd_follower *follower, struct old_copy *old,
+                        struct slice key_value)
 {
     struct copy_scan *scan = &old->scan;
     const struct slice key = protobuf_bytes(key_value, KV_KEY);
-    while (scan->page.size == 0 || (scan->key.size > 0 && slice_compare(scan->key, key) < 0)) {
+    while (!scan->has_begun || (scan->key.size > 0 && slice_compare(scan->key, key) < 0)) {
         if (!drain(follower) || !copy_scan_next(scan, follower)) {
-            old->is_compared = false;
-            follower->setback = scan->lacks_revision ? SETBACK_AT_SOURCE : follower->setback;
-            return scan->lacks_revision;
+            return false;
         }
     }
     if (!slice_equal(scan->key, key)) {
         follower->base.new_keys.count++;
-    } else if (scan->digest == etcd_import_digest(key_value)) {
-        follower->base.new_keys.count = 0;
-        old->is_compared = false;
+        old->is_contradicted |= protobuf_number(key_value, KV_CREATE_REVISION) <= old->revision;
+    } else if (scan->digest != etcd_import_digest(key_value)) {
+        old->is_contradicted |= protobuf_number(key_value, KV_MOD_REVISION) <= old->revision;
+    } else {
+        old->has_unchanged_key = true;
     }
     return true;
 }
@@ -316,7 +317,7 @@ static bool load_keys(struct etcd_follower *follower, struct etcd_scan *scan, st
         if (key_value.size == 0) {
             return true;
         }
-        if ((old->is_compared && !count_if_new(follower, old, key_value)) ||
+        if ((follow_counts_new_keys(&follower->base) && !compare_key(follower, old, key_value)) ||
             !add_event(follower, key_value, false)) {
             return false;
         }
@@ -339,14 +340,17 @@ static bool copy(struct etcd_follower *follower)
         return false;
     }
     struct etcd_scan scan = {.revision = newest - has_previous};
-    struct old_copy old = {.scan.revision = keyspace.revision,
-                           .is_compared = follow_counts_new_keys(&follower->base)};
+    struct old_copy old = {.scan.is_optional = true, .revision = (uint64_t)keyspace.revision};
     follower->revision = scan.revision;
     follower->shown_us = now_us(follower);
     migrate_say("Copying %s at revision %" PRId64 ".", follower->link.source, newest);
     etcd_follower_queue(follower, "BEGIN", slice_of(NULL, 0));
     const bool is_loaded = etcd_follower_queue_users(follower) && submit(follower, true) &&
                            load_keys(follower, &scan, &old);
+    if (old.scan.is_denied || (old.has_unchanged_key && !old.is_contradicted)) {
+        follower->base.new_keys.count =
+            0; /* Nothing suggests a data loss, so new keys count too. */
+    }
     copy_scan_done(&old.scan);
     etcd_scan_done(&scan);
     if (is_loaded && !has_previous) {
