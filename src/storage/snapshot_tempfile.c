@@ -82,15 +82,15 @@ static void opened(struct snapshot_tempfile *tempfile)
 }
 
 static void removed(struct snapshot_tempfile *tempfile);
-static void older_removed(struct snapshot_tempfile *tempfile);
+static void open_after_cleanup(struct snapshot_tempfile *tempfile);
 static void unlinked(struct snapshot_tempfile *tempfile);
 
 static void on_op_done(struct io_file_op *op, int64_t result)
 {
     struct snapshot_tempfile *tempfile = CONTAINER_OF(op, struct snapshot_tempfile, op);
     struct storage *storage = tempfile->storage;
-    bool may_fail =
-        tempfile->step == removed || tempfile->step == older_removed || tempfile->step == unlinked;
+    bool may_fail = tempfile->step == removed || tempfile->step == open_after_cleanup ||
+                    tempfile->step == unlinked;
     tempfile->result = result;
     if (result < 0 && storage_io_error(result) == KV_ERR_FULL) {
         segment_prealloc_note_shortage(&storage->prealloc);
@@ -110,7 +110,7 @@ static void on_op_done(struct io_file_op *op, int64_t result)
 
 /* ---- opening ---- */
 
-static void older_removed(struct snapshot_tempfile *tempfile)
+static void open_after_cleanup(struct snapshot_tempfile *tempfile)
 {
     storage_open_file(tempfile->storage, begin(tempfile, "opening", opened), tempfile->name,
                       tempfile->size == 0 ? IO_OPEN_CREATE : 0);
@@ -126,11 +126,11 @@ static void make_room_and_open(struct snapshot_tempfile *tempfile)
         storage_is_full(storage) || storage->snapshots.keeps_one ||
         (!tempfile->renews && io_now_us(storage->io) < storage->prealloc.short_until_us);
     if (older == 0 || !is_short) {
-        older_removed(tempfile);
+        open_after_cleanup(tempfile);
         return;
     }
     storage->snapshots.older = 0;
-    storage_unlink_file(storage, begin(tempfile, "removing the older snapshot", older_removed),
+    storage_unlink_file(storage, begin(tempfile, "removing the older snapshot", open_after_cleanup),
                         snapshot_name(older).text);
 }
 

@@ -96,7 +96,6 @@ static void a_transfer_may_be_abandoned_at_any_moment_of_its_start(void **state)
     check_installed(bench, 7, 2);
 }
 
-/* More has come than the snapshot that is offered has: it is not the same. */
 static void a_resumed_transfer_deletes_the_older_snapshot_if_space_is_short(void **state)
 {
     struct bench *bench = *state;
@@ -119,6 +118,7 @@ static void a_resumed_transfer_deletes_the_older_snapshot_if_space_is_short(void
     storage_receive_abandon(storage);
 }
 
+/* The partial file is longer than the offered snapshot, so it belongs to another one. */
 static void a_transfer_does_not_continue_a_longer_file(void **state)
 {
     struct bench *bench = *state;
