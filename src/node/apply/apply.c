@@ -188,14 +188,14 @@ static const struct caller *reply_to_writer(struct kvapp_node *node, const struc
     return writer;
 }
 
-static void end_entry(struct kvapp_node *node, struct reply reply, struct slice events)
+static void end_entry(struct kvapp_node *node, struct reply reply)
 {
     const struct entry entry = node->apply.entry;
     struct kv *kv = node->machine.kv;
     struct applied_entry applied = {
         .index = entry.index,
         .reply = &reply,
-        .events = events,
+        .events = kv_last_events(kv),
         .written = kv_take_written(kv, WRITES_FOR_COPIES),
         .effects = kv_store(kv)->effects,
         .is_own = node->core.role == RAFT_LEADER && entry.term == raft_term(node->core.raft),
@@ -305,7 +305,7 @@ static bool go_on(struct kvapp_node *node)
     if (!state_machine_go_on(&node->machine, &reply)) {
         return false;
     }
-    end_entry(node, reply, kv_last_events(node->machine.kv));
+    end_entry(node, reply);
     storage_release(node->core.storage);
     return true;
 }
@@ -332,14 +332,13 @@ static bool adopt_entries(struct kvapp_node *node, struct script_results *result
     kv_store(kv)->map.counts = (struct map_counts){0};
     node->apply.is_void = false;
     const uint64_t last = kv_applied_index(kv);
-    struct reader events = reader_of(kv_last_events(kv));
     for (uint64_t index = first; index <= last; index++) {
         struct slice encoded;
         CHECK(storage_get(node->core.storage, index, &encoded) == 0);
         CHECK(entry_decode(encoded, &node->apply.entry, &node->apply.entry_size) == 0);
-        const struct reply reply = {.revision = kv_revision(kv) - (last - index),
-                                    .count = count_changes(&node->apply.entry)};
-        end_entry(node, reply, events.left > 0 ? reader_sized(&events) : slice_of(NULL, 0));
+        kv_report_adopted(kv);
+        end_entry(node, (struct reply){.revision = kv_reported_revision(kv),
+                                       .count = count_changes(&node->apply.entry)});
     }
     return true;
 }
@@ -387,7 +386,7 @@ void apply_committed(struct kvapp_node *node)
         if (!begin_entry(node, encoded, &reply)) {
             return;
         }
-        end_entry(node, reply, kv_last_events(node->machine.kv));
+        end_entry(node, reply);
         bytes += node->apply.entry_size;
     }
     node->apply.has_more = kv_applied_index(node->machine.kv) < node->core.commit_index;

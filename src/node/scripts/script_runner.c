@@ -78,7 +78,6 @@ static void stage(struct script_runner *runner, struct request request)
     struct caller *caller = request.caller;
     if (runner->entries.size == 0) {
         buf_put_sized(&runner->entries, command_encoded_purge());
-        fork_result_note_purge(runner->state.kv);
         if (runner->state.messages.size == 0) {
             request.tag = 0; /* If the leader dies, it can run again, so the log needs no answer. */
         }
@@ -240,6 +239,19 @@ static void free_large_fork(struct script_state *state)
     }
 }
 
+/* Ends the fork's entry after it was staged. Returns false if the fork cannot take another one. */
+static bool end_entry(struct script_runner *runner)
+{
+    struct kv *fork = runner->state.kv;
+    if (runner->state.is_spent) {
+        return false;
+    }
+    fork_result_end_entry(fork, runner->next_index - 1);
+    /* A client that waits for the change stream must not cut the next pipeline short. */
+    runner->checked_size = kv_map(fork)->written[WAITS_FOR_ELEMENTS].keys.size;
+    return true;
+}
+
 /* Runs the first script of the queue and stages its entries, unless the disk is full. False: the
  * state must not be used for another script. */
 static bool run(struct script_runner *runner, struct request request)
@@ -315,16 +327,14 @@ static bool run(struct script_runner *runner, struct request request)
     }
     runner->answers_size += request.prepared->size;
     stage(runner, request);
-    return is_usable && !runner->state.is_spent;
+    return is_usable && end_entry(runner);
 }
 
 /* Keeps the state after the staged entries. The fork must have no other changes. */
 static void keep_result(struct script_runner *runner)
 {
     const uint64_t last = runner->next_index - 1;
-    /* A series has more entries in the log than on the fork. */
-    struct fork_result *result =
-        kv_applied_index(runner->state.kv) == last ? fork_result_take(runner->state.kv) : NULL;
+    struct fork_result *result = fork_result_take(runner->state.kv);
     if (result != NULL) {
         script_results_add(&runner->results, result, raft_term(runner->node->core.raft),
                            runner->result_index, last);

@@ -45,10 +45,12 @@ void kv_fork_begin(struct kv *fork, uint64_t time_ms)
     map->revision++;
     map->changes.is_written = false;
     map->time_ms = time_ms > map->time_ms ? time_ms : map->time_ms;
-    buf_put_u64(&fork->store.notes->event_starts, map->events.size);
+    if (fork->store.effects != NULL) {
+        effects_begin_entry(fork->store.effects);
+    }
     /* As the entry will: a hash whose fields have all expired is a key until it is removed. */
     map->counts = (struct map_counts){0};
-    (void)map_purge(map, EXPIRED_PER_ENTRY);
+    entry_purge(&fork->store, EXPIRED_PER_ENTRY);
     add_counts(fork);
     buf_clear(&fork->store.notes->batches);
     fork->store.notes->count = 0;
@@ -159,6 +161,9 @@ void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
     if (fork->store.notes->all_count > effects) {
         add_counts(fork);
         fork->store.notes->span.work += fork->store.work.spent;
+    }
+    if (fork_output_size(&fork->store) > FORK_OUTPUT_SIZE_MAX) {
+        fork_abandon_span(&fork->store);
     }
     note_limits(&fork->store, &reply);
     release_if_large(&fork->store.page);

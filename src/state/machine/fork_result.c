@@ -1,3 +1,8 @@
+/*
+ * A result has the output (fork_notes.h) of each of its entries:
+ *
+ *     has new changes u8 │ events, sized │ written keys, sized │ effects, sized
+ */
 #include "state/machine/fork_result.h"
 
 #include "base/amounts.h"
@@ -10,9 +15,6 @@
 /* Replaced nodes that kv_adopt frees immediately: those of a typical write batch. */
 enum { FREED_NODES_MAX = 1024 };
 
-/* Limits the memory that a result keeps for keyspace notifications. */
-enum { EVENTS_SIZE_MAX = 256 * 1024 };
-
 struct fork_result {
     struct fork_span span;
     uint64_t index; /* of the last entry */
@@ -21,7 +23,8 @@ struct fork_result {
     struct dirty_keys dirty;
     struct usage_journal uses;
     uint32_t notify;
-    struct buf events; /* each entry's events after their size; empty if no entry has any */
+    bool has_effects;
+    struct buf outputs;
     unsigned database_count;
     struct database databases[];
 };
@@ -29,15 +32,12 @@ struct fork_result {
 /* Whether entries do nothing in this store that they do not do in a fork. */
 static bool may_adopt(const struct kv *kv)
 {
-    const struct map *map = &kv->store.map;
-    return map->followed == 0 && !map_has_change_stream(map) &&
-           !map->written[WRITES_FOR_COPIES].is_noted && kv->store.effects == NULL &&
-           !kv_is_in_series(kv);
+    return kv->store.map.followed == 0 && !kv_is_in_series(kv);
 }
 
-static void begin_span(struct kv *fork, bool is_exact)
+static void begin_span(struct kv *fork)
 {
-    fork->store.notes->span = (struct fork_span){.is_exact = is_exact,
+    fork->store.notes->span = (struct fork_span){.is_exact = true,
                                                  .base_index = fork->store.index,
                                                  .base_dirty = fork->store.map.dirty.keys.size,
                                                  .base_digest = map_digest(&fork->store.map)};
@@ -45,35 +45,51 @@ static void begin_span(struct kv *fork, bool is_exact)
 
 void fork_result_prepare(struct kv *fork, const struct kv *kv)
 {
-    begin_span(fork, may_adopt(kv));
-    if (may_adopt(kv)) {
-        fork->store.map.notify = kv->store.map.notify;
-        fork->store.map.usage_journal = kv->store.map.notes_usage ? &fork->store.notes->uses : NULL;
+    const struct map *original = &kv->store.map;
+    struct map *map = &fork->store.map;
+    if (!may_adopt(kv) || original->changes.needs_reset || original->changes.notes.size > 0) {
+        return;
     }
-    fork->store.map.defers_digests = may_adopt(kv); /* It lists the provisional digests. */
-    kv_note_written(fork, WAITS_FOR_ENTRIES,
-                    may_adopt(kv) && kv->store.map.written[WAITS_FOR_ENTRIES].is_noted);
+    begin_span(fork);
+    map->notify = original->notify;
+    map->usage_journal = original->notes_usage ? &fork->store.notes->uses : NULL;
+    map->defers_digests = true; /* It lists the provisional digests. */
+    map->changes.is_adoptable = true;
+    kv_note_written(fork, WAITS_FOR_ENTRIES, original->written[WAITS_FOR_ENTRIES].is_noted);
+    kv_note_written(fork, WRITES_FOR_COPIES, original->written[WRITES_FOR_COPIES].is_noted);
+    if (kv->store.effects != NULL) {
+        kv_note_effects(fork, true);
+        effects_set_limit(fork->store.effects, FORK_OUTPUT_SIZE_MAX);
+    }
 }
 
-void fork_result_note_purge(struct kv *fork)
+/* Whether the store, executing the current entry at this index, would do what the fork has done. */
+static bool is_entry_exact(const struct kv *fork, uint64_t index)
 {
-    if (map_next_expiry(&fork->store.map) <= fork->store.map.time_ms) {
-        fork->store.notes->span.is_exact = false; /* A PURGE removes more than other entries. */
-    }
+    const struct store *store = &fork->store;
+    /* An entry without effects is logged as a PURGE, which removes more than other entries. */
+    const bool purges_more =
+        store->notes->all_count == 0 && map_next_expiry(&store->map) <= store->map.time_ms;
+    return store->notes->span.is_exact && index == store->index && !purges_more &&
+           store->map.changes.is_adoptable;
 }
 
-static void take_events(struct kv *fork, struct buf *out)
+void fork_result_end_entry(struct kv *fork, uint64_t index)
 {
-    struct buf *events = &fork->store.map.events;
-    struct buf *starts = &fork->store.notes->event_starts;
-    for (size_t at = 0; events->size > 0 && at < starts->size;) {
-        const uint64_t start = get_u64(starts->data + at);
-        at += sizeof start;
-        const uint64_t end = at < starts->size ? get_u64(starts->data + at) : events->size;
-        buf_put_sized(out, slice_of(events->data + start, end - start));
+    struct buf *outputs = &fork->store.notes->outputs;
+    if (!is_entry_exact(fork, index)) {
+        fork_abandon_span(&fork->store);
+        return;
     }
-    buf_clear(events);
-    buf_clear(starts);
+    entry_end(fork);
+    buf_put_u8(outputs, fork->has_new_changes);
+    buf_put_sized(outputs, kv_last_events(fork));
+    buf_put_sized(outputs, kv_take_written(fork, WRITES_FOR_COPIES));
+    buf_put_sized(outputs, kv_last_effects(fork));
+    buf_clear(&fork->store.map.events);
+    if (outputs->size > FORK_OUTPUT_SIZE_MAX || effects_are_lost(fork->store.effects)) {
+        fork_abandon_span(&fork->store);
+    }
 }
 
 struct fork_result *fork_result_take(struct kv *fork)
@@ -81,8 +97,7 @@ struct fork_result *fork_result_take(struct kv *fork)
     struct map *map = &fork->store.map;
     const struct fork_span span = fork->store.notes->span;
     if (!span.is_exact || span.base_index == fork->store.index || map->unsettled_keys.size > 0 ||
-        map->dirty.resets > 0 || map->events.size > EVENTS_SIZE_MAX ||
-        fork->store.notes->uses.is_incomplete || !may_adopt(fork)) {
+        map->dirty.resets > 0 || fork->store.notes->uses.is_incomplete || !may_adopt(fork)) {
         return NULL;
     }
     struct fork_result *result =
@@ -91,7 +106,8 @@ struct fork_result *fork_result_take(struct kv *fork)
     result->index = fork->store.index;
     result->time_ms = map->time_ms;
     result->notify = map->notify;
-    take_events(fork, &result->events);
+    result->has_effects = fork->store.effects != NULL;
+    buf_move(&result->outputs, &fork->store.notes->outputs);
     result->uses.is_incomplete = map->usage_journal == NULL;
     buf_move(&result->uses.entries, &fork->store.notes->uses.entries);
     for (size_t i = 0; i < MAP_WAITS; i++) {
@@ -109,7 +125,7 @@ struct fork_result *fork_result_take(struct kv *fork)
         result->databases[i].items.known.is_found = false;
         elements_share(map->databases[i].items.elements.root);
     }
-    begin_span(fork, true);
+    begin_span(fork);
     return result;
 }
 
@@ -126,7 +142,7 @@ void fork_result_free(struct fork_result *result)
     }
     buf_done(&result->dirty.keys);
     buf_done(&result->uses.entries);
-    buf_done(&result->events);
+    buf_done(&result->outputs);
     free(result);
 }
 
@@ -156,8 +172,9 @@ static bool fits(const struct map *map, const struct fork_result *result)
 bool kv_adopt(struct kv *kv, struct fork_result *result)
 {
     struct map *map = &kv->store.map;
-    CHECK(!kv->is_suspended);
-    if (kv->store.index != result->span.base_index || !may_adopt(kv) || !fits(map, result)) {
+    CHECK(!kv->is_suspended && kv->adopted.count == 0);
+    if (kv->store.index != result->span.base_index || !may_adopt(kv) || !fits(map, result) ||
+        (kv->store.effects != NULL && !result->has_effects)) {
         return false;
     }
     map_create_databases(map, (unsigned)least(result->database_count, DATABASES));
@@ -181,11 +198,32 @@ bool kv_adopt(struct kv *kv, struct fork_result *result)
         usage_replay(map->usage, &result->uses);
     }
     map->counts = result->span.counts;
-    buf_clear(&map->events);
-    buf_append_slice(&map->events, buf_slice(&result->events));
+    kv->adopted.count = result->index - result->span.base_index;
+    buf_move(&kv->adopted.outputs, &result->outputs);
+    kv->adopted.rest = reader_of(buf_slice(&kv->adopted.outputs));
     kv->store.wait = 0;
-    kv->has_new_changes = false;
     kv->applied_work = result->span.work;
     kv->total_work += result->span.work;
     return true;
+}
+
+void kv_report_adopted(struct kv *kv)
+{
+    struct map *map = &kv->store.map;
+    struct reader *rest = &kv->adopted.rest;
+    CHECK(rest->left > 0);
+    kv->has_new_changes = reader_u8(rest) != 0;
+    buf_clear(&map->events);
+    buf_append_slice(&map->events, reader_sized(rest));
+    const struct slice written = reader_sized(rest);
+    const struct slice effects = reader_sized(rest);
+    if (map->written[WRITES_FOR_COPIES].is_noted) {
+        buf_append_slice(&map->written[WRITES_FOR_COPIES].keys, written);
+    }
+    if (kv->store.effects != NULL) {
+        effects_adopt(kv->store.effects, effects);
+    }
+    if (--kv->adopted.count == 0) {
+        buf_done(&kv->adopted.outputs);
+    }
 }

@@ -7,7 +7,7 @@
  *     store                         kv_adopt                                       kv_adopt
  *
  * Adopting is only a shortcut. The store executes the entries as usual whenever that would do more
- * than the fork has done, for example for client tracking, the change stream or replicas.
+ * than the fork has done, for example because a client has enabled tracking meanwhile.
  */
 #ifndef STATE_MACHINE_FORK_RESULT_H
 #define STATE_MACHINE_FORK_RESULT_H
@@ -20,13 +20,14 @@ struct fork_result;
 /* Sets up a new fork of `kv` to record what fork_result_take needs. */
 void fork_result_prepare(struct kv *fork, const struct kv *kv);
 
-/* Notes that the fork's present entry is logged as a PURGE, because it has no effects. */
-void fork_result_note_purge(struct kv *fork);
+/* Call this after each entry of the fork. `index` is that of the last log entry with its effects.
+ */
+void fork_result_end_entry(struct kv *fork, uint64_t index);
 
 /*
  * Returns the result of the entries since the previous call, or NULL if there are none or it cannot
- * be adopted. Each of them must be logged with all of its effects, as the one entry with the fork's
- * index and time. Takes the fork's written keys. The caller frees the result.
+ * be adopted. Each of them must be logged with all of its effects, and with the fork's time.
+ * Takes the fork's written keys. The caller frees the result.
  */
 struct fork_result *fork_result_take(struct kv *fork);
 
@@ -38,8 +39,11 @@ void fork_result_free(struct fork_result *result);
 struct slice fork_result_written(const struct fork_result *result);
 
 /* Applies all entries of the result, which must be the next ones. kv_last_counts then covers all of
- * them, and kv_last_events is empty or has one sized list for each. Returns false, and changes
- * nothing, if the store has to execute them. */
+ * them. Returns false, and changes nothing, if the store has to execute them. */
 bool kv_adopt(struct kv *kv, struct fork_result *result);
+
+/* Call this once for each adopted entry. kv_last_events, kv_last_effects, kv_has_new_changes and
+ * the written keys for WRITES_FOR_COPIES are then those of that entry. */
+void kv_report_adopted(struct kv *kv);
 
 #endif

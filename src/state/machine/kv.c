@@ -67,6 +67,7 @@ void kv_free(struct kv *kv)
 bool kv_free_step(struct kv *kv, size_t nodes)
 {
     CHECK(kv->sessions.frozen == NULL);
+    effects_stop(&kv->store);
     map_drop(&kv->store.map);
     if (!map_lazy_free_step(&kv->store.map, nodes)) {
         return false;
@@ -74,8 +75,8 @@ bool kv_free_step(struct kv *kv, size_t nodes)
     sessions_done(&kv->sessions);
     store_free_buffers(&kv->store);
     buf_done(&kv->series);
+    buf_done(&kv->adopted.outputs);
     fork_notes_free(kv->store.notes);
-    effects_free(kv->store.effects);
     free(kv);
     return true;
 }
@@ -173,7 +174,7 @@ static void count_note(struct kv *kv)
     kv->last_note = kv->store.index;
 }
 
-static void purge(struct store *store, uint64_t count_max)
+void entry_purge(struct store *store, uint64_t count_max)
 {
     const bool has_effects =
         store->effects != NULL && map_next_expiry(&store->map) <= store->map.time_ms;
@@ -197,19 +198,28 @@ static bool append_changes(struct store *store)
     return has_appended;
 }
 
+void entry_end(struct kv *kv)
+{
+    /* The commands of a series must find the stream as the script has found it. */
+    kv->has_new_changes = !kv_is_in_series(kv) && append_changes(&kv->store);
+    if (kv->store.effects != NULL) {
+        effects_end_entry(&kv->store);
+    }
+}
+
 /* Removes expired keys before it executes the command. A PURGE does nothing else. */
 static void apply_command(struct kv *kv, struct slice bytes, struct reply *reply)
 {
     struct command command;
     int err = decode_write(bytes, &command);
     if (err == 0 && command.operation == OPERATION_PURGE) {
-        purge(&kv->store, PURGE_LIMIT_MAX);
+        entry_purge(&kv->store, PURGE_LIMIT_MAX);
         reply->count = kv->store.map.counts.expired;
         reply->more = map_next_expiry(&kv->store.map) <= kv->store.map.time_ms;
         reply->revision = kv->store.map.revision;
         return;
     }
-    purge(&kv->store, EXPIRED_PER_ENTRY);
+    entry_purge(&kv->store, EXPIRED_PER_ENTRY);
     if (err == 0) {
         if (backups_is_number(command.number) && command.operation == OPERATION_CALL) {
             count_note(kv);
@@ -242,15 +252,11 @@ void kv_apply(struct kv *kv, uint64_t index, uint64_t time_ms, struct slice comm
     if (command.size > 0) {
         apply_command(kv, command, &reply);
     } else {
-        purge(&kv->store, EXPIRED_PER_ENTRY);
+        entry_purge(&kv->store, EXPIRED_PER_ENTRY);
     }
     follow_end_entry(&kv->store);
     series_end(kv);
-    /* The commands of a series must find the stream as the script has found it. */
-    kv->has_new_changes = !kv_is_in_series(kv) && append_changes(&kv->store);
-    if (kv->store.effects != NULL) {
-        effects_end_entry(&kv->store);
-    }
+    entry_end(kv);
     if (kv->store.revision_min != 0) {
         kv->store.map.revision = larger(kv->store.map.revision, kv->store.revision_min);
         kv->store.revision_min = 0;
@@ -453,8 +459,7 @@ void kv_note_effects(struct kv *kv, bool notes)
 {
     CHECK(!kv->is_suspended);
     if (!notes) {
-        effects_free(kv->store.effects);
-        kv->store.effects = NULL;
+        effects_stop(&kv->store);
     } else if (kv->store.effects == NULL) {
         kv->store.effects = effects_new();
     }
@@ -468,6 +473,11 @@ struct slice kv_last_effects(const struct kv *kv)
 bool kv_has_new_changes(const struct kv *kv)
 {
     return kv->has_new_changes;
+}
+
+uint64_t kv_reported_revision(const struct kv *kv)
+{
+    return kv_revision(kv) - kv->adopted.count;
 }
 
 uint64_t kv_served_wait(const struct kv *kv)

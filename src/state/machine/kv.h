@@ -191,6 +191,10 @@ struct slice kv_last_events(const struct kv *kv);
 /* Whether the last entry has added to the change stream (state/values/changes.h). */
 bool kv_has_new_changes(const struct kv *kv);
 
+/* Returns the last entry's revision. While the entries of an adopted fork are being reported
+ * (fork_result.h), it lags behind kv_revision. */
+uint64_t kv_reported_revision(const struct kv *kv);
+
 /* Returns which events are noted: bits of enum event_class (state/values/events.h). */
 uint32_t kv_notify(const struct kv *kv);
 
@@ -316,8 +320,8 @@ void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
 struct slice kv_fork_effects(const struct kv *fork);
 
 /* Whether the fork's current entry is not its first and has written to the change stream, as
- * XREADGROUP does. A fork does not append its changes to that stream, so the store could get a
- * different result. */
+ * XREADGROUP does. A fork may not have appended its changes to that stream, so the store could get
+ * a different result. */
 bool kv_fork_lacks_changes(const struct kv *fork);
 
 /* Whether these writes would do more if their replies had more room, as in a JOIN without

@@ -30,6 +30,13 @@ struct kv_figures {
     uint64_t users_digest;
 };
 
+/* The entries that kv_adopt has applied, and kv_report_adopted has yet to report. */
+struct adopted_entries {
+    uint64_t count;
+    struct buf outputs; /* fork_result.c has the format */
+    struct reader rest; /* of `outputs` */
+};
+
 struct kv {
     struct store store; /* the keys, and what commands need */
     struct sessions sessions;
@@ -40,6 +47,7 @@ struct kv {
     bool has_new_changes;  /* The last entry has added to the change stream. */
     uint64_t forked_index; /* of a fork: the last entry that the store had applied */
     bool is_suspended;     /* A call has paused in the middle: kv_suspend. */
+    struct adopted_entries adopted;
     struct kv_figures figures;
     struct backup_summary backups; /* like `figures`, but saved only when it changes */
     uint64_t backups_digest;
@@ -114,6 +122,14 @@ STATIC_CHECK((int)KV_CHUNK_SIZE_MAX >=
 STATIC_CHECK((int)KV_CHUNK_SIZE_MAX >= (int)PIECE_HEADER_SIZE + ITEM_HEADER_SIZE + KEY_SIZE_MAX +
                                            ETCD_REQUEST_SIZE_MAX + 16,
              "the largest value of etcd's keyspace fits a chunk, with its lease");
+
+/* ---- kv.c: the steps of an entry that forks also take ---- */
+
+/* Removes expired keys and fields. */
+void entry_purge(struct store *store, uint64_t count_max);
+
+/* Appends to the change stream, and completes the effects for replicas. */
+void entry_end(struct kv *kv);
 
 /* ---- join.c ---- */
 

@@ -59,7 +59,7 @@ void change_encode(struct buf *out, const struct change_note *change)
 
 static void note(struct map *map, const struct change_note *change)
 {
-    if (map_has_change_stream(map) && !map->changes.is_fork) {
+    if (map_has_change_stream(map) && (!map->changes.is_fork || map->changes.is_adoptable)) {
         change_encode(&map->changes.notes, change);
     }
 }

@@ -33,8 +33,9 @@ struct change_notes {
     size_t appended;  /* bytes of the notes that are in the stream already */
     struct buf scratch;
     bool needs_reset; /* The stream was turned on, deleted or replaced. */
-    bool is_fork;     /* Nothing is noted: the store does that when it applies the effects. */
-    bool is_written;  /* for a fork: a command has written the stream's key */
+    bool is_fork;
+    bool is_adoptable; /* Other forks note nothing: the store does when it applies the effects. */
+    bool is_written;   /* for a fork: a command has written the stream's key */
 };
 
 void changes_done(struct change_notes *changes);

@@ -60,7 +60,7 @@ static bool has_same_key(const struct map *map, unsigned database, const struct 
     return is_same;
 }
 
-/* Checks that `other` has each key of `map`. A fork does not append to the change stream. */
+/* Checks that `other` has each key of `map`. The fork's change stream lags behind. */
 static void check_keys(const struct run *run, const struct map *map, const struct map *other)
 {
     for (unsigned i = 0; i < map->database_count; i++) {
@@ -92,8 +92,8 @@ static uint64_t settings_digest(const struct map *map)
 /* `before` is a copy of the leader without the entry. Adopting must be the same as executing. */
 static void check_adoption(struct run *run, struct kv *fork, struct kv *before)
 {
-    const bool is_one_entry = kv_applied_index(fork) == kv_applied_index(run->leader);
-    struct fork_result *result = is_one_entry ? fork_result_take(fork) : NULL;
+    fork_result_end_entry(fork, kv_applied_index(run->leader));
+    struct fork_result *result = fork_result_take(fork);
     if (result == NULL) {
         return;
     }
@@ -103,9 +103,13 @@ static void check_adoption(struct run *run, struct kv *fork, struct kv *before)
         CHECK(kv_revision(before) == kv_revision(run->leader));
         CHECK(kv_time_ms(before) == kv_time_ms(run->leader));
         CHECK(kv_last_counts(before)->expired == kv_last_counts(run->leader)->expired);
-        struct reader events = reader_of(kv_last_events(before));
-        CHECK(slice_equal(events.left > 0 ? reader_sized(&events) : slice_of(NULL, 0),
-                          kv_last_events(run->leader)));
+        kv_report_adopted(before);
+        CHECK(kv_has_new_changes(before) == kv_has_new_changes(run->leader));
+        CHECK(slice_equal(kv_last_events(before), kv_last_events(run->leader)));
+        CHECK(kv_store(before)->effects == NULL ||
+              slice_equal(kv_last_effects(before), kv_last_effects(run->leader)));
+        CHECK(slice_equal(kv_take_written(before, WRITES_FOR_COPIES),
+                          kv_take_written(run->leader, WRITES_FOR_COPIES)));
         run_reached(run, EVENT_SCRIPT_ADOPTED);
     }
     fork_result_free(result);
@@ -243,10 +247,13 @@ void step_script(struct run *run)
     budget.work_max = run->level >= LEVEL_WORK ? WORK_TRANSACTION_MAX * WORK_SINGLE_FACTOR : 0;
     budget.replies = REPLIES_BOUNDED;
     struct kv *fork = kv_fork(run->leader);
-    struct kv *before = kv_fork(run->leader); /* Unlike the leader, it notes no effects. */
+    struct kv *before = kv_fork(run->leader);
+    kv_note_effects(before, kv_store(run->leader)->effects != NULL);
+    kv_note_written(before, WRITES_FOR_COPIES, true);
     kv_store(before)->map.notify = kv_map(run->leader)->notify;
+    kv_note_written(run->leader, WRITES_FOR_COPIES, true);
     kv_fork_limit(fork, &budget);
-    fork_result_prepare(fork, before);
+    fork_result_prepare(fork, run->leader);
     kv_fork_begin(fork, run->time_ms);
     const size_t replies_size = run_script(run, fork);
     CHECK(kv_digest(run->leader) == digest);

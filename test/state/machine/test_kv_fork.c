@@ -3,6 +3,7 @@
 
 #include "command/command_iterator.h"
 #include "state/commands/check.h"
+#include "state/commands/executor/fork_notes.h"
 #include "state/commands/store.h"
 #include "state/machine/fork_result.h"
 #include "state/values/usage.h"
@@ -225,6 +226,13 @@ static void fork_and_store_agree_on_the_largest_delivery_count(void **state)
     assert_int_equal(kv_digest(world->driver.kv), kv_digest(world->fork));
 }
 
+static void execute_entry(struct world *world, struct command command)
+{
+    add(world, command);
+    execute(world);
+    fork_result_end_entry(world->fork, kv_applied_index(world->fork));
+}
+
 /* Returns the result of one entry with this command. */
 static struct fork_result *result_of(struct world *world, struct command command)
 {
@@ -232,8 +240,7 @@ static struct fork_result *result_of(struct world *world, struct command command
     world->fork = kv_fork(world->driver.kv);
     fork_result_prepare(world->fork, world->driver.kv);
     kv_fork_begin(world->fork, world->driver.time_ms);
-    add(world, command);
-    execute(world);
+    execute_entry(world, command);
     return fork_result_take(world->fork);
 }
 
@@ -275,6 +282,7 @@ static void adopt(struct world *world, struct command command)
     struct fork_result *result = result_of(world, command);
     assert_non_null(result);
     assert_true(kv_adopt(world->driver.kv, result));
+    kv_report_adopted(world->driver.kv);
     fork_result_free(result);
 }
 
@@ -304,36 +312,66 @@ static void a_cache_adopts_the_uses_of_keys(void **state)
     usage_resize(&usage, 0);
 }
 
-static void expect_event(struct reader *events, const char *name, const char *key)
+static void enable_all_outputs(struct driver *driver)
 {
-    assert_int_equal(reader_u8(events), 0);
-    assert_true(slice_equal(reader_sized(events), text(name)));
-    assert_true(slice_equal(reader_sized(events), text(key)));
+    (void)execute_line(driver, "kv.config changes-stream log");
+    kv_store(driver->kv)->map.notify = EVENT_KEYEVENT | EVENT_STRING | EVENT_EXPIRED;
+    kv_note_written(driver->kv, WRITES_FOR_COPIES, true);
+    kv_note_effects(driver->kv, true);
 }
 
-static void adopted_entries_keep_their_notifications(void **state)
+static void expect_same_output(struct slice adopted, struct slice executed)
+{
+    assert_true(executed.size > 0);
+    assert_true(slice_equal(adopted, executed));
+}
+
+static void adopted_entries_have_the_output_of_executed_ones(void **state)
 {
     struct world *world = *state;
     struct kv *kv = world->driver.kv;
-    struct command expiring = put_of("a", "1");
-    expiring.expiry = (struct expiry){EXPIRY_AFTER, 10};
-    kv_store(kv)->map.notify = EVENT_KEYEVENT | EVENT_STRING | EVENT_EXPIRED;
-    adopt(world, expiring);
-    for (uint64_t i = 0; i < 2; i++) {
+    struct driver other = driver_new(10, 10);
+    struct command writes[] = {put_of("a", "1"), put_of("b", "2"), put_of("c", "3")};
+    writes[0].expiry = (struct expiry){EXPIRY_AFTER, 30};
+    enable_all_outputs(&world->driver);
+    enable_all_outputs(&other);
+    adopt(world, writes[0]);
+    (void)apply(&other, writes[0]);
+    for (uint64_t i = 1; i < 3; i++) {
         kv_fork_begin(world->fork, world->driver.time_ms + 20 * i);
-        add(world, put_of(i == 0 ? "b" : "c", "1"));
-        execute(world);
+        execute_entry(world, writes[i]);
     }
     struct fork_result *result = fork_result_take(world->fork);
     assert_true(kv_adopt(kv, result));
     fork_result_free(result);
-    struct reader entries = reader_of(kv_last_events(kv));
-    struct reader first = reader_of(reader_sized(&entries));
-    struct reader second = reader_of(reader_sized(&entries));
-    expect_event(&first, "set", "b");
-    expect_event(&second, "expired", "a");
-    expect_event(&second, "set", "c");
-    assert_int_equal(entries.left + first.left + second.left, 0);
+    for (size_t i = 1; i < 3; i++) {
+        other.time_ms += 20;
+        (void)apply(&other, writes[i]);
+        kv_report_adopted(kv);
+        assert_int_equal(kv_reported_revision(kv), kv_revision(other.kv));
+        assert_true(kv_has_new_changes(kv));
+        expect_same_output(kv_last_events(kv), kv_last_events(other.kv));
+        expect_same_output(kv_last_effects(kv), kv_last_effects(other.kv));
+        expect_same_output(kv_take_written(kv, WRITES_FOR_COPIES),
+                           kv_take_written(other.kv, WRITES_FOR_COPIES));
+    }
+    assert_int_equal(kv_digest(kv), kv_digest(other.kv));
+    driver_done(&other);
+}
+
+static void a_fork_with_too_much_output_stops_recording_it(void **state)
+{
+    struct world *world = *state;
+    enable_all_outputs(&world->driver);
+    adopt(world, put_of("a", "1"));
+    kv_fork_begin(world->fork, world->driver.time_ms);
+    for (size_t i = 0; i < FORK_OUTPUT_SIZE_MAX / 16; i++) {
+        add(world, put_of("a", "1"));
+        execute(world);
+    }
+    assert_true(fork_output_size(kv_store(world->fork)) <= FORK_OUTPUT_SIZE_MAX);
+    execute_entry(world, put_of("a", "1"));
+    assert_null(fork_result_take(world->fork));
 }
 
 static void a_fork_with_provisional_digests_has_no_result(void **state)
@@ -357,7 +395,8 @@ int main(void)
         TEST(an_adopted_result_equals_the_applied_effects),
         TEST(a_store_that_got_observers_meanwhile_adopts_nothing),
         TEST(a_cache_adopts_the_uses_of_keys),
-        TEST(adopted_entries_keep_their_notifications),
+        TEST(adopted_entries_have_the_output_of_executed_ones),
+        TEST(a_fork_with_too_much_output_stops_recording_it),
         TEST(a_fork_with_provisional_digests_has_no_result),
         TEST(only_writes_that_change_something_are_effects),
         TEST(effects_that_do_not_fit_one_batch_become_several),

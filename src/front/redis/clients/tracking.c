@@ -247,7 +247,7 @@ static void before_reply(struct kvapp_node *node, const struct applied_entry *en
 static void after_reply(struct kvapp_node *node, const struct applied_entry *entry)
 {
     if (entry->written.size > 0 && tracking_of(front_of(node))->untold.size > 0) {
-        tracking_written(front_of(node), kv_revision(view_keys(node)), entry->writer);
+        tracking_written(front_of(node), kv_reported_revision(view_keys(node)), entry->writer);
     }
 }
 

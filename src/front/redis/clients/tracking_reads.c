@@ -91,7 +91,7 @@ void tracking_before_replies(const struct redis_answered *answered)
     struct tracking *tracking = tracking_of(front);
     tracking->is_told_early = false;
     if (redis_of(answered->connection)->tracking == NULL || tracking->untold.size == 0 ||
-        revision_of(answered) != kv_revision(view_keys(front->node))) {
+        revision_of(answered) != kv_reported_revision(view_keys(front->node))) {
         return;
     }
     bool has_written = false;
@@ -203,7 +203,7 @@ void tracking_after_replies(const struct redis_answered *answered)
     }
     struct front *front = answered->connection->front;
     const struct tracking *tracking = tracking_of(front);
-    const uint64_t applied = kv_revision(view_keys(front->node));
+    const uint64_t applied = kv_reported_revision(view_keys(front->node));
     const uint64_t revision = revision_of(answered);
     const bool is_script = (redis->sent.command.traits & TRAITS_OF_FORK) != 0;
     if (revision > applied && (!is_script || answered->reply->count > 0) &&

@@ -33,12 +33,18 @@ struct effects *effects_new(void)
     return effects;
 }
 
-void effects_free(struct effects *effects)
+void effects_stop(struct store *store)
 {
-    if (effects != NULL) {
-        emitter_done(&effects->out);
-        free(effects);
+    struct effects *effects = store->effects;
+    if (effects == NULL) {
+        return;
     }
+    if (effects->is_loading) {
+        savepoint_release(&effects->before, &store->map);
+    }
+    emitter_done(&effects->out);
+    free(effects);
+    store->effects = NULL;
 }
 
 void effects_set_limit(struct effects *effects, size_t size)
@@ -91,6 +97,17 @@ void effects_end_entry(struct store *store)
 {
     end_loading(store);
     emitter_end_entry(&store->effects->out, &store->map);
+}
+
+size_t effects_size(const struct effects *effects)
+{
+    return effects->out.bytes.size + effects->out.fields.size;
+}
+
+void effects_adopt(struct effects *effects, struct slice bytes)
+{
+    emitter_begin_entry(&effects->out);
+    buf_append_slice(&effects->out.bytes, bytes);
 }
 
 void effects_begin_transaction(struct store *store)

@@ -24,7 +24,7 @@ void fork_notes_free(struct fork_notes *notes)
     if (notes != NULL) {
         buf_done(&notes->batches);
         buf_done(&notes->uses.entries);
-        buf_done(&notes->event_starts);
+        buf_done(&notes->outputs);
         free(notes);
     }
 }
@@ -54,6 +54,16 @@ void fork_notes_take(struct fork_notes *notes, struct buf *commands)
     }
     notes->offered_size = 0;
     notes->takes_offer = false;
+}
+
+void fork_abandon_span(struct store *store)
+{
+    struct map *map = &store->map;
+    store->notes->span.is_exact = false;
+    map->notify = 0;
+    map->written[WRITES_FOR_COPIES].is_noted = false;
+    map->changes.is_adoptable = false;
+    effects_stop(store);
 }
 
 void fork_note_limit(const struct store *store, int status)
@@ -153,7 +163,7 @@ void fork_note_replaced(struct store *store, const struct fork_mark *before, str
     if (map_digest(&store->map) != before->digest) {
         fork_note_change(store, before, buf_slice(&bytes), reply_size);
     }
-    store->notes->span.is_exact &= store->map.events.size == before->events_size;
+    store->notes->span.is_exact &= fork_output_size(store) == before->output_size;
     buf_done(&bytes);
     buf_done(&store->notes->arguments);
 }

@@ -8,6 +8,7 @@
 #include "command/command.h"
 #include "command/reply_value.h"
 #include "state/commands/call.h"
+#include "state/commands/effects/effects.h"
 #include "state/commands/store.h"
 #include "state/values/usage.h"
 
@@ -28,7 +29,7 @@ enum { LEVEL_LOGGED_REMOVALS = 10 };
 struct fork_notes {
     struct fork_span span;
     struct usage_journal uses; /* of that span */
-    struct buf event_starts;   /* for each entry of that span, a u64 offset into the map's events */
+    struct buf outputs;        /* of that span's finished entries */
     bool logs_removals;        /* The cluster has LEVEL_LOGGED_REMOVALS. */
     bool is_for_script;        /* A script calls the current command, so it cannot block. */
     size_t room; /* bytes of the replies to one request, with what a script gets of its loans */
@@ -47,21 +48,38 @@ struct fork_notes {
     size_t replies_size;
 };
 
+/* An entry's output is what it produces for keyspace notifications, client-side caches, the change
+ * stream and Redis replicas. A span with more than this is executed again instead of adopted. */
+enum { FORK_OUTPUT_SIZE_MAX = 512 * 1024 };
+
+/* Returns the size of the current entry's output so far. */
+static inline size_t fork_output_size(const struct store *store)
+{
+    const struct map *map = &store->map;
+    return map->events.size + map->written[WRITES_FOR_COPIES].keys.size + map->changes.notes.size +
+           (store->effects != NULL ? effects_size(store->effects) : 0);
+}
+
+/* Stops recording output, because the store will have to execute this span and all later ones. */
+void fork_abandon_span(struct store *store);
+
 /* What a command may change: compared before and after it. */
 struct fork_mark {
     uint64_t digest;
     uint64_t work;
     size_t events_size;
+    size_t output_size;
 };
 
 static inline struct fork_mark fork_mark(const struct store *store)
 {
-    const bool is_fork = store->notes != NULL;
-    return (struct fork_mark){
-        .digest = is_fork ? map_digest(&store->map) : 0,
-        .work = store->work.spent,
-        .events_size = store->map.events.size,
-    };
+    if (store->notes == NULL) {
+        return (struct fork_mark){0};
+    }
+    return (struct fork_mark){.digest = map_digest(&store->map),
+                              .work = store->work.spent,
+                              .events_size = store->map.events.size,
+                              .output_size = fork_output_size(store)};
 }
 
 void fork_note_change(struct store *store, const struct fork_mark *before, struct slice command,
@@ -94,6 +112,7 @@ static inline void fork_note(struct store *store, const struct fork_mark *before
         fork_note_change(store, before, bytes, reply->data.size);
     } else {
         store->map.events.size = before->events_size; /* Only logged commands are announced. */
+        store->notes->span.is_exact &= fork_output_size(store) == before->output_size;
     }
 }
 

@@ -115,6 +115,7 @@ const char *changes_refuse_name(struct map *map, struct slice name)
 
 void changes_will_rename(struct map *map, struct slice name)
 {
+    map->changes.is_adoptable = false;
     if (!slice_equal(name, changes_name(map)) && !map->changes.is_fork) {
         if (map_has_change_stream(map)) {
             change_encode(&map->changes.notes,
