@@ -93,12 +93,15 @@ static inline size_t find_head(const struct elements_inner *inner, uint64_t head
     return (size_t)(at - inner->heads);
 }
 
-/* Guesses the key's child, for a prefetch. Assumes that the key has the node's prefix. */
+/* Guesses the key's child, for a prefetch. Unlike inner_search, it reads no other node, so it may
+ * be wrong if the key's head equals a child's. */
 static inline size_t inner_guess(const struct elements_inner *inner, struct slice key)
 {
-    return inner->node.count == 1 || key.size < inner->prefix_size
-               ? 0
-               : find_head(inner, head_of(inner, key));
+    const int order = inner->node.count == 1 ? -1 : compare_with_prefix(inner, key);
+    if (order != 0) {
+        return order < 0 ? 0 : inner->node.count - 1u;
+    }
+    return find_head(inner, head_of(inner, key));
 }
 
 /* Returns the child that the key belongs to. */

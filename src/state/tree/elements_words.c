@@ -41,9 +41,9 @@ uint64_t element_words_hash(const struct element *element)
 
 /* ---- finding a value ---- */
 
-/* As inner_guess. That is right for nearly all numbers, since a head has all bytes after the
- * prefix. `may_be_dense`: if the children have consecutive numbers, a subtraction replaces the
- * search. */
+/* As inner_guess, but assumes the node's prefix. That is right for nearly all numbers, since a head
+ * has all bytes after the prefix. `may_be_dense`: if the children have consecutive numbers, a
+ * subtraction replaces the search. */
 static inline const struct elements_node *guess_child(const struct elements_node *node,
                                                       uint64_t number, bool may_be_dense)
 {

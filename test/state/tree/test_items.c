@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/prng.h"
+#include "state/tree/elements_search.h"
 #include "state/tree/items.h"
 
 #include <setjmp.h>
@@ -611,6 +612,23 @@ static void the_memory_for_each_key_is_small_and_is_freed(void **state)
     scene_done(&scene);
 }
 
+/* A new root's prefix is its only separator, which most keys do not begin with. */
+static void a_prefetch_finds_keys_outside_the_prefix_of_a_node(void **state)
+{
+    (void)state;
+    struct scene scene = scene_new();
+    const struct item_facts facts = {.create = 1, .modify = 1, .version = 1};
+    const struct elements *tree = &scene.items.elements;
+    for (unsigned i = 0; tree->root == NULL || tree->root->level == 0; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof key, "user:5%03u", i % 1000);
+        put(&scene, slice_of_string(key), slice_of_string("value"), &facts);
+    }
+    assert_int_equal(inner_guess(inner_of(tree->root), slice_of_string("user:49999")), 0);
+    assert_int_equal(inner_guess(inner_of(tree->root), slice_of_string("user:60000")), 1);
+    scene_done(&scene);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -622,6 +640,7 @@ int main(void)
         cmocka_unit_test(a_tree_is_freed_in_steps_between_writes),
         cmocka_unit_test(a_walk_through_a_frozen_tree_survives_writes),
         cmocka_unit_test(the_memory_for_each_key_is_small_and_is_freed),
+        cmocka_unit_test(a_prefetch_finds_keys_outside_the_prefix_of_a_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
