@@ -130,6 +130,19 @@ static bool takes_replies(const struct caller *caller)
     return caller->takes_replies == NULL || caller->takes_replies(caller);
 }
 
+/* Loads the keys of the next reads into the CPU cache. Returns how many reads that covers. */
+static size_t prefetch(const struct kv *kv, struct reader records)
+{
+    enum { PREFETCHED_READS = 32 };
+    struct slice commands[PREFETCHED_READS];
+    struct request request;
+    size_t count = 0;
+    while (count < PREFETCHED_READS && request_next(&records, &request, &commands[count])) {
+        count++;
+    }
+    return kv_is_suspended(kv) ? 1 : kv_prefetch(kv, commands, count);
+}
+
 bool reads_reply_go_on(struct kvapp_node *node)
 {
     struct reads *reads = &node->reads;
@@ -139,9 +152,12 @@ bool reads_reply_go_on(struct kvapp_node *node)
     if (reads->answered == reads->answering.size && node->machine.present == STATE_CALL_QUERY) {
         return state_machine_go_on(&node->machine, &reply); /* Its request has ended: reads_stop. */
     }
-    while (reads->answered < reads->answering.size) {
+    for (size_t prefetched = 0; reads->answered < reads->answering.size; prefetched--) {
         struct reader reader = reader_of(buf_slice(&reads->answering));
         (void)reader_bytes(&reader, reads->answered);
+        if (prefetched == 0) {
+            prefetched = prefetch(node->machine.kv, reader);
+        }
         (void)request_next(&reader, &request, &command);
         struct caller *caller = request.caller;
         const bool has_begun = node->machine.present == STATE_CALL_QUERY;
