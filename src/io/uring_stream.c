@@ -44,7 +44,8 @@ struct uring_stream {
     bool ended;     /* the kernel has reported the end or an error */
     bool end_told;
     int end_result;
-    struct buf kept; /* bytes that arrived while paused */
+    struct buf kept;   /* bytes that arrived while paused */
+    size_t given_size; /* bytes at the start of `kept` that were delivered */
     bool kept_queued;
     struct io_ready kept_ready;
 
@@ -76,19 +77,18 @@ static void deliver_kept(struct io_ready *ready)
 {
     struct uring_stream *stream = CONTAINER_OF(ready, struct uring_stream, kept_ready);
     stream->kept_queued = false;
-    size_t given = 0;
-    while (stream->receive != NULL && given < stream->kept.size) {
-        size_t size = stream->kept.size - given;
+    while (stream->receive != NULL && stream->given_size < stream->kept.size) {
+        size_t size = stream->kept.size - stream->given_size;
         size = size < KEPT_PIECE_SIZE ? size : KEPT_PIECE_SIZE;
-        struct slice piece = slice_of(stream->kept.data + given, size);
-        given += size;
+        struct slice piece = slice_of(stream->kept.data + stream->given_size, size);
+        stream->given_size += size;
         stream->receive->on_done(stream->receive, piece, 0);
     }
-    buf_consume(&stream->kept, given);
-    if (stream->kept.size > 0) {
+    if (stream->given_size < stream->kept.size) {
         return;
     }
     buf_done(&stream->kept);
+    stream->given_size = 0;
     stream_update(stream);
     if (stream->ended && !stream->end_told && stream->receive != NULL) {
         struct io_receive *receive = stream->receive;
