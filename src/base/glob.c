@@ -200,6 +200,9 @@ bool glob_fits(struct glob *glob, struct slice text)
                 return false;
             }
         }
+        if (has_state(glob->states, glob->end) && has_state(glob->stars, glob->end)) {
+            return true; /* The final star matches the rest. */
+        }
     }
     return has_state(glob->states, glob->end);
 }

@@ -64,7 +64,8 @@ void change_elements(struct store *store, struct reader *arguments, enum value_t
     if (!open_collection(store, reader_sized(arguments), type, &collection)) {
         return;
     }
-    while (arguments->left > 0) {
+    for (size_t i = 0; arguments->left > 0; i++) {
+        collection_prefetch_ahead(&collection, *arguments, 1, i);
         count += change(&collection, reader_sized(arguments));
     }
     if (count > 0) {

@@ -1,5 +1,6 @@
 #include "state/rdb/lzf.h"
 
+#include "base/amounts.h"
 #include "base/pause.h"
 
 enum {
@@ -38,8 +39,12 @@ bool lzf_decompress_step(struct reader *compressed, uint8_t *out, size_t size, s
         memset(to, to[-1], count);
         return true;
     }
-    for (; count > 0; count--, to++) { /* The match may overlap itself. */
-        *to = *(to - distance);
+    /* A match that overlaps itself repeats, so each copy can be twice as long as the last one. */
+    for (const uint8_t *from = to - distance; count > 0;) {
+        const size_t part = least(count, (size_t)(to - from));
+        memcpy(to, from, part);
+        to += part;
+        count -= part;
     }
     return true;
 }
@@ -103,13 +108,8 @@ static size_t hash_of(const uint8_t *at)
 
 static size_t match_size(const uint8_t *before, const uint8_t *at, const uint8_t *end)
 {
-    const size_t left = (size_t)(end - at);
-    const size_t max = left < MATCH_MAX ? left : MATCH_MAX;
-    size_t size = 0;
-    while (size < max && before[size] == at[size]) {
-        size++;
-    }
-    return size;
+    const size_t max = least((size_t)(end - at), MATCH_MAX);
+    return *before != *at ? 0 : common_prefix_size(slice_of(before, max), slice_of(at, max));
 }
 
 /* Takes the newest place where the next three bytes stood before, if there is one. */

@@ -213,6 +213,24 @@ void collection_prefetch(const struct items *items, struct slice key, const stru
     }
 }
 
+void collection_prefetch_ahead(const struct collection *collection, struct reader rest,
+                               size_t width, size_t done)
+{
+    enum { PREFETCHED_COUNT_MIN = 4096 }; /* Smaller trees stay in the CPU cache. */
+    const struct elements *tree = collection_by_key(collection);
+    if (done % PREFETCH_MAX != 1 || !shape_of(collection)->has_members ||
+        tree->count < PREFETCHED_COUNT_MIN) {
+        return;
+    }
+    struct slice names[PREFETCH_MAX];
+    size_t count = 0;
+    for (size_t i = 0; count < PREFETCH_MAX && rest.left > 0; i++) {
+        names[count] = reader_sized(&rest);
+        count += i % width == 0;
+    }
+    elements_prefetch(tree, names, count);
+}
+
 /* ---- closing ---- */
 
 /* Returns when the first field expires, as items store it: 0 if none does. */

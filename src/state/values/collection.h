@@ -84,6 +84,11 @@ uint64_t collection_replace(struct map *map, struct collection *collection);
 void collection_prefetch(const struct items *items, struct slice key, const struct slice elements[],
                          size_t count);
 
+/* For a loop over the arguments of a command, in which each element takes `width` of them. `done`
+ * counts the elements before `rest`. Occasionally prefetches the next elements. */
+void collection_prefetch_ahead(const struct collection *collection, struct reader rest,
+                               size_t width, size_t done);
+
 /* Returns the number of elements, including expired ones that are still stored. */
 uint64_t collection_length(const struct collection *collection);
 

@@ -141,7 +141,8 @@ bool load_collection(struct store *store, struct load *load, load_element_functi
     if (load->mode == LOAD_MORE && !open_collection(store, load->key, load->type, &collection)) {
         return false;
     }
-    while (load->elements.left > 0) {
+    for (size_t i = 0; load->elements.left > 0; i++) {
+        collection_prefetch_ahead(&collection, load->elements, load->form->width, i);
         add(store, &collection, &load->elements);
     }
     /* A key that exists keeps its expiry. */

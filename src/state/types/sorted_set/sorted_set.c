@@ -199,11 +199,17 @@ bool sorted_set_remove(struct collection *set, struct slice member)
 
 void sorted_set_remove_range(struct collection *set, uint64_t first, uint64_t count)
 {
-    for (uint64_t i = 0; i < count; i++) {
+    if (set->members.root != NULL && count == set->members.count) {
+        elements_remove_range(&set->members, 0, count);
+    } else if (set->members.root != NULL) {
         struct elements_place place;
+        struct element element;
         elements_seek(&set->elements, first, &place);
-        remove_at(set, &place);
+        for (uint64_t i = 0; i < count && elements_next(&set->elements, &place, &element); i++) {
+            CHECK(elements_delete(&set->members, sorted_set_decode(&element).member));
+        }
     }
+    elements_remove_range(&set->elements, first, count);
 }
 
 bool sorted_set_append(struct collection *set, const struct element *element)
