@@ -65,6 +65,7 @@ struct script_runner {
     uint64_t next_index; /* of the next entry */
     size_t answers_size; /* of the batch; the answers wait until their entries are applied */
     uint64_t end_index;  /* the first index for which there is no room */
+    struct prng seeds;   /* for the scripts of a batch, since io_random is a system call */
     struct script_results results;
     uint64_t first_index;  /* of the fork's first entry */
     uint64_t result_index; /* of the first entry that has no result yet */
@@ -269,8 +270,9 @@ static bool run(struct script_runner *runner, struct request request)
     set_limits(runner, &request);
     request.prepared = memory_new(1, sizeof *request.prepared);
     runner->may_pause = true;
-    const bool is_usable = script_run(&runner->interpreter, &runner->state, runner->script,
-                                      (uint32_t)io_random(node->io), request.prepared, entries);
+    const bool is_usable =
+        script_run(&runner->interpreter, &runner->state, runner->script,
+                   (uint32_t)prng_next(&runner->seeds), request.prepared, entries);
     buf_clear(&runner->copy);
     buf_shrink(&runner->copy, KEPT_SIZE);
     free_large_fork(&runner->state);
@@ -471,6 +473,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     }
     kv_fork_limit(state->kv, &budget);
     state->upload.id = io_random(node->io);
+    prng_init(&runner->seeds, state->upload.id);
     runner->loans.server = node->config.id;
     runner->loans.next_number = LOAN_OF_SCRIPT | state->upload.id >> 2;
     kv_store(state->kv)->loans = &runner->loans;

@@ -233,7 +233,7 @@ static inline void execute(const struct run *run, const struct command *command,
         reply->status = KV_ERR_REPLY_TOO_LARGE; /* EXEC needs its guards' replies immediately. */
         return;
     }
-    const struct fork_mark before = fork_mark(store);
+    const struct fork_mark before = fork_mark(store, command);
     dispatch(store, command, reply);
     fork_note(store, &before, command, bytes, reply);
 }

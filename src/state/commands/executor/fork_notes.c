@@ -80,48 +80,11 @@ void fork_note_cut(const struct store *store)
     }
 }
 
-/* Pops are left out: they name no element, and idle workers poll with them. */
-static const char *const sorted_removals[] = {"clear",
-                                              "delete",
-                                              "delete-range",
-                                              "delex",
-                                              "delifeq",
-                                              "expire",
-                                              "hdel",
-                                              "hexpire",
-                                              "hexpireat",
-                                              "hgetdel",
-                                              "hpexpire",
-                                              "hpexpireat",
-                                              "lrem",
-                                              "ltrim",
-                                              "smove",
-                                              "srem",
-                                              "xack",
-                                              "xackdel",
-                                              "xdel",
-                                              "xdelex",
-                                              "xgroup|delconsumer",
-                                              "xgroup|destroy",
-                                              "xtrim",
-                                              "zrem",
-                                              "zremrangebylex",
-                                              "zremrangebyrank",
-                                              "zremrangebyscore"};
-
-static int compare_names(const void *name, const void *listed)
-{
-    return strcmp(name, *(const char *const *)listed);
-}
-
 bool fork_is_removal(const struct command *command, const struct reply *reply)
 {
     const bool has_failed = (reply->status != 0 && reply->status != KV_ERR_NOT_FOUND) ||
                             (command_is_call(command->operation) && reply_is_error(reply));
-    return command_has(command, ROW_WRITES) && !has_failed &&
-           bsearch(command_name(command), sorted_removals,
-                   sizeof sorted_removals / sizeof sorted_removals[0], sizeof sorted_removals[0],
-                   compare_names) != NULL;
+    return !has_failed && command_has_trait(command, IS_REMOVAL);
 }
 
 void fork_note_change(struct store *store, const struct fork_mark *before, struct slice command,
@@ -160,7 +123,7 @@ void fork_note_replaced(struct store *store, const struct fork_mark *before, str
     struct buf bytes = {0};
     call.arguments = buf_slice(&store->notes->arguments);
     command_encode_into_batch(&call, &bytes);
-    if (map_digest(&store->map) != before->digest) {
+    if (fork_fingerprint(&store->map) != before->fingerprint) {
         fork_note_change(store, before, buf_slice(&bytes), reply_size);
     }
     store->notes->span.is_exact &= fork_output_size(store) == before->output_size;

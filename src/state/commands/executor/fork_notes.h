@@ -63,20 +63,32 @@ static inline size_t fork_output_size(const struct store *store)
 /* Stops recording output, because the store will have to execute this span and all later ones. */
 void fork_abandon_span(struct store *store);
 
+/* Changes when map_digest does, but needs no hashing. The factors reveal a move to another
+ * database. */
+static inline uint64_t fork_fingerprint(const struct map *map)
+{
+    uint64_t sum = 0;
+    for (uint64_t i = 0; i < map->database_count; i++) {
+        sum += map->databases[i].items_digest * (2 * i + 1);
+    }
+    return sum;
+}
+
 /* What a command may change: compared before and after it. */
 struct fork_mark {
-    uint64_t digest;
+    uint64_t fingerprint; /* only before a write */
     uint64_t work;
     size_t events_size;
     size_t output_size;
 };
 
-static inline struct fork_mark fork_mark(const struct store *store)
+static inline struct fork_mark fork_mark(const struct store *store, const struct command *command)
 {
     if (store->notes == NULL) {
         return (struct fork_mark){0};
     }
-    return (struct fork_mark){.digest = map_digest(&store->map),
+    const bool is_write = operation_is_write(command->operation);
+    return (struct fork_mark){.fingerprint = is_write ? fork_fingerprint(&store->map) : 0,
                               .work = store->work.spent,
                               .events_size = store->map.events.size,
                               .output_size = fork_output_size(store)};
@@ -88,7 +100,7 @@ void fork_note_change(struct store *store, const struct fork_mark *before, struc
 void fork_note_replaced(struct store *store, const struct fork_mark *before, struct command call,
                         size_t reply_size);
 
-/* Whether the command has succeeded, and names keys or elements to remove or expire. */
+/* Whether the command has succeeded, and has the trait IS_REMOVAL. */
 bool fork_is_removal(const struct command *command, const struct reply *reply);
 
 /* Notes the command, encoded as in a batch, if it has changed something since the mark, or if it is
@@ -106,9 +118,10 @@ static inline void fork_note(struct store *store, const struct fork_mark *before
     }
     /* Two databases may differ only in long strings, which a fork does not hash. */
     const bool is_swap = command->operation == OPERATION_CALL && command->number == SWAPDB_NUMBER;
-    if (map_digest(&store->map) != before->digest ||
-        (is_swap && reply->status == 0 && reply->data.data[0] == VALUE_OK) ||
-        (store->notes->logs_removals && fork_is_removal(command, reply))) {
+    if (operation_is_write(command->operation) &&
+        (fork_fingerprint(&store->map) != before->fingerprint ||
+         (is_swap && reply->status == 0 && reply->data.data[0] == VALUE_OK) ||
+         (store->notes->logs_removals && fork_is_removal(command, reply)))) {
         fork_note_change(store, before, bytes, reply->data.size);
     } else {
         store->map.events.size = before->events_size; /* Only logged commands are announced. */

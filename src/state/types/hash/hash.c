@@ -25,7 +25,8 @@ static void execute_hset(struct store *store, struct reader *arguments, struct r
     if (!open_collection(store, key, TYPE_HASH, &hash)) {
         return;
     }
-    while (arguments->left > 0) {
+    for (size_t i = 0; arguments->left > 0; i++) {
+        collection_prefetch_ahead(&hash, *arguments, 2, i);
         const struct slice field = reader_sized(arguments);
         count += hash_put(&hash, field, field_argument(store, field, reader_sized(arguments)), 0);
     }
@@ -266,6 +267,7 @@ static const struct command_row rows[] = {
      .level = LEVEL_COLLECTIONS,
      .arity = -3,
      .flags = ROW_WRITES | ROW_FAST,
+     .traits = IS_REMOVAL,
      .key_uses = {"RW delete"},
      .verbatim.emit = ON_SERVER(verbatim_call),
      .group = "hash",

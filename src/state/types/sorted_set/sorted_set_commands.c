@@ -477,6 +477,7 @@ static const struct command_row rows[] = {
      .level = LEVEL_COLLECTIONS,
      .arity = -3,
      .flags = ROW_WRITES | ROW_FAST,
+     .traits = IS_REMOVAL,
      .key_uses = {"RW delete"},
      .verbatim.emit = ON_SERVER(verbatim_call),
      .group = "sorted-set",
