@@ -11,7 +11,9 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
 
 import resp
+from cluster import Environment
 from differential import RedisServer
+from migrating import Redis
 from play import told
 from tap import case, expect, expect_equal, run, wait_until
 
@@ -511,6 +513,34 @@ def many_clients_have_a_key(env):
     resp.ask(address, "SET", "k", 1)
     for cache in caches[1::2]:
         expect(cache.holds(l=None), "copies")
+
+
+@case(timeout=60)
+def concurrent_scripts_reach_caches_the_change_stream_and_a_replica(env: Environment) -> None:
+    """The leader adopts these scripts together, but must report each entry separately."""
+    cluster = env.cluster()
+    address, rounds = cluster.wait_leader().client_address, 50
+    expect_equal(resp.ask(address, "CONFIG", "SET", "changes-stream", "changes"), b"OK")
+    replica = Redis(env, "--replicaof", *address.split(":"))
+    wait_until(lambda: replica.info("master_link_status") == "up", 20, "the full sync")
+    clients = {b"key%d" % number: resp.Connection(address, protocol=3) for number in range(10)}
+    for key, client in clients.items():
+        client.pipeline([("CLIENT", "TRACKING", "ON", "NOLOOP"), ("LLEN", key)])
+    push = "return redis.call('rpush', KEYS[1], 'x')"
+    for length in range(1, rounds + 1):
+        for key, client in clients.items():
+            client.send(resp.encode("EVAL", push, 1, key) + resp.encode("LLEN", key))
+        for client in clients.values():
+            expect_equal([client.receive(), client.receive()], [length] * 2, "only the replies")
+    for key, client in clients.items():
+        resp.ask(address, "EVAL", push, 1, key)
+        expect_equal(client.receive(), [b"invalidate", [key]], "another client's write")
+        client.close()
+    wait_until(lambda: all(replica.ask("LLEN", key) == rounds + 1 for key in clients), 20,
+               "each push at the replica, once")
+    expect_equal(resp.ask(address, "XLEN", "changes"), 1 + len(clients) * (rounds + 1),
+                 "a reset, and the pushes")
+    cluster.wait_equal()
 
 
 if __name__ == "__main__":
