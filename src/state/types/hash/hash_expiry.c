@@ -1,180 +1,12 @@
-/*
- * The commands for the expiry of hash fields, as in Redis 8. Their arguments are
- *
- *     key [time] [option]... FIELDS count field...
- *
- * where an option may also follow the fields.
- */
-#include "state/commands/admin/follow.h"
+/* The commands for the expiry of hash fields, as in Redis 8. */
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/outline.h"
 #include "state/commands/large/large_elements.h"
+#include "state/types/hash/field_request.h"
 #include "state/types/hash/hash_fields.h"
 
-#include "base/number.h"
-
 enum { MS_PER_SECOND = 1000 };
-
-/* Redis stores the expiry of a field in so many bits. This is in the year 4199. */
-static const uint64_t TIME_MAX_MS = (UINT64_C(1) << 46) - 1;
-
-/* ---- arguments ---- */
-
-enum field_option {
-    /* conditions for a new expiry: the field has none, has one, has an earlier or a later one */
-    IF_NONE = 1 << 0,
-    IF_ANY = 1 << 1,
-    IF_LATER = 1 << 2,
-    IF_EARLIER = 1 << 3,
-    /* all fields, or none of them, exist */
-    IF_ABSENT = 1 << 4,
-    IF_PRESENT = 1 << 5,
-    /* what becomes of the expiries */
-    UNTIL = 1 << 6,
-    KEEP = 1 << 7,
-    PERSIST = 1 << 8,
-    IF_NEW_KEY = 1 << 9, /* NX and XX of Valkey's HSETEX are about the key. */
-    IF_OLD_KEY = 1 << 10,
-
-    CONDITIONS = IF_NONE | IF_ANY | IF_LATER | IF_EARLIER | IF_ABSENT | IF_PRESENT,
-    EXPIRIES = UNTIL | KEEP | PERSIST,
-};
-
-static const struct {
-    const char *name;
-    unsigned option;
-    enum time_form times; /* of UNTIL */
-} options[] = {
-    {"nx", IF_NONE, 0},
-    {"xx", IF_ANY, 0},
-    {"gt", IF_LATER, 0},
-    {"lt", IF_EARLIER, 0},
-    {"fnx", IF_ABSENT, 0},
-    {"fxx", IF_PRESENT, 0},
-    {"ex", UNTIL, TIME_SECONDS},
-    {"px", UNTIL, 0},
-    {"exat", UNTIL, TIME_SECONDS | TIME_ABSOLUTE},
-    {"pxat", UNTIL, TIME_ABSOLUTE},
-    {"keepttl", KEEP, 0},
-    {"persist", PERSIST, 0},
-};
-
-struct request {
-    unsigned given;       /* bits of enum field_option: at most one condition and one expiry */
-    uint64_t expires_ms;  /* cluster time of UNTIL */
-    struct reader fields; /* in HSETEX with their values */
-    size_t count;
-};
-
-static bool parse_until(struct store *store, struct slice argument, enum time_form form,
-                        uint64_t *ret_expires_ms)
-{
-    int64_t number = 0;
-    struct expiry expiry;
-    if (number_parse(argument, &number) && number < 0) {
-        return fail(store, "ERR invalid expire time, must be >= 0");
-    }
-    if (!parse_expiry(store, argument, form, false, &expiry)) {
-        return false;
-    }
-    *ret_expires_ms = expiry_time_ms(store, &expiry, NULL);
-    if (follow_is_source(store) && *ret_expires_ms > TIME_MAX_MS) {
-        *ret_expires_ms = TIME_MAX_MS; /* Valkey allows later times. */
-    }
-    return *ret_expires_ms <= TIME_MAX_MS || fail_time(store);
-}
-
-/* Reads the count and so many fields, each with `width` arguments. */
-static bool parse_fields(struct store *store, struct reader *arguments, size_t width,
-                         struct request *request)
-{
-    int64_t count = 0;
-    if (!parse_count(store, reader_sized(arguments), 1,
-                     "ERR Number of fields must be a positive integer", &count)) {
-        return false;
-    }
-    if ((uint64_t)count > reader_count_sized(*arguments) / width) {
-        return fail(store, "ERR The `numfields` parameter must match the number of arguments");
-    }
-    request->count = (size_t)count;
-    request->fields = take_arguments(arguments, request->count * width);
-    return true;
-}
-
-/* Says that a condition or an expiry excludes the one before it. */
-static bool fail_second(struct store *store, unsigned option, unsigned taken)
-{
-    if ((option & CONDITIONS) != 0) {
-        return fail(store, (taken & IF_ABSENT) != 0
-                               ? "ERR Only one of FXX or FNX arguments can be specified"
-                               : "ERR Multiple condition flags specified");
-    }
-    return fail(store, (taken & KEEP) != 0
-                           ? "ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be "
-                             "specified"
-                           : "ERR Only one of EX, PX, EXAT, PXAT or PERSIST arguments can be "
-                             "specified");
-}
-
-static bool is_key_condition(struct slice word)
-{
-    return slice_is_word(word, "nx") || slice_is_word(word, "xx");
-}
-
-static bool has_key_condition(struct reader arguments)
-{
-    (void)reader_sized(&arguments);
-    struct slice word = reader_sized(&arguments);
-    while (arguments.left > 0 && !is_key_condition(word) && !slice_is_word(word, "fields")) {
-        word = reader_sized(&arguments);
-    }
-    return is_key_condition(word);
-}
-
-static bool parse_option(struct store *store, struct slice word, struct reader *arguments,
-                         unsigned taken, struct request *request)
-{
-    if ((taken & IF_NEW_KEY) != 0 && is_key_condition(word)) {
-        request->given |= slice_is_word(word, "nx") ? IF_NEW_KEY : IF_OLD_KEY;
-        return (~request->given & (IF_NEW_KEY | IF_OLD_KEY)) != 0 || fail_syntax(store);
-    }
-    for (size_t i = 0; i < sizeof options / sizeof options[0]; i++) {
-        const unsigned option = options[i].option;
-        const unsigned others = (option & CONDITIONS) != 0 ? CONDITIONS : EXPIRIES;
-        if ((option & taken) != 0 && slice_is_word(word, options[i].name)) {
-            /* A source may repeat a condition, and Valkey combines XX with GT or LT. */
-            if ((request->given & others) != 0 && !follow_is_source(store)) {
-                return fail_second(store, option, taken);
-            }
-            request->given |= option;
-            return option != UNTIL || parse_until(store, reader_sized(arguments), options[i].times,
-                                                  &request->expires_ms);
-        }
-    }
-    return fail(store,
-                request->count > 0
-                    ? "ERR The `numfields` parameter must match the number of arguments"
-                    : "ERR Mandatory argument FIELDS is missing or not at the right position");
-}
-
-/* Reads everything behind the key and the time. `taken` has the options that the command knows. */
-static bool parse_request(struct store *store, struct reader *arguments, unsigned taken,
-                          size_t width, struct request *ret_request)
-{
-    struct request request = {.given = 0};
-    while (arguments->left > 0) {
-        const struct slice word = reader_sized(arguments);
-        const bool is_fields = request.count == 0 && slice_is_word(word, "fields");
-        if (!(is_fields ? parse_fields(store, arguments, width, &request)
-                        : parse_option(store, word, arguments, taken, &request))) {
-            return false;
-        }
-    }
-    *ret_request = request;
-    return request.count > 0 ||
-           fail(store, "ERR Mandatory argument FIELDS is missing or not at the right position");
-}
 
 /* ---- writing ---- */
 
@@ -190,7 +22,7 @@ static void close_changed(struct store *store, struct collection *hash, bool has
 
 /* Whether the values of the fields fit the reply. */
 static bool values_fit(const struct store *store, const struct collection *hash,
-                       const struct request *request, struct reply *reply)
+                       const struct field_request *request, struct reply *reply)
 {
     struct reader fields = request->fields;
     size_t size = VALUE_SIZE_SMALL;
@@ -207,7 +39,7 @@ static bool values_fit(const struct store *store, const struct collection *hash,
     return reply->status == 0;
 }
 
-static bool allows(const struct request *request, uint64_t before_ms)
+static bool allows(const struct field_request *request, uint64_t before_ms)
 {
     const uint64_t old_ms = before_ms == 0 ? EXPIRES_NEVER : before_ms;
     const unsigned fulfilled = (before_ms == 0 ? IF_NONE : IF_ANY) |
@@ -223,10 +55,11 @@ static void execute_hexpire(struct store *store, struct reader *arguments, struc
     const struct slice key = reader_sized(arguments);
     const struct slice time = reader_sized(arguments);
     struct collection hash;
-    struct request request;
+    struct field_request request;
     uint64_t expires_ms = 0;
-    if (!parse_until(store, time, store->row->times, &expires_ms) ||
-        !parse_request(store, arguments, IF_NONE | IF_ANY | IF_LATER | IF_EARLIER, 1, &request) ||
+    if (!field_request_parse_until(store, time, store->row->times, &expires_ms) ||
+        !field_request_parse(store, arguments, IF_NONE | IF_ANY | IF_LATER | IF_EARLIER, 1,
+                             &request) ||
         !integers_fit(store, request.count, reply) ||
         !open_collection(store, key, TYPE_HASH, &hash)) {
         return;
@@ -257,9 +90,9 @@ static void execute_hpersist(struct store *store, struct reader *arguments, stru
 {
     const struct slice key = reader_sized(arguments);
     struct collection hash;
-    struct request request;
+    struct field_request request;
     bool has_changed = false;
-    if (!parse_request(store, arguments, 0, 1, &request) ||
+    if (!field_request_parse(store, arguments, 0, 1, &request) ||
         !integers_fit(store, request.count, reply) ||
         !open_collection(store, key, TYPE_HASH, &hash)) {
         return;
@@ -281,7 +114,7 @@ static void execute_hpersist(struct store *store, struct reader *arguments, stru
 
 /* HGETEX and HGETDEL return the values of fields, and then set or remove their expiries or delete
  * them. */
-static void get_and_change(struct store *store, struct slice key, struct request *request,
+static void get_and_change(struct store *store, struct slice key, struct field_request *request,
                            bool deletes, struct reply *reply)
 {
     struct collection hash;
@@ -318,8 +151,8 @@ static void get_and_change(struct store *store, struct slice key, struct request
 static void execute_hgetex(struct store *store, struct reader *arguments, struct reply *reply)
 {
     const struct slice key = reader_sized(arguments);
-    struct request request;
-    if (parse_request(store, arguments, UNTIL | PERSIST, 1, &request)) {
+    struct field_request request;
+    if (field_request_parse(store, arguments, UNTIL | PERSIST, 1, &request)) {
         const bool deletes = request.given == UNTIL && map_is_past(&store->map, request.expires_ms);
         get_and_change(store, key, &request, deletes, reply);
     }
@@ -328,14 +161,14 @@ static void execute_hgetex(struct store *store, struct reader *arguments, struct
 static void execute_hgetdel(struct store *store, struct reader *arguments, struct reply *reply)
 {
     const struct slice key = reader_sized(arguments);
-    struct request request;
-    if (parse_request(store, arguments, 0, 1, &request)) {
+    struct field_request request;
+    if (field_request_parse(store, arguments, 0, 1, &request)) {
         get_and_change(store, key, &request, true, reply);
     }
 }
 
 /* Whether HSETEX may write: FNX wants none of the fields to exist, and FXX all of them. */
-static bool may_set(const struct collection *hash, const struct request *request)
+static bool may_set(const struct collection *hash, const struct field_request *request)
 {
     struct reader fields = request->fields;
     bool may = !(request->given & (elements_count(&hash->elements) > 0 ? IF_NEW_KEY : IF_OLD_KEY));
@@ -365,11 +198,11 @@ static void execute_hsetex(struct store *store, struct reader *arguments, struct
 {
     const struct slice key = reader_sized(arguments);
     struct collection hash;
-    struct request request;
+    struct field_request request;
     const unsigned taken =
         IF_ABSENT | IF_PRESENT | UNTIL | KEEP | (store->is_newer ? IF_NEW_KEY : 0);
     (void)reply;
-    if (!parse_request(store, arguments, taken, 2, &request) ||
+    if (!field_request_parse(store, arguments, taken, 2, &request) ||
         !open_collection(store, key, TYPE_HASH, &hash)) {
         return;
     }
@@ -413,8 +246,8 @@ static void execute_httl(struct store *store, struct reader *arguments, struct r
     const struct slice key = reader_sized(arguments);
     const enum time_form times = store->row->times;
     struct collection hash;
-    struct request request;
-    if (!parse_request(store, arguments, 0, 1, &request) ||
+    struct field_request request;
+    if (!field_request_parse(store, arguments, 0, 1, &request) ||
         !integers_fit(store, request.count, reply) ||
         !read_collection(store, key, TYPE_HASH, &hash)) {
         return;
@@ -573,7 +406,7 @@ static const struct command_row rows[] = {
     {.name = "hsetex",
      .number = 2411,
      .level = 6,
-     .newer = {.number = 2413, .level = 7, .is_needed = has_key_condition},
+     .newer = {.number = 2413, .level = 7, .is_needed = field_request_has_key_condition},
      .arity = -6,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW update"},

@@ -1,4 +1,5 @@
 types_sources += files(
+    'field_request.c',
     'hash.c',
     'hash_effects.c',
     'hash_expiry.c',
