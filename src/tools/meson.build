@@ -85,6 +85,7 @@ tools_lib = static_library(
     'migrate/etcd/cut_over.c',
     'migrate/etcd/etcd.c',
     'migrate/etcd/follower.c',
+    'migrate/etcd/old_copy.c',
     'migrate/etcd/source.c',
     'migrate/etcd/users.c',
     'migrate/follow.c',

@@ -4,7 +4,7 @@
 #include "base/protobuf.h"
 #include "state/etcd/import.h"
 #include "state/etcd/messages.h"
-#include "tools/migrate/etcd/copy_scan.h"
+#include "tools/migrate/etcd/old_copy.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -266,36 +266,6 @@ static bool add_event(struct etcd_follower *follower, struct slice key_value, bo
     return true;
 }
 
-/* The cluster's keys, while they are compared with a new copy. */
-struct old_copy {
-    struct copy_scan scan;
-    uint64_t revision;
-    bool has_unchanged_key;
-    bool is_contradicted; /* etcd has a write from that revision or earlier that the copy lacks. */
-};
-
-/* Compares the next key of the new copy with the old copy. Keys arrive in order. */
-static bool compare_key(struct etcd_follower *follower, struct old_copy *old,
-                        struct slice key_value)
-{
-    struct copy_scan *scan = &old->scan;
-    const struct slice key = protobuf_bytes(key_value, KV_KEY);
-    while (!scan->has_begun || (scan->key.size > 0 && slice_compare(scan->key, key) < 0)) {
-        if (!drain(follower) || !copy_scan_next(scan, follower)) {
-            return false;
-        }
-    }
-    if (!slice_equal(scan->key, key)) {
-        follower->base.new_keys.count++;
-        old->is_contradicted |= protobuf_number(key_value, KV_CREATE_REVISION) <= old->revision;
-    } else if (scan->digest != etcd_import_digest(key_value)) {
-        old->is_contradicted |= protobuf_number(key_value, KV_MOD_REVISION) <= old->revision;
-    } else {
-        old->has_unchanged_key = true;
-    }
-    return true;
-}
-
 static bool load_keys(struct etcd_follower *follower, struct etcd_scan *scan, struct old_copy *old)
 {
     for (;; follower->base.key_count++) {
@@ -317,7 +287,8 @@ static bool load_keys(struct etcd_follower *follower, struct etcd_scan *scan, st
         if (key_value.size == 0) {
             return true;
         }
-        if ((follow_counts_new_keys(&follower->base) && !compare_key(follower, old, key_value)) ||
+        if ((follow_counts_new_keys(&follower->base) &&
+             !old_copy_compare(old, follower, key_value)) ||
             !add_event(follower, key_value, false)) {
             return false;
         }
@@ -340,18 +311,14 @@ static bool copy(struct etcd_follower *follower)
         return false;
     }
     struct etcd_scan scan = {.revision = newest - has_previous};
-    struct old_copy old = {.scan.is_optional = true, .revision = (uint64_t)keyspace.revision};
+    struct old_copy old = old_copy_at(keyspace.revision);
     follower->revision = scan.revision;
     follower->shown_us = now_us(follower);
     migrate_say("Copying %s at revision %" PRId64 ".", follower->link.source, newest);
     etcd_follower_queue(follower, "BEGIN", slice_of(NULL, 0));
     const bool is_loaded = etcd_follower_queue_users(follower) && submit(follower, true) &&
                            load_keys(follower, &scan, &old);
-    if (old.scan.is_denied || (old.has_unchanged_key && !old.is_contradicted)) {
-        follower->base.new_keys.count =
-            0; /* Nothing suggests a data loss, so new keys count too. */
-    }
-    copy_scan_done(&old.scan);
+    old_copy_finish(&old, follower);
     etcd_scan_done(&scan);
     if (is_loaded && !has_previous) {
         etcd_follower_queue(follower, "OPEN", slice_of(NULL, 0));
