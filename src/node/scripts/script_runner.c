@@ -226,20 +226,6 @@ static size_t limit_lua(void *memory, size_t held, size_t wanted)
     return memory_script_limit(memory, held, wanted);
 }
 
-/* Frees the data of a fork with many changes, while the script can still pause. */
-static void free_large_fork(struct script_state *state)
-{
-    enum { LARGE_SIZE = LIMIT(8 * 1024 * 1024, 32 * 1024), NODES = 64, WORK = 50 * 1000 };
-    struct map *map = &kv_store(state->kv)->map;
-    if (map->allocated > LARGE_SIZE) {
-        state->is_spent = true;
-        map_drop(map);
-        while (!map_lazy_free_step(map, NODES)) {
-            pause_point(WORK);
-        }
-    }
-}
-
 /* Ends the fork's entry after it was staged. Returns false if the fork cannot take another one. */
 static bool end_entry(struct script_runner *runner)
 {
@@ -275,7 +261,7 @@ static bool run(struct script_runner *runner, struct request request)
                    (uint32_t)prng_next(&runner->seeds), request.prepared, entries);
     buf_clear(&runner->copy);
     buf_shrink(&runner->copy, KEPT_SIZE);
-    free_large_fork(&runner->state);
+    script_state_free_if_large(&runner->state);
     runner->may_pause = false;
     if (runner->interpreter.freed > 0) {
         memory_note_freed(&node->memory, runner->interpreter.freed);

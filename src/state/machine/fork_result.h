@@ -20,8 +20,7 @@ struct fork_result;
 /* Sets up a new fork of `kv` to record what fork_result_take needs. */
 void fork_result_prepare(struct kv *fork, const struct kv *kv);
 
-/* Call this after each entry of the fork. `index` is that of the last log entry with its effects.
- */
+/* Call this after each entry of the fork. `index` is the last log index of its effects. */
 void fork_result_end_entry(struct kv *fork, uint64_t index);
 
 /*

@@ -48,6 +48,19 @@ void script_state_done(struct script_state *state)
     *state = (struct script_state){0};
 }
 
+void script_state_free_if_large(struct script_state *state)
+{
+    enum { LARGE_SIZE = LIMIT(8 * 1024 * 1024, 32 * 1024), NODES = 64, WORK = 50 * 1000 };
+    struct map *map = &kv_store(state->kv)->map;
+    if (map->allocated > LARGE_SIZE) {
+        state->is_spent = true;
+        map_drop(map);
+        while (!map_lazy_free_step(map, NODES)) {
+            pause_point(WORK);
+        }
+    }
+}
+
 void script_state_next(struct script_state *state, uint64_t seed)
 {
     kv_fork_begin(state->kv, state->now_ms);

@@ -109,6 +109,9 @@ void script_state_begin(struct script_state *state, const struct redis_index *in
                         const struct kv *store, uint64_t now_ms);
 void script_state_done(struct script_state *state);
 
+/* Frees the data of a fork with many changes, which leaves the state spent. May pause. */
+void script_state_free_if_large(struct script_state *state);
+
 /* Begins the next script or transaction. `seed` is for commands that choose something at random. */
 void script_state_next(struct script_state *state, uint64_t seed);
 

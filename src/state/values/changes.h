@@ -34,7 +34,7 @@ struct change_notes {
     struct buf scratch;
     bool needs_reset; /* The stream was turned on, deleted or replaced. */
     bool is_fork;
-    bool is_adoptable; /* Other forks note nothing: the store does when it applies the effects. */
+    bool is_adoptable; /* A fork notes changes only if the store may adopt it. */
     bool is_written;   /* for a fork: a command has written the stream's key */
 };
 

@@ -111,6 +111,9 @@ static void check_adoption(struct run *run, struct kv *fork, struct kv *before)
         CHECK(slice_equal(kv_take_written(before, WRITES_FOR_COPIES),
                           kv_take_written(run->leader, WRITES_FOR_COPIES)));
         run_reached(run, EVENT_SCRIPT_ADOPTED);
+        if (kv_has_new_changes(before)) {
+            run_reached(run, EVENT_CHANGES_ADOPTED);
+        }
     }
     fork_result_free(result);
 }

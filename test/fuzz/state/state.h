@@ -32,6 +32,7 @@ struct search_engine;
     X(SCRIPT_SERIES, "a script whose effects are a series")                                        \
     X(SCRIPT_JOINED, "a script whose effects are logged in parts")                                 \
     X(SCRIPT_ADOPTED, "a script whose result is adopted")                                          \
+    X(CHANGES_ADOPTED, "an adopted fork has appended to the change stream")                        \
     X(RETRIED, "a write that is retried in its session")                                           \
     X(SESSION_LOST, "a session that is evicted")                                                   \
     X(ETCD_TOO_LARGE, "a response of etcd that does not fit")                                      \
