@@ -44,6 +44,8 @@ CAUGHT_BY = {
     "keep_old_login": (
         "front/etcd/test_restart.py",
         "a_login_without_a_leader_ends_if_its_password_had_been_changed"),
+    "trust_old_users": (
+        "front/redis/test_users.py", "a_lagging_follower_cannot_write_with_a_revoked_permission"),
     "messages_overtake": (
         "front/redis/test_pubsub.py",
         "messages_of_scripts_keep_their_order_after_a_pause_of_the_server"),

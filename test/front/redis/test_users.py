@@ -9,7 +9,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import native
 import resp
-from cluster import environment_of
+from cluster import Environment, environment_of
 from tap import case, expect, expect_equal, run, wait_until
 
 SECRET = "a-secret-that-nobody-may-see"
@@ -138,6 +138,23 @@ def nor_does_it_for_scripts_waits_logins_and_native_clients(env):
         expect_error(client.receive(), code, pipelines[code][0][0])
     expect_error(worker.receive(), "NOPERM", "BLPOP")
     expect_equal(resp.ask(leader.client_address, "EXISTS", "k", "jobs"), 1, "only the list")
+
+
+@case(timeout=60)
+def a_lagging_follower_cannot_write_with_a_revoked_permission(env: Environment) -> None:
+    cluster = env.cluster(arguments=["--election-timeout-min", "4500",
+                                     "--election-timeout-max", "6500"])
+    leader = cluster.wait_leader()
+    set_user(leader, "bob", "on", ">" + SECRET, "allkeys", "+@all")
+    with login(cluster.followers()[0], "bob") as bob:
+        expect_equal(bob.ask("SET", "k", "allowed"), b"OK", "the write before the change")
+        # The leader replies one second after the commit, and followers learn of it after two.
+        expect_equal(resp.ask(leader.client_address, "CONFIG", "SET", "network-delay", 2000), b"OK")
+        set_user(leader, "bob", "-set")
+        reply = bob.ask("SET", "k", "forbidden")
+    expect(isinstance(reply, resp.Error), "the write after the change", reply)
+    expect_equal(resp.ask(leader.client_address, "CONFIG", "SET", "network-delay", 0), b"OK")
+    expect_equal(resp.ask(leader.client_address, "GET", "k"), b"allowed")
 
 
 @case()
