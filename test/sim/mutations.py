@@ -52,6 +52,7 @@ CAUGHT_BY = {
     "lease_ends_early": (
         "front/etcd/test_services.py", "a_lease_keeps_its_time_under_a_new_leader"),
     "discard_needed_log": ("e2e/test_full_log.py", "a_follower_keeps_a_log_that_the_quorum_needs"),
+    "damage_as_tail": ("e2e/test_repair.py", "a_server_alone_refuses_a_damaged_log"),
     "evict_changed_key": (
         "front/redis/clients/test_cache.py",
         "a_key_that_is_written_after_it_was_chosen_is_not_evicted"),
