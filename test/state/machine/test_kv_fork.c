@@ -312,6 +312,13 @@ static void a_cache_adopts_the_uses_of_keys(void **state)
     usage_resize(&usage, 0);
 }
 
+static void expect_event(struct reader *events, const char *name, const char *key)
+{
+    assert_int_equal(reader_u8(events), 0);
+    assert_true(slice_equal(reader_sized(events), text(name)));
+    assert_true(slice_equal(reader_sized(events), text(key)));
+}
+
 static void enable_all_outputs(struct driver *driver)
 {
     (void)execute_line(driver, "kv.config changes-stream log");
@@ -348,6 +355,12 @@ static void adopted_entries_have_the_output_of_executed_ones(void **state)
         other.time_ms += 20;
         (void)apply(&other, writes[i]);
         kv_report_adopted(kv);
+        struct reader events = reader_of(kv_last_events(kv));
+        if (i == 2) {
+            expect_event(&events, "expired", "a");
+        }
+        expect_event(&events, "set", i == 1 ? "b" : "c");
+        assert_int_equal(events.left, 0);
         assert_int_equal(kv_reported_revision(kv), kv_revision(other.kv));
         assert_true(kv_has_new_changes(kv));
         expect_same_output(kv_last_events(kv), kv_last_events(other.kv));
