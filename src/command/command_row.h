@@ -96,7 +96,7 @@ enum command_trait {
     /* It does not name its keys, so it checks the user's permissions itself. */
     USES_USER = 1 << 17,
     APPENDS_ARGUMENTS = 1 << 18, /* It adds its arguments to an end of a list, without lookups. */
-    /* It names keys or elements to remove or expire. Pops, with which workers poll, do not. */
+    /* It names keys or elements to remove or expire. Pop commands name no element. */
     IS_REMOVAL = 1 << 19,
 };
 

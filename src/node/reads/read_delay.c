@@ -6,7 +6,7 @@ enum {
     WINDOW_US = 1000,
     UNDER_WAY_US = 1000, /* the longest wait for the end of a round */
     AFTER_US = 333,      /* the longest wait for more clients after a round */
-    FEW_CLIENTS = 4,     /* Up to this many never wait, which would slow them by 25%. */
+    FEW_CLIENTS = 4,     /* So few clients are not delayed, since that slows them by 25%. */
 };
 
 static void window_move(struct read_delay *delay, uint64_t now_us)

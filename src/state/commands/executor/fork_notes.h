@@ -63,8 +63,8 @@ static inline size_t fork_output_size(const struct store *store)
 /* Stops recording output, because the store will have to execute this span and all later ones. */
 void fork_abandon_span(struct store *store);
 
-/* Changes when map_digest does, but needs no hashing. The factors reveal a move to another
- * database. */
+/* A cheap substitute for map_digest, to detect writes. Each database has its own multiplier, so
+ * moving a key between databases also changes the sum. */
 static inline uint64_t fork_fingerprint(const struct map *map)
 {
     uint64_t sum = 0;

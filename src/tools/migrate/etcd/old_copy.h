@@ -8,7 +8,7 @@ struct old_copy {
     struct copy_scan scan;
     uint64_t revision;
     bool has_unchanged_key;
-    bool is_contradicted; /* etcd has a write from that revision or earlier that the copy lacks. */
+    bool is_contradicted; /* etcd has a write from `revision` or earlier that the copy lacks. */
 };
 
 struct old_copy old_copy_at(int64_t revision);
