@@ -2,6 +2,7 @@
 foreach file : [
     'test_arrival.py',
     'test_etcd.py',
+    'test_etcd_guards.py',
     'test_effects.py',
     'test_failures.py',
     'test_fencing.py',

@@ -1,16 +1,14 @@
 """kvapp migrate etcd://...: copies a real etcd with its revisions, follows it, and cuts over."""
 
-import contextlib
 import os
 import re
 import shlex
-import shutil
 import signal
 import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -19,14 +17,14 @@ sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../front/
 import resp
 import rpc
 from certificates import Authority, openssl
-from cluster import REPORTS, Cluster, Environment
+from cluster import Cluster, Environment
+from etcd_copies import ALL, contents, following, put_many, wait_equal
 from migrating import Migrate, Process
 from sources import Etcd, Relay
 from tap import case, expect, expect_equal, run, wait_until
 
 import etcd
 
-ALL = {1: b"\0", 2: b"\0"}
 FOLLOWING = "the cluster is read-only while it follows a source"
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 RAISES_ALARM = re.compile(rb"\x08\x01\x10.{9}\x18\x02", re.DOTALL)
@@ -34,14 +32,6 @@ RAISES_ALARM = re.compile(rb"\x08\x01\x10.{9}\x18\x02", re.DOTALL)
 
 def migrate(env: Environment, cluster: Cluster, *words: str, status: int = 0) -> str:
     return Migrate(env, cluster, *words).expect_exit(status)
-
-
-@contextlib.contextmanager
-def following(env: Environment, cluster: Cluster, *words: str) -> Iterator[Migrate]:
-    follower = Migrate(env, cluster, *words).wait_for("Following")
-    yield follower
-    follower.stop_quietly()
-    expect(not REPORTS.search(follower.output()), "a report", follower.output())
 
 
 def restore_backup(env: Environment, cluster: Cluster) -> tuple[Cluster, bytes]:
@@ -55,19 +45,6 @@ def restore_backup(env: Environment, cluster: Cluster) -> tuple[Cluster, bytes]:
     return restored.start(), done.stderr
 
 
-def contents(client: rpc.Client) -> tuple[int, list[bytes]]:
-    """The revision, and the encoded KeyValues."""
-    response = client.call("KV/Range", ALL)
-    return response.revision, response.fields.get(2, [])
-
-
-def wait_equal(old: rpc.Client, new: rpc.Client) -> None:
-    revision = old.call("KV/Range", {1: b"a"}).revision
-    wait_until(lambda: rpc.error_of(new.call, "KV/Range", {1: b"a", 4: revision}) is None, 40,
-               f"kvapp has revision {revision}")
-    expect(contents(old) == contents(new), "the keyspaces differ")
-
-
 def history(client: rpc.Client, first: int, last: int) -> list[bytes]:
     """The encoded events of these revisions, with their previous values."""
     stream = client.stream("Watch/Watch")
@@ -77,12 +54,6 @@ def history(client: rpc.Client, first: int, last: int) -> list[bytes]:
         events += stream.receive().parts(11)
     stream.call.cancel()
     return [event.data for event in events if event.part(2).number(3) <= last]
-
-
-def put_many(client: rpc.Client, prefix: bytes, count: int, size: int) -> None:
-    for first in range(0, count, 100):
-        client.call("KV/Txn", {2: [{2: {1: b"%s%05d" % (prefix, number), 2: b"v" * size}}
-                                   for number in range(first, first + 100)]})
 
 
 @case(timeout=90)
@@ -192,61 +163,6 @@ def following_resumes_after_failures_and_copies_again_after_a_compaction(env: En
         expect("cannot decrease" in migrate(env, cluster, other.url, "--replace", status=1),
                "a lower revision")
     cluster.wait_equal()
-
-
-@case(timeout=60)
-def an_emptied_etcd_is_noticed_after_it_has_passed_the_old_revision(env: Environment) -> None:
-    cluster = env.cluster(size=1)
-    with Etcd(env) as source:
-        put_many(rpc.Client(source), b"old", 200, 1)
-        with following(env, cluster, source.url):
-            source.stop_quietly()
-        shutil.rmtree(source.data)
-        source.start()
-        new = rpc.Client(source)
-        revision = [new.put(b"new", b"1") for _ in range(10)][-1]
-        Migrate(env, cluster, source.url).expect_exit(1, "replaced or restored")
-        new.call("KV/Compact", {1: revision})
-        Migrate(env, cluster, source.url).expect_exit(1, "may have lost its data")
-        put_many(new, b"more", 300, 1)
-        new.put(b"old00007", b"1")
-        new.call("KV/Compact", {1: new.put(b"z", b"1")})
-        Migrate(env, cluster, source.url).expect_exit(1, "1 of the cluster's 200 keys")
-    expect_equal(len(contents(rpc.Client(cluster.servers[0]))[1]), 200, "the keys of the copy")
-
-
-@case(timeout=60)
-def an_identical_first_key_does_not_hide_an_emptied_etcd(env: Environment) -> None:
-    def fill(client: rpc.Client, prefix: bytes, count: int) -> None:
-        client.put(b"setup", b"done")
-        client.call("KV/Compact", {1: [client.put(prefix % n, b"1") for n in range(count)][-1]})
-
-    cluster = env.cluster(size=1)
-    with Etcd(env) as source:
-        fill(rpc.Client(source), b"old%d", 20)
-        with following(env, cluster, source.url):
-            source.stop_quietly()
-        shutil.rmtree(source.data)
-        source.start()
-        fill(rpc.Client(source), b"new%d", 30)
-        Migrate(env, cluster, source.url).expect_exit(1, "1 of the cluster's 21 keys")
-        expect_equal(resp.ask(cluster.servers[0].client_address, "ACL", "SETUSER", "default",
-                              "-kv.etcdscan"), b"OK")
-        Migrate(env, cluster, source.url).wait_for("run KV.ETCDSCAN").wait_for("Following")
-
-
-@case(timeout=60)
-def an_etcd_that_has_replaced_most_keys_is_copied_again(env: Environment) -> None:
-    cluster = env.cluster(size=1)
-    with Etcd(env) as source:
-        client = rpc.Client(source)
-        client.put(b"stable", b"1")
-        for prefix in b"event-a", b"event-b":
-            client.call("KV/DeleteRange", {1: b"e", 2: b"f"})
-            put_many(client, prefix, 200, 1)
-            client.call("KV/Compact", {1: client.put(b"last", prefix)})
-            with following(env, cluster, source.url):
-                wait_equal(client, rpc.Client(cluster.servers[0]))
 
 
 @case(timeout=120)

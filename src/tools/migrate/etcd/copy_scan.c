@@ -1,7 +1,5 @@
 #include "tools/migrate/etcd/copy_scan.h"
 
-#include <inttypes.h>
-
 static bool read_page(struct copy_scan *scan, struct etcd_follower *follower)
 {
     struct channel *channel = &follower->migration->target.channel;
@@ -21,7 +19,7 @@ static bool read_page(struct copy_scan *scan, struct etcd_follower *follower)
     if (reply.type != '*') {
         return etcd_follower_fail(
             follower, error_is_transient(&reply) ? SETBACK_TEMPORARY : SETBACK_FINAL,
-            "the cluster cannot list revision %" PRId64 "%s: %.*s", scan->revision,
+            "the cluster cannot list its keys%s: %.*s",
             response_is_error(&reply, "ERR") ? ", perhaps because its copy is not complete yet"
                                              : "",
             SHOWN(reply.text));

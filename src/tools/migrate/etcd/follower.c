@@ -311,7 +311,8 @@ static bool copy(struct etcd_follower *follower)
         return false;
     }
     struct etcd_scan scan = {.revision = newest - has_previous};
-    struct old_copy old = old_copy_at(keyspace.revision);
+    const struct position position = position_of(follower, follower->base.applier.committed);
+    struct old_copy old = old_copy_at(keyspace.revision, position.is_complete);
     follower->revision = scan.revision;
     follower->shown_us = now_us(follower);
     migrate_say("Copying %s at revision %" PRId64 ".", follower->link.source, newest);

@@ -4,9 +4,10 @@
 #include "state/etcd/import.h"
 #include "state/etcd/messages.h"
 
-struct old_copy old_copy_at(int64_t revision)
+struct old_copy old_copy_at(int64_t revision, bool is_complete)
 {
-    return (struct old_copy){.scan.is_optional = true, .revision = (uint64_t)revision};
+    return (struct old_copy){
+        .scan.is_optional = true, .revision = (uint64_t)revision, .is_complete = is_complete};
 }
 
 bool old_copy_compare(struct old_copy *old, struct etcd_follower *follower, struct slice key_value)
@@ -19,8 +20,10 @@ bool old_copy_compare(struct old_copy *old, struct etcd_follower *follower, stru
         }
     }
     if (!slice_equal(scan->key, key)) {
+        const bool is_covered = old->is_complete || scan->key.size > 0;
         follower->base.new_keys.count++;
-        old->is_contradicted |= protobuf_number(key_value, KV_CREATE_REVISION) <= old->revision;
+        old->is_contradicted |=
+            is_covered && protobuf_number(key_value, KV_CREATE_REVISION) <= old->revision;
     } else if (scan->digest != etcd_import_digest(key_value)) {
         old->is_contradicted |= protobuf_number(key_value, KV_MOD_REVISION) <= old->revision;
     } else {
