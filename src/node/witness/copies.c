@@ -101,16 +101,19 @@ void copies_step(struct kvapp_node *node)
         send_buffer_end(out);
         copies->request_ms = now_ms + node->config.timing.heartbeat_ms;
     } else {
-        copies->has_response = false;
+        copies->responder = 0;
     }
 }
 
 int copies_take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
-    (void)from;
-    node->witness.copies.has_response = true;
-    node->witness.copies.response_index = raft_last_index(node->core.raft);
-    return copy_response_decode(payload, &node->witness.copies.leader);
+    struct snapshot_copies *copies = &node->witness.copies;
+    const int err = copy_response_decode(payload, &copies->leader);
+    if (err == 0) {
+        copies->responder = from;
+        copies->response_index = raft_last_index(node->core.raft);
+    }
+    return err;
 }
 
 bool copies_are_pending(const struct kvapp_node *node)
@@ -119,10 +122,11 @@ bool copies_are_pending(const struct kvapp_node *node)
     if (node->shared.callbacks->is_receiving_snapshot(node)) {
         return true;
     }
+    const bool has_response = copies->responder != 0 && copies->responder == node->core.leader;
     /* A restarted witness cannot ask until it learns what is committed. */
     return node->snapshot.wanted > storage_snapshot_newest(node->core.storage)
                ? !is_blocked(node)
-               : node->small_disk.needs_snapshot && !copies->has_response;
+               : node->small_disk.needs_snapshot && !has_response;
 }
 
 /* ---- the leader ---- */

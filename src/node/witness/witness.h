@@ -31,7 +31,7 @@ struct snapshot_copies {
     uint64_t request_ms;         /* when to send the next request */
     uint64_t response_index;     /* the log's last entry when `leader` arrived */
     uint64_t compacted_index;    /* of the snapshot after which the log was last compacted */
-    bool has_response;           /* since this server last had no leader */
+    uint64_t responder;          /* the sender of `leader`; 0 after the leader was lost */
 };
 
 struct snapshot_scrub {
