@@ -151,8 +151,13 @@ struct slice fork_result_written(const struct fork_result *result)
     return buf_slice(&result->written[WAITS_FOR_ELEMENTS].keys);
 }
 
-static bool fits(const struct map *map, const struct fork_result *result)
+static bool fits(const struct store *store, const struct fork_result *result)
 {
+    const struct map *map = &store->map;
+    if (store->index != result->span.base_index ||
+        (store->effects != NULL && !result->has_effects)) {
+        return false;
+    }
     for (size_t i = 0; i < MAP_WAITS; i++) {
         if (map->written[i].is_noted && !result->written[i].is_noted) {
             return false;
@@ -173,8 +178,7 @@ bool kv_adopt(struct kv *kv, struct fork_result *result)
 {
     struct map *map = &kv->store.map;
     CHECK(!kv->is_suspended && kv->adopted.count == 0);
-    if (kv->store.index != result->span.base_index || !may_adopt(kv) || !fits(map, result) ||
-        (kv->store.effects != NULL && !result->has_effects)) {
+    if (!may_adopt(kv) || !fits(&kv->store, result)) {
         return false;
     }
     map_create_databases(map, (unsigned)least(result->database_count, DATABASES));

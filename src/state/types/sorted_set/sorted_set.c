@@ -173,18 +173,6 @@ void sorted_set_change(struct collection *set, struct slice member, double befor
     }
 }
 
-/* Removes the element at the place. */
-static void remove_at(struct collection *set, struct elements_place *place)
-{
-    if (set->members.root != NULL) {
-        struct elements_place next = *place;
-        struct element element;
-        CHECK(elements_next(&set->elements, &next, &element));
-        CHECK(elements_delete(&set->members, sorted_set_decode(&element).member));
-    }
-    elements_remove(&set->elements, place);
-}
-
 bool sorted_set_remove(struct collection *set, struct slice member)
 {
     struct elements_place place;
@@ -193,7 +181,10 @@ bool sorted_set_remove(struct collection *set, struct slice member)
         return false;
     }
     sorted_set_find(set, score, member, &place);
-    remove_at(set, &place);
+    if (set->members.root != NULL) {
+        CHECK(elements_delete(&set->members, member));
+    }
+    elements_remove(&set->elements, &place);
     return true;
 }
 
