@@ -121,6 +121,7 @@ static void after_replies(const struct redis_answered *answered)
     io_stream_peer(answered->connection->stream, address);
     put_steps(answered, &steps);
     struct redis_server *server = front->redis;
+    const uint64_t time_s = io_wall_ms(front->io) / 1000;
     const bool is_served = redis->timeline.waited_us > 0 && view_of(front->node).holds_replies;
     for (size_t i = first_logged(answered, options->slowlog_entries); i < answered->count; i++) {
         const struct redis_request *request = &answered->requests[i];
@@ -137,7 +138,7 @@ static void after_replies(const struct redis_answered *answered)
                 .command = row->name,
                 .secrets =
                     request_secrets_of(row, &arguments, runs_secret_script(front, row, &arguments)),
-                .time_s = io_wall_ms(front->io) / 1000,
+                .time_s = time_s,
                 .duration_us = duration_us,
                 .address = address,
                 .name = buf_slice(&redis->name),

@@ -70,7 +70,7 @@ static size_t put_arguments(const struct slow_request *slow, struct buf *out)
     return shown + 1;
 }
 
-static void remove_oldest(struct slowlog *slowlog)
+static struct slow_entry *take_oldest(struct slowlog *slowlog)
 {
     struct slow_entry *entry = slowlog->oldest;
     slowlog->oldest = entry->newer;
@@ -80,6 +80,12 @@ static void remove_oldest(struct slowlog *slowlog)
         slowlog->oldest->older = NULL;
     }
     slowlog->count--;
+    return entry;
+}
+
+static void remove_oldest(struct slowlog *slowlog)
+{
+    struct slow_entry *entry = take_oldest(slowlog);
     buf_done(&entry->texts);
     free(entry);
 }
@@ -104,7 +110,9 @@ static void append(struct slowlog *slowlog, struct slow_entry *entry, size_t ent
 
 void slowlog_add(struct slowlog *slowlog, const struct slow_request *request, size_t entries_max)
 {
-    struct slow_entry *entry = memory_new(1, sizeof *entry);
+    const bool is_full = slowlog->oldest != NULL && slowlog->count >= entries_max;
+    struct slow_entry *entry = is_full ? take_oldest(slowlog) : memory_new(1, sizeof *entry);
+    buf_clear(&entry->texts);
     entry->command = request->command;
     entry->time_s = request->time_s;
     entry->duration_us = request->duration_us;
