@@ -529,19 +529,32 @@ void elements_drop_before(const struct elements_place *place, struct elements_ga
     }
 }
 
+static void free_node(struct elements_node *node, struct elements_garbage *garbage)
+{
+    for (size_t i = 0; node->level > 0 && i < node->count; i++) {
+        elements_drop(inner_of(node)->children[i], garbage);
+    }
+    if ((node->holds & HOLDS_OUTSIDE) != 0) {
+        records_drop(slice_of(leaf_of(node)->bytes, leaf_of(node)->size), garbage);
+    } else if ((node->holds & HOLDS_LARGE) != 0) {
+        large_elements_drop(slice_of(leaf_of(node)->bytes, leaf_of(node)->size), garbage);
+    }
+    elements_node_free(node);
+}
+
+void elements_drop_eagerly(struct elements_node *root, struct elements_garbage *garbage)
+{
+    if (root != NULL && root->references == 1) {
+        free_node(root, garbage);
+    } else {
+        elements_drop(root, garbage);
+    }
+}
+
 bool elements_free_step(struct elements_garbage *garbage, size_t *nodes)
 {
     while (garbage->count > 0 && *nodes > 0) {
-        struct elements_node *node = garbage->nodes[--garbage->count];
-        for (size_t i = 0; node->level > 0 && i < node->count; i++) {
-            elements_drop(inner_of(node)->children[i], garbage);
-        }
-        if ((node->holds & HOLDS_OUTSIDE) != 0) {
-            records_drop(slice_of(leaf_of(node)->bytes, leaf_of(node)->size), garbage);
-        } else if ((node->holds & HOLDS_LARGE) != 0) {
-            large_elements_drop(slice_of(leaf_of(node)->bytes, leaf_of(node)->size), garbage);
-        }
-        elements_node_free(node);
+        free_node(garbage->nodes[--garbage->count], garbage);
         (*nodes)--;
     }
     if (garbage->count > 0) {
@@ -556,6 +569,6 @@ void elements_release(struct elements_node *root)
 {
     struct elements_garbage garbage = {0};
     size_t nodes = SIZE_MAX;
-    elements_drop(root, &garbage);
+    elements_drop_eagerly(root, &garbage);
     (void)elements_free_step(&garbage, &nodes);
 }

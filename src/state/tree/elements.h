@@ -253,6 +253,10 @@ struct elements_garbage {
  * the last one. */
 void elements_drop(struct elements_node *root, struct elements_garbage *garbage);
 
+/* Like elements_drop, but frees the root node immediately. Each write to a run needs a temporary
+ * leaf, and the next write can reuse that memory while it is in the CPU cache. */
+void elements_drop_eagerly(struct elements_node *root, struct elements_garbage *garbage);
+
 /* For a frozen tree that is read once, in order: drops the nodes before the place, unless another
  * tree shares one of their ancestors. Afterwards the tree may only be read forward from the place,
  * or dropped. */

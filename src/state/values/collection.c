@@ -28,40 +28,41 @@ bool collection_stores_members(const struct collection *collection)
     return shape_of(collection)->second_tree == SECOND_TREE_STORED;
 }
 
-struct collection collection_new(enum value_type type)
+/* Works in place, because copying a struct right after setting its flags stalls the CPU. */
+static void init(struct collection *collection, unsigned type, struct slice value)
 {
-    const struct value_shape *shape = &value_kinds[type]->shape;
-    const bool has_digest = shape->second_tree == SECOND_TREE_STORED;
-    return (struct collection){
-        .type = type,
-        .elements = {.is_sorted = shape->is_sorted,
-                     .has_values = shape->has_values,
-                     .has_words = shape->has_words,
-                     .has_digest = has_digest},
-        .members = {.is_sorted = true, .has_values = true, .has_digest = has_digest},
-    };
-}
-
-static struct collection collection_of(unsigned type, struct slice value)
-{
-    struct collection collection = collection_new(type & ITEM_TYPE);
+    static const struct collection empty = {.members = {.is_sorted = true, .has_values = true}};
+    *collection = empty;
+    collection->type = type & ITEM_TYPE;
+    const struct value_shape *shape = shape_of(collection);
+    collection->elements.is_sorted = shape->is_sorted;
+    collection->elements.has_values = shape->has_values;
+    collection->elements.has_words = shape->has_words;
+    collection->elements.has_digest = collection_stores_members(collection);
+    collection->members.has_digest = collection->elements.has_digest;
     if ((type & ITEM_HAS_TREES) == 0) {
-        collection.elements.run = value;
-        return collection;
+        collection->elements.run = value;
+        return;
     }
     struct item_trees trees;
     CHECK(value.size == sizeof trees);
     memcpy(&trees, value.data, sizeof trees);
-    collection.elements.root = trees.elements;
-    collection.elements.count = trees.count;
-    collection.elements.memory = trees.memory;
-    collection.elements.bytes = trees.bytes;
-    collection.elements.digest = trees.digest;
-    collection.elements.has_digest = true;
-    collection.members.root = trees.members;
-    collection.members.count = trees.members_count;
-    collection.members.memory = trees.members_memory;
-    collection.members.bytes = trees.members_bytes;
+    collection->elements.root = trees.elements;
+    collection->elements.count = trees.count;
+    collection->elements.memory = trees.memory;
+    collection->elements.bytes = trees.bytes;
+    collection->elements.digest = trees.digest;
+    collection->elements.has_digest = true;
+    collection->members.root = trees.members;
+    collection->members.count = trees.members_count;
+    collection->members.memory = trees.members_memory;
+    collection->members.bytes = trees.members_bytes;
+}
+
+struct collection collection_new(enum value_type type)
+{
+    struct collection collection;
+    init(&collection, type, slice_of(NULL, 0));
     return collection;
 }
 
@@ -74,13 +75,19 @@ static bool is_stored_as_run(const struct collection *collection, uint8_t room[R
            elements_as_run(&collection->elements, room, ret_run);
 }
 
+static void init_from_item(struct collection *collection, const struct item *item, uint64_t time_ms)
+{
+    init(collection, item->type, item->value);
+    if (item->fields_ms != 0) {
+        collection->elements.has_expiries = true;
+        collection->expired_ms = item->fields_ms <= time_ms ? time_ms : 0;
+    }
+}
+
 struct collection collection_of_item(const struct item *item, uint64_t time_ms)
 {
-    struct collection collection = collection_of(item->type, item->value);
-    if (item->fields_ms != 0) {
-        collection.elements.has_expiries = true;
-        collection.expired_ms = item->fields_ms <= time_ms ? time_ms : 0;
-    }
+    struct collection collection;
+    init_from_item(&collection, item, time_ms);
     return collection;
 }
 
@@ -123,7 +130,8 @@ uint64_t collection_digest(unsigned type, struct slice value)
 
 uint64_t collection_digest_recompute(unsigned type, struct slice value)
 {
-    const struct collection collection = collection_of(type, value);
+    struct collection collection;
+    init(&collection, type, value);
     return recompute_digest(&collection);
 }
 
@@ -138,7 +146,8 @@ void collection_check(const struct item *item)
     if (!item_has_trees(item)) {
         return;
     }
-    struct collection collection = collection_of(item->type, item->value);
+    struct collection collection;
+    init(&collection, item->type, item->value);
     const enum second_tree second_tree = shape_of(&collection)->second_tree;
     uint8_t room[RUN_SIZE_MAX];
     struct slice run;
@@ -171,8 +180,11 @@ static bool open_item(const struct map *map, const struct item *item, struct sli
     if (item != NULL && (item->type & ITEM_TYPE) != type) {
         return false;
     }
-    *ret_collection =
-        item == NULL ? collection_new(type) : collection_of_item(item, map_expiry_time(map));
+    if (item == NULL) {
+        init(ret_collection, type, slice_of(NULL, 0));
+    } else {
+        init_from_item(ret_collection, item, map_expiry_time(map));
+    }
     ret_collection->key = key;
     return true;
 }
@@ -264,7 +276,7 @@ uint64_t collection_weight(const struct collection *collection)
 /* Drops the trees of a collection that is stored as a run, or is gone. */
 static void drop_trees(struct map *map, const struct collection *collection)
 {
-    elements_drop(collection->elements.root, &map->garbage);
+    elements_drop_eagerly(collection->elements.root, &map->garbage);
     elements_drop(collection->members.root, &map->garbage);
 }
 
@@ -393,7 +405,6 @@ bool collection_load_end(struct map *map, struct items_loader *loader,
                          struct collection *collection, struct slice key,
                          const struct item_facts *facts)
 {
-    struct elements_garbage garbage = {0};
     uint8_t room[RUN_SIZE_MAX];
     struct slice run = {0};
     const bool is_stored = map != NULL && is_sound(collection);
@@ -407,10 +418,8 @@ bool collection_load_end(struct map *map, struct items_loader *loader,
     if (is_stored) {
         map_load(map, loader, key, run, collection->type, facts, first_expiry(collection));
     }
-    elements_drop(collection->elements.root, &garbage);
-    elements_drop(collection->members.root, &garbage);
-    size_t nodes = SIZE_MAX;
-    (void)elements_free_step(&garbage, &nodes);
+    elements_release(collection->elements.root);
+    elements_release(collection->members.root);
     return is_stored;
 }
 
