@@ -2,9 +2,10 @@
 Runs everything that is too slow for .ci/run, with a new seed and within a time budget.
 
 Two steps run at a time, because many of them mostly wait. Searches have no natural end, so each
-gets a share of the budget. The other steps take the time that they need, and the acceptance tests
-come last, in an order that depends on the seed. When the budget is spent, the current steps are
-interrupted and the table lists the remaining ones as not run.
+gets a share of the budget. They come first, so that a short run does not just repeat CI. The other
+steps take the time that they need, and the acceptance tests come last, in an order that depends on
+the seed. When the budget is spent, the current steps are interrupted and the table lists the
+remaining ones as not run.
 """
 
 import argparse
@@ -65,16 +66,16 @@ def steps(budget_s: int, seed: int) -> dict[str, str]:
     acceptance = stems("test/accept/test_*.py")
     random.Random(seed).shuffle(acceptance)
     return {
-        "check": "check",
         "build": "build",
-        "tests": "test --spread %d all" % seed,
+        "scale": "scale --budget %d" % share(SCALE_SHARE),
         "simulator": "sim " + simulation,
         "simulator_tiny": "sim --tiny " + simulation,
         "simulator_witnesses": "sim --witnesses " + simulation,
-        "mutations": "mutations",
-        "scale": "scale --budget %d" % share(SCALE_SHARE),
         "races": "races %d" % share(RACES_SHARE),
         **{name: "fuzz %d %s.c" % (share(FUZZ_SHARE / len(fuzzers)), name) for name in fuzzers},
+        "tests": "test --spread %d all" % seed,
+        "check": "check",
+        "mutations": "mutations",
         "coverage": "coverage",
         "static": "static",
         # These run the unit tests of the static ARM64 build under qemu.

@@ -64,6 +64,8 @@ def main() -> int:
     if options.list:
         print("\n".join(job.repeat for job in sorted(jobs, key=lambda job: job.name)))
         return 0
+    # Jobs that run alone come first, when there are still background jobs for the spare time.
+    jobs.sort(key=lambda job: not job.alone)
     with (open(os.path.join(options.build, "jobs.log"), "w", encoding="utf-8") as log,
           contextlib.closing(Scheduler(jobs, options.jobs).run()) as results):
         report = Report(jobs, log, is_ci=options.check == "ci")

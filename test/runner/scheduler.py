@@ -21,7 +21,7 @@ import signal
 import sys
 import time
 import traceback
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import NoReturn
 
 CORES = len(os.sched_getaffinity(0))
@@ -183,9 +183,7 @@ class Load:
 class Scheduler:
     """Starts jobs in the given order. `slots` replaces the measured load with a fixed number."""
 
-    def __init__(self, jobs: Iterable[Job], slots: int | None = None) -> None:
-        # Jobs that run alone come first, when there are still background jobs for the spare time.
-        jobs = sorted(jobs, key=lambda job: not job.alone)
+    def __init__(self, jobs: list[Job], slots: int | None = None) -> None:
         self.foreground = collections.deque(job for job in jobs if not job.background)
         self.background = collections.deque(job for job in jobs if job.background)
         self.slots_min = slots or CORES
