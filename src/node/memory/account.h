@@ -232,6 +232,10 @@ bool memory_unmap_holes(struct memory_account *memory);
 /* Decides whether compaction is needed. Call it after a reading. */
 void memory_judge_holes(struct memory_account *memory);
 
+/* While there is a demand: returns the most that a trim will soon release. Until then, the kernel
+ * still counts evicted keys. */
+uint64_t memory_trimmable(const struct memory_account *memory);
+
 /* Returns the most that the end of a snapshot, and a compaction that is due, will free. */
 uint64_t memory_soon_free(const struct memory_account *memory);
 

@@ -182,12 +182,12 @@ static void look_at_empty_cache(struct memory_account *memory, const struct io_m
 }
 
 /* Returns the size to which a cache must shrink for the demand. What a snapshot holds, and what
- * compaction gains, will be free without evictions. The state keeps room for the requests that
- * clients have sent already, or the leader would refuse them as larger than the cache. */
+ * trimming or compaction gains, will be free without evictions. The state keeps room for requests
+ * that clients have sent already, or the leader would refuse them as larger than the cache. */
 static uint64_t size_for_demand(const struct memory_account *memory, const struct io_memory *system)
 {
-    const uint64_t missing =
-        minus(minus(memory->demand, io_memory_available(system)), memory_soon_free(memory));
+    const uint64_t soon_free = memory_soon_free(memory) + memory_trimmable(memory);
+    const uint64_t missing = minus(minus(memory->demand, io_memory_available(system)), soon_free);
     if (missing == 0 || !memory_can_evict(memory)) {
         return UINT64_MAX;
     }

@@ -16,7 +16,9 @@
 #include "state/commands/large/uploads.h"
 
 enum {
-    LARGE_HEAP = 1024 * 1024 * 1024, /* Trimming it may take longer than an election timeout. */
+    SMALL_HEAP = MEMORY_OVERHEAD / 2, /* A smaller one is never trimmed. */
+    LARGE_HEAP = 1024 * 1024 * 1024,  /* Trimming it may take longer than an election timeout. */
+    PROMISING_PARTS = 32, /* A trim comes sooner once this part of the heap was freed. */
 };
 
 /* ---- estimating ---- */
@@ -66,6 +68,14 @@ uint64_t memory_unused(const struct memory_account *memory)
     return minus(used, memory->trees + (needs_pages ? 0 : holes));
 }
 
+uint64_t memory_trimmable(const struct memory_account *memory)
+{
+    const uint64_t used = memory->system.used;
+    const uint64_t freed = minus(memory_unused(memory), memory->unused_min);
+    const bool is_due = used > LARGE_HEAP ? freed >= used / PROMISING_PARTS : used >= SMALL_HEAP;
+    return is_due ? freed : 0;
+}
+
 bool memory_should_trim(struct memory_account *memory, uint64_t now_us)
 {
     const uint64_t used = memory->system.used;
@@ -78,7 +88,7 @@ bool memory_should_trim(struct memory_account *memory, uint64_t now_us)
     const bool is_shrinking =
         memory->makes_room && minus(memory->state, memory->own.state_max) > 2 * memory->share;
     memory->unused_min = least(memory->unused_min, gain);
-    if (used < MEMORY_OVERHEAD / 2) {
+    if (used < SMALL_HEAP) {
         return false;
     }
     /* The memory of a large request that has ended must not count against the next one. */
@@ -94,7 +104,7 @@ bool memory_should_trim(struct memory_account *memory, uint64_t now_us)
         return true; /* A large rollback frees memory without calling memory_note_freed. */
     }
     /* The pause is a multiple of the last trim's duration, which bounds the share of CPU time. */
-    const bool is_promising = is_urgent || gain - memory->unused_min >= used / 32;
+    const bool is_promising = is_urgent || gain - memory->unused_min >= used / PROMISING_PARTS;
     const uint64_t factor = is_urgent && memory->free < memory->kept ? 1 : is_promising ? 10 : 1000;
     return now_us >= memory->trimmed_us + factor * memory->trim_took_us;
 }

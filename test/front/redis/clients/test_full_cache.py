@@ -174,6 +174,7 @@ def in_a_container_the_log_says_how_to_achieve_that(env: Environment) -> None:
             has_warned = "is evicting most of the cache" in server.log()
             expect(has_warned == (after < before // 2), "the warning", has_warned, before, after)
             expect(not (options and has_warned), "the advice works", before, after)
+            expect(after > before // 10, "more evictions than the request needs", before, after)
             print("#", options, before, after, size)
 
 
