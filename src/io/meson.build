@@ -8,6 +8,7 @@ io_lib = static_library(
     'libuv.c',
     'libuv_listen.c',
     'libuv_stream.c',
+    'memory_wait.c',
     'name_cache.c',
     'owner.c',
     'port_owner.c',

@@ -4,6 +4,7 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "io/backend.h"
+#include "io/memory_wait.h"
 #include "io/posix.h"
 
 #include <sched.h>
@@ -33,6 +34,8 @@ struct io_worker {
 static void *run_thread(void *context)
 {
     struct io_worker *worker = context;
+    struct memory_wait wait;
+    memory_wait_begin(&wait);
     /* With this policy, a new job does not preempt the thread that has started it. */
     (void)sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0});
     for (;;) {
@@ -40,6 +43,7 @@ static void *run_thread(void *context)
         }
         struct io_job *job = atomic_exchange(&worker->order, NULL);
         if (job == NULL) {
+            pause_end();
             return NULL;
         }
         const uint64_t begin_us = io_busy_us();

@@ -1,11 +1,13 @@
 """Memory that runs out: puts are refused in time, so that no server dies of them. Nor does one that
 lacks memory for a command."""
 
+import contextlib
 import os
 import random
 import re
 import resource
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
@@ -108,9 +110,8 @@ def limit_memory(server, more):
     resource.prlimit(server.process.pid, resource.RLIMIT_AS, (soft, resource.RLIM_INFINITY))
 
 
-@case(timeout=60)
-def servers_that_lack_memory_for_a_command_wait_until_they_have_it(env):
-    cluster = env.cluster(binary=release_of(env))
+def check_wait_for_memory(env, *arguments):
+    cluster = env.cluster(binary=release_of(env), arguments=arguments)
     leader = cluster.wait_settled()
     sets = ["set%d" % number for number in range(4)]
     with resp.Connection(leader.client_address, timeout=30) as redis:
@@ -125,6 +126,10 @@ def servers_that_lack_memory_for_a_command_wait_until_they_have_it(env):
             return all("not enough memory to apply" in server.log() for server in cluster.servers)
 
         wait_until(all_wait, 20, "all wait for memory")
+        with contextlib.ExitStack() as stack:
+            for server in cluster.servers * 20:
+                client = stack.enter_context(resp.Connection(server.client_address))
+                client.send(resp.encode("ECHO", "x" * 60000))
         health = env.client(cluster, "health")
         expect(b"memory_full: node %d does not have enough memory" % leader.id in health.stdout,
                "health", health)
@@ -134,6 +139,28 @@ def servers_that_lack_memory_for_a_command_wait_until_they_have_it(env):
     cluster.wait_equal()
     with resp.Connection(cluster.find_leader().client_address) as redis:
         expect_equal(redis.ask("SCARD", "all"), 40000, "the members of the union")
+
+
+@case(timeout=60)
+def servers_that_lack_memory_for_a_command_wait_until_they_have_it(env):
+    check_wait_for_memory(env)
+
+
+@case(timeout=60)
+def network_threads_survive_the_wait_for_memory(env):
+    check_wait_for_memory(env, "--network-threads", "8")
+
+
+@case()
+def a_network_thread_retries_a_failed_allocation(env):
+    cluster = env.cluster(size=1, binary=release_of(env), arguments=["--network-threads", "16"])
+    server = cluster.wait_settled()
+    with contextlib.ExitStack() as stack:
+        limit_memory(server, 0)
+        clients = [stack.enter_context(resp.Connection(server.client_address)) for _ in range(16)]
+        time.sleep(0.5)
+        limit_memory(server, None)
+        expect_equal({client.ask("PING") for client in clients}, {b"PONG"}, "the replies")
 
 
 @case(timeout=60)

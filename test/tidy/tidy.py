@@ -102,8 +102,8 @@ ARROWS = {
         "client", "command", "config", "history", "node", "protocol", "server",
         "server/configuration", "state/access", "state/commands", "state/etcd", "state/machine",
         "state/rdb", "state/tree", "state/types", "state/values", "storage", "io/address.h",
-        "io/crash.h", "io/io.h", "io/request_file.h", "io/tls.h", "kvapp/raft.h",
-        "state/scripts/library.h", "state/search"],
+        "io/crash.h", "io/io.h", "io/memory_wait.h", "io/request_file.h", "io/tls.h",
+        "kvapp/raft.h", "state/scripts/library.h", "state/search"],
     "tools/config": [
         "config", "server", "server/configuration", "server/process", "tools", "io/tls.h"],
     "sim": [

@@ -13,6 +13,7 @@
 #include "io/threads/threads.h"
 
 #include "base/memory.h"
+#include "io/memory_wait.h"
 #include "io/posix.h"
 #include "io/process.h"
 
@@ -68,6 +69,8 @@ static void *run_thread(void *context)
 {
     struct network_thread *thread = context;
     struct io *io = thread->io;
+    struct memory_wait wait;
+    memory_wait_begin(&wait);
     while (!thread->has_ended) {
         bool may_wait = call_queue_run(&thread->orders) == 0;
         if (may_wait) {
@@ -82,6 +85,7 @@ static void *run_thread(void *context)
     }
     io->calls->watch_stop(io, &thread->bell.watch);
     io_free(io);
+    pause_end();
     return NULL;
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "io/memory_wait.h"
 #include "tools/archive/chain_writer.h"
 #include "tools/common/clock.h"
 #include "tools/common/interrupt.h"
@@ -122,6 +123,8 @@ static void *run(void *context)
     struct archiver *archiver = context;
     struct cli *cli = &archiver->cli;
     const uint64_t every_ms = archiver->plan->log_every_ms;
+    struct memory_wait wait;
+    memory_wait_begin(&wait);
     while (!cli_is_interrupted(cli)) {
         uint64_t next_ns = clock_now_ns() + every_ms * NS_PER_MS;
         if (!run_round(archiver)) {
@@ -137,6 +140,7 @@ static void *run(void *context)
     }
     close_place(archiver);
     cli_copy_done(cli);
+    pause_end();
     return NULL;
 }
 
