@@ -69,6 +69,7 @@ def run_folder(folder):
     if platform.machine() == "aarch64":
         raise Skip("this is such a processor, and ./dev test runs the same")
     tests = tests_of(folder)
+    expect(tests, "the directory has no tests", folder)
     programs = sorted({os.path.relpath(test["cmd"][0], BUILD) for test in tests})
     built = subprocess.run(["ninja", "-C", BUILD] + programs, check=False, stdout=subprocess.PIPE)
     expect(built.returncode == 0, "the build fails", built.stdout[-2000:])
@@ -109,6 +110,8 @@ if __name__ == "__main__":
         subprocess.run([os.path.join(ROOT, "dev"), "static", "aarch64"], check=True,
                        stdout=sys.stderr)
         subprocess.run(["meson", "configure", BUILD, "-Dtests=true"], check=True)
+        # Meson lists the tests only after it has regenerated the build files.
+        subprocess.run(["ninja", "-C", BUILD, "build.ninja"], check=True, stdout=sys.stderr)
     for left_out in (PROGRAMS_LEFT_OUT, CASES_LEFT_OUT):
         for left, reason in left_out.items():
             print("# left out: %s: %s" % (left, reason))
