@@ -349,7 +349,19 @@ size_t number_format_rounded(double value, int digits, char text[DOUBLE_TEXT_SIZ
 
 size_t number_format_fixed(double value, int digits, char text[FIXED_TEXT_SIZE_MAX])
 {
-    return print_double(value, "%.*f", digits, text, FIXED_TEXT_SIZE_MAX);
+    uint64_t scale = 1;
+    for (int i = 0; i < digits; i++) {
+        scale *= 10;
+    }
+    /* Integers print much faster. The product's rounding error only matters near a tie. */
+    const double scaled = value * (double)scale;
+    if (digits == 0 || !(scaled > 0 && scaled < 1e12) ||
+        fabs(scaled - (double)(uint64_t)scaled - 0.5) < 0.001) {
+        return print_double(value, "%.*f", digits, text, FIXED_TEXT_SIZE_MAX);
+    }
+    const uint64_t units = (uint64_t)(2 * scaled + 1) / 2;
+    return (size_t)snprintf(text, FIXED_TEXT_SIZE_MAX, "%" PRIu64 ".%0*" PRIu64, units / scale,
+                            digits, units % scale);
 }
 
 const char *number_describe_size(uint64_t bytes, char text[SIZE_TEXT])

@@ -221,6 +221,29 @@ static void a_weight_has_all_digits_of_a_double(void **state)
     }
 }
 
+static void check_fixed(double value, int digits)
+{
+    char expected[FIXED_TEXT_SIZE_MAX];
+    char text[FIXED_TEXT_SIZE_MAX];
+    const int size = snprintf(expected, sizeof expected, "%.*f", digits, value);
+    assert_int_equal(number_format_fixed(value, digits, text), size);
+    assert_string_equal(text, expected);
+}
+
+static void fixed_point_text_is_rounded_as_by_printf(void **state)
+{
+    (void)state;
+    for (int i = -100; i < 20000; i++) {
+        const double tie = ((double)i * i * i + 0.5) / 10000;
+        check_fixed(tie, 4);
+        check_fixed(tie * (1 - 3e-16), 4);
+        check_fixed(tie + 2e-7, 4);
+        check_fixed(i / 20001.0, (i + 100) % 16);
+    }
+    check_fixed(-0.0, 4);
+    check_fixed(1e300, 4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -230,6 +253,7 @@ int main(void)
         cmocka_unit_test(only_the_bytes_of_the_slice_count),
         cmocka_unit_test(a_double_is_written_so_that_parsing_returns_it),
         cmocka_unit_test(only_the_loose_parser_takes_blanks_and_what_is_out_of_range),
+        cmocka_unit_test(fixed_point_text_is_rounded_as_by_printf),
         cmocka_unit_test(a_weight_has_all_digits_of_a_double),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
