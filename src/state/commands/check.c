@@ -155,6 +155,7 @@ static int check_batched(struct slice bytes, bool may_write, bool is_large)
         return err;
     }
     const struct command_row *row = operation_row(command.operation);
+    CHECK(row != NULL); /* The decoder refuses unknown operations. */
     /* No budget limits the work of changing an upload. */
     const bool allowed = operation_parts[command.operation].is_batched && command.session == 0 &&
                          !command_is_internal(&command) && (row->traits & CHANGES_UPLOAD) == 0 &&
