@@ -353,7 +353,7 @@ size_t number_format_fixed(double value, int digits, char text[FIXED_TEXT_SIZE_M
     for (int i = 0; i < digits; i++) {
         scale *= 10;
     }
-    /* Integers print much faster. The product's rounding error only matters near a tie. */
+    /* Integers print much faster, but `scaled` could round the wrong way near a tie. */
     const double scaled = value * (double)scale;
     if (digits == 0 || !(scaled > 0 && scaled < 1e12) ||
         fabs(scaled - (double)(uint64_t)scaled - 0.5) < 0.001) {

@@ -43,7 +43,7 @@ static void wait_for_memory(struct pauser *pauser, size_t size)
 {
     struct state_machine *machine = machine_of(pauser);
     if (!use_reserve(machine, size)) {
-        memory_reserve_done(&machine->reserve); /* Other threads cannot release it. */
+        memory_reserve_done(&machine->reserve); /* Background threads may need that memory. */
         machine->missing = size;
         fiber_pause(machine->fiber);
     }

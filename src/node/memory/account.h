@@ -232,8 +232,8 @@ bool memory_unmap_holes(struct memory_account *memory);
 /* Decides whether compaction is needed. Call it after a reading. */
 void memory_judge_holes(struct memory_account *memory);
 
-/* While there is a demand: returns the most that a trim will soon release. Until then, the kernel
- * still counts evicted keys. */
+/* Returns how much freed memory the next trim may return to the kernel, or 0 if no trim is due
+ * soon. Valid only while a large request waits for memory. */
 uint64_t memory_trimmable(const struct memory_account *memory);
 
 /* Returns the most that the end of a snapshot, and a compaction that is due, will free. */

@@ -16,9 +16,9 @@
 #include "state/commands/large/uploads.h"
 
 enum {
-    SMALL_HEAP = MEMORY_OVERHEAD / 2, /* A smaller one is never trimmed. */
+    SMALL_HEAP = MEMORY_OVERHEAD / 2, /* A smaller heap is never trimmed. */
     LARGE_HEAP = 1024 * 1024 * 1024,  /* Trimming it may take longer than an election timeout. */
-    PROMISING_PARTS = 32, /* A trim comes sooner once this part of the heap was freed. */
+    PROMISING_PARTS = 32, /* Freeing 1/32 of the heap shortens the wait for the next trim. */
 };
 
 /* ---- estimating ---- */

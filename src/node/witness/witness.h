@@ -31,7 +31,7 @@ struct snapshot_copies {
     uint64_t request_ms;         /* when to send the next request */
     uint64_t response_index;     /* the log's last entry when `leader` arrived */
     uint64_t compacted_index;    /* of the snapshot after which the log was last compacted */
-    uint64_t responder;          /* the sender of `leader`; 0 after the leader was lost */
+    uint64_t responder;          /* the id of the server that last responded; 0: none */
 };
 
 struct snapshot_scrub {
