@@ -17,13 +17,15 @@ import samples  # puts test/lib into the path
 
 import archive_sample
 import etcd_sample
+import init_sample
 import limits_sample
 import migration_sample
 import native
 import resp
+import search_sample
 import voided_sample
 from cluster import Environment, Server
-from tap import expect, expect_equal
+from tap import expect, expect_equal, wait_until
 
 WRITES = os.path.join(released.HERE, "writes.txt")
 # So many elements, so large, give the tree of a collection three levels.
@@ -286,6 +288,31 @@ def make_archive(env: Environment) -> dict[str, Any]:
     return expected
 
 
+def make_witness(env: Environment) -> dict[str, Any]:
+    """The last writes are only on server 1 and the witness."""
+    made = samples.witness(env).start()
+    before, after = requests()
+    write(made.wait_leader(), before + large_collections())
+    search_sample.write_graph(made.server(1))
+    wait_until(lambda: search_sample.graphs(made.server(2)), 60, "both graphs are saved")
+    # A witness gets a snapshot only if it needs entries that the leader has discarded.
+    made.server(3).kill()
+    while os.path.exists(os.path.join(made.wait_leader().data, "log-%016x" % 1)):
+        write_large(made.wait_leader())
+        output(env, "client", "--cluster", made.text, "snapshot")
+    made.server(3).start()
+    made.wait_equal()
+    expect(made.server(3).snapshots(), "the witness has a snapshot")
+    made.server(2).kill()
+    write(made.wait_leader(), after)
+    contents = samples.contents(made)
+    made.wait_equal()
+    for server in made.running:
+        server.kill()
+    return {"contents": contents,
+            "inspect": {str(server.id): inspected(env, server.data) for server in made.servers}}
+
+
 def pack(env, path, expected):
     def nobodys(member):
         member.uid = member.gid = 0
@@ -295,7 +322,8 @@ def pack(env, path, expected):
     with tarfile.open(path, "w:xz", preset=9) as tar:
         for name in ("alone/backup", "alone/export.rdb", "alone/data1", "three/data1",
                      "three/data2", "three/data4", "limits/data1", "voided/data1",
-                     "migration/data1", "archive", "archived/data1"):
+                     "migration/data1", "archive", "archived/data1", "witness/data1",
+                     "witness/data2", "witness/data3", "init"):
             tar.add(os.path.join(env.folder, name), name, filter=nobodys)
         text = json.dumps(expected, sort_keys=True).encode()
         entry = tarfile.TarInfo("expected.json")
@@ -320,4 +348,5 @@ def write_samples(env, build, release):
     pack(env, samples.archive(release),
          {"alone": alone, "three": three, "log": log, "limits": make_limits(env),
           "voided": make_voided(env), "migration": make_migration(env),
-          "archive": make_archive(env)})
+          "archive": make_archive(env), "witness": make_witness(env),
+          "init": init_sample.write(env)})

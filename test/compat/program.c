@@ -542,6 +542,7 @@ int main(int argc, char **argv)
     check_places_732657f8();
     check_places_e33d4c93();
     check_places_6c11fd36();
+    check_places_e2670409();
 
     struct server server = {.ends = false};
     struct kvapp_node_options options;
@@ -568,6 +569,7 @@ int main(int argc, char **argv)
     use_client_4b95f18(argv[1]);
     use_client_732657f8(argv[1]);
     use_client_e33d4c93(argv[1]);
+    use_client_e2670409(argv[1]);
     server.ends = true;
     (void)pthread_join(thread, NULL);
     EXPECT(server.lines > 0);

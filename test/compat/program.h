@@ -34,4 +34,8 @@ void use_client_e33d4c93(const char *address);
 void check_places_6c11fd36(void);
 void set_options_6c11fd36(struct kvapp_node_options *options);
 
+/* program_e2670409.c */
+void check_places_e2670409(void);
+void use_client_e2670409(const char *address);
+
 #endif

@@ -22,7 +22,7 @@ sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "front
 from tap import case
 
 # The commits, oldest first. README.md says how to add one.
-RELEASES = ("d64cdcb", "bd824df", "4b95f18", "732657f8", "e33d4c93", "6c11fd36")
+RELEASES = ("d64cdcb", "bd824df", "4b95f18", "732657f8", "e33d4c93", "6c11fd36", "e2670409")
 # CI runs only these binaries, and the nightly run all. Recorded data needs no binary, so CI opens
 # that of every release.
 RELEASES_IN_CI = (RELEASES[0], RELEASES[-1])

@@ -14,6 +14,9 @@ directories, a backup, and what was in them.
     migration/data1  a cluster of one server that follows a Redis and an etcd; since e33d4c93
     archive/        an archive with backups and their log (archive_sample.py); since 6c11fd36
     archived/data1  the cluster of one server that the archive belongs to
+    witness/data1..3  a cluster in which 3 is a witness, with a snapshot and entries after it; 1 and
+                    2 have a saved vector graph (search_sample.py), and 2 lagged; since e2670409
+    init/           the files of `kvapp init`, and their cluster (init_sample.py); since e2670409
     expected.json   what the released version said of them, and which of these directories has a
                     log from its first entry on
 
@@ -35,12 +38,15 @@ import cluster as library
 import etcd_sample
 import native
 import resp
+import search_sample
 
 import etcd
 
 ALONE_PORTS = [27301]
 THREE_PORTS = [27311, 27312, 27313]
 JOINED_PORT = 27314
+WITNESS_PORTS = [27315, 27316, 27317]
+INIT_PORTS = [27325, 27326, 27327]
 SINGLE_PORTS = {"limits": 27321, "voided": 27322, "migration": 27323, "archived": 27324}
 DATABASES = 16
 PLAIN_SIZE_MAX = 1024 * 1024  # expected.json has only the hash of a larger string.
@@ -102,6 +108,13 @@ def three(env, binary=None):
     etcd.open_port(env, joined)
     env.servers.append(joined)
     return made, joined
+
+
+def witness(env: library.Environment) -> library.Cluster:
+    """The cluster whose third server is a witness, not started."""
+    made: library.Cluster = make(env, "witness", WITNESS_PORTS, None)
+    made.server(3).arguments.append("--witness")
+    return made
 
 
 def single(env: library.Environment, name: str) -> library.Cluster:
@@ -175,6 +188,8 @@ def contents(cluster):
         settings = plain(connection.ask("CONFIG", "GET", *SETTINGS))
     return {"strings": strings(cluster), "databases": databases, "users": users, "events": events,
             "functions": functions, "settings": settings,
+            "search": {name: plain(value) for name, value
+                       in search_sample.contents(cluster.wait_leader()).items()},
             "etcd": etcd_sample.contents(cluster.wait_leader())}
 
 

@@ -18,7 +18,7 @@ RECORD = os.path.join(released.HERE, "record.json")
 OPTIONS = os.path.join(released.HERE, "options.txt")
 CONFIGURATION = os.path.join(released.HERE, "kvapp.conf")
 # Options that exclude another one in that file.
-ALTERNATIVES = {"join", "requirepass-file"}
+ALTERNATIVES = {"initial-admin", "join", "requirepass-file"}
 # The pages of the specification. Up to version 0.4, the first one had all of it.
 PROTOCOL = ["docs/PROTOCOL.md", "docs/reference/native-protocol.md",
             "docs/reference/native-admin.md", "docs/reference/native-commands.md",
@@ -171,6 +171,21 @@ config get command-time-limit
 config set script-time-limit 10s
 config get archive-retention
 help multi
+""",
+    "e2670409": """
+json.set document $ {"n":1}
+json.numincrby document $.n 2
+json.get document
+bf.add filter a
+bf.exists filter a
+ft.create index prefix 1 book: schema title text
+hset book:1 title sea
+ft.search index sea nocontent
+ft.dropindex index dd
+config get search-timeout
+help user
+delete document
+delete filter
 """,
 }
 # Pages of the HTTP port.

@@ -167,7 +167,7 @@ def an_administrator_is_restored_without_ending_the_rollback(env: Any, release: 
     wait_until(lambda: can_log_in(server, "admin", done.stdout.decode().strip()), 20, "a login")
 
 
-@case_with_each_binary(timeout=60, since="6c11fd36")
+@released.case_with_binary("6c11fd36", timeout=60)
 def the_initial_administrator_waits_for_the_end_of_the_upgrade(env: Any, release: str) -> None:
     server = env.cluster(size=1, binary=old_binary(release)).servers[0]
     server.terminate()

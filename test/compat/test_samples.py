@@ -3,14 +3,17 @@
 import copy
 import json
 import os
+import shutil
 import time
 from typing import Any
 
 import released  # puts test/lib into the path
 import samples
 
+import init_sample
 import native
 import resp
+import search_sample
 from archives import Archive, Range, Writes
 from cluster import Cluster, Environment
 from surface import check_holds
@@ -49,7 +52,7 @@ def check_contents(cluster, wanted):
         check_keys(found["strings"], wanted["strings"], "the strings")
     for number, database in wanted.get("databases", {}).items():
         check_keys(found["databases"][number], database, "database " + number)
-    for name in {"users", "events", "functions", "settings"} & set(wanted):
+    for name in {"users", "events", "functions", "settings", "search"} & set(wanted):
         expect_equal(found[name], wanted[name], name)
     for name, value in wanted.get("etcd", {}).items():
         expect_equal(found["etcd"][name], value, "etcd's " + name)
@@ -150,6 +153,10 @@ def an_export_is_imported(env, release):
                    os.path.join(env.folder, "alone", "export.rdb"))
     expect_equal(done.returncode, 0, "exit status of import: %r" % done.stderr)
     check_contents(cluster, {name: expected[name] for name in ("databases", "functions")})
+    if "search" in expected:
+        found = samples.contents(cluster)["search"]
+        for name in ("definitions", "results"):
+            expect_equal(found[name], expected["search"][name], "the indexes' " + name)
 
 
 @released.case_for_each()
@@ -230,6 +237,72 @@ def an_archive_continues_without_a_gap(env: Environment, release: str) -> None:
     for write in writes.done:
         expect_equal(archive.values("--to-revision", str(write.revision)), [write.value],
                      "the value at revision %d" % write.revision)
+
+
+def unpack_witness(env: Environment, release: str) -> tuple[Cluster, dict[str, Any]]:
+    """Returns the cluster, which is not started, and what the release said of it."""
+    expected = samples.unpack(release, env.folder, "witness")["witness"]
+    return samples.witness(env), expected
+
+
+@released.case_for_each(timeout=60, since="e2670409")
+def a_saved_vector_graph_is_loaded(env: Environment, release: str) -> None:
+    cluster, expected = unpack_witness(env, release)
+    for server in cluster.servers:
+        check_directory(env, server.data, expected["inspect"][str(server.id)])
+    cluster.start()
+    for server in cluster.servers[:2]:
+        search_sample.check_graph(server)
+    check_contents(cluster, expected["contents"])
+
+
+@released.case_for_each(timeout=60, since="e2670409")
+def a_witness_hands_over_the_writes_that_a_member_lacks(env: Environment, release: str) -> None:
+    cluster, expected = unpack_witness(env, release)
+    for server in cluster.servers[1:]:
+        server.start()
+    check_contents(cluster, expected["contents"])
+
+
+@released.case_for_each(timeout=60, since="e2670409")
+def the_directory_of_a_witness_has_all_data(env: Environment, release: str) -> None:
+    cluster, expected = unpack_witness(env, release)
+    cluster.server(3).arguments.remove("--witness")
+    for server in cluster.servers[1:]:
+        server.start()
+    expect_equal(cluster.wait_leader().id, 3, "the leader, which needs the longer log")
+    check_contents(cluster, expected["contents"])
+    cluster.wait_equal()
+
+
+def unpack_init(env: Environment, release: str) -> tuple[init_sample.Machines, dict[str, str]]:
+    expected = samples.unpack(release, env.folder, "init")["init"]
+    return init_sample.Machines(env), expected
+
+
+@released.case_for_each(timeout=90, since="e2670409")
+def the_files_of_init_run_and_administer_their_cluster(env: Environment, release: str) -> None:
+    machines, expected = unpack_init(env, release)
+    for path in machines.directory.glob("*.conf"):
+        machines.run("config", "check", path)
+    machines.launch_all()
+    expect_equal(machines.run("client", "get", "planet"), "earth\n", "the administrator's read")
+    expect_equal(machines.run("client", "--user", "app", "get", "planet",
+                              KVAPP_PASSWORD=expected["password"]), "earth\n", "the user's read")
+    members = json.loads(machines.run("client", "--json", "member", "list"))["members"]
+    expect_equal([one["id"] for one in members if one.get("witness")], [3], "the witnesses")
+    # The new server's certificate comes from the recorded CA.
+    machines.start_printed(machines.run("client", "member", "add", machines.address()))
+    machines.wait_for_voters([*init_sample.IDS, 4])
+
+
+@released.case_for_each(timeout=60, since="e2670409")
+def unused_files_of_init_start_a_cluster(env: Environment, release: str) -> None:
+    machines, _ = unpack_init(env, release)
+    for number in init_sample.IDS:
+        shutil.rmtree(machines.host(number) / "data")
+    machines.launch_all()
+    expect_equal(machines.run("client", "incr", "planet"), "1\n", "the administrator's write")
 
 
 run()

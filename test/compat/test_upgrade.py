@@ -271,6 +271,14 @@ def feature_level(env, cluster):
     return env.json(cluster, "upgrade")["level"]
 
 
+def newest_level(env: Environment) -> int:
+    """It equals that of the newest release until a change needs a new level."""
+    cluster = env.cluster(size=1)
+    level: int = feature_level(env, cluster)
+    cluster.stop()
+    return level
+
+
 @case_with_each_binary(timeout=240)
 def servers_are_upgraded_one_by_one_and_back_under_load(env, release):
     old, new = old_binary(env, release), env.binary
@@ -291,10 +299,9 @@ def servers_are_upgraded_one_by_one_and_back_under_load(env, release):
                 expect(b"upgrade it first" in done.stderr or
                        (level is not None and b"level %d\n" % level in done.stdout),
                        "the upgrade ends only when all are upgraded", done)
-    before = feature_level(env, cluster)
     done = finish(env, cluster)
     expect_equal(done.returncode, 0, "exit status of upgrade finish: %r" % done.stderr)
-    expect(feature_level(env, cluster) > before, "the feature level rises")
+    expect_equal(feature_level(env, cluster), newest_level(env), "the feature level")
     exchange(cluster, cluster.servers[0], new, load)
     for counter in load:
         counter.stop()
@@ -329,8 +336,13 @@ def an_old_server_is_refused_after_the_upgrade_and_says_why(env, release):
     cluster = env.cluster(binary=old)
     for server in cluster.servers:
         exchange(cluster, server, env.binary, [])
+    before = feature_level(env, cluster)
     expect_equal(finish(env, cluster).returncode, 0, "exit status of upgrade finish")
     last = cluster.servers[2]
+    if before == newest_level(env):  # Then the old version can still serve.
+        exchange(cluster, last, old, [])
+        cluster.wait_equal()
+        return
     last.terminate()
     last.binary = old
     last.start()
@@ -583,8 +595,9 @@ def a_rollback_copies_users_before_the_upgrade_is_finished(env: Environment, rel
     wait_until(lambda: redis.info("master_link_status") == "up", 30, "the replica")
     Migrate(env, cluster, redis.url, "--roll-back").wait_for("caught up")
     expect_equal(redis.ask("AUTH", "app", "new"), b"OK", "the new password")
-    expect(isinstance(ask(cluster.servers[0], "KV.FOLLOW", "RECORD", "", "a", 1), resp.Error),
-           "a record without a link needs feature level 10")
+    reply = ask(cluster.servers[0], "KV.FOLLOW", "RECORD", "", "a", 1)
+    expect(isinstance(reply, resp.Error) == (feature_level(env, cluster) < 10),
+           "a record without a link needs feature level 10", reply)
 
 
 @case_with_binary("732657f8", timeout=90)

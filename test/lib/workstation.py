@@ -14,9 +14,9 @@ WAIT_S = 40
 class Terminal:
     """The administrator's machine, with its configuration directory in the test's."""
 
-    def __init__(self, env: Environment) -> None:
+    def __init__(self, env: Environment, config_home: str = "config") -> None:
         self.env = env
-        self.directory = Path(env.folder, "config/kvapp")
+        self.directory = Path(env.folder, config_home, "kvapp")
         self.variables = {"XDG_CONFIG_HOME": str(self.directory.parent), "KVAPP_TIMEOUT": "30s"}
         self.servers: dict[int, Server] = {}
 
