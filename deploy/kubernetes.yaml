@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 37032f2a9e5508301f59e41c3893f254a47d2c5545e0b3c7fe70b18d56e536b8
+# Checksum of the chart: 5be198423cc32d9ff316dd74cb142b12a1378dd32e14248df9fd69755fc413d1
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   maxUnavailable: 1
   selector:
@@ -28,7 +28,7 @@ metadata:
     app.kubernetes.io/component: members
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -52,7 +52,7 @@ metadata:
     app.kubernetes.io/component: clients
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   ports:
   - appProtocol: tcp
@@ -77,7 +77,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   serviceName: kvapp-members
   replicas: 3
@@ -94,7 +94,7 @@ spec:
         app.kubernetes.io/component: server
         app.kubernetes.io/instance: kvapp
         app.kubernetes.io/name: kvapp
-        app.kubernetes.io/version: 0.7.0
+        app.kubernetes.io/version: 0.8.0
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -128,7 +128,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: kvapp
-          image: "kvapp:0.7.0"
+          image: "kvapp:0.8.0"
           imagePullPolicy: IfNotPresent
           args:
           - server
