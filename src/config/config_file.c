@@ -9,7 +9,6 @@
 #include "config/redis_conf.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -340,32 +339,6 @@ static void read_lines(struct config_parser *parser)
     use_blocks(parser->file, OPTION_TLS_CERT, parser->file->key_line);
 }
 
-/*
- * Finds the data of the package's service that reads this file: /var/lib/kvapp for
- * /etc/kvapp/kvapp.conf, and /var/lib/kvapp-NAME for /etc/kvapp/NAME.conf. So the server and
- * `kvapp restore` agree on them wherever they are started, also after the line with data-dir was
- * lost. A server that has its data in ./data keeps them.
- */
-static void find_service_data(struct config_file *file)
-{
-    static const char folder[] = "/etc/kvapp/";
-    if (strncmp(file->path, folder, strlen(folder)) != 0) {
-        return;
-    }
-    const char *name = file->path + strlen(folder);
-    const char *end = strrchr(name, '.');
-    if (end == NULL || strcmp(end, ".conf") != 0) {
-        return;
-    }
-    char data[PATH_MAX] = "/var/lib/kvapp";
-    if (strcmp(name, "kvapp.conf") != 0) {
-        (void)snprintf(data, sizeof data, "/var/lib/kvapp-%.*s", (int)(end - name), name);
-    }
-    if (option_path_exists(data) && !option_path_exists(option_table[OPTION_DATA_DIR].initial)) {
-        file->service_data = option_texts_keep(&file->texts, slice_of_string(data));
-    }
-}
-
 size_t config_file_parse(const char *path, struct slice bytes, config_mistake_fn mistake,
                          void *context, struct config_file **ret_file)
 {
@@ -403,7 +376,7 @@ size_t config_file_parse(const char *path, struct slice bytes, config_mistake_fn
     *buf_reserve(&parser.file->values, 1) = 0;
     parser.file->is_for_client = is_for_client(buf_slice(&text));
     read_lines(&parser);
-    find_service_data(parser.file);
+    config_file_find_data_dir(parser.file);
     *ret_file = parser.file;
     return parser.mistake_count;
 }

@@ -30,6 +30,7 @@ struct config_file {
     struct option_texts texts;
     struct config_setting settings[OPTION_COUNT];
     struct slice service_data; /* the default of data-dir if a service reads the file, or empty */
+    bool has_auto_data_dir;    /* `data-dir = auto`, whose setting has the resulting path */
     bool is_for_client;
     struct config_setting password; /* in a client's file; no option has the password itself */
     size_t certificate_line;        /* of the first embedded certificate; 0: there is none */
@@ -79,6 +80,14 @@ const struct option *config_file_option(struct slice name);
 
 /* The same, but also returns &config_password. */
 const struct option *config_file_key(struct slice name);
+
+/* ---- file_data_dir.c ---- */
+
+/* The value of data-dir with which the location of the file determines the directory. */
+#define CONFIG_AUTO_DATA_DIR "auto"
+
+/* Sets `service_data`, and resolves `data-dir = auto`. It is the last step of parsing. */
+void config_file_find_data_dir(struct config_file *file);
 
 /* ---- config_edit.c ---- */
 

@@ -14,6 +14,7 @@ config_lib = static_library(
     'config_example.c',
     'config_file.c',
     'config_text.c',
+    'file_data_dir.c',
     'lookalike.c',
     'options.c',
     'options_environment.c',

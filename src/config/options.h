@@ -115,6 +115,10 @@ void options_use_file(struct options *options, const struct config_file *file);
 
 /* ---- default files (options_find.c) ---- */
 
+/* Returns kvapp's directory in the one that an XDG variable names, or else `fallback` with its ~
+ * expanded. The caller frees it. */
+char *options_xdg_directory(const char *variable, const char *fallback);
+
 /* Returns $XDG_CONFIG_HOME/kvapp, by default ~/.config/kvapp, where `kvapp init` writes its files.
  * The caller frees it. */
 char *options_default_directory(void);

@@ -7,16 +7,21 @@
 
 #include <stdlib.h>
 
-char *options_default_directory(void)
+char *options_xdg_directory(const char *variable, const char *fallback)
 {
-    const char *base = getenv("XDG_CONFIG_HOME");
+    const char *base = getenv(variable);
     if (base == NULL || base[0] != '/') { /* The XDG specification ignores a relative path. */
-        return option_path("~/.config/kvapp");
+        return option_path(fallback);
     }
     struct buf path = {0};
     buf_print(&path, "%s/kvapp", base);
     buf_put_u8(&path, 0);
     return (char *)path.data;
+}
+
+char *options_default_directory(void)
+{
+    return options_xdg_directory("XDG_CONFIG_HOME", "~/.config/kvapp");
 }
 
 /* Makes the options use the file, and take ownership of it. If they conflict with it, they stay

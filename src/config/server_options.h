@@ -88,7 +88,9 @@ SHARED_OPTION(WITNESS, "witness", OPTION_FLAG, NULL, GROUP_CLUSTER, OWNER_INIT |
 SHARED_OPTION(DATA_DIR, "data-dir", OPTION_PATH, "PATH", GROUP_COMMON,
     OWNER_RESTORE | OWNER_RECOVER | OWNER_RESET_ADMIN,
     FIELD(data_dir), .gathered = OWNER_RECOVER, .initial = "./data",
-    .help = "The directory for the server's log, snapshots, term and vote.",
+    .help = "The directory for the server's log, snapshots, term and vote. In a configuration "
+            "file, auto means the directory data next to kvapp.conf, data-NAME next to NAME.conf, "
+            "or the service's directory for a file in /etc/kvapp.",
     .other_owners = OWNER_RECOVER,
     .other_help = "Equivalent to the DIR argument.")
 

@@ -42,6 +42,7 @@ tools_lib = static_library(
     'cert/signer.c',
     'common/advice.c',
     'common/config_save.c',
+    'common/data_record.c',
     'common/destination.c',
     'common/exit_status.c',
     'common/interrupt.c',

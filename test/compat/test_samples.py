@@ -5,6 +5,7 @@ import json
 import os
 import shutil
 import time
+from pathlib import Path
 from typing import Any
 
 import released  # puts test/lib into the path
@@ -303,6 +304,15 @@ def unused_files_of_init_start_a_cluster(env: Environment, release: str) -> None
         shutil.rmtree(machines.host(number) / "data")
     machines.launch_all()
     expect_equal(machines.run("client", "incr", "planet"), "1\n", "the administrator's write")
+
+
+@released.case_for_each(timeout=60, since="e2670409")
+def files_of_init_start_no_empty_cluster_elsewhere(env: Environment, release: str) -> None:
+    machines, _ = unpack_init(env, release)
+    for number in init_sample.IDS:
+        server = machines.launch(number, Path(env.folder))
+        expect_equal(server.wait(30), 1, "the exit status")
+        expect(f"keeps its data in {server.data}," in server.log(), "the reason", server.log())
 
 
 run()

@@ -274,7 +274,7 @@ def users_wait_for_the_last_server_of_a_new_cluster(env: Environment) -> None:
     terminal = Terminal(env)
     output = terminal.run("init", *(terminal.address() for _ in range(3)), *ELECTIONS,
                           *SMALL_SEGMENTS)
-    terminal.start_printed(output.replace("data3", ""))
+    terminal.start_printed(output.replace("server-3.conf", ""))
     terminal.run("client", "put", "planet", "earth")
     expect("start node 3" in terminal.run("client", "--timeout", "2s", "user", "add", "app",
                                           status=1), "the remedy")

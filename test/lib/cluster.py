@@ -70,6 +70,7 @@ def environment_of(**more):
     kept["ASAN_OPTIONS"] = ":".join(filter(None, [kept.get("ASAN_OPTIONS"),
                                                   "quarantine_size_mb=16", REPORT_TRAPS]))
     kept["XDG_CONFIG_HOME"] = os.devnull  # hides the administrator's file of `kvapp init`
+    kept["XDG_STATE_HOME"] = os.devnull  # Servers record no data directory in the real home.
     kept.update(more)
     return kept
 

@@ -11,6 +11,11 @@ from tap import expect_equal, wait_until
 WAIT_S = 40
 
 
+def without_cluster_note(output: str) -> str:
+    """Tools print this note if whoever runs the tests has a server on the default address."""
+    return re.sub(r"(?m)^Note: using the cluster .*\n", "", output)
+
+
 class Terminal:
     """The administrator's machine, with its configuration directory in the test's."""
 
@@ -24,7 +29,7 @@ class Terminal:
         done = self.env.run(*map(str, words), timeout=2 * WAIT_S,
                             environment=self.variables | variables)
         expect_equal(done.returncode, status, done)
-        return str((done.stdout + done.stderr).decode())
+        return without_cluster_note((done.stdout + done.stderr).decode())
 
     def address(self) -> str:
         return f"{HOST}:{self.env.ports.take()}"
@@ -39,9 +44,8 @@ class Terminal:
         return addresses
 
     def start_printed(self, output: str) -> None:
-        for command in re.findall(r"^    kvapp server (.*) --data-dir data(\d+)$", output,
-                                  re.MULTILINE):
-            self.start(int(command[1]), *shlex.split(command[0]))
+        for words, number in re.findall(r"(?m)^    kvapp server (.*server-(\d+)\.conf'?)", output):
+            self.start(int(number), *shlex.split(words))
 
     def start(self, number: int, *words: str) -> Server:
         server = Server(self.env.binary, number, 0, self.env.folder, list(words))

@@ -12,6 +12,7 @@
 #include "server/process/log.h"
 #include "server/process/service_manager.h"
 #include "server/process/settings.h"
+#include "tools/common/data_record.h"
 #include "tools/probe/probe.h"
 
 #include <inttypes.h>
@@ -129,20 +130,39 @@ static void explain_options(const struct options *options, enum kvapp_log_level 
     explain_variables(style, level);
 }
 
-static int run_node(const struct kvapp_node_options *node_options, struct log_style *style,
-                    struct settings *settings)
+/* Creates the node, unless its data is in another directory. Returns an exit status. */
+static int create_node(const struct options *options, const struct kvapp_node_options *node_options,
+                       struct log_style *style, struct kvapp_node **ret_node)
 {
     char error[OPTIONS_ERROR_SIZE] = "";
-    struct kvapp_node *node = NULL;
-    int err = kvapp_node_new(node_options, error, sizeof error, &node);
+    struct buf message = {0};
+    const enum data_record_verdict verdict = data_record_check(options, &message);
+    const bool is_refused = verdict == DATA_RECORD_REFUSES;
+    const int err =
+        is_refused ? KV_ERR_IO : kvapp_node_new(node_options, error, sizeof error, ret_node);
     if (err != 0) {
-        complain(style, "kvapp server: ", error);
-        return err == KV_ERR_INVALID ? SERVER_USAGE : SERVER_FAILED;
+        complain(style, "kvapp server: ", is_refused ? (const char *)message.data : error);
+    } else if ((verdict == DATA_RECORD_DIFFERS ||
+                (verdict == DATA_RECORD_IS_DUE && !data_record_write(options, &message))) &&
+               node_options->log_level >= KVAPP_LOG_WARN) {
+        log_line(style, KVAPP_LOG_WARN, (const char *)message.data);
+    }
+    buf_done(&message);
+    return err == 0 ? SERVER_DONE : err == KV_ERR_INVALID ? SERVER_USAGE : SERVER_FAILED;
+}
+
+static int run_node(const struct options *options, const struct kvapp_node_options *node_options,
+                    struct log_style *style, struct settings *settings)
+{
+    struct kvapp_node *node = NULL;
+    const int status = create_node(options, node_options, style, &node);
+    if (status != SERVER_DONE) {
+        return status;
     }
     settings_set_node(settings, node);
     /* The log says why the node ends. The operator wanted a removed server to end, so that is no
      * failure. */
-    err = service_run(node);
+    const int err = service_run(node);
     kvapp_node_free(node);
     if (err == KV_ERR_NO_MEMORY) {
         return SERVER_RESTARTS;
@@ -168,7 +188,7 @@ static int run_with_audit(const struct options *options, struct kvapp_node_optio
     }
     struct settings *settings = settings_new(options, node_options->log_level, style);
     node_options->settings = settings_functions(settings);
-    const int status = run_node(node_options, style, settings);
+    const int status = run_node(options, node_options, style, settings);
     settings_free(settings);
     const uint64_t lost = audit == NULL ? 0 : line_writer_free(audit);
     if (lost > 0) {

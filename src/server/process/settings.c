@@ -129,6 +129,11 @@ static const char *value_of(const struct settings *settings, const struct kvapp_
         return node->log_level == KVAPP_LOG_DEBUG ? "yes" : "no";
     case OPTION_HOLD_FEATURE_LEVEL:
         return node->hold_feature_level ? "yes" : "no";
+    case OPTION_DATA_DIR: /* A new member inherits this value, and must not get this path. */
+        return settings->started->values[id].source == OPTION_FROM_FILE &&
+                       settings->started->file->has_auto_data_dir
+                   ? CONFIG_AUTO_DATA_DIR
+                   : options_string(&settings->now, id);
     case OPTION_MEMORY_MAX:
         return node->memory_max == 0 ? "0" : options_string(&settings->now, id);
     default:

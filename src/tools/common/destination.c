@@ -212,6 +212,17 @@ bool destination_replace(const char *path, struct slice bytes, const struct stat
     return false;
 }
 
+void destination_make_parents(const char *path)
+{
+    char *copy = memory_copy_string(path);
+    for (char *slash = strchr(copy, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        (void)mkdir(copy, 0700);
+        *slash = '/';
+    }
+    free(copy);
+}
+
 bool destination_sync_name(const struct destination *destination)
 {
     char *path = memory_copy_string(destination->path);

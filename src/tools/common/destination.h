@@ -37,6 +37,10 @@ bool destination_write(int file, struct slice bytes);
  * `mode` if that is NULL. Returns false with errno set, and leaves no temporary file. */
 bool destination_replace(const char *path, struct slice bytes, const struct stat *old, mode_t mode);
 
+/* Creates the missing directories above `path`, for this user only. It ignores errors, which show
+ * when the caller creates `path` itself. */
+void destination_make_parents(const char *path);
+
 /* Syncs the directory of the file, so that its name survives a power cut. Returns false on an
  * error, with errno set. */
 bool destination_sync_name(const struct destination *destination);

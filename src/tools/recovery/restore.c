@@ -27,6 +27,7 @@
 #include "server/options.h"
 #include "state/machine/kv.h"
 #include "tools/backup/backup_file.h"
+#include "tools/common/data_record.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/history/later_log.h"
@@ -336,6 +337,11 @@ int restore_main(const struct options *options)
     }
     encode_members(&restoring);
     int exit_status = restore(&restoring);
+    struct buf warning = {0};
+    if (exit_status == EXIT_DONE && !data_record_write(options, &warning)) {
+        (void)fprintf(stderr, "kvapp restore: %s\n", (const char *)warning.data);
+    }
+    buf_done(&warning);
     buf_done(&restoring.membership);
     backup_file_close(&restoring.file);
     return exit_status;

@@ -4,16 +4,14 @@
 #include "base/fixed_text.h"
 #include "base/number.h"
 #include "tools/common/config_save.h"
+#include "tools/common/destination.h"
 
 #include <dirent.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <openssl/rand.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
-
-enum { MODE_DIRECTORY = 0700 };
 
 #define REFUSED(owner, ...)                                                                        \
     EXPLAINED(KV_ERR_IO, (owner)->signer.directory.error, sizeof(owner)->signer.directory.error,   \
@@ -135,14 +133,7 @@ static int check_authority(struct cluster_directory *directory)
 
 int cluster_directory_open(struct cluster_directory *directory)
 {
-    /* If a parent cannot be created, signer_open reports the error. */
-    char path[CLUSTER_FILE_SIZE];
-    memcpy(path, directory->certificates, sizeof path);
-    for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
-        *slash = '\0';
-        (void)mkdir(path, MODE_DIRECTORY);
-        *slash = '/';
-    }
+    destination_make_parents(directory->certificates);
     const int err = signer_open(&directory->signer, directory->certificates);
     return err != 0 ? err : check_authority(directory);
 }

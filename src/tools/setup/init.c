@@ -132,6 +132,9 @@ static void add_own_options(struct init *init)
 {
     uint8_t hash[SHA256_DIGEST_LENGTH];
     struct buf text = {0};
+    if (init->server.at[OPTION_DATA_DIR] == NULL) {
+        option_set_put(&init->server, OPTION_DATA_DIR, CONFIG_AUTO_DATA_DIR);
+    }
     cluster_password_new(init->password);
     (void)SHA256((const uint8_t *)init->password, strlen(init->password), hash);
     buf_print(&text, "%s:", admin_name);
@@ -293,7 +296,7 @@ static void print_result(const struct init *init)
         .directory = &init->directory,
         .servers = init->members,
         .share_machines = instructions_find_shared_machine(&init->members),
-        .have_data_dir = init->server.at[OPTION_DATA_DIR] != NULL,
+        .data_dir = init->server.at[OPTION_DATA_DIR],
     };
     instructions_print_start(&instructions);
     (void)printf("\nThen, on this machine, create a user for your application:\n\n");
@@ -317,6 +320,13 @@ static void print_warnings(const struct init *init)
                       "kvapp init: %zu servers tolerate no more failures than %zu; a cluster "
                       "usually has 3 or 5\n",
                       count, count - 1);
+    }
+    const char *data = init->server.at[OPTION_DATA_DIR];
+    if (strchr("/~$", data[0]) == NULL && strcmp(data, CONFIG_AUTO_DATA_DIR) != 0) {
+        (void)fprintf(stderr,
+                      "kvapp init: --data-dir %s is relative, so each server must always start in "
+                      "the same working directory\n",
+                      data);
     }
     if (getenv(option_table[OPTION_CLUSTER].environment) != NULL) {
         (void)fputs("kvapp init: KVAPP_CLUSTER is set and overrides the new files; unset it\n",

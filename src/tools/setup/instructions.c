@@ -72,7 +72,7 @@ static void print_start_of_each(const struct instructions *instructions)
         shell_quote_print(instructions->out, address_is_loopback(servers->at[i].address)
                                                  ? path
                                                  : strrchr(path, '/') + 1);
-        if (!instructions->have_data_dir) {
+        if (instructions->data_dir == NULL) {
             (void)fprintf(instructions->out, " --data-dir data%" PRIu64, servers->at[i].id);
         }
         (void)fputc('\n', instructions->out);
@@ -88,6 +88,16 @@ static const char *container_listen_option(const struct address_list *servers)
         }
     }
     return "";
+}
+
+static const char *data_dir_clause(const char *data_dir)
+{
+    if (data_dir == NULL) {
+        return ", which keeps its data in ./data";
+    }
+    return strcmp(data_dir, CONFIG_AUTO_DATA_DIR) == 0
+               ? ", which keeps its data in the directory `data` next to the file"
+               : "";
 }
 
 void instructions_print_start(const struct instructions *instructions)
@@ -112,8 +122,8 @@ void instructions_print_start(const struct instructions *instructions)
         "        --volume /etc/kvapp:/etc/kvapp --volume kvapp:/data%s \\\n"
         "        --env KVAPP_CONFIG=/etc/kvapp/kvapp.conf kvapp:%s\n",
         instructions->servers.count == 1 ? "that machine" : "each machine",
-        instructions->have_data_dir ? "" : ", which keeps its data in ./data",
-        container_listen_option(&instructions->servers), KVAPP_VERSION);
+        data_dir_clause(instructions->data_dir), container_listen_option(&instructions->servers),
+        KVAPP_VERSION);
 }
 
 void instructions_print_update(const struct instructions *instructions)

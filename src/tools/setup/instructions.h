@@ -14,7 +14,7 @@ struct instructions {
     const struct cluster_directory *directory;
     struct address_list servers; /* whose files are new */
     bool share_machines;         /* Two members of the cluster have the same host. */
-    bool have_data_dir;          /* Their files set data-dir. */
+    const char *data_dir;        /* in their files; NULL in those of version 0.7 */
 };
 
 /* Whether two of the members have the same host. */

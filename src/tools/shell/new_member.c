@@ -180,7 +180,9 @@ static int update_file(struct new_member *new, const struct kvapp_peers *peers, 
         };
         err = config_save(path, changes, new->is_witness ? 3 : 2, error, error_size);
         option_set_put(&new->options, OPTION_DATA_DIR,
-                       (const char *)file->settings[OPTION_DATA_DIR].text.data);
+                       file->has_auto_data_dir
+                           ? CONFIG_AUTO_DATA_DIR
+                           : (const char *)file->settings[OPTION_DATA_DIR].text.data);
     }
     config_file_free(file);
     file = NULL;
@@ -200,6 +202,9 @@ static enum exit_status write_file(struct cli *cli, struct new_member *new,
 {
     char path[CLUSTER_FILE_SIZE];
     const bool exists = cluster_directory_server_path(&new->directory, new->member.id, path);
+    if (new->options.at[OPTION_DATA_DIR] == NULL) {
+        option_set_put(&new->options, OPTION_DATA_DIR, CONFIG_AUTO_DATA_DIR);
+    }
     if ((exists
              ? update_file(new, peers, path)
              : cluster_directory_write_server(&new->directory, &new->member, &new->options)) != 0) {
@@ -223,7 +228,7 @@ static enum exit_status write_file(struct cli *cli, struct new_member *new,
         .directory = &new->directory,
         .servers = {.count = 1, .at = {new->member}},
         .share_machines = instructions_find_shared_machine(&members),
-        .have_data_dir = new->options.at[OPTION_DATA_DIR] != NULL,
+        .data_dir = new->options.at[OPTION_DATA_DIR],
     };
     instructions_print_start(&instructions);
     return EXIT_DONE;
