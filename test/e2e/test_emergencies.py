@@ -27,6 +27,7 @@ from cluster import (CLIENT_OFFSET, ELECTIONS, HTTP_OFFSET, REPORTS, SMALL_SEGME
                      Server, die_with_parent, environment_of)
 from manual import commands_of
 from tap import case, expect, expect_equal, release_of, run, wait_until
+from workstation import without_cluster_note
 
 HOSTS = ["127.0.0.11", "127.0.0.12", "127.0.0.13"]
 CA = ".config/kvapp/certs/ca.pem"
@@ -87,7 +88,7 @@ class Site:
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, timeout=WAIT_S,
                               stderr=subprocess.STDOUT, env=environment_of(**self.variables))
         expect(not REPORTS.search(done.stdout), "a sanitizer's report", done.stdout)
-        return done.returncode, done.stdout
+        return done.returncode, without_cluster_note(done.stdout)
 
     def paste(self, command: str, status: int = 0) -> str:
         found, output = self.attempt(command)

@@ -21,15 +21,16 @@ def own_terminal():
 
 
 class Terminal:
-    """The shell on a terminal of its own."""
+    """The client on a terminal of its own. Without a cluster, it gets no --cluster option."""
 
     def __init__(self, env, cluster, home, *words, **environment):
         master, slave = pty.openpty()
         self.master = master
         self.seen = ""
         self.process = subprocess.Popen(
-            [env.binary, "client", "--cluster", cluster.text] + list(words), stdin=slave,
-            stdout=slave, stderr=slave, env=environment_of(HOME=home, TERM="xterm", **environment),
+            [env.binary, "client", *(["--cluster", cluster.text] if cluster else []), *words],
+            stdin=slave, stdout=slave, stderr=slave,
+            env=environment_of(HOME=home, TERM="xterm", **environment),
             close_fds=True, start_new_session=True, preexec_fn=own_terminal)
         os.close(slave)
 

@@ -67,8 +67,8 @@ struct cli_connection {
     uint64_t files_stamp;   /* changes when the password file or a TLS file changes */
 };
 
-/* Initializes `connection`, and prompts for a missing password. Returns false with a message in
- * `reason`. */
+/* Initializes `connection`, names an implicit cluster (cluster_note.h), and prompts for a missing
+ * password. Returns false with a message in `reason`. */
 bool cli_connection_init(struct cli_connection *connection, const struct options *options);
 
 #endif

@@ -3,6 +3,7 @@
 #include "tools/common/clock.h"
 #include "tools/shell/commands.h"
 
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stddef.h>
@@ -78,4 +79,18 @@ bool cli_wait_until(struct cli *cli, uint64_t until_ns)
         }
     }
     return !cli_is_interrupted(cli);
+}
+
+bool interrupt_read_line(int terminal, char *line, size_t line_size)
+{
+    enum { CHECK_MS = 100 };
+    struct pollfd input = {.fd = terminal, .events = POLLIN};
+    int ready = 0;
+    while (ready == 0 && !interrupt_pending()) {
+        ready = poll(&input, 1, CHECK_MS);
+    }
+    const ssize_t size = ready > 0 ? read(terminal, line, line_size - 1) : 0;
+    line[size > 0 ? size : 0] = '\0';
+    line[strcspn(line, "\r\n")] = '\0';
+    return size > 0;
 }

@@ -7,6 +7,7 @@
 #define TOOLS_COMMON_INTERRUPT_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct cli;
@@ -25,6 +26,10 @@ bool interrupt_pending(void);
 
 /* Discards a pending SIGINT. */
 void interrupt_forget(void);
+
+/* Reads a line from a terminal, without its line break. Returns false, with an empty line, after
+ * Ctrl-C or at the end of the input. */
+bool interrupt_read_line(int terminal, char *line, size_t line_size);
 
 /* Waits until clock_now_ns (clock.h) reaches `until_ns`. Returns false after Ctrl-C. */
 bool cli_wait_until(struct cli *cli, uint64_t until_ns);

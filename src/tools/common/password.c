@@ -8,12 +8,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <termios.h>
 #include <unistd.h>
-
-enum { INTERRUPT_CHECK_MS = 100 };
 
 /* Ends the text at its first line break. */
 static void cut_line(char *text)
@@ -100,19 +97,6 @@ void password_warn(const char *source, const char *password)
 
 /* ---- the terminal ---- */
 
-/* Reads a line, or nothing after Ctrl-C. */
-static void read_line(int terminal, char password[PASSWORD_SIZE])
-{
-    struct pollfd input = {.fd = terminal, .events = POLLIN};
-    int ready = 0;
-    while (ready == 0 && !interrupt_pending()) {
-        ready = poll(&input, 1, INTERRUPT_CHECK_MS);
-    }
-    const ssize_t size = ready > 0 ? read(terminal, password, PASSWORD_SIZE - 1) : 0;
-    password[size > 0 ? size : 0] = '\0';
-    cut_line(password);
-}
-
 static void print(int terminal, const char *text)
 {
     const ssize_t written = write(terminal, text, strlen(text));
@@ -134,7 +118,7 @@ static bool ask(const char *user, char password[PASSWORD_SIZE])
         print(terminal, "Password for ");
         print(terminal, user);
         print(terminal, ": ");
-        read_line(terminal, password);
+        (void)interrupt_read_line(terminal, password, PASSWORD_SIZE);
         (void)tcsetattr(terminal, TCSAFLUSH, &usual);
         print(terminal, "\n");
         interrupt_release(); /* After Ctrl-C, the process ends here. */

@@ -6,6 +6,7 @@
 #include "config/config_file.h"
 #include "config/lookalike.h"
 #include "tools/common/clock.h"
+#include "tools/common/cluster_note.h"
 #include "tools/common/interrupt.h"
 #include "tools/shell/command_help.h"
 #include "tools/shell/commands.h"
@@ -135,6 +136,7 @@ bool cli_connection_init(struct cli_connection *connection, const struct options
                              look_at_file(options, OPTION_CONFIG, &about),
         .files_stamp = stamp_files(options),
     };
+    cluster_note_print(options);
     if (!password_find(options, connection->password, connection->reason,
                        sizeof connection->reason)) {
         return false;

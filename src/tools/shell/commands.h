@@ -139,8 +139,9 @@ enum exit_status cli_command_run(struct cli *cli, const struct slice *words, siz
 /* The same in the shell, where all of `words` are arguments. */
 enum exit_status cli_command_run_verbatim(struct cli *cli, const struct slice *words, size_t count);
 
-/* Whether the command can run with the current login and keyspace. If not, prints why. */
-bool cli_may_run(struct cli *cli, const struct cli_command *command);
+/* Returns EXIT_DONE if the command can run with the current login and keyspace, and the user has
+ * confirmed it where that is needed. Otherwise prints why not. */
+enum exit_status cli_admit(struct cli *cli, const struct cli_command *command);
 
 /* Redis's AUTH: replaces the client by one with another login. */
 enum exit_status cli_run_auth(struct cli *cli, const struct cli_call *call);

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "tools/common/clock.h"
 #include "tools/shell/command_help.h"
+#include "tools/shell/flush_prompt.h"
 #include "tools/shell/keyspace/keyspace.h"
 #include "tools/shell/redis/notes.h"
 #include "tools/shell/steps.h"
@@ -67,16 +68,15 @@ static enum exit_status run_subcommand(struct cli *cli, const struct cli_call *c
     return exit_status;
 }
 
-bool cli_may_run(struct cli *cli, const struct cli_command *command)
+enum exit_status cli_admit(struct cli *cli, const struct cli_command *command)
 {
     if (cli->has_failed_login && !command->is_local && command->run != cli_run_auth) {
-        (void)output_usage(&cli->output,
-                           "Error: %s was not run, because an earlier change of user or server "
-                           "failed; log in with 'auth USER PASSWORD', or restart the shell",
-                           command->name);
-        return false;
+        return output_usage(&cli->output,
+                            "Error: %s was not run, because an earlier change of user or server "
+                            "failed; log in with 'auth USER PASSWORD', or restart the shell",
+                            command->name);
     }
-    return keyspace_enter(cli, command);
+    return keyspace_enter(cli, command) ? flush_prompt_confirm(cli, command) : EXIT_USAGE;
 }
 
 static enum exit_status run_checked(struct cli *cli, const struct cli_call *call)
@@ -93,11 +93,12 @@ static enum exit_status run_checked(struct cli *cli, const struct cli_call *call
         notes_after_usage(cli, call);
         return EXIT_USAGE;
     }
-    if (!cli_may_run(cli, call->command)) {
-        return EXIT_USAGE;
+    enum exit_status exit_status = cli_admit(cli, call->command);
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
     }
     uint64_t start_ns = clock_now_ns();
-    enum exit_status exit_status =
+    exit_status =
         call->command->has_subcommands ? run_subcommand(cli, call) : call->command->run(cli, call);
     if (exit_status == EXIT_DONE) {
         notes_after_success(cli, call);

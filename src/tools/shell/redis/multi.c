@@ -185,8 +185,9 @@ enum exit_status multi_queue(struct cli *cli, const struct cli_command *command,
         (count - 1 < command->arguments_min || count - 1 > command->arguments_max)) {
         return cli_show_usage(cli, command);
     }
-    if (!cli_may_run(cli, command)) {
-        return EXIT_USAGE;
+    const enum exit_status exit_status = cli_admit(cli, command);
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
     }
     if (is_select) {
         return add_select(cli, words[1]);

@@ -1,0 +1,12 @@
+/* Tells the user when a tool takes its cluster from the administrator's file. Someone who means a
+ * local server could otherwise change production without noticing. */
+#ifndef TOOLS_COMMON_CLUSTER_NOTE_H
+#define TOOLS_COMMON_CLUSTER_NOTE_H
+
+#include "config/options.h"
+
+/* Prints a line on standard error if no option or variable has selected the cluster, and either
+ * standard error is a terminal or another server listens on the default address. */
+void cluster_note_print(const struct options *options);
+
+#endif

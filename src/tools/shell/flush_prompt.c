@@ -1,0 +1,31 @@
+#include "tools/shell/flush_prompt.h"
+
+#include "tools/common/interrupt.h"
+
+#include <unistd.h>
+
+enum { ANSWER_SIZE = 4096 }; /* fits a terminal's longest line, so no rest is read as a command */
+
+enum exit_status flush_prompt_confirm(struct cli *cli, const struct cli_command *command)
+{
+    const bool is_all = strcmp(command->name, "flushall") == 0;
+    if ((!is_all && strcmp(command->name, "flushdb") != 0) || cli->connection == NULL ||
+        !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
+        return EXIT_DONE;
+    }
+    char databases[32] = "all databases";
+    if (!is_all) {
+        (void)snprintf(databases, sizeof databases, "database %u", cli->keyspace);
+    }
+    (void)fflush(cli->output.out);
+    (void)fprintf(stderr, "Delete every key in %s of the cluster %s? [y/N] ", databases,
+                  cli->connection->options.cluster);
+    char text[ANSWER_SIZE];
+    if (!interrupt_read_line(STDIN_FILENO, text, sizeof text)) {
+        (void)fputc('\n', stderr);
+    }
+    const struct slice answer = slice_of_string(text);
+    return slice_is_word(answer, "y") || slice_is_word(answer, "yes")
+               ? EXIT_DONE
+               : output_refusal(&cli->output, "cancelled", "not confirmed, so nothing was deleted");
+}

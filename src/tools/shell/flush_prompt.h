@@ -1,0 +1,11 @@
+/* The confirmation that FLUSHALL and FLUSHDB need at a terminal. */
+#ifndef TOOLS_SHELL_FLUSH_PROMPT_H
+#define TOOLS_SHELL_FLUSH_PROMPT_H
+
+#include "tools/shell/commands.h"
+
+/* Asks if the command is a flush, and both standard input and standard error are terminals. Returns
+ * EXIT_DONE if the command may run; otherwise it has printed an error. */
+enum exit_status flush_prompt_confirm(struct cli *cli, const struct cli_command *command);
+
+#endif

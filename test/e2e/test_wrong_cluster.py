@@ -1,0 +1,147 @@
+"""
+The tools say when they take their cluster from the administrator's file, and the client asks before
+a flush. The program has its own network, because it uses the default address.
+"""
+
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import resp
+import workstation
+from cluster import ELECTIONS, SMALL_SEGMENTS, Cluster, Environment
+from namespaces import enter_namespaces, need_namespaces
+from tap import case, expect, expect_equal, run, wait_until
+from terminal import PROMPT, Terminal
+from workstation import WAIT_S
+
+DEFAULT_ADDRESS = "127.0.0.1:8080"
+QUESTION = "? [y/N] "
+
+
+def errors(admin: workstation.Terminal, *words: str, **variables: str) -> str:
+    """The standard error of a tool that succeeds without a terminal."""
+    done = admin.env.run(*words, environment=admin.variables | variables, timeout=2 * WAIT_S)
+    expect_equal(done.returncode, 0, done)
+    expect(b"Note" not in done.stdout, "the standard output has only results", done)
+    return str(done.stderr.decode())
+
+
+@case(timeout=90)
+def scripts_get_a_note_only_while_a_local_server_listens(env: Environment) -> None:
+    need_namespaces()
+    admin = workstation.Terminal(env)
+    address, = admin.init(1)
+    expect_equal(errors(admin, "client", "get", "planet"), "", "without a local server")
+    local = admin.start(2, "--io", env.io, *SMALL_SEGMENTS)
+    wait_until(lambda: "ready to accept" in local.log(), WAIT_S, "the local server is ready")
+    file, export = str(admin.directory / "admin.conf"), os.path.join(env.folder, "keys.rdb")
+    for words in (["client", "get", "planet"], ["client", "--json", "get", "planet"], ["client"],
+                  ["export", export], ["import", "--replace", export],
+                  ["bench", "get", "--requests", "10", "--key-space", "10"]):
+        note = errors(admin, *words).partition("\n")[0]
+        expect(all(part in note for part in (address, file, "--cluster " + DEFAULT_ADDRESS)),
+               "the note", words, note)
+    for words, variables in ((["--cluster", DEFAULT_ADDRESS], {}), (["--cluster", address], {}),
+                             (["--config", file], {}), ([], {"KVAPP_CONFIG": file}),
+                             ([], {"KVAPP_CLUSTER": DEFAULT_ADDRESS})):
+        expect_equal(errors(admin, "client", *words, "put", "a", "b", **variables), "",
+                     f"with {words or variables}")
+    local.terminate()
+    expect_equal(errors(admin, "client", "flushall"), "", "after the local server has stopped")
+
+
+@case(timeout=60)
+def a_cluster_on_the_default_address_is_not_mistaken_for_another(env: Environment) -> None:
+    need_namespaces()
+    admin = workstation.Terminal(env)
+    admin.start_printed(admin.run("init", DEFAULT_ADDRESS, *ELECTIONS, *SMALL_SEGMENTS))
+    admin.run("client", "put", "planet", "earth")
+    expect_equal(errors(admin, "client", "get", "planet"), "", "the standard error")
+
+
+@case(timeout=60)
+def a_terminal_names_the_cluster_of_the_administrators_file(env: Environment) -> None:
+    need_namespaces()
+    admin = workstation.Terminal(env)
+    address, = admin.init(1)
+    note = f"Note: using the cluster 1={address} from {admin.directory}/admin.conf\r\n"
+    for words, wanted in (([], note), (["--cluster", address], "")):
+        with Terminal(env, None, env.folder, *words, "get", "planet", **admin.variables) as client:
+            expect_equal(client.wait_for("earth", WAIT_S), wanted, "what precedes the value")
+    with Terminal(env, None, env.folder, "flushall", **admin.variables) as client:
+        client.wait_for(f"{note}Delete every key in all databases of the cluster 1={address}")
+
+
+def filled_cluster(env: Environment) -> Cluster:
+    cluster: Cluster = env.cluster(size=1)
+    resp.ask(cluster.client_addresses[0], "SET", "planet", "earth")
+    return cluster
+
+
+def has_key(cluster: Cluster) -> bool:
+    return bool(resp.ask(cluster.client_addresses[0], "EXISTS", "planet"))
+
+
+@case(timeout=60)
+def a_flush_on_the_command_line_needs_a_yes(env: Environment) -> None:
+    cluster = filled_cluster(env)
+    for words, answer, status in ((["flushall"], "\n", 1), (["FLUSHDB", "async"], "no\n", 1),
+                                  (["--json", "flushall"], "\x04", 1), (["flushdb"], "\x03", -2),
+                                  (["flushall"], "Yes\n", 0)):
+        with Terminal(env, cluster, env.folder, *words) as client:
+            client.wait_for(cluster.text + QUESTION)
+            client.type(answer)
+            expect_equal(client.process.wait(WAIT_S), status, f"the exit status after {answer!r}")
+        expect_equal(has_key(cluster), status != 0, f"the key exists after {answer!r}")
+
+
+@case(timeout=60)
+def a_flush_in_the_shell_needs_a_yes(env: Environment) -> None:
+    cluster = filled_cluster(env)
+    with Terminal(env, cluster, env.folder) as shell:
+
+        def enter(line: str, output: str) -> None:
+            shell.type(line)
+            shell.wait_for(output)
+
+        shell.wait_for(PROMPT)
+        for answer in ("n\n", "\x03"):
+            enter("flushall\n", QUESTION)
+            enter(answer, "nothing was deleted")
+            shell.wait_for(PROMPT)
+        enter("multi\n", "(TX)> ")
+        enter("flushdb\n", QUESTION)
+        enter("n\n", "(TX)> ")
+        enter("exec\n", PROMPT)
+        enter("select 3\n", "[3]> ")
+        enter("flushdb\n", "in database 3 of")
+        enter("y\n", "[3]> ")
+        expect(has_key(cluster), "the key in database 0 remains")
+        enter("multi\n", "(TX)> ")
+        enter("flushall\n", QUESTION)
+        enter("y\n", "(TX)> ")
+        enter("exec\n", "[3]> ")
+    expect(not has_key(cluster), "the confirmed transaction has deleted the key")
+
+
+@case(timeout=60)
+def scripts_flush_without_a_question(env: Environment) -> None:
+    cluster = filled_cluster(env)
+    for words, lines in ((["flushall"], ""), ([], "flushdb\n")):
+        resp.ask(cluster.client_addresses[0], "SET", "planet", "earth")
+        done = env.client(cluster, "--quiet", *words, stdin=lines)
+        expect_equal((done.returncode, done.stdout, done.stderr), (0, b"OK\n", b""), "the result")
+        expect(not has_key(cluster), "the key is deleted")
+    commands = os.path.join(env.folder, "commands")
+    with open(commands, "w", encoding="ascii") as file:
+        file.write("set planet earth\nflushall\n")
+    with Terminal(env, cluster, env.folder, "--file", commands) as client:
+        expect_equal(client.process.wait(WAIT_S), 0, "the exit status of a file at a terminal")
+    expect(not has_key(cluster), "the file has deleted the key")
+
+
+if __name__ == "__main__":
+    enter_namespaces()
+    run()
