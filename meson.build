@@ -190,7 +190,6 @@ kvapp = executable(
 )
 
 if get_option('tests')
-    cmocka = dependency('cmocka')
     subdir('examples')
     subdir('test')
 endif

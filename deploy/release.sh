@@ -7,13 +7,21 @@
 dist=dist
 staging=dist.partial
 
-# cmd_release [DEBIAN REVISION]
+# cmd_release [--force] [DEBIAN REVISION]
 cmd_release() {
+    local is_forced=
+    if [ "${1:-}" = --force ]; then
+        is_forced=yes
+        shift
+    fi
     [[ $* =~ ^([0-9][0-9A-Za-z.+~]*)?$ ]] ||
-        fail "usage: ./dev release [N], where N is the Debian revision"
+        fail "usage: ./dev release [--force] [N], where N is the Debian revision"
     local revision=${1:-1} version commit sources
     version=$(version)
     commit=$(git rev-parse HEAD) || fail "a release must be built from a git checkout"
+    [ -n "$is_forced" ] || cmd_status ||
+        fail "not every step of the rotation has passed with these sources; run ./dev nightly, or
+release them anyway with ./dev release --force"
     sources=$(sources_checksum)
     begin_staging
     say "building the release of kvapp $version from commit ${commit:0:8}"

@@ -1,6 +1,13 @@
 # Every test prints TAP (cmocka with CMOCKA_MESSAGE_OUTPUT=TAP), so that each case is counted.
-# runner/suite.py explains the suites `full`, `nightly`, `cases` and `releases`.
+# runner/suite.py explains the suites `full`, `cases` and `releases`.
 tap = environment({'CMOCKA_MESSAGE_OUTPUT': 'TAP'})
+
+libcmocka = dependency('cmocka')
+cmocka = declare_dependency(
+    dependencies: libcmocka,
+    link_with: static_library('slow_cases', 'lib/slow_cases.c', dependencies: libcmocka),
+    link_args: '-Wl,--wrap=_cmocka_run_group_tests',
+)
 
 # Debian's own interpreter: another one in PATH may lack the xxhash module.
 python = find_program('/usr/bin/python3')
@@ -322,5 +329,6 @@ subdir('scale')
 subdir('compat')
 subdir('reference')
 subdir('deploy')
+subdir('runner')
 subdir('tidy')
 subdir('fuzz')

@@ -141,5 +141,5 @@ def helm_renders_every_feature_as_from_the_source_of_the_chart(_env: Environment
 
 if __name__ == "__main__":
     if "KVAPP_DIST" not in os.environ:
-        subprocess.run([ROOT / "dev", "release"], check=True, stdout=sys.stderr)
+        subprocess.run([ROOT / "dev", "release", "--force"], check=True, stdout=sys.stderr)
     run()

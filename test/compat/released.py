@@ -2,8 +2,7 @@
 The released versions that today's programs, servers and data must get along with, built out of the
 history of this repository.
 
-    released.py         builds those that build-released lacks, and prints their binaries
-    released.py --ci    the same for only the releases whose binaries CI runs
+    released.py    builds those that build-released lacks, and prints their binaries
 """
 
 import concurrent.futures
@@ -23,9 +22,6 @@ from tap import case
 
 # The commits, oldest first. README.md says how to add one.
 RELEASES = ("d64cdcb", "bd824df", "4b95f18", "732657f8", "e33d4c93", "6c11fd36", "e2670409")
-# CI runs only these binaries, and the nightly run all. Recorded data needs no binary, so CI opens
-# that of every release.
-RELEASES_IN_CI = (RELEASES[0], RELEASES[-1])
 ROOT = os.path.dirname(os.path.dirname(HERE))
 OUTPUT_TAIL_LINES = 30
 CACHE = os.path.join(ROOT, "build-released")
@@ -39,32 +35,26 @@ def is_older(release: str, other: str) -> bool:
     return RELEASES.index(release) < RELEASES.index(other)
 
 
-def add_case(function, name: str, release: str, timeout: int, runs_binary: bool) -> None:
+def add_case(function, name: str, release: str, timeout: int) -> None:
     def one(env):
         function(env, release)
     one.__name__ = name
-    case(timeout, nightly=runs_binary and release not in RELEASES_IN_CI)(one)
+    case(timeout)(one)
 
 
-def case_for_each(timeout=30, since=RELEASES[0], runs_binary=False):
+def case_for_each(timeout=30, since=RELEASES[0]):
     """Registers a case for each release from `since` on, whose commit is the second argument."""
     def register(function):
         for release in RELEASES[RELEASES.index(since):]:
-            add_case(function, "%s_%s" % (function.__name__, release), release, timeout,
-                     runs_binary)
+            add_case(function, "%s_%s" % (function.__name__, release), release, timeout)
         return function
     return register
-
-
-def case_with_each_binary(timeout=30, since=RELEASES[0]):
-    """Like case_for_each, for a case that runs the release's binary."""
-    return case_for_each(timeout, since, runs_binary=True)
 
 
 def case_with_binary(release: str, timeout=30):
     """Registers a case that runs the binary of one release, whose commit is the second argument."""
     def register(function):
-        add_case(function, function.__name__, release, timeout, runs_binary=True)
+        add_case(function, function.__name__, release, timeout)
         return function
     return register
 
@@ -127,6 +117,6 @@ def build(release: str) -> str:
 if __name__ == "__main__":
     try:
         with concurrent.futures.ThreadPoolExecutor(2) as pool:
-            print("\n".join(pool.map(build, RELEASES_IN_CI if "--ci" in sys.argv else RELEASES)))
+            print("\n".join(pool.map(build, RELEASES)))
     except (NoHistory, RuntimeError) as failure:
         sys.exit("released.py: %s" % failure)

@@ -12,7 +12,7 @@ from typing import Any
 
 import released  # puts test/lib into the path
 import surface
-from released import case_with_each_binary
+from released import case_for_each
 
 import administrators
 import resp
@@ -85,7 +85,7 @@ def client(env: Any, server: Server, *words: str) -> dict[str, Any]:
     return json.loads(done.stdout)
 
 
-@case_with_each_binary(timeout=60)
+@case_for_each(timeout=60)
 def a_server_starts_with_every_option_of_the_release(env: Any, release: str) -> None:
     old, server = old_binary(release), env.lone_server([])
     known = recorded_values(env, server)
@@ -111,7 +111,7 @@ def a_server_starts_with_every_option_of_the_release(env: Any, release: str) -> 
         expect(DOUBTFUL[name][1] in server.log(), "a warning about " + name, server.log())
 
 
-@case_with_each_binary(timeout=60)
+@case_for_each(timeout=60)
 def no_request_ends_the_rollback_while_the_level_is_held(env: Any, release: str) -> None:
     old = old_binary(release)
     server = env.cluster(size=1, binary=old).servers[0]
@@ -151,7 +151,7 @@ def no_request_ends_the_rollback_while_the_level_is_held(env: Any, release: str)
                "the cluster has the setting of the option")
 
 
-@case_with_each_binary(timeout=60, since="4b95f18")
+@case_for_each(timeout=60, since="4b95f18")
 def an_administrator_is_restored_without_ending_the_rollback(env: Any, release: str) -> None:
     old = old_binary(release)
     server = env.cluster(size=1, binary=old).servers[0]

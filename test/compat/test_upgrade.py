@@ -17,7 +17,7 @@ import time
 from collections.abc import Iterator
 
 import released  # puts test/lib into the path
-from released import case_with_binary, case_with_each_binary
+from released import case_for_each, case_with_binary
 
 import log_tool
 import native
@@ -203,7 +203,7 @@ def start_version(cluster, server, binary, load):
     wait_for_writes(load, WRITES_BETWEEN_RESTARTS)
 
 
-@case_with_each_binary(timeout=900)
+@case_for_each(timeout=900)
 def the_released_version_is_built(env, release):
     version = of_version(env, old_binary(env, release)).run("--version")
     expect_equal(version.returncode, 0, "exit status")
@@ -279,7 +279,7 @@ def newest_level(env: Environment) -> int:
     return level
 
 
-@case_with_each_binary(timeout=240)
+@case_for_each(timeout=240)
 def servers_are_upgraded_one_by_one_and_back_under_load(env, release):
     old, new = old_binary(env, release), env.binary
     cluster = env.cluster(binary=old, arguments=SNAPSHOTS)
@@ -315,7 +315,7 @@ def servers_are_upgraded_one_by_one_and_back_under_load(env, release):
     cluster.wait_equal()
 
 
-@case_with_each_binary(timeout=90)
+@case_for_each(timeout=90)
 def a_server_that_was_killed_is_started_in_the_other_version(env, release):
     old, new = old_binary(env, release), env.binary
     cluster = env.cluster(binary=old, arguments=SNAPSHOTS)
@@ -330,7 +330,7 @@ def a_server_that_was_killed_is_started_in_the_other_version(env, release):
     cluster.wait_equal()
 
 
-@case_with_each_binary(timeout=60)
+@case_for_each(timeout=60)
 def an_old_server_is_refused_after_the_upgrade_and_says_why(env, release):
     old = old_binary(env, release)
     cluster = env.cluster(binary=old)
@@ -545,7 +545,7 @@ def json_documents_wait_for_feature_level_10(env: Environment, release: str) -> 
     expect_equal([ask(server, *line.split()) for line in lines], [b"OK"] * 3, "after the upgrade")
 
 
-@case_with_each_binary(timeout=90, since="732657f8")
+@case_for_each(timeout=90, since="732657f8")
 def an_upload_and_a_lease_outlast_the_upgrade(env, release):
     """Both begin in the released version, and end in this one after the feature level has risen."""
     cluster = etcd.cluster(of_version(env, old_binary(env, release)))
@@ -569,7 +569,7 @@ def an_upload_and_a_lease_outlast_the_upgrade(env, release):
     cluster.wait_equal()
 
 
-@case_with_each_binary(timeout=90, since="e33d4c93")
+@case_for_each(timeout=90, since="e33d4c93")
 def a_migration_outlasts_the_upgrade(env: Environment, release: str) -> None:
     old = of_version(env, old_binary(env, release))
     cluster, redis = old.cluster(size=1), Redis(env)
@@ -583,7 +583,7 @@ def a_migration_outlasts_the_upgrade(env: Environment, release: str) -> None:
     expect_same(redis, cluster)
 
 
-@case_with_each_binary(timeout=90, since="e33d4c93")
+@case_for_each(timeout=90, since="e33d4c93")
 def a_rollback_copies_users_before_the_upgrade_is_finished(env: Environment, release: str) -> None:
     old = of_version(env, old_binary(env, release))
     cluster, redis = old.cluster(size=1), Redis(env)
@@ -678,7 +678,7 @@ def check_consumers(cluster):
         expect_equal(sorted(got), sorted(added), "the entries of the group " + group)
 
 
-@case_with_each_binary(timeout=60, since="bd824df")
+@case_for_each(timeout=60, since="bd824df")
 def consumers_of_both_versions_share_the_entries_of_a_stream(env, release):
     old = old_binary(env, release)
     for leading, following in ((env.binary, old), (old, env.binary)):
@@ -722,17 +722,17 @@ def check_together(env, release, leading, following):
                server.log()[size:])
 
 
-@case_with_each_binary(timeout=60)
+@case_for_each(timeout=60)
 def a_new_leader_serves_old_followers_and_clients(env, release):
     check_together(env, release, env.binary, old_binary(env, release))
 
 
-@case_with_each_binary(timeout=60)
+@case_for_each(timeout=60)
 def an_old_leader_serves_new_followers_and_clients(env, release):
     check_together(env, release, old_binary(env, release), env.binary)
 
 
-@case_with_each_binary(timeout=60)
+@case_for_each(timeout=60)
 def an_old_client_gets_along_with_a_cluster_of_the_new_version(env, release):
     """Also after the upgrade was finished: clients are elsewhere, and upgraded when they like."""
     client = of_version(env, old_binary(env, release))
@@ -759,19 +759,19 @@ def check_snapshot_for_a_new_member(env, leading, following, joining):
     cluster.wait_equal()
 
 
-@case_with_each_binary(timeout=90)
+@case_for_each(timeout=90)
 def a_new_leader_sends_a_snapshot_to_an_old_server(env, release):
     old = old_binary(env, release)
     check_snapshot_for_a_new_member(env, env.binary, old, old)
 
 
-@case_with_each_binary(timeout=90)
+@case_for_each(timeout=90)
 def an_old_leader_sends_a_snapshot_to_a_new_server(env, release):
     old = old_binary(env, release)
     check_snapshot_for_a_new_member(env, old, old, env.binary)
 
 
-@case_with_each_binary(timeout=60)
+@case_for_each(timeout=60)
 def a_backup_of_either_version_is_restored_by_the_other(env, release):
     """Of one cluster, which was upgraded and may still go back."""
     old = old_binary(env, release)
@@ -793,7 +793,7 @@ def a_backup_of_either_version_is_restored_by_the_other(env, release):
         check_all_there(restored, written)
 
 
-@case_with_each_binary(timeout=60)
+@case_for_each(timeout=60)
 def regular_backups_of_an_older_cluster_work_and_leave_the_way_back_open(env, release):
     old = old_binary(env, release)
     cluster = env.cluster(size=1, binary=old)
@@ -886,7 +886,7 @@ def large_elements_are_refused_until_the_upgrade_is_finished(
     expect_equal([ask(cluster.wait_leader(), *words) for words in writes], [1, 1], "replies")
 
 
-@case_with_each_binary(timeout=60)
+@case_for_each(timeout=60)
 def the_shell_runs_transactions_on_a_released_server(env, release):
     cluster = env.cluster(size=1, binary=old_binary(env, release))
     done = env.client(cluster, "--quiet", stdin="\n".join((

@@ -22,6 +22,7 @@ MOCKS = r"""
 qemu-aarch64() { "$@"; }
 qemu-x86_64() { "$@"; }
 dpkg-deb() { cat "$2"; }
+cmd_status() { :; }
 cmd_image() {
     mkdir -p build-static build-image
     printf '#!/bin/sh\necho kvapp %s\n' "$(version)" |
@@ -141,6 +142,14 @@ def an_artifact_of_another_version_fails_the_release(env: Environment) -> None:
 @case(only="portable")
 def a_manifest_that_is_older_than_the_chart_fails_the_release(env: Environment) -> None:
     Checkout(env).expect_failure("echo >>deploy/chart/values.yaml", "run ./dev manifests")
+
+
+@case(only="portable")
+def an_unfinished_rotation_prevents_a_release_unless_it_is_forced(env: Environment) -> None:
+    checkout = Checkout(env)
+    unfinished = "cmd_status() { false; }"
+    checkout.expect_failure(unfinished, "./dev release --force")
+    checkout.shell(f"{MOCKS}\n{unfinished}\ncmd_release --force 2; ls dist/*-2_amd64.deb")
 
 
 @case(only="portable")

@@ -139,12 +139,12 @@ def its_log_leaves_room_if_large_entries_do_not_fill_segments(env) -> None:
             expect_equal(connection.pipeline([("SET", "large", value)]), [b"OK"])
 
 
-@case(timeout=900, nightly=True)
+@case(timeout=900)
 def large_store_survives_a_long_outage(env) -> None:
     survive_outage(env, 10 * MEMORY_MIB, 2048, ["--snapshot-rate", "1G"], kills=False)
 
 
-@case(timeout=900, nightly=True)
+@case(timeout=900)
 def large_store_survives_kills_during_each_transfer(env) -> None:
     survive_outage(env, 10 * MEMORY_MIB, 2048, ["--snapshot-rate", "1G"], kills=True)
 

@@ -59,7 +59,7 @@ state_target = executable(
 if get_option('fuzz')
     alias_target('fuzz', fuzz_targets, state_target)
 else
-    test('fuzz-state', state_target, protocol: 'tap', timeout: 120)
+    test('fuzz-state', state_target, protocol: 'tap', suite: 'full', timeout: 120)
     test(
         'fuzz-seeds',
         python,

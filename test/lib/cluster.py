@@ -47,7 +47,7 @@ SMALL_SEGMENTS = ["--segment-size", "4M"]
 
 REPORTS = re.compile(
     r"(ERROR: AddressSanitizer|LeakSanitizer|ThreadSanitizer|runtime error:|kvapp: bug:).*")
-# In CI's build, UBSan raises SIGILL. ASan then reports the stack, and ignores the server's handler.
+# In build-asan, UBSan raises SIGILL. ASan then reports the stack, and ignores the server's handler.
 REPORT_TRAPS = "handle_sigill=2"
 # A thread that blocks all signals gets no report, so this exit status is the only evidence.
 TRAPPED = -signal.SIGILL

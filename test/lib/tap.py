@@ -24,7 +24,7 @@ import traceback
 
 import cluster
 
-Case = collections.namedtuple("Case", "name function timeout only alone nightly")
+Case = collections.namedtuple("Case", "name function timeout only alone")
 CASES = []
 # A case is ended when it takes so many times as long as it should: a machine may be slow and busy.
 PATIENCE = 4
@@ -42,14 +42,13 @@ class CaseTimeout(BaseException):
     """Not an Exception, so that no case can swallow it."""
 
 
-def case(timeout=30, only=None, alone=False, nightly=False):
+def case(timeout=30, only=None, alone=False):
     """
     Registers a case. `only` names the one backend for which it has a meaning. With `alone`, no
-    other test runs at the same time, which is for cases that measure latency or CPU time. CI leaves
-    a `nightly` case to `./dev nightly`.
+    other test runs at the same time, which is for cases that measure latency or CPU time.
     """
     def register(function):
-        CASES.append(Case(function.__name__, function, timeout, only, alone, nightly))
+        CASES.append(Case(function.__name__, function, timeout, only, alone))
         return function
     return register
 

@@ -75,16 +75,19 @@ test(
     env: tap,
 )
 
+raft_random = executable(
+    'test_raft_random',
+    'random.c', 'churn.c',
+    link_with: raft_cluster,
+    dependencies: [raft, cmocka],
+)
+test('raft_random', raft_random, args: '40', protocol: 'tap', env: tap)
 test(
-    'raft_random',
-    executable(
-        'test_raft_random',
-        'random.c', 'churn.c',
-        link_with: raft_cluster,
-        dependencies: [raft, cmocka],
-    ),
+    'raft_random_many_seeds',
+    raft_random,
     protocol: 'tap',
     env: tap,
+    suite: 'full',
     timeout: 120,
     priority: 32,
 )

@@ -1,17 +1,16 @@
 """The compilers' warnings and the linters, as background jobs."""
 
-import glob
 import json
 import os
-import random
 import re
 import shlex
-import subprocess
 import sys
 from collections.abc import Iterator
 
+import changed_files
+from changed_files import ROOT, files, git, read
+from parts import Part
 from scheduler import Job
-from suite import ROOT
 
 BUILD = os.path.join(ROOT, "build")
 # At idle priority, a job may have to wait for the end of the tests.
@@ -36,46 +35,29 @@ ENVIRONMENT = {
 }
 
 
-def files(*patterns: str) -> list[str]:
-    return sorted(path for pattern in patterns
-                  for path in glob.glob(pattern, root_dir=ROOT, recursive=True))
-
-
-def git(*words: str) -> list[str]:
-    done = subprocess.run(["git", *words], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=False)
-    if done.returncode != 0:
-        sys.exit("dev: git cannot list the changed files; `./dev check` checks all files")
-    return done.stdout.splitlines()
-
-
 def source_for(header: str) -> str:
     """A file through which the linters see the header: its own source, or one that includes it."""
     include = re.compile(r'#include ["<](.*/)?%s[">]' % re.escape(os.path.basename(header)))
     for pattern in header[:-1] + "c", "src/**/*.c", "test/**/*.c":
         for path in files(pattern):
-            with open(os.path.join(ROOT, path), encoding="utf-8") as file:
-                if include.search(file.read()):
-                    return path
+            if include.search(read(path)):
+                return path
     return header
 
 
-def changed_files() -> set[str] | None:
-    """The files that differ from main, committed or not. None if all files must be checked."""
-    changed = set(git("diff", "--name-only", "--merge-base", "main")
-                  + git("ls-files", "--others", "--exclude-standard"))
+def files_to_check() -> set[str] | None:
+    """What has changed on this branch. None if all files must be checked."""
+    changed = set(changed_files.since_main())
     if any(CONFIGURATION.fullmatch(path) for path in changed):
         return None
     return changed | {source_for(path) for path in changed if path.endswith(".h")}
 
 
-def changes() -> Iterator[tuple[str, list[str]]]:
-    """The name and the paths of each change, newest first. The oldest commit of a shallow clone
-    has all paths."""
-    yield "the working tree", (git("diff", "--name-only", "HEAD")
-                               + git("ls-files", "--others", "--exclude-standard"))
+def changes() -> Iterator[str]:
+    """The files that have changed, newest first."""
+    yield from changed_files.since("HEAD")
     for commit in git("rev-list", "HEAD"):
-        yield "commit " + commit[:8], git("diff-tree", "-r", "-c", "--root", "--name-only",
-                                          "--no-commit-id", commit)
+        yield from changed_files.of_commit(commit)
 
 
 def recently_changed(candidates: set[str]) -> set[str]:
@@ -85,20 +67,12 @@ def recently_changed(candidates: set[str]) -> set[str]:
     """
     chosen: set[str] = set()
     headers = set(files("include/**/*.h", "src/**/*.h", "test/**/*.h"))
-    for count, (name, paths) in enumerate(changes()):
-        paths = [path for path in paths if path in candidates or path in headers]
-        # If a commit is too large, no directory is always the one that is left out.
-        random.Random(name).shuffle(paths)
-        for position, path in enumerate(paths):
-            if len(chosen) == CI_FILES_MAX:
-                print("analyzing the %d most recently changed files of %d: the last %d commits, "
-                      "and %d of the %d files of %s"
-                      % (len(chosen), len(candidates), max(count - 1, 0), position, len(paths),
-                         name))
-                print("analysis left to ./dev nightly: the other files, even if they include a "
-                      "changed header or a linter's configuration has changed")
-                return chosen
-            chosen |= {source_for(path) if path in headers else path} & candidates
+    for path in changes():
+        chosen |= {source_for(path) if path in headers else path} & candidates
+        if len(chosen) == CI_FILES_MAX:
+            break
+    print("analyzing the %d most recently changed files of %d; the rotation analyzes all"
+          % (len(chosen), len(candidates)))
     return chosen
 
 
@@ -128,11 +102,13 @@ def job(group: str, command: list[str], name: str = "", directory: str = ROOT) -
                TIMEOUT_S, ENVIRONMENT, directory, background=True)
 
 
-def plan(only_changed: bool, is_ci: bool) -> list[Job]:
-    changed = changed_files() if only_changed else None
+def plan(scope: str, part: Part) -> list[Job]:
+    """The scope is all, changed or ci."""
+    is_ci = scope == "ci"
+    changed = files_to_check() if scope == "changed" else None
 
     def chosen(paths: list[str]) -> list[str]:
-        return [path for path in paths if changed is None or path in changed]
+        return [path for path in paths if part.has(path) and (changed is None or path in changed)]
 
     python = chosen(files("test/**/*.py", "deploy/**/*.py"))
     sources = chosen(files("src/**/*.c"))

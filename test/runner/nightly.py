@@ -1,46 +1,56 @@
 """
-Runs everything that is too slow for .ci/run, with a new seed and within a time budget.
+Runs the steps of the rotation that have gone longest without passing, with a new seed, and records
+each result in .ci/rotation.txt. The next run therefore continues where this one stopped.
 
-Two steps run at a time, because many of them mostly wait. Searches have no natural end, so each
-gets a share of the budget. They come first, so that a short run does not just repeat CI. The other
-steps take the time that they need, and the acceptance tests come last, in an order that depends on
-the seed. When the budget is spent, the current steps are interrupted and the table lists the
-remaining ones as not run.
+A step starts only if its last run would fit into the rest of the budget. The first step always
+starts, and no step is cut short, so that the long steps finish too.
 """
 
 import argparse
+import collections
 import os
 import random
 import re
 import shlex
-import signal
 import sys
 import time
 
-from checks import files
+import changed_files
+import rotation_record
+import rotation_steps
+from changed_files import ROOT, git
+from results import STATUS_SKIPPED
+from rotation_record import Entry
+from rotation_steps import Step
 from scheduler import Job, Result, Scheduler
-from suite import ROOT
 
 LOGS = "build-nightly"
-# The shares of the budget, in addition to the time for their builds.
-SIMULATOR_SHARE = 0.05  # for the real limits, and again for tiny ones and for witnesses
-FUZZ_SHARE = 0.1
-RACES_SHARE = 0.05
-SCALE_SHARE = 0.4  # at most; the step ends when it has run every command
-SOAK_SHARE = 0.02  # for each acceptance test that would otherwise run for an hour
-SOAK_S_MIN = 120
-SEEDS_PER_RUN = 10**6
+# Many steps mostly wait.
 STEPS_AT_ONCE = 2
-# These write to the build directories that all steps use, or measure latency.
-ALONE = ("check", "build", "tests", "accept_large", "accept_pipelines")
-# The steps that write to one directory or package cache.
-RESOURCES = {
-    "build-fuzz": r"fuzz_.*",
-    "build-static and build-package": r"static|accept_(arm64|image|packages|processors|release)",
-    "build-kubernetes": r"accept_(etcd_)?kubernetes",
-    "npm and Maven": r"accept_(backlogs|cache|etcd_clients|large_jobs|manual|queues)",
-}
+STEP_TIMEOUT_S = 90 * 60
 UNITS_S = {"": 1, "s": 1, "m": 60, "h": 3600}
+SKIPPED_CASES = re.compile(r"^\d+ passed, \d+ failed, \d+ skipped$", re.MULTILINE)
+
+
+class BudgetScheduler(Scheduler):
+    """Drops the jobs that would end after the budget."""
+
+    def __init__(self, jobs: list[Job], budget_s: int, expected_s: dict[str, int]) -> None:
+        super().__init__(jobs, STEPS_AT_ONCE)
+        self.first = jobs[0]
+        self.deadline = time.monotonic() + budget_s
+        self.expected_s = expected_s
+
+    def next_job(self) -> Job | None:
+        left_s = self.deadline - time.monotonic()
+        self.foreground = collections.deque(
+            job for job in self.foreground
+            if job is self.first or self.expected_s.get(job.name, 0) < left_s)
+        return super().next_job()
+
+    def start(self, job: Job, idle: bool) -> None:
+        print("%s %-26s started" % (time.strftime("%H:%M:%S"), job.name))
+        super().start(job, idle)
 
 
 def duration(text: str) -> int:
@@ -50,115 +60,117 @@ def duration(text: str) -> int:
     return int(match[1]) * UNITS_S[match[2]]
 
 
-def stems(pattern: str) -> list[str]:
-    return [os.path.splitext(os.path.basename(path))[0] for path in files(pattern)]
+def log_of(name: str) -> str:
+    return os.path.join(LOGS, name + ".log")
 
 
-def steps(budget_s: int, seed: int) -> dict[str, str]:
-    """The name of each step, and its arguments for ./dev."""
-    def share(part: float) -> int:
-        return max(1, round(budget_s * part))
-
-    first = seed * SEEDS_PER_RUN
-    simulation = "--seeds %d..%d --for %d" % (first, first + SEEDS_PER_RUN - 1,
-                                              share(SIMULATOR_SHARE))
-    fuzzers = stems("test/fuzz/fuzz_*.c")
-    acceptance = stems("test/accept/test_*.py")
-    random.Random(seed).shuffle(acceptance)
-    return {
-        "build": "build",
-        "scale": "scale --budget %d" % share(SCALE_SHARE),
-        "simulator": "sim " + simulation,
-        "simulator_tiny": "sim --tiny " + simulation,
-        "simulator_witnesses": "sim --witnesses " + simulation,
-        "races": "races %d" % share(RACES_SHARE),
-        **{name: "fuzz %d %s.c" % (share(FUZZ_SHARE / len(fuzzers)), name) for name in fuzzers},
-        "tests": "test --spread %d all" % seed,
-        "check": "check",
-        "mutations": "mutations",
-        "coverage": "coverage",
-        "static": "static",
-        # These run the unit tests of the static ARM64 build under qemu.
-        "accept_arm64": "accept test_arm64.py",
-        **{name.replace("test", "accept", 1): "accept %s.py" % name for name in acceptance},
-    }
-
-
-def job_of(name: str, arguments: str, environment: dict[str, str], budget_s: int) -> Job:
-    log = shlex.quote(os.path.join(LOGS, name + ".log"))
+def job_of(step: Step, seed: int) -> Job:
+    environment = {"TEST_SEED": str(seed),
+                   "KVAPP_SOAK_SECONDS": str(rotation_steps.ACCEPTANCE_SOAK_S)}
     variables = " ".join("%s=%s" % variable for variable in environment.items())
-    resource = next((key for key, users in RESOURCES.items() if re.fullmatch(users, name)), None)
-    return Job(name, name, ["sh", "-c", "exec ./dev %s >%s 2>&1" % (arguments, log)],
-               "%s ./dev %s" % (variables, arguments), budget_s, environment, alone=name in ALONE,
-               resource=resource)
+    command = "exec ./dev %s >%s 2>&1" % (step.arguments, shlex.quote(log_of(step.name)))
+    return Job(step.name, step.name, ["sh", "-c", command],
+               "%s ./dev %s" % (variables, step.arguments), STEP_TIMEOUT_S, environment,
+               alone=step.alone, resource=step.resource)
 
 
-def run_jobs(jobs: list[Job], budget_s: int) -> dict[str, Result]:
-    """The results by name. Jobs that have not started within the budget have none."""
-    scheduler = Scheduler(jobs, STEPS_AT_ONCE)
-    results = {}
-    signal.signal(signal.SIGALRM, signal.default_int_handler)
-    signal.alarm(budget_s)
-    try:
-        for result in scheduler.run():
-            results[result.job.name] = result
-            print(time.strftime("%H:%M:%S"), row(result.job.name, result))
-    except KeyboardInterrupt:
-        for process in scheduler.running:
-            results[process.job.name] = Result(process.job, None, "", "",
-                                               time.monotonic() - process.started, 0)
-    signal.alarm(0)
-    return results
-
-
-def commands_to_repeat(job: Job) -> list[str]:
-    """The commands for single failures that the step has printed, or else the whole step."""
-    with open(os.path.join(LOGS, job.name + ".log"), encoding="utf-8", errors="replace") as file:
+def judge(result: Result) -> tuple[str, list[str]]:
+    """Returns ok, failed or skipped, with the reasons for skips or commands to repeat failures."""
+    with open(log_of(result.job.name), encoding="utf-8", errors="replace") as file:
         log = file.read()
+    if result.status == STATUS_SKIPPED:
+        return "skipped", log.splitlines()[-1:]
+    if result.status == 0:
+        if SKIPPED_CASES.search(log):
+            return "skipped", re.findall(r"^skipped: (.*)", log, re.MULTILINE)
+        return "ok", []
     commands = re.findall(r"to repeat: (.*)", log)
     commands += ["./dev sim " + words for words in re.findall(r"^replay +\S+ sim (.*)", log, re.M)
-                 if job.name.startswith("simulator")]
-    return list(dict.fromkeys(commands)) or [job.repeat]
+                 if result.job.name.startswith("simulator")]
+    return "failed", ["to repeat: " + command
+                      for command in dict.fromkeys(commands or [result.job.repeat])]
 
 
-def row(name: str, result: Result | None) -> str:
-    if result is None:
-        return "%-24s not run" % name
-    verdict = {0: "ok", None: "out of time"}.get(result.status, "FAILED")
-    commands = [] if result.status == 0 else commands_to_repeat(result.job)
-    return ("%-24s %-12s %7.0f  %s"
-            % (name, verdict, result.seconds, ("\n" + " " * 47).join(commands))).rstrip()
+def record(step: Step, verdict: str, seconds: float, commit: str) -> None:
+    entries = rotation_record.load()
+    entry = entries.setdefault(step.name, Entry())
+    entry.result, entry.commit, entry.seconds = verdict, commit, round(seconds)
+    if verdict == "ok":
+        entry.passed_commit = commit
+        entry.passed_time = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+    rotation_record.save(entries, rotation_steps.steps())
+
+
+def run_steps(steps: list[Step], budget_s: int, seed: int) -> dict[str, str]:
+    """Returns the verdict of each step that has finished."""
+    commit = git("rev-parse", "--short=10", "HEAD")[0]
+    uncommitted = changed_files.since(commit)
+    by_name = {step.name: step for step in steps}
+    expected_s = {name: entry.seconds for name, entry in rotation_record.load().items()}
+    scheduler = BudgetScheduler([job_of(step, seed) for step in steps], budget_s, expected_s)
+    verdicts = {}
+    try:
+        for result in scheduler.run():
+            step = by_name[result.job.name]
+            verdicts[step.name], notes = judge(result)
+            if step.is_affected_by(uncommitted + changed_files.since(commit)):
+                notes.append("not recorded, because its files differ from commit " + commit)
+            else:
+                record(step, verdicts[step.name], result.seconds, commit)
+            print("%s %-26s %s after %.0f s" % (time.strftime("%H:%M:%S"), step.name,
+                                                verdicts[step.name], result.seconds),
+                  *notes, sep="\n    ")
+    except KeyboardInterrupt:
+        print("interrupted; the next run repeats the unfinished steps")
+    return verdicts
+
+
+def push_record() -> None:
+    if git("status", "--short", rotation_record.PATH):
+        git("add", rotation_record.PATH)
+        git("commit", "--message", "ci: record the results of the rotation", rotation_record.PATH)
+        git("pull", "--rebase")
+        git("push")
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="./dev nightly", description=__doc__,
+                                     epilog="The exit status is 1 if a step failed.")
+    parser.add_argument("budget", type=duration, metavar="BUDGET", help="such as 600s, 90m or 8h")
+    parser.add_argument("names", nargs="*", metavar="NAME",
+                        help="only the step NAME, or else the steps whose name contains NAME")
+    parser.add_argument("--seed", type=int, default=random.randrange(1, 2**31))
+    parser.add_argument("--push", action="store_true", help="commit and push the record afterwards")
+    return parser.parse_intermixed_args()
+
+
+def select(steps: list[Step], words: list[str]) -> list[Step]:
+    names = set()
+    for word in words or [""]:
+        matching = ([step.name for step in steps if step.name == word]
+                    or [step.name for step in steps if word in step.name])
+        if not matching:
+            sys.exit("dev: no step's name contains %s; `./dev status --all` lists them" % word)
+        names.update(matching)
+    return [step for step in steps if step.name in names]
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(
-        prog="./dev nightly", description=__doc__,
-        epilog="The exit status is 1 if a step failed, and 3 if the budget was too small.")
-    parser.add_argument("budget", type=duration, metavar="BUDGET", help="such as 600s, 90m or 8h")
-    parser.add_argument("names", nargs="*", metavar="NAME",
-                        help="only the steps whose name contains NAME")
-    parser.add_argument("--seed", type=int, default=random.randrange(1, 2**31))
-    options = parser.parse_intermixed_args()
+    options = parse_options()
     sys.stdout.reconfigure(line_buffering=True)
-    every = steps(options.budget, options.seed)
-    names = {name for name in every if any(word in name for word in options.names or [""])}
-    if not names:
-        parser.error("no step's name contains " + " or ".join(options.names))
-    # Without the build, two steps could start it at the same time.
-    chosen = [name for name in every if name in names or name == "build"]
     os.chdir(ROOT)
     os.makedirs(LOGS, exist_ok=True)
-    environment = {"TEST_SEED": str(options.seed),
-                   "KVAPP_SOAK_SECONDS": str(max(SOAK_S_MIN, round(options.budget * SOAK_SHARE)))}
-    print("%d steps with seed %d; each is listed when it ends" % (len(chosen), options.seed))
-    results = run_jobs([job_of(name, every[name], environment, options.budget) for name in chosen],
-                       options.budget)
-    print("\nseed %d; the output of each step is in %s/STEP.log\n" % (options.seed, LOGS))
-    print("%-24s %-12s %7s  %s" % ("step", "result", "seconds", "to repeat"))
-    for name in chosen:
-        print(row(name, results.get(name)))
-    statuses = [results[name].status if name in results else None for name in chosen]
-    return 1 if any(statuses) else 3 if None in statuses else 0
+    steps = select(rotation_steps.steps(options.seed), options.names)
+    print("seed %d; the output of each step is in %s" % (options.seed, log_of("STEP")))
+    verdicts = run_steps(rotation_record.in_order(steps, rotation_record.load()), options.budget,
+                         options.seed)
+    print("\n%d of %d steps ran; `./dev status` shows what is left" % (len(verdicts), len(steps)))
+    for verdict in "skipped", "failed":
+        if names := [name for name, found in verdicts.items() if found == verdict]:
+            print("%s: %s" % (verdict, " ".join(names)))
+    if options.push:
+        push_record()
+    return int("failed" in verdicts.values())
 
 
 if __name__ == "__main__":

@@ -1,14 +1,16 @@
 """Runs tests and checks for ./dev, which has built what they need. test/README.md explains how."""
 
 import argparse
-import collections
 import contextlib
 import os
 import random
 import subprocess
 import sys
 
+import changed_files
+import changed_tests
 import checks
+import parts
 import suite
 from results import Report
 from scheduler import Job, Scheduler
@@ -17,7 +19,10 @@ from scheduler import Job, Scheduler
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev test")
     parser.add_argument("patterns", nargs="*", metavar="NAME",
-                        help="all, a part of a program's name, or PROGRAM/CASE")
+                        default=["quick"],
+                        help="quick (the default), changed, all, a part of a program's name, or "
+                             "PROGRAM/CASE")
+    parts.add_option(parser)
     parser.add_argument("--seed", type=int,
                         default=os.environ.get("TEST_SEED", random.getrandbits(31)),
                         help="for random tests; default: $TEST_SEED, or a new one")
@@ -31,36 +36,39 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--build", default=suite.BUILD, metavar="DIR",
                         help="another build directory, which must be built already")
     parser.add_argument("--check", choices=["all", "changed", "ci"], help=argparse.SUPPRESS)
+    parser.add_argument("--print-targets", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--no-tests", action="store_true", help=argparse.SUPPRESS)
     return parser.parse_intermixed_args()
-
-
-def without_nightly(jobs: list[Job]) -> list[Job]:
-    left = collections.Counter(job.group for job in jobs if job.nightly)
-    print("jobs left to ./dev nightly: "
-          + ", ".join("%s (%d)" % group for group in sorted(left.items())))
-    return [job for job in jobs if not job.nightly]
 
 
 def test_jobs(options: argparse.Namespace) -> list[Job]:
     settings = suite.Settings(os.path.abspath(options.build), options.seed, options.spread,
                               options.io, options.network_threads)
-    programs, jobs = suite.plan(options.patterns, settings)
-    is_ci = options.check == "ci"
-    if not options.list and any("releases" in program.suites for program in programs):
+    programs = suite.registered(settings.build)
+    patterns = options.patterns
+    if "changed" in patterns:
+        chosen = changed_tests.patterns(changed_files.since_main(), programs)
+        print("the tests of the changed files: " + " ".join(chosen))
+        patterns = chosen + [pattern for pattern in patterns if pattern != "changed"]
+    jobs = [job for job in suite.plan(patterns, settings) if options.part.has(job.name)]
+    need_releases = {program.name for program in programs if "releases" in program.suites}
+    if not options.list and any(job.group in need_releases for job in jobs):
         print("building the released versions, unless they are cached")
         # If this fails, the cases that need a release report why.
-        subprocess.run([sys.executable, os.path.join(suite.ROOT, "test", "compat", "released.py"),
-                        *(["--ci"] if is_ci else [])], stdout=subprocess.DEVNULL, check=False)
-    return without_nightly(jobs) if is_ci else jobs
+        subprocess.run([sys.executable, os.path.join(suite.ROOT, "test", "compat", "released.py")],
+                       stdout=subprocess.DEVNULL, check=False)
+    return jobs
 
 
 def main() -> int:
     options = parse_options()
+    if options.print_targets:
+        print(*(suite.quick_targets(options.build) if options.patterns == ["quick"] else ["all"]))
+        return 0
     sys.stdout.reconfigure(line_buffering=True)
     jobs = [] if options.no_tests else test_jobs(options)
     if options.check:
-        jobs += checks.plan(only_changed=options.check == "changed", is_ci=options.check == "ci")
+        jobs += checks.plan(options.check, options.part)
     if options.list:
         print("\n".join(job.repeat for job in sorted(jobs, key=lambda job: job.name)))
         return 0

@@ -47,7 +47,6 @@ class Job:
     directory: str | None = None
     alone: bool = False  # no other foreground job runs at the same time
     background: bool = False
-    nightly: bool = False  # CI leaves the job out
     # The command is `python3 SCRIPT ...`, and a fork of this interpreter runs the script. Starting
     # Python and importing modules would cost more than many cases do.
     forked: bool = False
@@ -227,10 +226,13 @@ class Scheduler:
     def start_jobs(self) -> None:
         while (job := self.next_job()) and self.may_start(job):
             self.foreground.remove(job)
-            self.running.append(Process(job, idle=False))
+            self.start(job, idle=False)
         idle = bool(self.active(background=False))
         while self.background and len(self.active(background=True)) < self.slots_min:
-            self.running.append(Process(self.background.popleft(), idle))
+            self.start(self.background.popleft(), idle)
+
+    def start(self, job: Job, idle: bool) -> None:
+        self.running.append(Process(job, idle))
 
     def reap_orphans(self) -> None:
         """Does the work of init: a test may wait until a process that it has killed is gone."""

@@ -2,13 +2,13 @@
 Turns the tests that Meson knows into jobs. The suites of a test in meson.build say how:
 
     cases      a program of test/lib/tap.py: each case is a job; test/quick.txt has the quick ones
-    full       any other program that is too slow for the quick tests
-    nightly    like `full`, but also too slow for CI; a single case says so with `nightly=True`
+    full       any other program that is too slow for the quick tests; test/slow.txt has single cases
     releases   needs the released versions, which are built first
 
 A case runs once, in one of the VARIANTS, unless its program is registered with --io.
 """
 
+import collections
 import concurrent.futures
 import dataclasses
 import importlib
@@ -18,9 +18,9 @@ import subprocess
 import sys
 import zlib
 
+from changed_files import ROOT, read
 from scheduler import CORES, Job
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
 from cluster import REPORT_TRAPS, uring_is_allowed
@@ -63,25 +63,71 @@ class Program:
     timeout_s: int
     priority: int
     suites: list[str]
+    sources: list[str]  # the script, or the C files; relative to ROOT
+
+    @property
+    def directory(self) -> str:
+        return os.path.dirname(self.sources[0])
+
+
+def introspect(build: str, subject: str) -> list[dict]:
+    with open(os.path.join(build, "meson-info", "intro-%s.json" % subject), "rb") as file:
+        return json.load(file)
 
 
 def registered(build: str) -> list[Program]:
-    with open(os.path.join(build, "meson-info", "intro-tests.json"), encoding="utf-8") as file:
-        return [Program(test["name"], test["cmd"], test["env"], test["timeout"], test["priority"],
-                        [suite.rpartition(":")[2] for suite in test["suite"]])
-                for test in json.load(file)]
+    compiled = {target["filename"][0]: target["target_sources"][0]["sources"]
+                for target in introspect(build, "targets") if target["type"] == "executable"}
+    return [Program(test["name"], test["cmd"], test["env"], test["timeout"], test["priority"],
+                    [suite.rpartition(":")[2] for suite in test["suite"]],
+                    [os.path.relpath(path, ROOT)
+                     for path in compiled.get(test["cmd"][0], test["cmd"][1:2])])
+            for test in introspect(build, "tests")]
+
+
+def listed_in(path: str) -> list[str]:
+    return [word for line in read(path).splitlines() for word in line.partition("#")[0].split()]
 
 
 def quick_patterns(programs: list[Program]) -> list[str]:
-    with open(os.path.join(ROOT, "test", "quick.txt"), encoding="utf-8") as file:
-        named = [word for line in file for word in line.partition("#")[0].split()]
-    return named + [program.name + "/" for program in programs
-                    if not {"full", "nightly", "cases"} & set(program.suites)]
+    return listed_in("test/quick.txt") + [program.name + "/" for program in programs
+                                          if not {"full", "cases"} & set(program.suites)]
+
+
+def leave_out_slow_cases(programs: list[Program], patterns: list[str]) -> None:
+    """A program that the patterns name runs all its cases."""
+    by_name = {program.name: program for program in programs}
+    for line in listed_in("test/slow.txt"):
+        name, _, case = line.partition("/")
+        program = by_name.get(name)
+        if program is None or not any(case in read(path) for path in program.sources):
+            sys.exit("dev: test/slow.txt names %s, which does not exist" % line)
+        if not any(matches_program(pattern, program) for pattern in patterns):
+            earlier = program.environment.get("TEST_LEAVE_OUT", "")
+            program.environment["TEST_LEAVE_OUT"] = earlier + " " + case
+
+
+def quick_targets(build: str) -> list[str]:
+    """The programs and libraries of the build, except for those that only the suite `full` uses."""
+    users = collections.defaultdict(list)
+    for test in introspect(build, "tests"):
+        for target in test["depends"]:
+            users[target].append("kvapp:full" in test["suite"])
+    return [os.path.relpath(target["filename"][0], build) for target in introspect(build, "targets")
+            if target["type"] in ("executable", "shared library", "custom")
+            and target["build_by_default"] and not all(users.get(target["id"], [False]))]
 
 
 def matches_program(pattern: str, program: Program) -> bool:
     name, slash, _ = pattern.partition("/")
     return name == program.name if slash else name in program.name
+
+
+def matches_case(pattern: str, case: dict, cases: list[dict]) -> bool:
+    """A complete name selects only its own case, even if a longer name contains it."""
+    part = pattern.partition("/")[2]
+    is_complete = any(other["name"] == part for other in cases)
+    return part == case["name"] if is_complete else part in case["name"]
 
 
 def list_cases(program: Program) -> list[dict]:
@@ -109,7 +155,6 @@ def job_of(program: Program, case: dict | None, settings: Settings) -> Job:
     job = Job(group=program.name, name=program.name + "/", command=list(program.command),
               repeat="", timeout_s=program.timeout_s * PROGRAM_PATIENCE, directory=settings.build,
               environment=SANITIZERS | program.environment | {"TEST_SEED": str(settings.seed)})
-    job.nightly = "nightly" in program.suites
     options = []
     if case:
         options = variant_options(program, case, settings)
@@ -117,7 +162,6 @@ def job_of(program: Program, case: dict | None, settings: Settings) -> Job:
         job.command += options + ["--case", case["name"]]
         job.timeout_s = case["timeout"] * PATIENCE + CLEAN_UP_S
         job.alone = case["alone"]
-        job.nightly |= case["nightly"]
         job.forked = os.path.samefile(program.command[0], sys.executable)
     if os.path.basename(settings.build) != BUILD:
         options = ["--build", os.path.relpath(settings.build, ROOT)] + options
@@ -125,14 +169,17 @@ def job_of(program: Program, case: dict | None, settings: Settings) -> Job:
     return job
 
 
-def plan(patterns: list[str], settings: Settings) -> tuple[list[Program], list[Job]]:
+def plan(patterns: list[str], settings: Settings) -> list[Job]:
     """
-    The programs that the patterns select, and their jobs in the order in which to start them. A
-    pattern is a part of a program's name, or PROGRAM/PART for some cases of exactly that program.
-    No pattern selects the quick tests.
+    The jobs that the patterns select, in the order in which to start them. A pattern is `all`,
+    `quick`, a part of a program's name, or PROGRAM/PART for some cases of exactly that program.
     """
     programs = registered(settings.build)
-    patterns = [""] if patterns == ["all"] else patterns or quick_patterns(programs)
+    is_quick = "quick" in patterns
+    patterns = ["" if pattern == "all" else pattern for pattern in patterns if pattern != "quick"]
+    if is_quick:
+        leave_out_slow_cases(programs, patterns)
+        patterns += quick_patterns(programs)
     programs = [program for program in programs
                 if any(matches_program(pattern, program) for pattern in patterns)]
     with concurrent.futures.ThreadPoolExecutor(CORES) as pool:
@@ -144,7 +191,7 @@ def plan(patterns: list[str], settings: Settings) -> tuple[list[Program], list[J
         own = [pattern for pattern in patterns if matches_program(pattern, program)]
         for case in cases or [None]:
             matching = {pattern for pattern in own
-                        if not case or pattern.partition("/")[2] in case["name"]}
+                        if not case or matches_case(pattern, case, cases)}
             if matching:
                 used |= matching
                 job = job_of(program, case, settings)
@@ -154,4 +201,4 @@ def plan(patterns: list[str], settings: Settings) -> tuple[list[Program], list[J
     if unused := [pattern for pattern in patterns if pattern not in used]:
         sys.exit("dev: no test matches %s; `./dev test --list all` prints the names"
                  % ", ".join(unused))
-    return programs, [job for _, job in sorted(ranked, key=lambda pair: pair[0])]
+    return [job for _, job in sorted(ranked, key=lambda pair: pair[0])]

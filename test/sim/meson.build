@@ -11,7 +11,7 @@ foreach name, suite : {'sim_long': 'full', 'sim_many_seeds': 'nightly'}
         python,
         args: test_sim + ['--suite', suite],
         protocol: 'tap',
-        suite: suite,
+        suite: 'full',
         timeout: suite == 'nightly' ? 1200 : 600,
         priority: 31,
     )
@@ -36,16 +36,4 @@ alias_target(
         dependencies: kvapp_dependencies,
         build_by_default: false,
     ),
-)
-
-# Another mutation for each commit; ./dev mutations has all of them. Each needs seconds of CPU time,
-# which a busy machine may take minutes to give.
-test(
-    'sim_mutations',
-    python,
-    args: [files('mutations.py'), '--rotate', '1'],
-    protocol: 'tap',
-    suite: 'full',
-    timeout: 900,
-    priority: 35,
 )

@@ -7,7 +7,7 @@ core. If a bug survives, a check is missing.
 
     mutations.py                     all of them, as a table
     mutations.py NAME...             these
-    mutations.py --rotate N          N of the quick ones, chosen by the commit; prints TAP
+    mutations.py --part K/N          a part of them
 
 ./dev mutations builds the program first. The exit status is 1 if a bug survived.
 """
@@ -15,22 +15,22 @@ core. If a bug survives, a check is missing.
 import argparse
 import dataclasses
 import os
-import random
 import re
 import subprocess
 import sys
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+sys.path.insert(0, os.path.join(ROOT, "test", "runner"))
+
+import parts
+
 MUTANT = os.path.join(ROOT, "build", "test", "sim", "kvapp-mutant")
 RAFT_MUTANT = os.path.join(ROOT, "build", "test", "raft", "raft-mutant")
 HEADER = os.path.join(ROOT, "src", "base", "mutation.h")
 # The time limit for one bug, in one process.
 SECONDS = 300
 SEED_LAST = 10**9
-# These need too many seeds for the rotation.
-SLOW = ["ignore_sync_error", "keep_conflicting_log", "no_step_down", "stop_at_once", "void_unasked",
-        "failover_forgets_renewals", "failover_restarts_leases", "renew_despite_expiry"]
 # Only pressure runs can catch these, and each of those takes seconds.
 NEED_PRESSURE = ["execute_writes_again", "freeze_whole_store", "unaccounted_lua"]
 NEED_WITNESSES = ["witness_takes_snapshot", "witness_keeps_leading", "witness_serves_reads"]
@@ -134,42 +134,27 @@ def hunt(name: str, number: int, seconds: int) -> Catch | None:
     return simulate(number, seconds, pressure)
 
 
-def rotation(names: list[str], count: int) -> list[str]:
-    """The same commit always gets the same mutations, regardless of $TEST_SEED."""
-    commit = subprocess.run(["git", "rev-parse", "HEAD"], cwd=ROOT, capture_output=True,
-                            check=False).stdout
-    quick = [name for name in names if name not in SLOW + NEED_PRESSURE]
-    return random.Random(commit).sample(quick, count)
-
-
 def main() -> int:
     parser = argparse.ArgumentParser(description="Do the tests notice deliberate bugs?")
     parser.add_argument("names", nargs="*", metavar="NAME")
     parser.add_argument("--seconds", type=int, default=SECONDS,
                         help="time for each (%(default)s)")
-    parser.add_argument("--rotate", type=int, metavar="N", help="only N of the quick ones")
+    parts.add_option(parser)
     options = parser.parse_args()
     sys.stdout.reconfigure(line_buffering=True)
     numbers = mutations()
     if unknown := [name for name in options.names if name not in numbers]:
         sys.exit("no such mutation: " + ", ".join(unknown))
-    names = options.names or list(numbers)
-    if options.rotate:
-        names = rotation(names, options.rotate)
-        print("1..%d" % len(names))
-    else:
-        print("%-26s %7s  %-26s %s" % ("mutation", "seconds", "caught by", "how"))
+    names = list(filter(options.part.has, options.names or numbers))
+    print("%-26s %7s  %-26s %s" % ("mutation", "seconds", "caught by", "how"))
     survivors = []
-    for position, name in enumerate(names, 1):
+    for name in names:
         started = time.monotonic()
         catch = hunt(name, numbers[name], options.seconds)
         if catch is None:
             survivors.append(name)
-        if options.rotate:
-            print("%s %d - a test catches %s" % ("ok" if catch else "not ok", position, name))
         catch = catch or Catch("SURVIVED", "")
-        print("%s%-26s %7.1f  %-26s %s" % ("# " if options.rotate else "", name,
-                                           time.monotonic() - started, catch.test, catch.how))
+        print("%-26s %7.1f  %-26s %s" % (name, time.monotonic() - started, catch.test, catch.how))
     print("# %d of %d caught" % (len(names) - len(survivors), len(names)))
     if survivors:
         print("# to repeat: ./dev mutations " + " ".join(survivors))

@@ -27,8 +27,17 @@ foreach name, source : {
             'test_' + name, source, link_with: storage_scene, dependencies: [storage, cmocka],
         ),
     }
-    test(name, storage_tests[name], protocol: 'tap', env: tap, timeout: 120)
+    test(
+        name, storage_tests[name],
+        protocol: 'tap', env: tap, suite: name == 'storage_random' ? ['full'] : [], timeout: 120,
+    )
 endforeach
+test(
+    'storage_random_few_seeds',
+    storage_tests['storage_random'],
+    protocol: 'tap',
+    env: {'CMOCKA_MESSAGE_OUTPUT': 'TAP', 'STORAGE_SEED_COUNT': '40'},
+)
 
 # The same in the sector layout. Only the first one is among the quick tests.
 tap_sectors = environment({'CMOCKA_MESSAGE_OUTPUT': 'TAP', 'STORAGE_LAYOUT': 'sectors'})

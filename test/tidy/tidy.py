@@ -521,14 +521,6 @@ def every_test_is_known_to_meson(tree):
     return wrong
 
 
-def quick_cases_exist(tree: dict[str, str]) -> list[str]:
-    """.ci/run does not read test/quick.txt, so it would not notice an outdated name there."""
-    named = re.findall(r"^\w+-(\w+)/(\w+)", tree.get("test/quick.txt", ""), re.MULTILINE)
-    return ["test/quick.txt: test_%s.py has no case %s" % (program, case) for program, case in named
-            if not any("def %s(" % case in tree[path]
-                       for path in sources(tree, "test/*/test_%s.py" % program))]
-
-
 def manifests_are_those_of_the_chart(tree):
     """`./dev manifests` writes them, copies the files of monitoring/, and notes the checksum."""
     manifests = tree.get("deploy/kubernetes.yaml", "")
@@ -716,7 +708,6 @@ def exceptions_are_still_needed(tree):
 # Each rule, and a tree in which it must find something.
 HEADER = "/* It. */\n#ifndef A\n#define A\n%s#endif\n"
 RULES = [
-    (quick_cases_exist, {"test/quick.txt": "e2e-basic/renamed\n"}),
     (includes_follow_the_arrows, {"src/raft/a.c": '#include "io/io.h"\n'}),
     (fronts_do_not_see_the_node, {"src/front/a.c": '#include "node/tls.h"\n',
                                   "src/node/tls.h": '#include "node/node.h"\n'}),

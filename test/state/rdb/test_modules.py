@@ -67,7 +67,7 @@ def later_parts_extend_the_last_containers_of_a_document(env: Environment) -> No
            b'{"a":[1,{"b":1,"c":null},%s,2,3],"d":0,"e":[]}' % LARGE[1:-1], "the document")
 
 
-@case(timeout=900, nightly=True)
+@case(timeout=900)
 def a_document_above_512_mib_of_text_is_exported_and_imported(env: Environment) -> None:
     source, cluster = env.cluster(size=1), env.cluster(size=1)
     rows = [[{"s": 0, "n": None}, {"k": number, "s": 0}] for number in range(140)]

@@ -89,7 +89,7 @@ def random_commands_give_the_replies_of_the_model(env: Environment) -> None:
     play_documents(env, 50)
 
 
-@case(timeout=600, nightly=True)
+@case(timeout=600)
 def many_random_commands_give_the_replies_of_the_model(env: Environment) -> None:
     play_documents(env, 3000)
 

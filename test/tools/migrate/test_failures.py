@@ -1,4 +1,4 @@
-"""A sample of failure_table.py with every source, phase and event. The nightly run has all rows."""
+"""A sample of failure_table.py with every source, phase and event. test/accept has all rows."""
 
 import os
 import sys

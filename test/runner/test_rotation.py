@@ -1,0 +1,146 @@
+"""`./dev nightly` and `./dev status`, in a small repository whose ./dev is a mock."""
+
+import pathlib
+import shutil
+import subprocess
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "test" / "lib"))
+
+from cluster import Environment
+from tap import case, expect, expect_equal, run
+
+# Notes which acceptance test it was asked for, and runs that file as a shell script.
+MOCK_DEV = """#!/bin/sh
+echo "$2" >>build-nightly/calls
+. "test/accept/$2"
+"""
+# The environment of a git hook would redirect git to the real repository.
+ENVIRONMENT = {"PATH": "/usr/bin:/bin", "GIT_CONFIG_NOSYSTEM": "1"} | {
+    f"GIT_{role}_{field}": "test"
+    for role in ("AUTHOR", "COMMITTER") for field in ("NAME", "EMAIL")}
+
+
+class Repository:
+    """Has the steps accept_a, accept_b and accept_c, which pass unless `scripts` says otherwise."""
+
+    def __init__(self, env: Environment, **scripts: str) -> None:
+        self.path = pathlib.Path(env.folder) / "checkout"
+        shutil.copytree(ROOT / "test" / "runner", self.path / "test" / "runner")
+        for name in (".ci/run", "src/main.c", "README.md", "test/soak/soak.py", "test/lib/help.py",
+                     "test/scale/at_scale.py", "test/accept/test_threads.py"):
+            self.write(name, "")
+        for name in "abc":
+            self.write(f"test/accept/test_{name}.py", scripts.get(name, "true"))
+        self.write(".gitignore", "build*/\n__pycache__/\n")
+        self.write("dev", MOCK_DEV)
+        self.shell("chmod +x dev && git init --initial-branch main")
+        self.commit()
+
+    def write(self, name: str, text: str) -> None:
+        (self.path / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.path / name).write_text(text, encoding="utf-8")
+
+    def shell(self, script: str, status: int = 0) -> str:
+        done = subprocess.run(["sh", "-c", script], cwd=self.path, env=ENVIRONMENT, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        expect_equal(done.returncode, status, f"the status of {script}: {done.stdout}")
+        return done.stdout
+
+    def commit(self, *changed: str) -> None:
+        for name in changed:
+            self.shell(f"echo >>{name}")
+        self.shell("git add . && git commit --message change")
+
+    def nightly(self, arguments: str = "1h", names: str = "abc", status: int = 0) -> str:
+        steps = " ".join("accept_" + name for name in names)
+        return self.shell(f"rm -f build-nightly/calls; {sys.executable} test/runner/nightly.py "
+                          f"{arguments} {steps}", status)
+
+    def started(self) -> set[str]:
+        """The steps of the last run."""
+        return {call[len("test_")] for call in self.shell("cat build-nightly/calls").split()}
+
+    def status(self) -> dict[str, str]:
+        """The state of the three steps, in the order in which they will run."""
+        lines = self.shell(f"{sys.executable} test/runner/rotation_status.py --all", 1).splitlines()
+        return {name[-1]: state for name, state, *_ in map(str.split, lines)
+                if name in ("accept_a", "accept_b", "accept_c")}
+
+
+@case(only="portable")
+def a_pass_lasts_until_the_product_or_the_files_of_the_step_change(env: Environment) -> None:
+    repository = Repository(env, b=": <<END\nimport help\nEND\n")
+    expect_equal(repository.status(), {"a": "stale", "b": "stale", "c": "stale"})
+    repository.nightly()
+    repository.commit("README.md")
+    expect_equal(repository.status(), {"a": "ok", "b": "ok", "c": "ok"})
+    repository.commit("test/accept/test_a.py")
+    expect_equal(repository.status(), {"a": "stale", "b": "ok", "c": "ok"})
+    repository.commit("test/lib/help.py")
+    expect_equal(repository.status(), {"a": "stale", "b": "stale", "c": "ok"})
+    repository.write("src/uncommitted.c", "")
+    expect_equal(repository.status()["c"], "stale")
+
+
+@case(only="portable")
+def a_skip_is_not_a_pass(env: Environment) -> None:
+    repository = Repository(env, a="echo 'skipped: no helm'; echo '4 passed, 0 failed, 1 skipped'",
+                            b="echo no cgroups; exit 77", c="echo '5 passed, 0 failed'")
+    output = repository.nightly()
+    expect("no helm" in output and "no cgroups" in output, "the reasons are shown:", output)
+    expect_equal(repository.status(), {"a": "skipped", "b": "skipped", "c": "ok"})
+
+
+@case(only="portable")
+def a_failure_overrides_an_earlier_pass_and_waits_for_the_stale_steps(env: Environment) -> None:
+    repository = Repository(env, a="echo 'to repeat: x'; [ ! -e build-nightly/flake ]")
+    repository.nightly(names="ac")
+    repository.write("build-nightly/flake", "")
+    expect("to repeat: x" in repository.nightly(names="a", status=1), "the command is shown")
+    expect_equal(list(repository.status().items()), [("b", "stale"), ("a", "failed"), ("c", "ok")])
+
+
+@case(only="portable")
+def runs_with_a_small_budget_continue_until_every_step_has_passed(env: Environment) -> None:
+    """Each step is longer than the budget, and two run at a time."""
+    repository = Repository(env, a="sleep 2", b="sleep 2", c="sleep 2")
+    repository.nightly("1s")
+    expect_equal(repository.started(), {"a", "b"})
+    repository.commit("src/main.c")
+    repository.nightly("1s")
+    expect_equal(repository.started(), {"c"}, "the oldest step, and none that is known not to fit")
+    expect_equal(repository.status(), {"a": "stale", "b": "stale", "c": "ok"})
+
+
+@case(only="portable")
+def a_result_is_not_recorded_for_a_commit_that_was_not_tested(env: Environment) -> None:
+    repository = Repository(env, b="echo >>test/accept/test_b.py")
+    repository.write("test/accept/test_a.py", "git checkout test/accept/test_a.py")
+    expect("not recorded" in repository.nightly(), "the output says so")
+    repository.shell("git checkout test")
+    expect_equal(repository.status(), {"a": "stale", "b": "stale", "c": "ok"})
+
+
+@case(only="portable")
+def a_pass_at_an_unknown_commit_is_stale(env: Environment) -> None:
+    repository = Repository(env)
+    repository.nightly()
+    repository.shell('sed -i "s/$(git rev-parse --short=10 HEAD)/0123456789/g" .ci/rotation.txt')
+    expect_equal(set(repository.status().values()), {"stale"})
+
+
+@case(only="portable")
+def the_record_is_pushed_after_a_failure_and_on_top_of_newer_commits(env: Environment) -> None:
+    repository = Repository(env, a="false")
+    repository.commit("README.md")
+    repository.shell("git init --bare ../origin && git remote add origin ../origin && "
+                     "git push --set-upstream origin main && git reset --hard HEAD~")
+    repository.nightly("1h --push", status=1)
+    pushed = repository.shell("git -C ../origin show main:.ci/rotation.txt")
+    expect("failed" in pushed and "accept_c" in pushed, "the record was pushed:", pushed)
+
+
+if __name__ == "__main__":
+    run()
