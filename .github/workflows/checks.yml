@@ -1,0 +1,51 @@
+# The gate on each push, and the rotation each night. test/README.md describes both.
+name: checks
+
+on:
+  push:
+  pull_request:
+  schedule:
+    - cron: "17 1 * * *"
+  workflow_dispatch:
+
+env:
+  # The checkout belongs to another user than the container's root.
+  GIT_CONFIG_COUNT: 1
+  GIT_CONFIG_KEY_0: safe.directory
+  GIT_CONFIG_VALUE_0: "*"
+
+jobs:
+  gate:
+    if: github.event_name == 'push' || github.event_name == 'pull_request'
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    permissions:
+      contents: read
+    container: &debian
+      # Debian 12 with git. The tests mount file systems, and create cgroups and namespaces.
+      image: buildpack-deps:bookworm-scm
+      options: --privileged --cgroupns=host --init
+    steps:
+      - &checkout
+        uses: actions/checkout@v4
+        with:
+          # The linters and the builds of released versions need the history.
+          fetch-depth: 0
+      - run: ./dev ci
+
+  rotation:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    concurrency: rotation
+    permissions:
+      contents: write
+    container: *debian
+    env:
+      GIT_AUTHOR_NAME: kvapp rotation
+      GIT_AUTHOR_EMAIL: rotation@localhost
+      GIT_COMMITTER_NAME: kvapp rotation
+      GIT_COMMITTER_EMAIL: rotation@localhost
+    steps:
+      - *checkout
+      # A job may take six hours, and the last step may run for 90 minutes.
+      - run: ./dev nightly 4h --push
