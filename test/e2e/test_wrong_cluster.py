@@ -70,8 +70,6 @@ def a_terminal_names_the_cluster_of_the_administrators_file(env: Environment) ->
     for words, wanted in (([], note), (["--cluster", address], "")):
         with Terminal(env, None, env.folder, *words, "get", "planet", **admin.variables) as client:
             expect_equal(client.wait_for("earth", WAIT_S), wanted, "what precedes the value")
-    with Terminal(env, None, env.folder, "flushall", **admin.variables) as client:
-        client.wait_for(f"{note}Delete every key in all databases of the cluster 1={address}")
 
 
 def filled_cluster(env: Environment) -> Cluster:
@@ -85,16 +83,19 @@ def has_key(cluster: Cluster) -> bool:
 
 
 @case(timeout=60)
-def a_flush_on_the_command_line_needs_a_yes(env: Environment) -> None:
-    cluster = filled_cluster(env)
+def a_flush_of_the_administrators_cluster_needs_a_yes(env: Environment) -> None:
+    need_namespaces()
+    admin = workstation.Terminal(env)
+    address, = admin.init(1)
     for words, answer, status in ((["flushall"], "\n", 1), (["FLUSHDB", "async"], "no\n", 1),
                                   (["--json", "flushall"], "\x04", 1), (["flushdb"], "\x03", -2),
                                   (["flushall"], "Yes\n", 0)):
-        with Terminal(env, cluster, env.folder, *words) as client:
-            client.wait_for(cluster.text + QUESTION)
+        with Terminal(env, None, env.folder, *words, **admin.variables) as client:
+            client.wait_for(f"of the cluster 1={address}{QUESTION}", WAIT_S)
             client.type(answer)
             expect_equal(client.process.wait(WAIT_S), status, f"the exit status after {answer!r}")
-        expect_equal(has_key(cluster), status != 0, f"the key exists after {answer!r}")
+        expect_equal("planet" in admin.run("client", "keys", "*"), status != 0,
+                     f"the key exists after {answer!r}")
 
 
 @case(timeout=60)
@@ -134,6 +135,10 @@ def scripts_flush_without_a_question(env: Environment) -> None:
         done = env.client(cluster, "--quiet", *words, stdin=lines)
         expect_equal((done.returncode, done.stdout, done.stderr), (0, b"OK\n", b""), "the result")
         expect(not has_key(cluster), "the key is deleted")
+    resp.ask(cluster.client_addresses[0], "SET", "planet", "earth")
+    with Terminal(env, cluster, env.folder, "flushall") as client:
+        expect_equal(client.process.wait(WAIT_S), 0, "the exit status with --cluster at a terminal")
+    expect(not has_key(cluster), "the command has deleted the key")
     commands = os.path.join(env.folder, "commands")
     with open(commands, "w", encoding="ascii") as file:
         file.write("set planet earth\nflushall\n")

@@ -40,7 +40,7 @@ static bool lists_default_address(const char *cluster)
             address_list_find_address(&members, "localhost:8080") != NULL);
 }
 
-static bool uses_admin_file(const struct options *options)
+bool cluster_is_implicit(const struct options *options)
 {
     return !options_given(options, OPTION_CONFIG) &&
            options->values[OPTION_CLUSTER].source == OPTION_FROM_FILE &&
@@ -49,7 +49,7 @@ static bool uses_admin_file(const struct options *options)
 
 void cluster_note_print(const struct options *options)
 {
-    if (!uses_admin_file(options)) {
+    if (!cluster_is_implicit(options)) {
         return;
     }
     const char *cluster = options_string(options, OPTION_CLUSTER);

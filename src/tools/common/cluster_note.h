@@ -5,8 +5,11 @@
 
 #include "config/options.h"
 
-/* Prints a line on standard error if no option or variable has selected the cluster, and either
- * standard error is a terminal or another server listens on the default address. */
+/* Whether the cluster comes from the administrator's file, which no option or variable names. */
+bool cluster_is_implicit(const struct options *options);
+
+/* Prints a line on standard error if the cluster is implicit, and either standard error is a
+ * terminal or another server listens on the default address. */
 void cluster_note_print(const struct options *options);
 
 #endif

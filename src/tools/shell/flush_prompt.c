@@ -1,16 +1,24 @@
 #include "tools/shell/flush_prompt.h"
 
+#include "tools/common/cluster_note.h"
 #include "tools/common/interrupt.h"
 
 #include <unistd.h>
 
 enum { ANSWER_SIZE = 4096 }; /* fits a terminal's longest line, so no rest is read as a command */
 
+/* A command line that names its cluster may be part of a script, which must not stop to ask. */
+static bool should_ask(const struct cli *cli)
+{
+    const bool is_shell = cli->output.program == NULL;
+    return cli->connection != NULL && isatty(STDIN_FILENO) && isatty(STDERR_FILENO) &&
+           (is_shell || cluster_is_implicit(cli->connection->given));
+}
+
 enum exit_status flush_prompt_confirm(struct cli *cli, const struct cli_command *command)
 {
     const bool is_all = strcmp(command->name, "flushall") == 0;
-    if ((!is_all && strcmp(command->name, "flushdb") != 0) || cli->connection == NULL ||
-        !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
+    if ((!is_all && strcmp(command->name, "flushdb") != 0) || !should_ask(cli)) {
         return EXIT_DONE;
     }
     char databases[32] = "all databases";

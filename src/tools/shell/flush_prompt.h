@@ -4,8 +4,8 @@
 
 #include "tools/shell/commands.h"
 
-/* Asks if the command is a flush, and both standard input and standard error are terminals. Returns
- * EXIT_DONE if the command may run; otherwise it has printed an error. */
+/* Asks before a flush in the interactive shell, or on a command line with an implicit cluster.
+ * Returns EXIT_DONE if the command may run; otherwise it has printed an error. */
 enum exit_status flush_prompt_confirm(struct cli *cli, const struct cli_command *command);
 
 #endif
