@@ -55,6 +55,15 @@ fake_client = static_library(
     dependencies: [base, kv],
 )
 
+# For lib/table_requests.py. The generator has tiny limits, or it would draw values of hundreds of MiB.
+executable(
+    'draw_requests',
+    'lib/draw_requests.c', '../src/sim/generated/arguments.c', '../src/sim/generated/documents.c',
+    '../src/sim/generated/requests.c',
+    c_args: '-DKVAPP_TINY=1',
+    dependencies: [kv, redis, front_redis],
+)
+
 # For each directory: its cmocka programs, and what they are linked with.
 unit_tests = {
     'base': {
