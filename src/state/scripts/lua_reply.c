@@ -16,6 +16,7 @@
 #include "base/prefault.h"
 
 #include <lauxlib.h>
+#include <math.h>
 
 enum {
     STEPS_PER_VALUE = 2,    /* steps for each value in the reply */
@@ -75,10 +76,10 @@ static void push_verbatim(lua_State *lua, struct slice bytes)
     wrap(lua, "verbatim_string");
 }
 
-/* Pushes the table of an array, a map or a set with so many elements. */
+/* Pushes the table of an array, a push, a map or a set with so many elements. */
 static void push_elements(lua_State *lua, struct reader *reply, uint8_t kind, int count)
 {
-    const bool is_array = kind == '*';
+    const bool is_array = kind == '*' || kind == '>';
     lua_createtable(lua, is_array ? count : 0, is_array ? 0 : count);
     for (int i = 1; i <= count; i++) {
         run_spend(lua, 1);
@@ -99,45 +100,71 @@ static void push_elements(lua_State *lua, struct reader *reply, uint8_t kind, in
     }
 }
 
-/* Pushes a reply whose first line is its number: its value, or the size of what follows. */
-static void push_counted(lua_State *lua, struct reader *reply, uint8_t kind, int64_t number)
+/* Pushes a string or a collection. `line` has its size, which is -1 for a null of RESP2. */
+static void push_sized(lua_State *lua, struct reader *reply, uint8_t kind, struct slice line)
 {
-    if (kind == ':') {
-        lua_pushnumber(lua, (lua_Number)number);
-    } else if (number < 0) {
+    int64_t size = 0;
+    CHECK(number_parse(line, &size));
+    if (size < 0) {
         lua_pushboolean(lua, false);
     } else if (kind == '$') {
-        push_slice(lua, next_bytes(reply, (size_t)number));
+        push_slice(lua, next_bytes(reply, (size_t)size));
     } else if (kind == '=') {
-        push_verbatim(lua, next_bytes(reply, (size_t)number));
+        push_verbatim(lua, next_bytes(reply, (size_t)size));
     } else {
-        CHECK(kind == '*' || kind == '%' || kind == '~');
-        push_elements(lua, reply, kind, (int)number);
+        CHECK(kind == '*' || kind == '>' || kind == '%' || kind == '~');
+        push_elements(lua, reply, kind, (int)size);
     }
 }
 
+static void push_integer(lua_State *lua, struct slice line)
+{
+    int64_t value = 0;
+    CHECK(number_parse(line, &value));
+    lua_pushnumber(lua, (lua_Number)value);
+}
+
+/* Of the doubles in replies, the parser rejects only "nan" and "-nan". */
+static void push_double(lua_State *lua, struct slice line)
+{
+    double value = 0;
+    lua_pushnumber(lua, number_parse_double_loosely(line, &value) ? value : (double)NAN);
+    wrap(lua, "double");
+}
+
+/* Reads everything that protocol/resp/resp_write.h can write. */
 void push_reply(lua_State *lua, struct reader *reply)
 {
     luaL_checkstack(lua, 6, "");
     const uint8_t kind = reader_u8(reply);
     const struct slice line = next_line(reply);
-    int64_t number = 0;
-    if (kind == '+' || kind == '-') {
-        push_field(lua, kind == '+' ? "ok" : "err", line);
-        if (kind == '-') {
-            lua_pushboolean(lua, true);
-            lua_setfield(lua, -2, error_is_of_call);
-        }
-    } else if (kind == '_') {
+    switch (kind) {
+    case '+':
+        push_field(lua, "ok", line);
+        break;
+    case '-':
+        push_field(lua, "err", line);
+        lua_pushboolean(lua, true);
+        lua_setfield(lua, -2, error_is_of_call);
+        break;
+    case '(':
+        push_field(lua, "big_number", line);
+        break;
+    case '_':
         lua_pushnil(lua);
-    } else if (kind == ',') {
-        double value = 0;
-        CHECK(number_parse_double(line, &value));
-        lua_pushnumber(lua, value);
-        wrap(lua, "double");
-    } else {
-        CHECK(number_parse(line, &number));
-        push_counted(lua, reply, kind, number);
+        break;
+    case '#':
+        lua_pushboolean(lua, line.data[0] == 't');
+        break;
+    case ':':
+        push_integer(lua, line);
+        break;
+    case ',':
+        push_double(lua, line);
+        break;
+    default:
+        push_sized(lua, reply, kind, line);
+        break;
     }
 }
 

@@ -5,6 +5,7 @@
 #include "state/scripts/script_cache.h"
 #include "state/scripts/script_transaction.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -174,6 +175,62 @@ static void lua_values_become_the_replies_of_redis(void **state)
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         assert_string_equal(eval(*state, cases[i].program, "1 k a b"), cases[i].answer);
     }
+}
+
+/* Stands in for INFO, and replies with every kind of value that a command can write. */
+static void put_every_kind(void *context, const struct resp_request *request,
+                           const struct resp_writer *writer)
+{
+    (void)context;
+    (void)request;
+    resp_array(writer, 16);
+    resp_status(writer, "fine");
+    resp_error(writer, "ERR bad");
+    resp_integer(writer, -7);
+    resp_bulk_string(writer, "a");
+    resp_null(writer);
+    resp_null_array(writer);
+    resp_boolean(writer, true);
+    resp_boolean(writer, false);
+    resp_double(writer, -INFINITY);
+    resp_double(writer, NAN);
+    resp_coordinate(writer, 1.5);
+    resp_big_number(writer, text("123"));
+    resp_verbatim(writer, text(""));
+    resp_map(writer, 1);
+    resp_field_integer(writer, "k", 1);
+    resp_set(writer, 1);
+    resp_bulk_string(writer, "m");
+    resp_push(writer, 1);
+    resp_bulk_string(writer, "p");
+}
+
+static void scripts_read_every_kind_of_reply(void **state)
+{
+    static const char program[] = "local function show(value) "
+                                  "  if type(value) ~= 'table' then return tostring(value) end "
+                                  "  local fields = {} "
+                                  "  for name, field in pairs(value) do "
+                                  "    if name ~= 'ignore_error_stats_update' then "
+                                  "      fields[#fields + 1] = name .. '=' .. show(field) end end "
+                                  "  table.sort(fields) "
+                                  "  return '{' .. table.concat(fields, ',') .. '}' end "
+                                  "redis.setresp(tonumber(ARGV[1])) "
+                                  "local reply, shown = redis.call('info'), '' "
+                                  "for i = 1, 16 do shown = shown .. show(reply[i]) .. ' ' end "
+                                  "return {ok = shown}";
+    struct world *world = *state;
+    begin_round(world);
+    world->state.services.info = put_every_kind;
+    assert_string_equal(eval(world, program, "0 2"),
+                        "+{ok=fine} {err=ERR bad} -7 a false false 1 0 -inf nan 1.5 123  "
+                        "{1=k,2=1} {1=m} {1=p} \r\n");
+    assert_string_equal(eval(world, program, "0 3"),
+                        "+{ok=fine} {err=ERR bad} -7 a nil nil true false {double=-inf} "
+                        "{double=nan} {double=1.5} {big_number=123} "
+                        "{verbatim_string={format=txt,string=}} {map={k=1}} {set={m=true}} "
+                        "{1=p} \r\n");
+    end_round(world);
 }
 
 static void wrong_headers_are_refused(void **state)
@@ -1009,6 +1066,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
     const struct CMUnitTest tests[] = {
         TEST(lua_values_become_the_replies_of_redis),
+        TEST(scripts_read_every_kind_of_reply),
         TEST(wrong_headers_are_refused),
         TEST(commands_about_the_server_can_be_used),
         TEST(errors_name_the_script_and_the_line),
