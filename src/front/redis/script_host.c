@@ -1,4 +1,4 @@
-/* Connects the leader's scripts to the Redis front: users, INFO, MONITOR and statistics. */
+/* Connects the leader's scripts to the Redis front: users, INFO, PUBSUB, MONITOR and statistics. */
 #include "node/interface/script_host.h"
 #include "front/front.h"
 #include "front/redis/clients/monitor.h"
@@ -9,7 +9,13 @@
 
 static void info(void *front, const struct resp_request *request, const struct resp_writer *writer)
 {
-    info_write(front, request, writer);
+    const struct command_row *row = redis_find(redis_index_of(front), request);
+    if (redis_id(row) == REDIS_INFO) {
+        info_write(front, request, writer);
+    } else {
+        row->redis->execute(&(const struct handler_call){
+            .front = front, .row = row, .request = request, .writer = writer});
+    }
 }
 
 static void on_refused(void *context, const struct account *account, const char *reason,

@@ -376,6 +376,21 @@ static void execute(struct script_state *state, const struct command_row *row,
     buf_shrink(&state->notes, KEPT_SIZE);
 }
 
+/* Answers a question about commands, the server or subscriptions. Returns false for any other. */
+static bool describe(const struct script_state *state, const struct command_row *row,
+                     const struct resp_request *request, const struct resp_writer *writer)
+{
+    const bool is_info = redis_id(row) == REDIS_INFO || (row->flags & ROW_PUBSUB) != 0;
+    if (row->redis->describe != NULL) {
+        row->redis->describe(state->index, request, writer);
+    } else if (is_info && state->services.info != NULL) {
+        state->services.info(state->services.context, request, writer);
+    } else {
+        return false;
+    }
+    return true;
+}
+
 /* Executes a request that is not about keys. Returns false if scripts cannot use its command. */
 static bool execute_other(struct script_state *state, const struct command_row *row,
                           const struct resp_request *request, const struct resp_writer *writer)
@@ -399,16 +414,8 @@ static bool execute_other(struct script_state *state, const struct command_row *
     case REDIS_PING:
         redis_render_ping(request, writer);
         return true;
-    case REDIS_INFO:
-        if (state->services.info != NULL) {
-            state->services.info(state->services.context, request, writer);
-        }
-        return state->services.info != NULL;
     default:
-        if (row->redis->describe != NULL) {
-            row->redis->describe(state->index, request, writer);
-        }
-        return row->redis->describe != NULL;
+        return describe(state, row, request, writer);
     }
 }
 

@@ -7,6 +7,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
 
 import resp
+from cluster import Environment
 from tap import case, expect, expect_equal, run, wait_until
 
 GET = "return redis.call('GET', KEYS[1])"
@@ -33,6 +34,29 @@ def concurrent_scripts_lose_no_increment(env):
         found += [connection.receive() for connection in connections]
     expect_equal(sorted(found), list(range(1, rounds * len(connections) + 1)), "what they gave")
     cluster.wait_equal()
+
+
+@case(timeout=60)
+def a_setting_that_is_changed_next_to_a_script_is_kept(env: Environment) -> None:
+    cluster = env.cluster()
+    script, name = ["EVAL", "return 1", 0], "notify-keyspace-events"
+    with resp.Connection(cluster.followers()[0].client_address) as connection:
+        for classes, before, after in ((b"gK", [["MULTI"]], [script, ["EXEC"]]),
+                                       (b"hE", [script], []),
+                                       (b"", [["MULTI"], script], [["EXEC"]])):
+            connection.pipeline([*before, ["CONFIG", "SET", name, classes], *after])
+            cluster.wait_equal()
+            expect_equal(connection.ask("CONFIG", "GET", name)[1], classes, name)
+
+
+@case(timeout=60)
+def a_script_counts_the_subscribers_of_all_servers(env: Environment) -> None:
+    cluster = env.cluster()
+    first, second = (server.client_address for server in cluster.followers())
+    with resp.Connection(first) as subscriber:
+        subscriber.ask("SUBSCRIBE", "news")
+        script = "return {redis.call('PUBSUB', 'NUMSUB', 'news'), redis.call('PUBSUB', 'CHANNELS')}"
+        expect_equal(resp.ask(second, "EVAL", script, 0), [[b"news", 1], [b"news"]])
 
 
 @case(timeout=60)

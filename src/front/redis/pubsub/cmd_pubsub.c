@@ -15,9 +15,9 @@
 
 enum { CONFIRMATION_MS = 1000 };
 
-static struct subscriptions *subscriptions_of(const struct client_connection *connection)
+static struct subscriptions *subscriptions_of(const struct front *front)
 {
-    return &connection->front->redis->pubsub.subscriptions;
+    return &front->redis->pubsub.subscriptions;
 }
 
 /* ---- the state of a connection ---- */
@@ -44,7 +44,8 @@ static void reset(struct client_connection *connection)
 {
     struct redis_connection *redis = redis_of(connection);
     if (redis->pubsub != NULL) {
-        subscriptions_remove_all(subscriptions_of(redis->connection), &redis->pubsub->subscriber);
+        subscriptions_remove_all(subscriptions_of(redis->connection->front),
+                                 &redis->pubsub->subscriber);
         node_wake(redis->connection->front->node);
     }
     pubsub_update_mode(redis);
@@ -126,7 +127,7 @@ static void cmd_subscribe(const struct handler_call *call)
 {
     const enum channel_kind kind = call->row->variant;
     struct redis_connection *redis = call->redis;
-    struct subscriptions *subscriptions = subscriptions_of(call->connection);
+    struct subscriptions *subscriptions = subscriptions_of(call->front);
     struct subscriber *subscriber = &pubsub_client_of(redis)->subscriber;
     const struct slice *names = call->request->arguments + 1;
     const size_t count = call->request->count - 1;
@@ -165,7 +166,7 @@ static void cmd_subscribe(const struct handler_call *call)
 static void cmd_unsubscribe(const struct handler_call *call)
 {
     const enum channel_kind kind = call->row->variant;
-    struct subscriptions *subscriptions = subscriptions_of(call->connection);
+    struct subscriptions *subscriptions = subscriptions_of(call->front);
     struct subscriber *subscriber = &pubsub_client_of(call->redis)->subscriber;
     for (size_t i = 1; i < call->request->count; i++) {
         subscriptions_remove(subscriptions, subscriber, kind, call->request->arguments[i]);
@@ -298,13 +299,13 @@ const struct redis_feature pubsub_feature = {
     .after_replies = large_publish_answered,
 };
 
-/* ---- PUBSUB ---- */
+/* ---- PUBSUB: scripts call these functions too, without a connection ---- */
 
 static void cmd_pubsub_channels(const struct handler_call *call)
 {
     const struct resp_request *request = call->request;
     const enum channel_kind kind = call->row->variant;
-    const struct list *all = &subscriptions_of(call->connection)->active[kind];
+    const struct list *all = &subscriptions_of(call->front)->active[kind];
     if (request->count > 3) {
         refuse_subcommand(request, "PUBSUB", call->writer);
         return;
@@ -340,14 +341,14 @@ static void cmd_pubsub_numsub(const struct handler_call *call)
         const struct slice name = call->request->arguments[i];
         resp_bulk(call->writer, name);
         resp_integer(call->writer,
-                     (int64_t)subscriptions_count(subscriptions_of(call->connection), kind, name));
+                     (int64_t)subscriptions_count(subscriptions_of(call->front), kind, name));
     }
 }
 
 static void cmd_pubsub_numpat(const struct handler_call *call)
 {
     resp_integer(call->writer,
-                 (int64_t)subscriptions_of(call->connection)->active_count[CHANNEL_PATTERN]);
+                 (int64_t)subscriptions_of(call->front)->active_count[CHANNEL_PATTERN]);
 }
 
 /* ---- rows ---- */

@@ -10,6 +10,7 @@
 #include "base/prefault.h"
 #include "command/command_row.h"
 #include "command/reply_value.h"
+#include "state/commands/call.h"
 
 #include <stdlib.h>
 
@@ -85,6 +86,14 @@ bool fork_is_removal(const struct command *command, const struct reply *reply)
     const bool has_failed = (reply->status != 0 && reply->status != KV_ERR_NOT_FOUND) ||
                             (command_is_call(command->operation) && reply_is_error(reply));
     return !has_failed && command_has_trait(command, IS_REMOVAL);
+}
+
+/* Two databases may differ only in long strings, which a fork does not hash. And the setting
+ * notify-keyspace-events is in no database. */
+bool fork_may_miss_change(const struct command *command, const struct reply *reply)
+{
+    return command->operation == OPERATION_CALL && reply->status == 0 && !reply_is_error(reply) &&
+           (command->number == SWAPDB_NUMBER || command_has(command, ROW_CHANGES_SETTINGS));
 }
 
 void fork_note_change(struct store *store, const struct fork_mark *before, struct slice command,

@@ -103,6 +103,9 @@ void fork_note_replaced(struct store *store, const struct fork_mark *before, str
 /* Whether the command has succeeded, and has the trait IS_REMOVAL. */
 bool fork_is_removal(const struct command *command, const struct reply *reply);
 
+/* Whether the write may have changed something that fork_fingerprint does not cover. */
+bool fork_may_miss_change(const struct command *command, const struct reply *reply);
+
 /* Notes the command, encoded as in a batch, if it has changed something since the mark, or if it is
  * a removal. */
 static inline void fork_note(struct store *store, const struct fork_mark *before,
@@ -116,11 +119,9 @@ static inline void fork_note(struct store *store, const struct fork_mark *before
         fork_note_replaced(store, before, *command, reply->data.size);
         return;
     }
-    /* Two databases may differ only in long strings, which a fork does not hash. */
-    const bool is_swap = command->operation == OPERATION_CALL && command->number == SWAPDB_NUMBER;
     if (operation_is_write(command->operation) &&
         (fork_fingerprint(&store->map) != before->fingerprint ||
-         (is_swap && reply->status == 0 && reply->data.data[0] == VALUE_OK) ||
+         fork_may_miss_change(command, reply) ||
          (store->notes->logs_removals && fork_is_removal(command, reply)))) {
         fork_note_change(store, before, bytes, reply->data.size);
     } else {
