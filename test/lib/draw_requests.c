@@ -3,8 +3,8 @@
  * src/sim/generated. Every message is a sized string, like its strings (base/bytes.h).
  *
  *     first output   for each row: name, group, syntax, flags
- *     each input     u64 seed, u64 now_ms, u64 key_number, u64 cursor, name, syntax, dump
- *     its output     the words of a request
+ *     each input     u64 seed, u64 now_ms, u64 key_number, u64 cursor, u8 is_tame, name, syntax,
+ * dump its output     the words of a request
  */
 #include "base/assert.h"
 #include "front/redis/connection.h"
@@ -62,6 +62,7 @@ static void put_request(const struct redis_index *index, struct generator *gener
     generator->now_ms = reader_u64(&input);
     generator->key_number = (size_t)reader_u64(&input);
     generator->cursor = (int64_t)reader_u64(&input);
+    generator->is_tame = reader_u8(&input) != 0;
     const struct command_row *row = redis_find_name(index, reader_sized(&input));
     CHECK(row != NULL);
     struct buf syntax = {0};

@@ -53,6 +53,7 @@ class Table:
         self.now_ms = 0  # Absolute expiries are close to this time.
         self.dump = b""  # a reply to DUMP, for RESTORE
         self.cursor = 0  # the cursor of an FT.AGGREGATE, for FT.CURSOR
+        self.is_tame = False  # see src/sim/generated/requests.h
         self.process = subprocess.Popen([program], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         texts = iter(word.decode() for word in self.receive())
         self.rows = {name: Row(name, group, syntax, frozenset(flags.split()))
@@ -74,8 +75,8 @@ class Table:
         src/state/redis/syntax.h. With `key_number`, all keys have that number.
         """
         row = self.rows[name]
-        numbers = struct.pack("<QQQq", self.random.getrandbits(64), self.now_ms,
-                              0 if key_number is None else key_number + 1, self.cursor)
+        numbers = struct.pack("<QQQq?", self.random.getrandbits(64), self.now_ms,
+                              0 if key_number is None else key_number + 1, self.cursor, self.is_tame)
         strings = [name.encode(), (row.syntax if syntax is None else syntax).encode(), self.dump]
         self.process.stdin.write(sized(numbers + b"".join(map(sized, strings))))
         self.process.stdin.flush()

@@ -49,7 +49,7 @@ void generate_key(struct generator *generator, const char *group, struct buf *ou
     } else {
         buf_print(out, "%s", group);
     }
-    const size_t keys = generate_one_in(generator, 8) ? 24 : 2;
+    const size_t keys = !generator->is_tame && generate_one_in(generator, 8) ? 24 : 2;
     const size_t number =
         generator->key_number != 0 ? generator->key_number - 1 : generate_below(generator, keys);
     buf_print(out, "%zu", number);
@@ -65,7 +65,7 @@ void generate_key(struct generator *generator, const char *group, struct buf *ou
 
 void generate_value(struct generator *generator, struct buf *out)
 {
-    const size_t choice = generate_below(generator, 64);
+    const size_t choice = generate_below(generator, generator->is_tame ? 44 : 64);
     if (choice < 36) {
         buf_print(out, "%zu", generate_below(generator, generator->repeats > 8 ? 400 : 8));
     } else if (choice < 44) {
@@ -88,7 +88,7 @@ void generate_value(struct generator *generator, struct buf *out)
 /* Strings may be larger than elements. */
 static void put_string(struct generator *generator, struct buf *out)
 {
-    if (generator->repeats <= 2 && generate_one_in(generator, 16)) {
+    if (!generator->is_tame && generator->repeats <= 2 && generate_one_in(generator, 16)) {
         put_letters(generator, generate_below(generator, STRING_SIZE_MAX / 2), out);
     } else {
         generate_value(generator, out);
@@ -102,7 +102,7 @@ int64_t generate_integer(struct generator *generator)
         8LL * VALUE_SIZE_MAX, 8LL * STRING_SIZE_MAX, INT32_MAX,
         UINT32_MAX,           INT64_MAX / 1000,      INT64_MAX - 1,
     };
-    const size_t choice = generate_below(generator, 16);
+    const size_t choice = generate_below(generator, generator->is_tame ? 11 : 16);
     if (choice < 14) {
         const int64_t number = (int64_t)generate_below(generator, choice < 11 ? 5 : 400);
         return choice % 6 == 0 ? -number : number;
@@ -266,7 +266,13 @@ static const struct rule {
     const char *scope; /* the name or group of the commands; NULL: all commands */
     const char *words; /* the value is one of these, unless there is a function */
     void (*put)(struct generator *generator, struct buf *out);
+    bool is_tame; /* The rule applies only to a tame generator. */
 } rules[] = {
+    {"seconds milliseconds ttl", .words = "1000000000 2000000000", .is_tame = true},
+    {"expiry", .words = "0 +1000000000", .is_tame = true},
+    {"min-idle-time", .words = "0", .is_tame = true},
+    {"idmp-duration", .words = "10000 20000", .is_tame = true},
+
     {"numkeys numfields numids", .put = put_repeats},
     {"unix-time-seconds", .put = put_unix_seconds},
     {"unix-time-milliseconds", .put = put_unix_ms},
@@ -368,7 +374,8 @@ void generate_argument(struct generator *generator, struct slice name, struct sl
     const struct command_row *row = generator->row;
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
         const struct rule *rule = &rules[i];
-        if ((!lists(rule->names, "", name) && !lists(rule->names, ":", type)) ||
+        if ((rule->is_tame && !generator->is_tame) ||
+            (!lists(rule->names, "", name) && !lists(rule->names, ":", type)) ||
             (rule->scope != NULL && strcmp(rule->scope, row->name) != 0 &&
              strcmp(rule->scope, row->group) != 0)) {
             continue;

@@ -137,7 +137,8 @@ void generate_request(struct generator *generator, const struct command_row *row
                       const char *syntax, struct buf *out)
 {
     generator->row = row;
-    generator->repeats = choose_repeats(generator);
+    generator->repeats =
+        generator->is_tame ? 1 + generate_below(generator, 2) : choose_repeats(generator);
     generator->has_long_ids = false;
     generator->path = PATH_TO_ROOT;
     generator->uses_ranks = !generate_one_in(generator, 3);
@@ -150,7 +151,7 @@ void generate_request(struct generator *generator, const struct command_row *row
     if (syntax != NULL) {
         put_group(generator, syntax, &arguments);
     }
-    if (arguments.size > 0 && generate_one_in(generator, 24)) {
+    if (arguments.size > 0 && !generator->is_tame && generate_one_in(generator, 24)) {
         put_spoiled(generator, buf_slice(&arguments), out);
     } else {
         buf_append_slice(out, buf_slice(&arguments));

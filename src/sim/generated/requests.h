@@ -20,6 +20,9 @@ struct generator {
     uint64_t stream_id; /* counts the explicit IDs of XADD; other commands name the newest ones */
     struct buf dump;    /* a reply to DUMP, which the caller may store here for RESTORE */
     int64_t cursor;     /* the same for the cursor of an FT.AGGREGATE */
+    /* Requests are small, follow their syntax, and start no timer that ends within a test. So they
+     * reach no limit, and their results do not depend on when they run. */
+    bool is_tame;
 
     /* The state of the request that is being generated: */
     const struct command_row *row;

@@ -14,7 +14,7 @@ foreach file : [
     'clients/test_long_pipelines.py', 'clients/test_ulimit.py',
     'clients/test_draining.py', 'clients/test_reply_delivery.py', 'clients/test_reply_memory.py',
     'clients/test_reclaim.py', 'clients/test_scaling.py', 'clients/test_sentinel.py',
-    'clients/test_work.py',
+    'clients/test_work.py', 'contexts/test_contexts.py',
     'test_admin.py', 'test_connections.py', 'test_databases.py', 'test_differential.py',
     'test_events.py', 'test_functions.py', 'test_pubsub.py', 'test_redis.py', 'test_restarts.py',
     'test_round_trips.py',
