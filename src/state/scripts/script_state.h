@@ -35,7 +35,7 @@ struct script_services {
     const struct accounts *accounts;     /* NULL: scripts have no users */
     struct subscriptions *subscriptions; /* NULL: nobody has subscribed to anything */
     void *context;                       /* for the two functions */
-    /* Answers INFO; NULL: scripts cannot use it. */
+    /* Answers INFO and PUBSUB; NULL: scripts cannot use them. */
     void (*info)(void *context, const struct resp_request *request,
                  const struct resp_writer *writer);
     /* Notes that a script's user was not allowed to do something. */
