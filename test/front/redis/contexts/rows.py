@@ -106,6 +106,7 @@ EXAMPLES = {
     "function|restore": "FUNCTION DUMP; FUNCTION FLUSH; FUNCTION RESTORE <reply>",
     "hello": "HELLO 3",
     "info": "INFO cluster",
+    "kv.backup": "KV.BACKUP DONE directory 0 program 1 host",
     "kv.config": "KV.CONFIG maxmemory-policy volatile-ttl",
     "kv.configure": "KV.CONFIGURE maxmemory-policy noeviction; "
                     "KV.CONFIGURE maxmemory-policy volatile-ttl",
@@ -113,6 +114,7 @@ EXAMPLES = {
     "kv.follow": "KV.FOLLOW START a REDIS a",
     "kv.initadmin": f"ACL SETUSER a; KV.INITADMIN b #{'0' * 64}",  # The cluster stays open.
     "kv.notify": "KV.NOTIFY Kt",
+    "kv.source": f"KV.SOURCE START {'a' * 40} ''",
     "latency|histogram": "LATENCY HISTOGRAM restore",
     "psubscribe": "PSUBSCRIBE a*",
     "punsubscribe": "PUNSUBSCRIBE a*",

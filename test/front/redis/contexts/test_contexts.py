@@ -88,7 +88,7 @@ def draw_scene(stage: Stage, table: Table, members: list[Row]) -> list[Step]:
     numbers = itertools.count()
     for draws in itertools.count(1):
         # The last few rows of a shared scene get many tries at once, which saves round trips.
-        copies = min(draws, 10) if len(found) > 1 and draws > DRAWS_FOR_RESULT else 1
+        copies = min(draws, 10) if len(found) > 1 and draws > DRAWS_FOR_VARIETY else 1
         scene = [draw_step(table, row, next(numbers)) for row in members * copies]
         stage.reset(scene)
         # In a transaction, a blocking command returns null instead of waiting.

@@ -66,7 +66,8 @@ def through_lua(value: Any, protocol: int, version: int) -> Any:
         return through_lua(inner, protocol, version)
 
     if isinstance(value, resp.Map):
-        pairs = [[convert(key), convert(one)] for key, one in value if one is not None]
+        fields = dict(value)  # XREAD repeats a key that its request repeats.
+        pairs = [[convert(key), convert(one)] for key, one in fields.items() if one is not None]
         return Unordered(resp.Map if protocol == 3 else list, 2, pairs)
     if isinstance(value, resp.Set):
         return Unordered(resp.Set if protocol == 3 else list, 1, [[convert(one)] for one in value])
