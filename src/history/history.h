@@ -86,8 +86,9 @@ struct history {
     size_t range_count;
     struct history_base *bases; /* ordered by range, then by index */
     size_t base_count;
-    bool is_unchecked;   /* The ranges rely on files that have not been read. */
-    uint64_t loss_count; /* how often a failed load or read has changed the lists */
+    bool is_unchecked;      /* The ranges rely on files that have not been read. */
+    uint64_t loss_count;    /* how often a failed load or read has changed the lists */
+    uint64_t omitted_count; /* log entries after the last range, which may be uncommitted */
     struct history_substitute substitute;
     /* Called when moment_load has resolved a time, to warn if a clock was wrong. May be NULL. */
     void (*on_time_found)(struct history *history);

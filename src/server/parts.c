@@ -187,6 +187,7 @@ static const struct part witness_parts[] = {
     {.step = leadership_transfer_step, .is_drained = leadership_transfer_is_over},
     {.step = disk_full_step},
     {.step = level_step},
+    {.step = replay_step}, /* only records the commit index */
     /* Refuse all requests. Empty read batches tell the witness whether it has caught up. */
     {.step = propose_batch, .stop = propose_stop},
     {.step = reads_request_index},

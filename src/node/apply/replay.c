@@ -21,7 +21,7 @@ static uint64_t checksum_of(const struct replay_mark *mark, uint64_t cluster_id,
 
 bool replay_mark_is_valid(const struct replay_mark *mark, uint64_t cluster_id, uint64_t incarnation)
 {
-    return mark->applied_index != 0 && mark->checksum == checksum_of(mark, cluster_id, incarnation);
+    return mark->commit_index != 0 && mark->checksum == checksum_of(mark, cluster_id, incarnation);
 }
 
 /*
@@ -47,7 +47,9 @@ void replay_start(struct kvapp_node *node)
     replay->started_ms = shared_now_ms(&node->shared);
     replay->started_index = node->core.commit_index;
     replay->milestones = (struct milestones){.trace = &node->trace, .task = "replaying the log"};
-    if (!replay_mark_is_valid(mark, node->cluster_id, node->incarnation)) {
+    /* A former witness has no state to return to, so it waits for a leader like a new member. */
+    if (mark->applied_index == 0 ||
+        !replay_mark_is_valid(mark, node->cluster_id, node->incarnation)) {
         return;
     }
     if ((record->doubts & DOUBT_OWN) == 0) {
@@ -63,15 +65,23 @@ void replay_start(struct kvapp_node *node)
     }
 }
 
-static void update_mark(struct kvapp_node *node, uint64_t applied_index)
+static void write_mark(struct kvapp_node *node, uint64_t applied_index)
 {
     struct replay_mark *mark = &node->quarantine.record->mark;
-    if (mark->applied_index != applied_index) {
-        mark->applied_index = applied_index;
-        mark->commit_index = node->core.commit_index;
-        mark->commit_term = raft_term_at(node->core.raft, mark->commit_index);
-        mark->term = raft_term(node->core.raft);
-        mark->checksum = checksum_of(mark, node->cluster_id, node->incarnation);
+    mark->applied_index = applied_index;
+    mark->commit_index = node->core.commit_index;
+    mark->commit_term = raft_term_at(node->core.raft, mark->commit_index);
+    mark->term = raft_term(node->core.raft);
+    mark->checksum = checksum_of(mark, node->cluster_id, node->incarnation);
+}
+
+/* After a restart, the mark is ahead of Raft's commit index until a leader is heard from. */
+static void update_witness_mark(struct kvapp_node *node)
+{
+    const struct replay_mark *mark = &node->quarantine.record->mark;
+    if (node->core.commit_index > mark->commit_index ||
+        !replay_mark_is_valid(mark, node->cluster_id, node->incarnation)) {
+        write_mark(node, 0);
     }
 }
 
@@ -90,6 +100,10 @@ void replay_note_append(struct kvapp_node *node, const struct raft_message *appe
 
 void replay_step(struct kvapp_node *node)
 {
+    if (node->config.is_witness) {
+        update_witness_mark(node);
+        return;
+    }
     note_leader(node, node->core.commit_index);
     /* The fronts cannot read the users of such a state, so they may still have older ones. */
     if (node->load.has_dropped_state || kv_is_suspended(node->machine.kv)) {
@@ -99,12 +113,12 @@ void replay_step(struct kvapp_node *node)
     node->replay.is_done = node->replay.is_done || applied_index >= node->replay.goal_index ||
                            node->reads.fresh_ms != UINT64_MAX;
     /* Without a mark, a new member that restarts while it catches up still needs a leader. */
-    if (node->replay.is_done) {
-        update_mark(node, applied_index);
-    } else {
+    if (!node->replay.is_done) {
         const uint64_t first = node->replay.started_index;
         milestones_note(&node->replay.milestones, io_now_us(node->io), applied_index - first,
                         node->apply.recovered_index - first);
+    } else if (node->quarantine.record->mark.applied_index != applied_index) {
+        write_mark(node, applied_index);
     }
 }
 

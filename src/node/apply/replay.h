@@ -24,9 +24,9 @@ struct kvapp_node;
 struct raft_message;
 
 /* How far a server had applied its log. It is part of the crash record, and remains true after a
- * reboot, since committed entries stay committed. */
+ * reboot, since committed entries stay committed. Tools end a directory's history there. */
 struct replay_mark {
-    uint64_t applied_index;
+    uint64_t applied_index; /* 0: a witness wrote the mark. Version 0.7 ignores such a mark. */
     uint64_t commit_index;
     uint64_t commit_term; /* of the entry at commit_index */
     uint64_t term;        /* the server's term */

@@ -80,7 +80,9 @@ int quarantine_start(struct kvapp_node *node, const struct storage_recovered *re
         /* A witness applies no memberships, so it notices no removal. And if it becomes a data
          * member, it must catch up with a leader before it serves, like a new member. */
         record->doubts |= DOUBT_REMOVED;
-        record->mark = (struct replay_mark){0};
+        if (record->mark.applied_index != 0) {
+            record->mark = (struct replay_mark){0};
+        }
     }
     (void)io_mapping_unseal(&quarantine->mapping, UINT32_MAX);
     quarantine->knows_own_past = recovered->is_new || (record->doubts & DOUBT_OWN) == 0;

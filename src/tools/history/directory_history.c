@@ -120,9 +120,11 @@ static uint64_t committed_by(const struct inspection *inspection, const struct r
     /* The mark may be ahead of the log. An entry of the mark's term is then in the log of the same
      * leader, so it is committed too. */
     const uint64_t common = least(mark->commit_index, terms->last);
-    return common > 0 && log_terms_at(terms, common) == mark->commit_term
-               ? least(mark->applied_index, common)
-               : 0;
+    if (common == 0 || log_terms_at(terms, common) != mark->commit_term) {
+        return 0;
+    }
+    const bool is_of_witness = mark->applied_index == 0;
+    return is_of_witness ? common : least(mark->applied_index, common);
 }
 
 static void wait_for_mark(struct inspection *inspection)
@@ -213,6 +215,8 @@ static void add_ranges(struct directory_history *directory, enum directory_end e
         *last =
             (struct history_point){index, larger(last->time_ms, time_of_entry(inspection, index))};
     }
+    history->omitted_count =
+        minus(inspection->last_index, history->ranges[history->range_count - 1].last.index);
 }
 
 struct history *directory_history_new(const struct inspection *inspection, enum directory_end end)

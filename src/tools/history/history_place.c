@@ -126,6 +126,17 @@ bool history_load_file(struct history *history, const char *path, struct history
     return is_loaded || history_fail(history, "%s", store.sentence);
 }
 
+void history_describe_omitted(const struct history *history, struct buf *out)
+{
+    const uint64_t last = history->ranges[history->range_count - 1].last.index;
+    buf_print(out,
+              "revisions %" PRIu64 " to %" PRIu64
+              " are left out, because this member does not know "
+              "them to be committed, or has not applied them. Try another member's directory. If "
+              "the cluster is lost, `kvapp recover` keeps the whole log",
+              last + 1, last + history->omitted_count);
+}
+
 void history_describe_ranges(const struct history *history, struct buf *out)
 {
     for (size_t i = 0; i < history->range_count; i++) {
@@ -142,6 +153,11 @@ void history_describe_ranges(const struct history *history, struct buf *out)
             buf_print(out, ", chain %016" PRIx64, range->chain);
         }
         buf_print(out, "%s\n", range->ends_at_gap ? ", then a gap" : "");
+    }
+    if (history->omitted_count > 0) {
+        buf_print(out, "  (");
+        history_describe_omitted(history, out);
+        buf_print(out, ")\n");
     }
     if (history->is_unchecked && history->range_count > 0) {
         buf_print(out, "  (if the remaining files are intact; `kvapp verify` reads all of them)\n");

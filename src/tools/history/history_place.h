@@ -14,7 +14,10 @@ struct history *history_open(const char *word, char *error, size_t error_size);
 struct history *history_open_checked(const char *word, enum archive_check check, char *error,
                                      size_t error_size);
 
-/* Appends one indented line for each restorable range. */
+/* Appends which entries a history with an omitted_count leaves out, and the remedy. */
+void history_describe_omitted(const struct history *history, struct buf *out);
+
+/* Appends one indented line for each restorable range, and one for omitted entries. */
 void history_describe_ranges(const struct history *history, struct buf *out);
 
 /* Prints history->error and the restorable ranges to standard error. Returns EXIT_FAILED. Pointers

@@ -2,8 +2,8 @@
  * kvapp inspect for a history: lists the restorable ranges, and searches the writes of a data
  * directory or an archive. With --json:
  *
- *     {"restorable":[{"first_revision":...}, ...], "writes":[{"revision":..., "time_ms":...,
- *      "command":"flushall", "text":"FLUSHALL"}, ...]}
+ *     {"restorable":[{"first_revision":...}, ...], "omitted_entries":...,
+ *      "writes":[{"revision":..., "time_ms":..., "command":"flushall", "text":"FLUSHALL"}, ...]}
  */
 #include "tools/inspect/inspect.h"
 
@@ -74,6 +74,7 @@ void inspect_print_ranges(const struct history *history, bool is_json)
     }
     printf("\"restorable\":");
     print_json(ranges);
+    printf(",\"omitted_entries\":%" PRIu64, history->omitted_count);
 }
 
 /* ---- searching ---- */

@@ -3,7 +3,8 @@
  * any number of them. Everything else is small and is written in one go.
  *
  *     {"directory":..., "server_running":..., "identity":{...}, "votes":[...], "snapshots":[...],
- *      "segments":[...], "findings":[...], "notes":[...], "restorable":[...], "entries":[...]}
+ *      "segments":[...], "findings":[...], "notes":[...], "restorable":[...],
+ *      "omitted_entries":..., "entries":[...]}
  */
 #include "tools/inspect/inspect.h"
 

@@ -165,6 +165,16 @@ static void report(const struct rewinding *rewinding)
     }
 }
 
+static void warn_if_incomplete(const struct rewinding *rewinding, const struct history *history)
+{
+    if (rewinding->target.kind == MOMENT_END && history->omitted_count > 0) {
+        struct buf text = {0};
+        history_describe_omitted(history, &text);
+        (void)fprintf(stderr, "kvapp: warning: %.*s\n", SLICE_ARGS(buf_slice(&text)));
+        buf_done(&text);
+    }
+}
+
 /* A restored cluster follows its predecessor. Clusters that share a place overlap instead. */
 static bool has_one_end(const struct history *history)
 {
@@ -190,6 +200,9 @@ static bool load_moment(struct rewinding *rewinding, struct history *history)
     log_replay_begin(&rewinding->replay);
     const bool is_loaded = moment_load(moment, history, rewinding->target);
     log_replay_end(&rewinding->replay);
+    if (is_loaded && history->ranges[history->range_count - 1].last.index == 0) {
+        return history_fail(history, "%s: no entry is known to be committed", history->name);
+    }
     /* A server that has joined learns the members, and the feature level, from its log. */
     return is_loaded &&
            ((moment->state.membership.size > 0 && kv_applied_index(moment->state.kv) > 0) ||
@@ -207,6 +220,7 @@ static int run(struct rewinding *rewinding, const char *place)
     if (!load_moment(rewinding, history)) {
         exit_status = history_report(history, "rewind");
     } else if (stream >= 0 ? write_backup(rewinding, stream) : write_file(rewinding)) {
+        warn_if_incomplete(rewinding, history);
         report(rewinding);
     } else {
         exit_status = tool_error("rewind", EXIT_FAILED, "%s", rewinding->error);

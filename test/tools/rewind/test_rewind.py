@@ -16,6 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import resp
 from cluster import HOST, Cluster, Environment, Server
 from tap import case, expect, expect_equal, run, wait_until
+from undoing import Shell, suggested
 
 
 def ask(server: Server, *words: Any) -> Any:
@@ -237,6 +238,90 @@ def an_entry_without_a_quorum_cannot_be_restored(env: Environment) -> None:
     last = json.loads(output_of(env, "inspect", "--json", leader.data))["last_index"]
     expect("not in a restorable range" in refusal(env, leader, 1, "--to-revision", str(last)),
            "the last entry")
+    leader.terminate()
+    expect_omission(env, leader, 1, last)
+
+
+def expect_omission(env: Environment, server: Server, keys: int, last: int) -> None:
+    """Checks that the tools report the entries that they leave out, up to revision `last`."""
+    omission = re.compile(r"revisions (\d+) to %d are left out.*`kvapp recover`" % last)
+    done = env.run("rewind", server.data, "--to-end", "--output", env.folder + "/partial.backup")
+    expect_equal(done.returncode, 0 if keys else 1, "the exit status of %s" % (done,))
+    expect(not keys or b"with %d Redis key" % keys in done.stdout, "the backup", done)
+    found = omission.search(done.stderr.decode())
+    expect(found and b"had no data" not in done.stderr, "the warning", done)
+    expect(omission.search(output_of(env, "inspect", server.data, "--key", "k")), "the search")
+    expect_equal(json.loads(output_of(env, "inspect", "--json", server.data))["omitted_entries"],
+                 last + 1 - int(found[1]), "the omitted entries")
+
+
+def write_orders(cluster: Cluster, numbers: range) -> None:
+    """Returns when the witness knows that the writes are committed."""
+    leader = cluster.wait_leader()
+    for number in numbers:
+        ask(leader, "SET", f"order:{number}", "paid")
+    commit = leader.status().commit
+    wait_until(lambda: cluster.servers[2].status().commit >= commit, 20, "the witness's commit")
+
+
+@case(timeout=60)
+def a_witness_rewinds_to_the_last_write_that_it_knows_to_be_committed(env: Environment) -> None:
+    cluster = env.witness_cluster(arguments=["--snapshot-bytes", "100K"])
+    witness = cluster.servers[2]
+    write_orders(cluster, range(3))
+    expect_equal((keys_at(env, witness, "--to-end"), witness.snapshots()), (3, []), "the start")
+    ask(cluster.servers[0], "SET", "large", bytes(200 * 1024))
+    wait_until(witness.snapshots, 20, "a copied snapshot")
+    write_orders(cluster, range(3, 6))
+    for server in cluster.servers[:2]:
+        server.destroy()
+    witness.terminate()
+    witness.start()  # Without a leader, it must not forget what is committed.
+    wait_until(witness.status, 20, "the witness's start")
+    witness.terminate()
+    expect_equal(texts(env, witness, "--key", "order:5"), ["SET order:5 paid"], "the writes")
+    done = env.run("rewind", witness.data, "--to-end", "--output", env.folder + "/all.backup")
+    expect_equal((done.returncode, done.stderr), (0, b""), "the rewind")
+    expect_equal(ask(restored(env, "all.backup"), "DBSIZE"), 7, "the keys")
+
+
+@case(timeout=60)
+def a_mistake_is_undone_from_the_directory_of_a_witness(env: Environment) -> None:
+    cluster = env.witness_cluster()
+    write_orders(cluster, range(3))
+    ask(cluster.servers[0], "DEL", "order:1")
+    write_orders(cluster, range(3, 4))
+    shell = Shell(env, KVAPP_CLUSTER=cluster.text, KVAPP_TIMEOUT="30s")
+    shell.undo(suggested(shell.run(f"kvapp inspect {cluster.servers[2].data} --command del")))
+    expect_equal(ask(cluster.servers[0], "GET", "order:1"), b"paid", "the deleted key")
+
+
+@case(timeout=60)
+def a_witness_without_its_commit_index_says_what_it_leaves_out(env: Environment) -> None:
+    """Version 0.7 did not record that index."""
+    cluster = env.witness_cluster()
+    witness = cluster.servers[2]
+    write_orders(cluster, range(3))
+    witness.terminate()
+    os.remove(os.path.join(witness.data, "CRASHES"))
+    last = json.loads(output_of(env, "inspect", "--json", witness.data))["last_index"]
+    expect_omission(env, witness, 0, last)
+
+
+@case(timeout=60)
+def a_former_witness_serves_nothing_until_it_has_a_leader(env: Environment) -> None:
+    cluster = env.witness_cluster()
+    witness = cluster.servers[2]
+    write_orders(cluster, range(3))
+    for server in cluster.servers[:2]:
+        server.kill()
+    witness.restart_as_data_member()
+    wait_until(witness.status, 20, "the start")
+    read = ["client", "--cluster", witness.address, "--reads", "stale", "--timeout", "1s",
+            "get", "order:1"]
+    expect_equal(env.run(*read).returncode, 3, "the exit status of a stale read")
+    cluster.servers[0].start()
+    wait_until(lambda: env.run(*read).stdout == b"paid\n", 30, "a stale read succeeds")
 
 
 @case(timeout=60)
