@@ -75,8 +75,9 @@ class Table:
         src/state/redis/syntax.h. With `key_number`, all keys have that number.
         """
         row = self.rows[name]
-        numbers = struct.pack("<QQQq?", self.random.getrandbits(64), self.now_ms,
-                              0 if key_number is None else key_number + 1, self.cursor, self.is_tame)
+        key = 0 if key_number is None else key_number + 1
+        numbers = struct.pack("<QQQq?", self.random.getrandbits(64), self.now_ms, key, self.cursor,
+                              self.is_tame)
         strings = [name.encode(), (row.syntax if syntax is None else syntax).encode(), self.dump]
         self.process.stdin.write(sized(numbers + b"".join(map(sized, strings))))
         self.process.stdin.flush()
