@@ -3,8 +3,8 @@
  * src/sim/generated. Every message is a sized string, like its strings (base/bytes.h).
  *
  *     first output   for each row: name, group, syntax, flags
- *     each input     u64 seed, u64 now_ms, u64 key_number, u64 cursor, u8 is_tame, name, syntax,
- * dump its output     the words of a request
+ *     each input     u64 seed, now_ms, key_number, cursor │ u8 is_tame │ name, syntax, dump
+ *     its output     the words of a request
  */
 #include "base/assert.h"
 #include "front/redis/connection.h"
