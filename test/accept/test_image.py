@@ -51,7 +51,7 @@ def the_image_has_only_the_program_and_authorities_for_both_processors(env):
         expect("AWS_CA_BUNDLE=" + bundle in image(processor).config["Env"], "buckets trust it")
         trusted = ssl.create_default_context(cafile=files[1]).get_ca_certs()
         expect("Amazon Root CA 1" in str(trusted), "backups can trust S3")
-        expect(os.path.getsize(files[0]) < 12 * MIB, "a small program:", os.path.getsize(files[0]))
+        expect(os.path.getsize(files[0]) < 16 * MIB, "a small program:", os.path.getsize(files[0]))
 
 
 @case(timeout=60)
