@@ -22,6 +22,7 @@ WITNESS_BRANCH_SEEDS = "1..200"
 CRASHED = (("2", "2", "none"), ("5", "3", "power"))
 FRESH_SECONDS = 5
 HUNG_SECONDS = 600           # for runs that never end; a busy machine may be very slow
+CRASH_POINTS_SECONDS = 3600  # for the thousands of runs of one seed
 
 OPTIONS = argparse.Namespace()
 CASES = []  # pairs: a function, and its suite
@@ -38,14 +39,14 @@ def case(suite="quick"):
     return register
 
 
-def sim(binary, *words):
+def sim(binary, *words, timeout=HUNG_SECONDS):
     done = subprocess.run((binary, "sim") + words, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                          timeout=HUNG_SECONDS, check=False, text=True)
+                          timeout=timeout, check=False, text=True)
     return done.returncode, done.stdout, done.stderr
 
 
-def expect_well(binary, *words):
-    status, out, err = sim(binary, *words)
+def expect_well(binary, *words, timeout=HUNG_SECONDS):
+    status, out, err = sim(binary, *words, timeout=timeout)
     if status != 0 or err:
         raise AssertionError("\n".join([" ".join(words), out[-3000:], err[-3000:]]))
     return out
@@ -123,10 +124,13 @@ def servers_under_pressure_come_near_their_ceiling_and_stay_below_it() -> None:
 def every_crash_point_is_survived():
     for seed, seconds, faults in CRASHED:
         out = expect_well(release(), "--seed", seed, "--duration", seconds, "--faults", faults,
-                          "--crash-points")
+                          "--crash-points", timeout=CRASH_POINTS_SECONDS)
         runs, crashes = (int(re.search(what, out).group(1))
                          for what in (r"^runs +(\d+)", r"elections, (\d+) crashes"))
-        if runs < 1000 or crashes < runs / 2:
+        counts = reached(out)
+        documents = counts["a transaction on a JSON document and a Bloom filter"]
+        searches = counts["a search whose hits matched a full scan"]
+        if runs < 1000 or min(crashes, documents, searches) < runs / 2:
             raise AssertionError(out)
 
 

@@ -19,8 +19,7 @@ static const struct kind_row {
     uint32_t period; /* seed % period must equal `remainder` */
     uint32_t remainder;
     bool skips_calm;
-    bool skips_short; /* Crash points use short runs, and take time quadratic in their events. */
-    bool is_mortal;   /* workload_crash may kill the clients. These rows come first. */
+    bool is_mortal; /* workload_crash may kill the clients. These rows come first. */
 } rows[] = {
     {&redis_kind, .network = 3, .is_mortal = true},
     {&collection_kind, .network = 4, .is_mortal = true},
@@ -40,17 +39,15 @@ static const struct kind_row {
     {&cache_kind, .network = 12, .stage = STAGE_MEMORY_FAULTS},
     {&migration_kind, .network = 24, .stage = STAGE_CRASH_FAULTS, .period = 22, .remainder = 21,
      .skips_calm = true},
-    {&document_kind, .network = 28, .stage = STAGE_CRASH_FAULTS, .skips_calm = true,
-     .skips_short = true},
+    {&document_kind, .network = 28, .stage = STAGE_CRASH_FAULTS, .skips_calm = true},
     /* The replica must see every entry, so kinds that intercept entries belong above it. */
-    {&search_kind, .network = 30, .stage = STAGE_CRASH_FAULTS, .percent = 80, .skips_calm = true,
-     .skips_short = true},
+    {&search_kind, .network = 30, .stage = STAGE_CRASH_FAULTS, .percent = 80, .skips_calm = true},
     {&replica_kind, .network = 25, .stage = STAGE_CRASH_FAULTS, .period = 11, .remainder = 10,
      .skips_calm = true},
     {&pressure_kind, .network = 27, .stage = STAGE_CRASH_FAULTS},
 };
 
-enum { KINDS = sizeof rows / sizeof rows[0], SHORT_RUN_S = 3 };
+enum { KINDS = sizeof rows / sizeof rows[0] };
 
 /* ---- start and end ---- */
 
@@ -69,7 +66,6 @@ static bool is_drawn(struct simulation *simulation, const struct kind_row *row)
     const struct simulation_options *options = simulation->options;
     return (row->kind == &pressure_kind) == options->has_pressure &&
            !(row->skips_calm && options->calm) &&
-           !(row->skips_short && options->duration_s <= SHORT_RUN_S) &&
            (row->period == 0 || options->seed % row->period == row->remainder) &&
            (row->kind->may_run == NULL || row->kind->may_run(simulation)) &&
            (row->percent == 0 || simulation_chance(simulation, row->percent));
