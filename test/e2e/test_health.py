@@ -9,9 +9,11 @@ import shutil
 import sys
 import urllib.error
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import resp
 from certificates import Authority
 from cluster import Environment
 from tap import case, expect, expect_equal, run, wait_until
@@ -128,6 +130,20 @@ def a_running_member_that_cannot_be_asked_is_reported_with_the_cause(env: Enviro
     done = env.client(cluster, "health")
     expect(done.returncode == 0 and b"could not be asked" in done.stdout
            and b"add --tls-ca FILE" in done.stdout, "the cause and the remedy", done.stdout)
+
+
+@case(timeout=60)
+def a_leader_with_a_log_archive_reports_its_health_during_a_long_command(env: Environment) -> None:
+    server = env.cluster(size=1).wait_leader()
+    ready = "http://%s/health/ready" % server.http_address
+    with resp.Connection(server.client_address, 50) as client, ThreadPoolExecutor() as pool:
+        expect_equal(client.ask("KV.BACKUP", "ARCHIVE", "vault", 1, 1000, 1, 0, 0, 0, 0, 0), b"OK")
+        count = client.ask("SADD", "set", *range(100_000))
+        replies = pool.submit(client.pipeline, [("SUNIONSTORE", "copy", "set", "set")] * 3)
+        while not replies.done():
+            with urllib.request.urlopen(ready, timeout=30) as response:
+                expect_equal(response.read(), b"ok\n", "readiness")
+        expect_equal(replies.result(), [count] * 3)
 
 
 @case()

@@ -380,9 +380,9 @@ static void check_archive(struct kvapp_node *node, struct health *health)
             archive.note.position + 1);
     }
     struct item room;
-    const struct slice damage = archive.note.chain == 0
-                                    ? slice_of(NULL, 0)
-                                    : archives_find_damage(kv_map(node->machine.kv), &room);
+    const struct map *map = archive.note.chain == 0 ? NULL : kv_map(node->machine.kv);
+    /* There is no map while a long command is paused. */
+    const struct slice damage = map == NULL ? slice_of(NULL, 0) : archives_find_damage(map, &room);
     if (damage.size > 0) {
         health_add(
             health, HEALTH_ARCHIVE_DAMAGED, node->config.id,
