@@ -77,6 +77,13 @@ enum mutation {
     MUTATION_witness_takes_snapshot = 63, /* a witness snapshots its empty state */
     MUTATION_witness_keeps_leading = 64,  /* a witness never hands over */
     MUTATION_witness_serves_reads = 65,   /* a witness replies to reads from its empty state */
+    MUTATION_blame_any_kill = 66,         /* blame the last entry for any exit of the process */
+    MUTATION_wait_for_heartbeat = 67,     /* a follower's read waits for the next heartbeat */
+    MUTATION_unknown_as_busy = 68,        /* invite a retry of a write whose outcome is unknown */
+    MUTATION_ready_without_leader = 69,   /* report readiness without a connection to a leader */
+    MUTATION_unready_for_minority = 70,   /* a leader is not ready while any member is away */
+    MUTATION_refuse_for_minority = 71,    /* refuse writes while any member's disk is full */
+    MUTATION_skip_index_rebuild = 72,     /* a restarted server does not rebuild its indexes */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

@@ -317,6 +317,7 @@ void sim_disk_stall(struct sim_host *host, uint64_t until_us);
 /* Like sim_disk_stall, but stalls only reads. Writes still reach the page cache and the device.
  * Each of the two functions ends a stall that the other one has started. */
 void sim_disk_stall_reads(struct sim_host *host, uint64_t until_us);
+bool sim_disk_is_stalled(const struct sim_host *host);
 
 /* Creates a directory and its parents, durably. Returns 0 or a negative errno. */
 int sim_disk_make_path(struct sim_host *host, const char *path);

@@ -409,8 +409,9 @@ static void end_expired(struct kvapp_node *node, uint64_t until_ms, const char *
             end_to_send_again(node, forwarded);
         } else if (forwarded->tag != 0 && forwarded->deadline_ms <= until_ms) {
             const struct result result = {
-                .reply.status =
-                    MUTATION(forward_again) ? KV_ERR_NOT_LEADER : KV_ERR_OUTCOME_UNKNOWN,
+                .reply.status = MUTATION(forward_again)     ? KV_ERR_NOT_LEADER
+                                : MUTATION(unknown_as_busy) ? KV_ERR_BUSY
+                                                            : KV_ERR_OUTCOME_UNKNOWN,
                 .sentence = sentence,
             };
             end(node, forwarded, &result);

@@ -29,6 +29,12 @@ enum {
     SNAPSHOT_SECTORS = 64, /* snapshot_bytes in sectors; small, so leaders keep a short log */
 };
 
+bool server_is_member(const struct server *server)
+{
+    const struct reference_log *log = server->cluster->simulation->reference_log;
+    return raft_find_member(log->membership->membership, server->number + 1) != NULL;
+}
+
 /* ---- log lines ---- */
 
 /* Counts rare branches that can be seen only in a server's log lines. */
@@ -355,8 +361,7 @@ static bool may_end(struct simulation *simulation, const struct server *server, 
         return !opened && server->joins && strcmp(server->join, server->address) == 0;
     case KV_ERR_REMOVED:
         simulation_reached(simulation, REACHED_REMOVED_ENDED);
-        return raft_find_member(simulation->reference_log->membership->membership,
-                                server->number + 1) == NULL;
+        return !server_is_member(server);
     default:
         return false;
     }

@@ -51,8 +51,10 @@ struct server {
     bool old;     /* the server starts as the first release, as long as the cluster's feature level
                      allows that */
     bool was_new; /* the server has run the current version */
-    bool is_witness;        /* the role of its latest process */
-    bool starts_as_witness; /* the role of its next process */
+    bool is_witness;         /* the role of its latest process */
+    bool starts_as_witness;  /* the role of its next process */
+    uint64_t damage;         /* sim_disk_damage after its last turn */
+    uint64_t last_at_damage; /* its last entry when that number changed */
     struct view view;
     struct view before_wipe; /* what the server had acknowledged before its disk was wiped */
     struct sim_image *disk;  /* the server's unmounted disk; NULL: the disk is mounted */
@@ -63,6 +65,9 @@ static inline bool server_is_sound(const struct server *server)
 {
     return !server->refused && !server->wiped && !server->retired && server->disk == NULL;
 }
+
+/* Whether the server is in the committed membership. */
+bool server_is_member(const struct server *server);
 
 struct cluster {
     struct simulation *simulation;

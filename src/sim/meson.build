@@ -16,6 +16,8 @@ sim_lib = static_library(
     'checks/redis_pipeline_check.c',
     'checks/reference_log.c',
     'checks/server_checks.c',
+    'checks/service.c',
+    'checks/troubles.c',
     'checks/linearizable/history_steps.c',
     'checks/linearizable/linearizable_history.c',
     'checks/linearizable/linearizable_log.c',

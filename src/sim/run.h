@@ -18,6 +18,7 @@ struct faults;
 struct reference_log;
 struct memory_faults;
 struct operators;
+struct service;
 struct workload;
 
 struct simulation {
@@ -36,6 +37,7 @@ struct simulation {
     struct memory_faults *memory;
     struct ceiling *ceiling;
     struct crash_faults *crashes;
+    struct service *service;
     uint64_t step;
     bool healed; /* all faults have ended */
     bool quiet;  /* no faults at the moment, see unmounted.h */
@@ -54,6 +56,9 @@ static inline void simulation_reached(struct simulation *simulation, enum reache
 {
     simulation->result->reached[branch]++;
 }
+
+/* Counts a violation that a row of KNOWN_FAILURES describes. */
+void simulation_known_failure(struct simulation *simulation, enum known_failure failure);
 
 /* The setup and teardown steps of simulation_run. Between the two calls, `simulation` holds the
  * complete state of the run. */

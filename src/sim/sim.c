@@ -11,6 +11,7 @@
 #include "sim/archive/archive_client.h"
 #include "sim/checks/liveness.h"
 #include "sim/checks/reference_log.h"
+#include "sim/checks/service.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
@@ -39,6 +40,12 @@ static const char *const branch_words[] = {
 #undef REACHED_WORDS
 };
 
+static const char *const known_words[] = {
+#define KNOWN_WORDS(name, words, options) words,
+    KNOWN_FAILURES(KNOWN_WORDS)
+#undef KNOWN_WORDS
+};
+
 const char *simulation_fault_word(enum simulation_fault fault)
 {
     return fault_word[fault];
@@ -47,6 +54,11 @@ const char *simulation_fault_word(enum simulation_fault fault)
 const char *reached_words(enum reached_branch branch)
 {
     return branch_words[branch];
+}
+
+const char *known_failure_words(enum known_failure failure)
+{
+    return known_words[failure];
 }
 
 /* ---- functions for all parts ---- */
@@ -65,6 +77,12 @@ void simulation_fail(struct simulation *simulation, const char *property, const 
     (void)vsnprintf(result->sentence, sizeof result->sentence, format, arguments);
     va_end(arguments);
     SIMULATION_TRACE(simulation, "FAILED", "%s: %s", result->property, result->sentence);
+}
+
+void simulation_known_failure(struct simulation *simulation, enum known_failure failure)
+{
+    simulation->result->known_failures[failure]++;
+    SIMULATION_TRACE(simulation, "known failure", "%s", known_words[failure]);
 }
 
 void simulation_trace(struct simulation *simulation, const char *who, const char *format, ...)
@@ -125,6 +143,7 @@ void simulation_begin(struct simulation *simulation)
     simulation->operators = operator_new(simulation);
     simulation->archiver = archive_client_new(simulation);
     simulation->faults = faults_new(simulation);
+    simulation->service = service_new(simulation);
     cluster_begin(simulation->cluster);
     if (clients_find(simulation, &migration_kind) == NULL && !options->has_pressure) {
         workload_begin(simulation->workload);
@@ -142,6 +161,7 @@ void simulation_advance(struct simulation *simulation, uint64_t until_us)
             !archive_client_turn(simulation->archiver, host)) {
             workload_turn(simulation->workload, host);
         }
+        service_after_turn(simulation->service);
         if (simulation->options->watcher != NULL) {
             simulation->options->watcher->on_turn(simulation->options->watcher, simulation);
         }
@@ -188,6 +208,8 @@ void simulation_end(struct simulation *simulation)
     if (!result->failed) {
         result->step = simulation->step;
     }
+    service_free(simulation->service);
+    simulation->service = NULL; /* Clients report the requests that they give up. */
     memory_faults_free(simulation->memory);
     faults_free(simulation->faults);
     archive_client_free(simulation->archiver);

@@ -179,6 +179,8 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(WAIT_WRONG_TARGET, "a client that waits to move an element to a hash")                       \
     X(WAIT_STOPPED, "a server stopped while its clients wait")                                     \
     X(WAIT_HUNG, "a server that hangs while its clients wait")                                     \
+    X(PROMPT, "a pipeline served promptly by a cluster without faults")                            \
+    X(PROMPT_MINORITY, "a pipeline served promptly while a minority has faults")                   \
     X(WITNESS_HANDED_OVER, "a witness that handed over leadership")                                \
     X(WITNESS_COPY, "a snapshot that a witness copied")                                            \
     X(WITNESS_SENT, "a snapshot that a witness sent")                                              \
@@ -194,6 +196,24 @@ enum reached_branch {
 };
 
 const char *reached_words(enum reached_branch branch);
+
+/* ---- known failures: X(NAME, "what happens", "options of a run in which it happens") ---- */
+
+/* Bugs of the server that are not fixed yet. A run counts them instead of failing. The test of the
+ * simulator fails if a row's run no longer shows it: then remove the row. */
+#define KNOWN_FAILURES(X)                                                                          \
+    X(READY_WITHOUT_QUORUM, "a server is ready while its quorum cannot store entries",             \
+      "--seed 32")                                                                                 \
+    X(READY_FOLLOWER, "a follower is ready while the leader refuses writes", "--seed 85")
+
+enum known_failure {
+#define KNOWN_ENUM(name, words, options) KNOWN_##name,
+    KNOWN_FAILURES(KNOWN_ENUM)
+#undef KNOWN_ENUM
+        KNOWN_COUNT
+};
+
+const char *known_failure_words(enum known_failure failure);
 
 /* ---- a run ---- */
 
@@ -237,6 +257,7 @@ struct simulation_result {
     bool is_near_ceiling; /* A server came within 10% of its memory ceiling. */
     uint64_t injected[SIM_FAULT_COUNT];
     uint64_t reached[REACHED_COUNT];
+    uint64_t known_failures[KNOWN_COUNT];
     uint64_t elections;
     uint64_t crashes;
     uint64_t commits;

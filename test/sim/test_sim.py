@@ -57,6 +57,12 @@ def reached(out: str) -> dict[str, int]:
     return {words: int(count) for count, words in counts}
 
 
+def read_header() -> str:
+    path = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../src/sim/sim.h")
+    with open(path, encoding="utf-8") as file:
+        return file.read()
+
+
 def release():
     if not os.path.exists(OPTIONS.release):
         raise Skip("no release build")
@@ -76,6 +82,20 @@ def seeds_of_past_bugs_pass():
         lines = [line.split("#")[0].split() for line in file]
     for words in filter(None, lines):
         expect_well(binary, *words)
+
+
+@case()
+def known_failures_still_occur() -> None:
+    binary = OPTIONS.release if os.path.exists(OPTIONS.release) else OPTIONS.kvapp
+    table = read_header().split("#define KNOWN_FAILURES(X)")[1].split("\n\n")[0]
+    rows = re.findall(r'"([^"]+)",[\s\\]+"(--[^"]+)"', table)
+    if len(rows) != table.count(" X("):
+        raise AssertionError("a row of KNOWN_FAILURES names no run:" + table)
+    for words, options in rows:
+        if words not in expect_well(binary, *options.split()):
+            raise AssertionError(
+                f'kvapp sim {options} no longer shows that "{words}". If that bug is fixed, remove '
+                "its row from KNOWN_FAILURES in src/sim/sim.h. Otherwise choose another seed.")
 
 
 @case()
@@ -172,9 +192,7 @@ def wrong_options_are_refused():
 
 @case()
 def the_help_names_every_fault():
-    table = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../src/sim/sim.h")
-    with open(table, encoding="utf-8") as file:
-        faults = re.findall(r'X\([A-Z_]+, "([a-z-]+)"\)', file.read())
+    faults = re.findall(r'X\([A-Z_]+, "([a-z-]+)"\)', read_header())
     said = expect_well(OPTIONS.kvapp, "--help").split("--faults LIST")[1].split("[default")[0]
     missing = set(faults) - set(re.findall(r"[a-z-]+", said))
     if len(faults) < 10 or missing:

@@ -339,6 +339,11 @@ void sim_disk_stall_reads(struct sim_host *host, uint64_t until_us)
     stall(host, until_us, true);
 }
 
+bool sim_disk_is_stalled(const struct sim_host *host)
+{
+    return host->disk_stalled_until_us > host->world->now_us;
+}
+
 void sim_files_init(struct sim_host *host)
 {
     static const struct sim_disk_faults faults = {

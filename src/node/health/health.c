@@ -1,6 +1,7 @@
 #include "node/health/health.h"
 
 #include "base/amounts.h"
+#include "base/mutation.h"
 #include "base/number.h"
 #include "io/address.h"
 #include "node/health/index_problems.h"
@@ -583,11 +584,13 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
     }
     const bool leads = node->core.role == RAFT_LEADER;
     health->serves_reads = node->shared.state == NODE_SERVING && !node->config.is_witness &&
-                           reaches_leader(node) && !health->has[HEALTH_NO_MEMBER] &&
-                           !health->has[HEALTH_HELD] && !health->has[HEALTH_DIVERGED] &&
+                           (reaches_leader(node) || MUTATION(ready_without_leader)) &&
+                           !health->has[HEALTH_NO_MEMBER] && !health->has[HEALTH_HELD] &&
+                           !health->has[HEALTH_DIVERGED] &&
                            !state_machine_lacks_memory(&node->machine);
     health->takes_clients = health->serves_reads && !other_cluster_refuses_writes(node);
     health->serves_writes = health->takes_clients && !health->has[HEALTH_MEMORY_FULL] &&
+                            !(MUTATION(unready_for_minority) && health->has[HEALTH_MEMBER_AWAY]) &&
                             !quarantine_blocks_maintenance(&node->quarantine) &&
                             !(leads && (health->has[HEALTH_DISK_FULL] ||
                                         node->disk_full.quorum != PEER_DISK_HAS_SPACE));

@@ -1,5 +1,7 @@
 #include "node/quarantine/crash_record.h"
 
+#include "base/mutation.h"
+
 /*
  * A death with a known cause blames its request immediately, and the second one holds its entry.
  * SIGKILL hits whatever happens to execute, so by itself it never counts. An OOM kill leaves two
@@ -90,6 +92,10 @@ void crash_record_open(struct crash_record *record, const struct crash_record_st
             has_sample ? record->sample : (struct evidence){.index = record->running_index};
         crash_record_add_death(record, has_sample && has_oom_kill ? CRASH_MEMORY : CRASH_KILLED,
                                &evidence, start->wall_ms);
+    }
+    if (MUTATION(blame_any_kill) && record->finished_index != 0) {
+        const struct evidence last = {.index = record->finished_index};
+        crash_record_add_death(record, CRASH_SIGNAL, &last, start->wall_ms);
     }
     if (record->environment != start->environment) {
         crash_record_allow_retry(record); /* The bug may be fixed, or there is more memory. */

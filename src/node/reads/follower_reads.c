@@ -15,6 +15,7 @@
  * The leader stores each request (a "question" in the code) as a record: the follower's id u64, its
  * tag u64, its term u64.
  */
+#include "base/mutation.h"
 #include "node/node.h"
 
 /* bytes of one turn's questions; followers repeat dropped ones */
@@ -136,7 +137,8 @@ void read_index_answer(struct kvapp_node *node, const struct buf *questions, uin
 
 void reads_announce_commit(struct kvapp_node *node, uint64_t index)
 {
-    if (node->core.role == RAFT_LEADER && index > node->reads.announced_index) {
+    if (node->core.role == RAFT_LEADER && index > node->reads.announced_index &&
+        !MUTATION(wait_for_heartbeat)) {
         node->reads.urgent_index = index;
         node->shared.more_work = true;
     }

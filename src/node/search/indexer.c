@@ -3,6 +3,7 @@
  */
 #include "node/search/indexer.h"
 
+#include "base/mutation.h"
 #include "base/number.h"
 #include "node/node.h"
 #include "state/search/aggregate/cursors.h"
@@ -187,7 +188,8 @@ static void use_free_engine(struct kvapp_node *node, const struct map *map)
         engine_retry(engine, map);
     }
     /* Indexing the final state is faster than following the replay of the log. */
-    if ((map->dirty.is_noted || replay_is_done(&node->replay)) && engine_has_work(engine, map)) {
+    if ((map->dirty.is_noted || (replay_is_done(&node->replay) && !MUTATION(skip_index_rebuild))) &&
+        engine_has_work(engine, map)) {
         run_slice(node, map);
     }
 }

@@ -165,7 +165,7 @@ static enum peer_disk look_at_quorum(const struct kvapp_node *node)
             voters++;
         }
     }
-    const size_t quorum = voters / 2 + 1;
+    const size_t quorum = MUTATION(refuse_for_minority) ? voters : voters / 2 + 1;
     if (counts[PEER_DISK_HAS_SPACE] >= quorum) {
         return PEER_DISK_HAS_SPACE;
     }

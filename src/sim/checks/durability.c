@@ -16,10 +16,20 @@
 #include <inttypes.h>
 
 /* Whether a server may have lost the end of its log because its disk is damaged: if the damage is
- * in the last write, recovery cannot tell it from a torn tail. */
-static bool excused(const struct server *server)
+ * in the last write, recovery cannot tell it from a torn tail. A later write reveals the damage. */
+static bool excused(const struct server *server, const struct view *before)
 {
-    return server->may_be_damaged && sim_disk_damage(server->host) > 0;
+    const uint64_t damage = sim_disk_damage(server->host);
+    return server->may_be_damaged && damage > 0 &&
+           (damage != server->damage || before->durable <= server->last_at_damage);
+}
+
+static void note_damage(struct server *server)
+{
+    if (server->damage != sim_disk_damage(server->host)) {
+        server->damage = sim_disk_damage(server->host);
+        server->last_at_damage = server->view.log_count;
+    }
 }
 
 static void note_loss(struct server *server, const struct view *before)
@@ -60,6 +70,7 @@ void durability_after_turn(struct simulation *simulation, struct server *server)
 {
     struct view *view = &server->view;
     check_discarded(simulation, server);
+    note_damage(server);
     if (view->lost_count == 0 || raft_is_repairing(server->node->core.raft)) {
         return;
     }
@@ -98,7 +109,7 @@ void durability_after_recovery(struct simulation *simulation, struct server *ser
                         server->name);
         return;
     }
-    for (uint64_t i = 0; i < promised && !lost && !excused(server); i++) {
+    for (uint64_t i = 0; i < promised && !lost && !excused(server, before); i++) {
         if (i >= view->log_count || view->log[i] != before->log[i]) {
             simulation_fail(simulation, "durability",
                             "%s had reported entries up to %" PRIu64

@@ -4,6 +4,7 @@
 #include "raft/membership.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
+#include "sim/checks/service.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_clients.h"
 #include "sim/clients/workload.h"
@@ -18,7 +19,6 @@
 #include <stdio.h>
 
 enum {
-    LEADER_ELECTIONS = 10,
     ANSWER_ELECTIONS = 20,
     READING_US = 10 * 1000 * 1000,
     QUIET_US_MAX = 20 * 1000 * 1000, /* longer than the timeout of any client */
@@ -197,10 +197,9 @@ static bool all_settled(struct simulation *simulation)
         !members_settled(cluster, leader->node)) {
         return false;
     }
-    const struct raft_membership *members = simulation->reference_log->membership->membership;
     for (size_t i = 0; i < cluster->count; i++) {
         const struct server *server = &cluster->servers[i];
-        bool is_member = raft_find_member(members, i + 1) != NULL;
+        const bool is_member = server_is_member(server);
         if (is_member && server_is_sound(server) && !is_settled(cluster, server, leader->node)) {
             return false;
         }
@@ -433,4 +432,5 @@ void liveness_check(struct simulation *simulation)
                         simulation->reference_log->term_max - term);
     }
     memory_faults_check(simulation->memory);
+    service_check_recovery(simulation->service);
 }

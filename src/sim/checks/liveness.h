@@ -11,6 +11,8 @@
 
 #include "sim/run.h"
 
+enum { LEADER_ELECTIONS = 10 }; /* election timeouts within which a quorum must have a leader */
+
 void liveness_check(struct simulation *simulation);
 
 /* Returns how long the current and the next snapshot transfer may take at the run's rate limit. */

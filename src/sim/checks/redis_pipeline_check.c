@@ -138,6 +138,7 @@ static int status_of(struct redis_pipeline *pipeline, const struct redis_reply *
         } else if (redis_reply_starts_with(value, "UNKNOWN the leader was lost")) {
             simulation_reached(simulation, REACHED_LINK_LOST);
         }
+        pipeline->error = pipeline->error != 0 ? pipeline->error : errors[i].status;
         return errors[i].status;
     }
     /* While a member is too old for it, no other database is written, and no script writes more

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "sim/checks/reference_log.h"
+#include "sim/checks/service.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_pipeline.h"
 #include "sim/cluster.h"
@@ -18,6 +19,7 @@ struct redis_client {
     struct redis_pipeline *pipeline; /* the pipeline that waits for replies, or NULL */
     struct sim_event resume;         /* sends the requests after WATCH */
     uint64_t timeout_us;
+    uint64_t sent_us; /* when the client last sent requests */
 };
 
 struct redis_clients {
@@ -37,6 +39,11 @@ static void end_pipeline(struct redis_client *client)
     struct simulation *simulation = link->simulation;
     const struct redis_pipeline *pipeline = client->pipeline;
 
+    /* A client that pauses after WATCH is not waiting for its server. */
+    if (link->server != NULL && link->server->starts == link->server_start &&
+        !heap_holds(&client->resume.node)) {
+        service_check_requests(simulation->service, link->server, client->sent_us, pipeline->error);
+    }
     sim_world_cancel(simulation->world, &client->resume);
     const bool moves = simulation_chance(simulation, pipeline->trouble ? 70 : 10);
     (void)snprintf(link->moved, sizeof link->moved, "%s", pipeline->moved);
@@ -101,6 +108,7 @@ static void send_next(struct redis_client *client)
     clients->pipelines[clients->pipeline_count++] = client->pipeline;
     sim_world_schedule_in(simulation->world, &client->link.timeout, client->timeout_us);
     client->link.sent_size = 0;
+    client->sent_us = sim_world_now(simulation->world);
     redis_link_send(&client->link,
                     slice_of(client->pipeline->request.data, client->pipeline->first_size));
 }
@@ -121,6 +129,7 @@ static void on_resume(struct sim_event *event)
     struct redis_client *client = CONTAINER_OF(event, struct redis_client, resume);
     const struct buf *request = &client->pipeline->request;
     const size_t sent = client->pipeline->first_size;
+    client->sent_us = sim_world_now(client->link.simulation->world);
     redis_link_send(&client->link, slice_of(request->data + sent, request->size - sent));
 }
 

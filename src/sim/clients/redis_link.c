@@ -217,9 +217,7 @@ static bool has_server(const struct redis_link *link)
 {
     const struct server *server = link->server;
     return server->node != NULL && server->starts == link->server_start &&
-           server_is_sound(server) && !server->is_witness &&
-           raft_find_member(link->simulation->reference_log->membership->membership,
-                            server->number + 1) != NULL;
+           server_is_sound(server) && !server->is_witness && server_is_member(server);
 }
 
 void redis_link_heal(struct redis_link *link, bool may_be_half_open)

@@ -73,6 +73,7 @@ struct redis_pipeline {
     bool exec_missing;  /* the log contains what follows the transaction, but not the transaction */
     bool queue_failed;  /* a request in the transaction was rejected */
     bool trouble;       /* a reply was an error */
+    int error;          /* the KV_ERR_* of the first error that a fault can explain, or 0 */
     uint64_t index_min; /* the highest index known to be committed when the pipeline was created */
     uint64_t newest;    /* the highest index that a reply to this pipeline proves to be committed */
     char moved[64];     /* the address in a MOVED error */

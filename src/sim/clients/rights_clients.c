@@ -3,11 +3,18 @@
  * administrator creates a user, the guest logs in as that user, and the administrator revokes the
  * user's write permission. Once the revocation is acknowledged, the guest's next write must be
  * rejected. After any error, both start over with a new user.
+ *
+ * The leader delays that acknowledgement by up to a second, until the followers have the change. So
+ * the guest's server has outdated users only if it lags further behind while it still follows the
+ * leader. Random faults hardly ever cause that, so these clients sometimes congest its link.
  */
 #include "sim/clients/client_kinds.h"
 
+#include "sim/checks/reference_log.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
+#include "sim/faults/faults.h"
+#include "sim/faults/network_faults.h"
 #include "state/commands/call.h"
 
 #include <inttypes.h>
@@ -15,6 +22,8 @@
 enum {
     PATIENCE_US = 8 * 1000 * 1000,
     USERS_MAX = 200,
+    LAG_US = 1500 * 1000,
+    LAG_USERS = 2, /* The guest's server lags for one in so many users. */
     ADMINISTRATOR = 0,
     GUEST = 1,
 };
@@ -32,7 +41,7 @@ static const struct {
     {GUEST, {"INCRBY guarded ", ""}},
 };
 
-enum { LAST_STEP = sizeof steps / sizeof steps[0] - 1 };
+enum { LAST_STEP = sizeof steps / sizeof steps[0] - 1, REVOKE_STEP = LAST_STEP - 1 };
 
 struct rights_clients {
     struct simulation *simulation;
@@ -46,7 +55,22 @@ static struct redis_link *present_link(struct rights_clients *clients)
     return &clients->links[steps[clients->step].client];
 }
 
-/* Plans the next step. The guest's write follows the reply to the administrator at once. */
+/* Returns whether the guest's server will be LAG_US behind the leader after that time. */
+static bool begin_lag(struct rights_clients *clients)
+{
+    struct simulation *simulation = clients->simulation;
+    const struct server *leader = cluster_leader(simulation->cluster);
+    const struct server *follower = clients->links[GUEST].server;
+    if (clients->user % LAG_USERS != 0 || leader == NULL || leader == follower ||
+        !faults_may_inject(simulation, FAULT_LINK)) {
+        return false;
+    }
+    network_faults_congest(faults_network(simulation->faults), leader->host, follower->host,
+                           LAG_US);
+    return true;
+}
+
+/* Plans the next step. The steps for one user follow each other immediately. */
 static void go_to(struct rights_clients *clients, size_t step)
 {
     struct simulation *simulation = clients->simulation;
@@ -54,8 +78,9 @@ static void go_to(struct rights_clients *clients, size_t step)
     sim_world_cancel(simulation->world, &present_link(clients)->next);
     clients->user += step == 0;
     clients->step = step;
-    if (step == LAST_STEP) {
-        sim_world_schedule_in(simulation->world, &present_link(clients)->next, 0);
+    if (step > 0) {
+        const bool lags = step == REVOKE_STEP && begin_lag(clients);
+        sim_world_schedule_in(simulation->world, &present_link(clients)->next, lags ? LAG_US : 0);
     } else if (!simulation->workload->quiet && clients->user < USERS_MAX) {
         redis_link_pause(present_link(clients));
     }
@@ -91,6 +116,9 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
                node != NULL && node->core.role != RAFT_LEADER) {
         simulation_reached(link->simulation, REACHED_RIGHTS);
     }
+    if (reply.kind == '-') {
+        redis_link_close(link); /* The next user may get another server. */
+    }
     go_to(clients, reply.kind == '+' && clients->step < LAST_STEP ? clients->step + 1 : 0);
     return size;
 }
@@ -110,8 +138,20 @@ static void on_lost(struct redis_link *link)
 /* Also claims the entries of the login clients. */
 static bool wrote(const struct command *command)
 {
-    return slice_equal(command->key, slice_of_string(key)) ||
-           command_has(command, ROW_CHANGES_USERS);
+    return command_has(command, ROW_CHANGES_USERS);
+}
+
+/* The reply to the guest may be lost, so the log must not contain its write either. */
+static bool intercept(void *state, const struct client_entry *entry)
+{
+    const struct rights_clients *clients = state;
+    if (entry->command != NULL &&
+        slice_equal(command_first(entry->command).key, slice_of_string(key))) {
+        simulation_fail(clients->simulation, "rights",
+                        "entry %" PRIu64 " has a guest's write after its permission was revoked",
+                        entry->record->index);
+    }
+    return false;
 }
 
 static void init(struct client_group *group)
@@ -134,5 +174,6 @@ const struct client_kind rights_kind = {
     .size = sizeof(struct rights_clients),
     .init = init,
     .begin = begin,
+    .intercept = intercept,
     .wrote = wrote,
 };

@@ -4,15 +4,10 @@
 #include "front/etcd/etcd_front.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/cluster.h"
+#include "sim/faults/faults.h"
 #include "state/etcd/keyspace.h"
 
 enum { SECOND_US = 1000 * 1000, TICK_MS = 100, WATCH_US = 500, MOVE_TARGET = 1 };
-
-static bool may_inject(const struct simulation *simulation, enum simulation_fault fault)
-{
-    return !simulation->healed && !simulation->quiet &&
-           (simulation->options->faults & 1u << fault) != 0;
-}
 
 /* ---- stalls ---- */
 
@@ -46,7 +41,7 @@ static void end_stall(struct lease_faults *faults, struct server *leader)
 {
     struct simulation *simulation = faults->scripts.simulation;
     faults->stall_end_us = 0;
-    if (leader != NULL && may_inject(simulation, FAULT_PAUSE) &&
+    if (leader != NULL && faults_may_inject(simulation, FAULT_PAUSE) &&
         simulation_chance(simulation, 60)) {
         leader->paused_leading = true;
         sim_host_pause(leader->host, sim_world_now(simulation->world) +
@@ -67,7 +62,8 @@ static void next_stall_tick(struct redis_link *link)
     }
     sim_world_schedule_in(simulation->world, &link->next, 1000 * TICK_MS);
     if (faults->stall_end_us == 0) {
-        if (leader == NULL || now_us < faults->rest_us || !may_inject(simulation, FAULT_STALL)) {
+        if (leader == NULL || now_us < faults->rest_us ||
+            !faults_may_inject(simulation, FAULT_STALL)) {
             return;
         }
         if (leader->node->front->etcd->duties.duties[DUTY_END_LEASES].open > 0) {
@@ -127,7 +123,7 @@ static void next_transfer(struct redis_link *link)
     if (faults->transfer.is_open) {
         redis_link_close(link);
     } else if (!link->must_close && target->node != NULL &&
-               may_inject(simulation, FAULT_TRANSFER)) {
+               faults_may_inject(simulation, FAULT_TRANSFER)) {
         struct buf request = {0};
         protobuf_put_number(&request, MOVE_TARGET, target->node->config.id);
         grpc_call_start(&faults->transfers, &faults->transfer,

@@ -5,6 +5,7 @@
 #include "base/memory.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
+#include "sim/checks/service.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
@@ -464,6 +465,7 @@ static void inject(struct sim_event *event)
     struct simulation *simulation = kind_of_fault->faults->simulation;
     if (!simulation->quiet) {
         inject_kind(kind_of_fault->faults, kind_of_fault->kind);
+        service_after_fault(simulation->service, kind_of_fault->kind);
     }
     uint64_t pause_us = simulation_draw(simulation, 1, 2 * kind_of_fault->interval_us);
     sim_world_schedule_in(simulation->world, event, pause_us);
@@ -570,6 +572,22 @@ void faults_free(struct faults *faults)
 uint32_t faults_drawn(const struct faults *faults)
 {
     return faults->drawn;
+}
+
+bool faults_may_inject(const struct simulation *simulation, enum simulation_fault kind)
+{
+    return !simulation->healed && !simulation->quiet &&
+           (simulation->options->faults & 1u << kind) != 0;
+}
+
+struct network_faults *faults_network(const struct faults *faults)
+{
+    return faults->network;
+}
+
+bool faults_affect_disk(const struct faults *faults, const struct server *server)
+{
+    return heap_holds(&faults->disks[server->number].end.node) || sim_disk_is_stalled(server->host);
 }
 
 void faults_heal(struct faults *faults)

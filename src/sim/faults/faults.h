@@ -9,11 +9,20 @@
 
 #include "sim/run.h"
 
+struct server;
+
 struct faults *faults_new(struct simulation *simulation);
 void faults_free(struct faults *faults);
 
 /* Returns the kinds of faults that the seed chose, as a set of 1 << enum simulation_fault. */
 uint32_t faults_drawn(const struct faults *faults);
+
+/* Whether a client may inject a fault of this kind now, to aim it at its own requests. */
+bool faults_may_inject(const struct simulation *simulation, enum simulation_fault kind);
+struct network_faults *faults_network(const struct faults *faults);
+
+/* Whether the server's disk is slow, stalled, limited or failing now. */
+bool faults_affect_disk(const struct faults *faults, const struct server *server);
 
 /* Ends all faults and starts all servers that are down. */
 void faults_heal(struct faults *faults);

@@ -121,6 +121,11 @@ bool memory_faults_are_drawn(const struct memory_faults *faults)
     return faults->on;
 }
 
+bool memory_faults_have_victim(const struct memory_faults *faults)
+{
+    return faults->victim != NULL;
+}
+
 static uint64_t state_size(const struct kvapp_node *node)
 {
     return (node->machine.kv == NULL ? 0 : kv_memory(node->machine.kv)) +

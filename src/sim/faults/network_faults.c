@@ -21,6 +21,9 @@ enum {
     FLOOD_US_MIN = SECOND_US,
     FLOOD_US_MAX = 5 * SECOND_US,
     BREAK_US_MAX = 8 * SECOND_US,
+    HEALTHY_DELAY_US_MAX = 2000,
+    CONGESTION_STEP_US = 20 * 1000,
+    CONGESTED_US = 2 * SECOND_US,
 };
 
 STATIC_CHECK((int)HOSTS_MAX <= (int)SIM_HOSTS_MAX,
@@ -41,6 +44,12 @@ struct network_faults {
     struct sim_event reattach; /* lets clients reach all servers again */
     struct sim_event repair;   /* makes all connections good again */
     struct sim_event accept;   /* lets servers accept connections again */
+    struct {
+        struct sim_event grow;
+        struct sim_host *from;
+        struct sim_host *to;
+        uint32_t delay_us; /* at which the growth ends */
+    } congestion;
 };
 
 static uint64_t draw_hold(struct network_faults *faults)
@@ -290,6 +299,31 @@ static void repair(struct sim_event *event)
     }
 }
 
+/* The delay grows as fast as time passes, so messages arrive at half their usual rate. */
+static void grow_delay(struct sim_event *event)
+{
+    struct network_faults *faults = CONTAINER_OF(event, struct network_faults, congestion.grow);
+    struct sim_link link = *sim_link_get(faults->congestion.from, faults->congestion.to);
+    link.delay_min_us += CONGESTION_STEP_US;
+    link.delay_mean_us += CONGESTION_STEP_US;
+    link.delay_max_us += CONGESTION_STEP_US;
+    sim_link_set(faults->congestion.from, faults->congestion.to, &link);
+    if (link.delay_min_us < faults->congestion.delay_us) {
+        sim_world_schedule_in(faults->simulation->world, event, CONGESTION_STEP_US);
+    } else {
+        sim_world_schedule_in(faults->simulation->world, &faults->repair, CONGESTED_US);
+    }
+}
+
+void network_faults_congest(struct network_faults *faults, struct sim_host *from,
+                            struct sim_host *to, uint32_t delay_us)
+{
+    faults->congestion.from = from;
+    faults->congestion.to = to;
+    faults->congestion.delay_us = delay_us;
+    sim_world_schedule_in(faults->simulation->world, &faults->congestion.grow, 0);
+}
+
 static void inject_reset(struct network_faults *faults)
 {
     struct simulation *simulation = faults->simulation;
@@ -315,6 +349,18 @@ static void accept_again(struct sim_event *event)
     for (size_t i = 0; i < FIRST_CLIENT; i++) {
         sim_host_accept_errors(faults->hosts[i], 0);
     }
+}
+
+static bool is_faulty(const struct sim_link *link)
+{
+    return link->blocked || link->delay_max_us > HEALTHY_DELAY_US_MAX ||
+           (link->loss_ppm | link->clog_ppm | link->fragment_ppm | link->corrupt_ppm |
+            link->cut_ppm | link->refuse_ppm) != 0;
+}
+
+bool network_faults_affect(const struct sim_host *a, const struct sim_host *b)
+{
+    return is_faulty(sim_link_get(a, b)) || is_faulty(sim_link_get(b, a));
 }
 
 typedef void (*inject_fn)(struct network_faults *faults);
@@ -359,6 +405,7 @@ struct network_faults *network_faults_new(struct simulation *simulation)
     faults->reattach.run = reattach;
     faults->repair.run = repair;
     faults->accept.run = accept_again;
+    faults->congestion.grow.run = grow_delay;
     repair(&faults->repair);
     return faults;
 }
@@ -370,6 +417,7 @@ static void cancel_all(struct network_faults *faults)
     sim_world_cancel(world, &faults->reattach);
     sim_world_cancel(world, &faults->repair);
     sim_world_cancel(world, &faults->accept);
+    sim_world_cancel(world, &faults->congestion.grow);
 }
 
 void network_faults_free(struct network_faults *faults)

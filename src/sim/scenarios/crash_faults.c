@@ -23,6 +23,8 @@ enum {
     ALL_SERVERS = (1 << SERVERS_MAX) - 1,
 };
 
+static const char planted[] = "a planted bug";
+
 struct crash_faults {
     struct simulation *simulation;
     struct prng chance; /* of its own, so that other faults do not depend on this kind */
@@ -63,6 +65,11 @@ bool crash_faults_are_drawn(const struct crash_faults *faults)
     return faults->on;
 }
 
+bool crash_faults_have_bug(const struct crash_faults *faults)
+{
+    return faults->is_open || faults->victims != 0;
+}
+
 static uint64_t now_us(const struct crash_faults *faults)
 {
     return sim_world_now(faults->simulation->world);
@@ -75,7 +82,7 @@ static bool may_plant(const struct crash_faults *faults, const struct server *se
 {
     const struct simulation *simulation = faults->simulation;
     const struct state_machine *machine = &server->node->machine;
-    return !faults->is_open && faults->victims == 0 && now_us(faults) >= faults->next_us &&
+    return !crash_faults_have_bug(faults) && now_us(faults) >= faults->next_us &&
            !simulation->healed && !simulation->quiet && machine->entry_command.size > 0 &&
            machine->index > simulation->reference_log->committed_count &&
            server->node->level.used >= LEVEL_QUARANTINE;
@@ -178,8 +185,21 @@ void crash_faults_before_turn(struct crash_faults *faults, struct server *server
     }
 }
 
+/* A request is quarantined only after it was blamed for a crash, which no other fault may cause. */
+static void check_blame(struct simulation *simulation, const struct server *server)
+{
+    const struct crash_record *record = server->node->quarantine.record;
+    if (record != NULL && record->crash_count > 0 &&
+        strcmp(record->last.evidence.label.name, planted) != 0) {
+        simulation_fail(simulation, "stays-up",
+                        "%s blames entry %" PRIu64 " for a crash that it did not cause",
+                        server->name, record->last.evidence.index);
+    }
+}
+
 bool crash_faults_after_turn(struct crash_faults *faults, struct server *server)
 {
+    check_blame(faults->simulation, server);
     const bool has_struck = faults->has_struck;
     faults->has_struck = false;
     if (faults->hides_applier && faults->victims != 0 && !faults->simulation->healed &&
@@ -195,7 +215,8 @@ bool crash_faults_after_turn(struct crash_faults *faults, struct server *server)
     const uint64_t index = server->node->machine.index;
     SIMULATION_TRACE(faults->simulation, server->name, "crashes in entry %" PRIu64, index);
     /* It has no fingerprint, because the clients' checks do not expect refusals. */
-    const struct evidence evidence = {.index = index, .label.name = "a planted bug"};
+    struct evidence evidence = {.index = index};
+    memcpy(evidence.label.name, planted, sizeof planted);
     crash_record_add_death(server->node->quarantine.record, CRASH_CHECK, &evidence, 0);
     cluster_crash(server, SIM_CRASH_KILL, prng_between(&faults->chance, 1, RESTART_US_MAX));
     return true;
@@ -243,7 +264,7 @@ void crash_faults_heal(struct crash_faults *faults)
     struct simulation *simulation = faults->simulation;
     uint64_t seconds = 0;
     faults->help_us = 0;
-    while ((faults->is_open || faults->victims != 0) && !simulation_failed(simulation)) {
+    while (crash_faults_have_bug(faults) && !simulation_failed(simulation)) {
         /* A server that is receiving a snapshot has not tried the entry yet. */
         if (seconds++ >= HEAL_SECONDS + liveness_transfers_us(simulation->cluster) / SECOND_US) {
             simulation_fail(simulation, "liveness",

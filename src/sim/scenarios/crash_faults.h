@@ -14,6 +14,8 @@ struct server;
 struct crash_faults *crash_faults_new(struct simulation *simulation);
 void crash_faults_free(struct crash_faults *faults);
 bool crash_faults_are_drawn(const struct crash_faults *faults);
+/* Whether a bug is planted, and is neither fixed nor voided yet. */
+bool crash_faults_have_bug(const struct crash_faults *faults);
 
 void crash_faults_before_turn(struct crash_faults *faults, struct server *server);
 /* Kills the server and returns true if it hit the bug in this turn. For some bugs, also kills the

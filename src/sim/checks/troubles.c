@@ -1,0 +1,145 @@
+#include "sim/checks/troubles.h"
+
+#include "base/amounts.h"
+#include "sim/checks/liveness.h"
+#include "sim/checks/quorums.h"
+#include "sim/checks/reference_log.h"
+#include "sim/clients/redis_clients.h"
+#include "sim/clients/redis_link.h"
+#include "sim/clients/workload.h"
+#include "sim/faults/faults.h"
+#include "sim/faults/memory_faults.h"
+#include "sim/faults/network_faults.h"
+#include "sim/faults/operator.h"
+#include "sim/scenarios/crash_faults.h"
+
+enum { RECOVERY_US = 4 * 1000 * 1000 }; /* for servers to reconnect and to catch up */
+
+/* ---- observing ---- */
+
+bool troubles_cannot_store(const struct troubles *troubles, const struct server *server)
+{
+    const struct kvapp_node *node = server->node;
+    return faults_affect_disk(server->cluster->simulation->faults, server) ||
+           node->disk_full.is_full ||
+           node->peers->snapshot_receive.state != SNAPSHOT_RECEIVE_IDLE || node->load.kv != NULL ||
+           raft_is_repairing(node->core.raft) ||
+           (troubles->leader != NULL && server->view.log_count < troubles->leader->view.base);
+}
+
+static bool has_own_trouble(const struct troubles *troubles, const struct server *server)
+{
+    const struct kvapp_node *node = server->node;
+    return node->shared.state != NODE_SERVING || server->stopping || !server_is_sound(server) ||
+           !server_is_member(server) || sim_host_is_paused(server->host) ||
+           troubles_cannot_store(troubles, server);
+}
+
+static bool has_bad_client_link(const struct server *server)
+{
+    const struct simulation *simulation = server->cluster->simulation;
+    /* The links of the Redis clients come first. */
+    for (size_t i = 0; i < redis_clients_count(simulation); i++) {
+        if (network_faults_affect(simulation->workload->links[i]->host, server->host)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void update_server(struct troubles *troubles, const struct server *server, uint64_t now_us)
+{
+    const struct cluster *cluster = server->cluster;
+    const size_t number = server->number;
+    if (server->node == NULL || server->starts != troubles->starts[number]) {
+        troubles->starts[number] = server->starts;
+        troubles->server_us[number] = now_us;
+    } else if (has_own_trouble(troubles, server)) {
+        troubles->server_us[number] = troubles->running_us = now_us;
+    } else if (has_bad_client_link(server)) {
+        troubles->server_us[number] = now_us;
+    }
+    for (size_t i = 0; i < cluster->count; i++) {
+        const struct server *other = &cluster->servers[i];
+        if (other != server && network_faults_affect(server->host, other->host)) {
+            troubles->running_us = now_us;
+            troubles->server_us[number] =
+                other == troubles->leader ? now_us : troubles->server_us[number];
+        }
+    }
+}
+
+static bool is_troubled_now(const struct troubles *troubles, const struct server *server,
+                            uint64_t now_us)
+{
+    return server != NULL && troubles->server_us[server->number] == now_us;
+}
+
+void troubles_update(struct troubles *troubles, struct simulation *simulation)
+{
+    const uint64_t now_us = sim_world_now(simulation->world);
+    const struct server *previous = troubles->leader;
+    const struct server *leader = troubles->leader = cluster_raft_leader(simulation->cluster);
+    for (size_t i = 0; i < simulation->cluster->count; i++) {
+        update_server(troubles, &simulation->cluster->servers[i], now_us);
+    }
+    if (leader == NULL || leader->is_witness || leader->view.term != troubles->term) {
+        troubles->term = leader == NULL ? 0 : leader->view.term;
+        troubles->election_us = now_us;
+        troubles->all_us = larger(troubles->all_us, troubles->running_us);
+    }
+    const uint64_t *faults = sim_world_counters(simulation->world)->faults;
+    const uint64_t brief_faults = faults[SIM_FAULT_ACCEPT_ERROR] + faults[SIM_FAULT_CLOCK_RATE];
+    if (brief_faults != troubles->brief_faults || is_troubled_now(troubles, previous, now_us) ||
+        is_troubled_now(troubles, leader, now_us) || !operator_is_idle(simulation->operators) ||
+        crash_faults_have_bug(simulation->crashes) ||
+        memory_faults_have_victim(simulation->memory) ||
+        (leader != NULL && leader->node->eviction.waits_since_ms != 0)) {
+        troubles->all_us = now_us;
+    }
+    troubles->brief_faults = brief_faults;
+}
+
+/* ---- judging ---- */
+
+/* Returns the members that have been untroubled since this time. */
+static uint32_t untroubled(const struct troubles *troubles, const struct cluster *cluster,
+                           uint64_t since_us)
+{
+    uint32_t servers = 0;
+    for (size_t i = 0; i < cluster->count; i++) {
+        servers |= (uint32_t)(larger(troubles->server_us[i], troubles->all_us) < since_us) << i;
+    }
+    return servers;
+}
+
+static uint32_t calm_servers(const struct troubles *troubles, const struct cluster *cluster,
+                             uint64_t since_us)
+{
+    uint64_t from_us = minus(since_us, RECOVERY_US);
+    if (troubles->election_us >= from_us) {
+        from_us = minus(from_us, LEADER_ELECTIONS * cluster_election_us(cluster));
+    }
+    return untroubled(troubles, cluster, from_us);
+}
+
+bool troubles_is_calm(const struct troubles *troubles, const struct server *server,
+                      uint64_t since_us)
+{
+    const struct cluster *cluster = server->cluster;
+    const uint32_t calm = calm_servers(troubles, cluster, since_us);
+    return (calm & 1u << server->number) != 0 && !server->is_witness &&
+           quorums_has_majority(cluster->simulation->reference_log->membership->membership, calm);
+}
+
+const struct server *troubles_find_member(const struct troubles *troubles,
+                                          const struct cluster *cluster, uint64_t since_us)
+{
+    const uint32_t calm = calm_servers(troubles, cluster, since_us);
+    for (size_t i = 0; i < cluster->count; i++) {
+        if ((calm & 1u << i) == 0 && server_is_member(&cluster->servers[i])) {
+            return &cluster->servers[i];
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,41 @@
+/*
+ * Tracks which servers the faults affect, so that service.h knows when clients may expect service.
+ *
+ * A server is *troubled* while it is down, paused or behind, or has a faulty disk or a faulty link
+ * to the leader or to a Redis client. Some events excuse all servers: a troubled leader, an
+ * operator's command, a planted bug, a lack of memory, and the faults that leave no lasting trace.
+ * A server is *calm* once it and a quorum have been untroubled for long enough to recover.
+ */
+#ifndef SIM_CHECKS_TROUBLES_H
+#define SIM_CHECKS_TROUBLES_H
+
+#include "sim/cluster.h"
+
+/* All times say when something was last seen. */
+struct troubles {
+    uint64_t all_us;                 /* an event that excuses all servers */
+    uint64_t server_us[SERVERS_MAX]; /* the server being troubled */
+    uint64_t running_us;  /* a running server with a fault, which may disturb elections */
+    uint64_t election_us; /* no leader, or a new one */
+    uint64_t starts[SERVERS_MAX];
+    uint64_t brief_faults;
+    const struct server *leader; /* NULL: none */
+    uint64_t term;
+};
+
+/* Call it every few milliseconds, after each injected fault, and before reporting a failure. */
+void troubles_update(struct troubles *troubles, struct simulation *simulation);
+
+/* Whether the server has been calm from `since_us` until the last update. */
+bool troubles_is_calm(const struct troubles *troubles, const struct server *server,
+                      uint64_t since_us);
+
+/* Returns a member that is not calm, or NULL. */
+const struct server *troubles_find_member(const struct troubles *troubles,
+                                          const struct cluster *cluster, uint64_t since_us);
+
+/* Whether a running server has a faulty disk, or needs a snapshot or a repair before new entries.
+ */
+bool troubles_cannot_store(const struct troubles *troubles, const struct server *server);
+
+#endif
