@@ -141,11 +141,11 @@ class Ports:
 class Server:
     """One member. `start` may be called again after it ended."""
 
-    def __init__(self, binary, number, port, folder, arguments):
-        self.binary, self.id, self.port = binary, number, port
-        self.address = "%s:%d" % (HOST, port)
-        self.client_address = "%s:%d" % (HOST, port + CLIENT_OFFSET)
-        self.http_address = "%s:%d" % (HOST, port + HTTP_OFFSET)
+    def __init__(self, binary, number, port, folder, arguments, host=HOST):
+        self.binary, self.id, self.host, self.port = binary, number, host, port
+        self.address = "%s:%d" % (host, port)
+        self.client_address = "%s:%d" % (host, port + CLIENT_OFFSET)
+        self.http_address = "%s:%d" % (host, port + HTTP_OFFSET)
         self.data = os.path.join(folder, "data%d" % number)
         self.log_path = os.path.join(folder, "server%d.log" % number)
         self.arguments = arguments
@@ -154,7 +154,7 @@ class Server:
         self.expected_end = True
         self.trapped_earlier = False
 
-    def start(self, *more, environment=None):
+    def start(self, *more, environment=None, directory=None):
         """
         In a session of its own, as a service manager does it: the scheduler shares the processors
         out among sessions first, and in one session all servers wait while one is busy.
@@ -165,7 +165,7 @@ class Server:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log,
                                             stderr=subprocess.STDOUT, start_new_session=True,
                                             env=environment_of(**(environment or {})),
-                                            preexec_fn=die_with_parent)
+                                            cwd=directory, preexec_fn=die_with_parent)
         self.expected_end = False
         self.paused = False
 

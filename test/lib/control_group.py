@@ -64,28 +64,40 @@ def peak_mib(server: Server) -> float:
     return (int(fields["VmHWM:"]) - int(fields["RssFile:"])) / 1024
 
 
+def oom_kills(group: str) -> int:
+    """The number of processes that the kernel has killed for exceeding the group's limit."""
+    paths = (os.path.join(group, name) for name in ("memory.oom_control", "memory.events"))
+    with open(next(filter(os.path.exists, paths)), encoding="ascii") as file:
+        return int(dict(line.split() for line in file)["oom_kill"])
+
+
+@contextlib.contextmanager
+def container(server: Server, mib: int) -> Iterator[str]:
+    """The server starts in a control group of its own. Yields the group's directory."""
+    group = make_group("kvapp-test-%d-%d" % (os.getpid(), server.id), mib)
+    if group is None:
+        raise Skip("no control group with a limit can be made")
+    try:
+        starter = server.log_path + ".sh"
+        with open(starter, "w", encoding="utf-8") as file:
+            file.write("#!/bin/sh\necho $$ > '%s/cgroup.procs'\nexec '%s' \"$@\"\n"
+                       % (group, server.binary))
+        os.chmod(starter, 0o755)
+        server.binary = starter
+        yield group
+    finally:
+        if server.running:
+            server.kill()
+        wait_until(lambda: remove(group), 5, "the control group is empty")
+
+
 @contextlib.contextmanager
 def containers(cluster: Cluster, mib: int) -> Iterator[None]:
     """Each server starts in a control group of its own."""
-    groups = []
-    try:
+    with contextlib.ExitStack() as groups:
         for server in cluster.servers:
-            group = make_group("kvapp-test-%d-%d" % (os.getpid(), server.id), mib)
-            if group is None:
-                raise Skip("no control group with a limit can be made")
-            groups.append(group)
-            starter = server.log_path + ".sh"
-            with open(starter, "w", encoding="utf-8") as file:
-                file.write("#!/bin/sh\necho $$ > '%s/cgroup.procs'\nexec '%s' \"$@\"\n"
-                           % (group, server.binary))
-            os.chmod(starter, 0o755)
-            server.binary = starter
+            groups.enter_context(container(server, mib))
         yield
         peaks = [round(peak_mib(server), 1) for server in cluster.running]
         print("# peaks in MiB:", peaks)
         expect(max(peaks, default=0) <= mib - MARGIN_MIB, "the peaks stay below the limit", peaks)
-    finally:
-        for server in cluster.running:
-            server.kill()
-        for group in groups:
-            wait_until(lambda path=group: remove(path), 5, "the control group is empty")

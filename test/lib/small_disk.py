@@ -48,17 +48,28 @@ def small_disks(cluster):
 
 
 @contextlib.contextmanager
+def volume(path: str, mib: int = 1024) -> Iterator[None]:
+    """
+    A new directory that is an ext4 file system. Unlike a small disk, it can be frozen, and its
+    files do not count toward the memory limit of a control group.
+    """
+    done = subprocess.run(
+        f"mkdir {path} && truncate -s {mib}M {path}.img && mkfs.ext4 -q -m 0 {path}.img && "
+        f"mount -o loop {path}.img {path}", shell=True, capture_output=True, check=False)
+    if done.returncode != 0:
+        raise Skip("no volume can be mounted: %s" % done.stderr.decode().strip())
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "--lazy", path], check=False)
+
+
+@contextlib.contextmanager
 def own_volumes(cluster: Cluster) -> Iterator[None]:
     """Gives each server of a cluster that has not started a volume that `frozen` can stall."""
     with contextlib.ExitStack() as mounted:
         for server in cluster.servers:
-            path = server.data
-            done = subprocess.run(
-                f"mkdir {path} && truncate -s 1G {path}.img && mkfs.ext4 -q {path}.img && "
-                f"mount -o loop {path}.img {path}", shell=True, capture_output=True, check=False)
-            if done.returncode != 0:
-                raise Skip("no volume can be mounted: %s" % done.stderr.decode().strip())
-            mounted.callback(subprocess.run, ["umount", "--lazy", path], check=False)
+            mounted.enter_context(volume(server.data))
         yield
 
 
@@ -79,14 +90,13 @@ def ballast(server):
 
 def fill(server):
     """Takes all the space that is left."""
-    file = os.open(ballast(server), os.O_CREAT | os.O_WRONLY | os.O_APPEND)
-    try:
-        while True:
-            os.write(file, bytes(4096))
-    except OSError as error:
-        expect_equal(error.errno, errno.ENOSPC, "the error")
-    finally:
-        os.close(file)
+    with open(ballast(server), "ab") as file:
+        for size in 1 << 20, 4096:
+            try:
+                while True:
+                    os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, size)
+            except OSError as error:
+                expect_equal(error.errno, errno.ENOSPC, "the error")
 
 
 def make_room(server):
