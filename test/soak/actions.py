@@ -1,0 +1,330 @@
+"""
+What happens to a cluster besides its ordinary load: the manual's procedures, common accidents, and
+the applications' occasional jobs. Several actions can run at once. Each ends its own trouble.
+"""
+
+import contextlib
+import random
+import re
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
+
+from applications import BATCH_BYTES, Application, Bitmaps, Documents, Sessions
+from clients import Client, Http, error_of
+from deployment import PORT, Deployment, Member, host_of
+from history import Span
+from recovery import await_recovery
+from small_disk import fill, frozen, make_room
+
+ROLES = ("leader", "follower", "third")  # The third server is the witness, if there is one.
+DURATIONS_S = (1, 4, 10, 10)
+
+
+class Stage:
+    """What the actions of a round share."""
+
+    def __init__(self, site: Deployment, applications: dict[str, Any],
+                 watch: Callable[[Member], None]) -> None:
+        self.site, self.applications, self.watch = site, applications, watch
+        self.locks = [threading.Lock() for _ in site.members]  # by position in site.members
+
+    def positions(self) -> dict[str, int]:
+        """The position of the member that has each role now."""
+        leader = self.site.json("status").get("leader")
+        members = self.site.members
+        ranked = sorted(members, key=lambda member: (not member.has_data, member.id != leader))
+        return dict(zip(ROLES, map(members.index, ranked)))
+
+
+class Context(NamedTuple):
+    """One execution of an action."""
+    stage: Stage
+    site: Deployment
+    chance: random.Random
+    name: str
+    position: int  # of the member that it concerns
+    duration_s: float
+
+    @property
+    def member(self) -> Member:
+        return self.site.members[self.position]
+
+    def span(self, is_large_write: bool = False) -> contextlib.AbstractContextManager[Span]:
+        return self.site.history.span(self.name, is_large_write=is_large_write)
+
+    @contextlib.contextmanager
+    def client(self) -> Iterator[Client]:
+        """Connects to the action's member, unless that is a witness."""
+        name = f"{self.chance.getrandbits(32):x}"
+        with Client(self.site, self.chance, name) as client:
+            if self.member.has_data:
+                client.member = self.member
+            yield client
+
+    @contextlib.contextmanager
+    def trouble(self, of_all: bool = False, is_exclusive: bool = False) -> Iterator[None]:
+        """
+        Impairs the action's member, or all members, until they have recovered. A member has one
+        trouble at a time, and an exclusive trouble waits until no member has another.
+        """
+        everyone = range(len(self.site.members))
+        positions = everyone if of_all else [self.position]
+        with contextlib.ExitStack() as stack:
+            for position in everyone if is_exclusive else positions:
+                stack.enter_context(self.stage.locks[position])
+            self.site.pause(0)
+            troubled = frozenset(self.site.members[position].id for position in positions)
+            name = self.name if of_all else f"{self.name} of {self.site.name_of(self.member)}"
+            stack.enter_context(self.site.history.span(name, troubled))
+            self.site.impaired.update(troubled)
+            yield
+            self.site.impaired.difference_update(troubled)
+            for position in positions:
+                member = self.site.members[position]
+                await_recovery(self.site, lambda member=member: why_not_voter(self.site, member))
+
+
+def why_not_voter(site: Deployment, member: Member) -> str:
+    with Http(site, member, member.http_address) as client:
+        status, text = client.request("/health/voter")
+    return "" if status == 200 else f"{site.name_of(member)} has not caught up: {text.strip()}"
+
+
+def stop(site: Deployment, member: Member) -> None:
+    member.expected_end = True
+    member.ask_to_end()
+    await_recovery(site, lambda: f"{site.name_of(member)} ignores SIGTERM" * member.running)
+    if member.process.returncode != 0:
+        site.history.violate(1, f"{site.name_of(member)} {member.cause_of_exit()}")
+
+
+# ---- procedures ----
+
+def backup(context: Context) -> None:
+    with context.span():
+        path = f"{context.site.env.folder}/{context.chance.getrandbits(32):x}.backup"
+        context.site.run("client", "backup", path)
+
+
+def snapshot(context: Context) -> None:
+    with context.span():
+        context.site.run("client", "snapshot")
+
+
+def leader_transfer(context: Context) -> None:
+    with context.span():
+        site = context.site
+        leader = site.json("status").get("leader")
+        others = [member for member in site.data_members if member.id != leader]
+        site.run("client", "leader", "transfer", context.chance.choice(others).id)
+
+
+def restart(context: Context) -> None:
+    with context.trouble():
+        stop(context.site, context.member)
+        context.site.start(context.member)
+
+
+def replacement(context: Context) -> None:
+    """A machine is lost with its disk. No cluster survives that during another failure."""
+    site = context.site
+    with context.trouble(is_exclusive=True):
+        old, number = context.member, len(site.machines) + 1
+        old.kill()
+        site.pause(3)  # until the leader considers it dead
+
+        def why_not_replaced() -> str:
+            done = site.run("client", "member", "replace", old.id, f"{host_of(number)}:{PORT}")
+            is_done = (site.terminal.directory / f"server-{number}.conf").exists()
+            return "" if is_done else f"member replace fails: {done.stderr.decode().strip()}"
+
+        await_recovery(site, why_not_replaced)
+        new = site.install(number, old.has_data)
+        site.start(new)
+        site.members[context.position] = new
+    context.stage.watch(new)
+
+
+def undo(context: Context) -> None:
+    """Reverts a DEL from the history in a member's data directory."""
+    prefix = f"Order:{context.chance.getrandbits(32):x}:"
+    keys = [f"{prefix}{number}" for number in range(200)]
+    with context.span(), context.client() as client:
+        client.send("transaction", *(["SET", key, "paid"] for key in keys))
+        client.ask("DEL", *keys)
+        context.site.run("undo", client.member.data, "--command", "del", "--pattern", prefix + "*",
+                         "--merge", "--yes")
+
+
+# ---- accidents ----
+
+def kill(context: Context) -> None:
+    with context.trouble():
+        context.member.kill()
+        context.site.pause(context.duration_s)
+        context.site.start(context.member)
+
+
+def hang(context: Context) -> None:
+    with context.trouble():
+        context.member.pause()
+        context.site.pause(context.duration_s)
+        context.member.resume()
+
+
+def full_disk(context: Context) -> None:
+    with context.trouble():
+        for _ in range(2 * context.duration_s):  # The other program also takes what is freed.
+            fill(context.member)
+            context.site.pause(0.5)
+        make_room(context.member)
+
+
+def stalled_disk(context: Context) -> None:
+    with context.trouble(), frozen(context.member):
+        context.site.pause(context.duration_s)
+
+
+def power_failure(context: Context) -> None:
+    with context.trouble(of_all=True):
+        for member in context.site.members:
+            member.kill()
+        for member in context.site.members:
+            context.site.start(member)
+
+
+def misconfigure(context: Context, directories: dict[Member, Any]) -> None:
+    """Runs stopped servers with a mistake for a while. They may refuse to start."""
+    site = context.site
+    for member, directory in directories.items():
+        site.start(member, directory, may_refuse=True)
+    site.pause(max(4, context.duration_s))
+    if site.json("health", timeout_s=2).get("ok"):
+        users = site.run("client", "acl", "users")
+        if users.returncode == 0 and b"app" not in users.stdout:
+            site.history.violate(4, "health is OK, but the cluster has lost its users and data")
+    for member in directories:
+        if member.running:
+            member.kill()
+
+
+def restart_elsewhere(context: Context) -> None:
+    """A service manager starts all servers with their usual files, but in another directory."""
+    with context.trouble(of_all=True):
+        directories = {member: member.home / "elsewhere" for member in context.site.members}
+        for member, directory in directories.items():
+            member.kill()
+            directory.mkdir(exist_ok=True)
+        misconfigure(context, directories)
+        for member in directories:
+            context.site.start(member)
+
+
+def forgotten_option(context: Context) -> None:
+    """An edit of a server's file drops a line. The operator restores the line later."""
+    with context.trouble():
+        member = context.member
+        text = member.config.read_text()
+        option = "witness" if not member.has_data else context.chance.choice(
+            ("cluster", "etcd-port", "initial-admin", "maxmemory-policy", "segment-size"))
+        stop(context.site, member)
+        member.config.write_text(re.sub(rf"(?m)^{option} = .*\n", "", text))
+        misconfigure(context, {member: member.home})
+        member.config.write_text(text)
+        context.site.start(member)
+
+
+# ---- jobs of applications ----
+
+def mass_deletion(context: Context) -> None:
+    """Deletes half of the sessions, as a range or from an unsorted list."""
+    sessions = context.stage.applications["sessions"]
+    with context.span(is_large_write=True), context.client() as client:
+        if context.chance.random() < 0.2:
+            context.site.run("client", "delete-range", "--start", sessions.key(0).decode(),
+                             "--end", sessions.key(sessions.count // 2).decode())
+            return
+        command = context.chance.choice(("DEL", "UNLINK"))
+        count = context.chance.choice((1000, 5000))
+        numbers = context.chance.sample(range(sessions.count), sessions.count // 2)
+        for first in range(0, len(numbers), count):
+            client.ask(command, *map(sessions.key, numbers[first:first + count]))
+
+
+def bulk_import(context: Context) -> None:
+    """Adds sessions as fast as it can, and retries what is refused."""
+    sessions = context.stage.applications["sessions"]
+    with context.span(), context.client() as client:
+        for _ in range(context.site.setup.capacity // 2 // BATCH_BYTES):
+            if error_of(client.send("transaction", sessions.batch(BATCH_BYTES))):
+                context.site.pause(0.03)
+
+
+def upload(context: Context) -> None:
+    """Overwrites a few values quickly, so that the log grows by 40 MiB, but the data does not."""
+    with context.span(), context.client() as client:
+        for number in range((40 << 20) // BATCH_BYTES):
+            client.send("transaction",
+                        ["SET", f"Upload:{number % 8}", context.chance.randbytes(BATCH_BYTES)])
+            context.site.pause(0.01)
+
+
+def bitop(context: Context) -> None:
+    with context.span(is_large_write=True), context.client() as client:
+        client.send(context.chance.choice(("alone", "transaction")),
+                    ["BITOP", "NOT", "Absent", "Visitors"])
+        client.ask("DEL", "Absent")
+
+
+def new_index_field(context: Context) -> None:
+    field = context.stage.applications["documents"].field(
+        f"label{context.chance.getrandbits(16)}", "TAG")
+    with context.span(), context.client() as client:
+        client.ask("FT.ALTER", "Documents", "SCHEMA", "ADD", *field)
+        client.ask("FT.SEARCH", "Documents", f"@{field[0].lstrip('$.')}:{{new}}")
+
+
+REPORT = ("FT.AGGREGATE", "Documents", "*", "TIMEOUT", 0, "LOAD", 1, "@body", "APPLY",
+          'split(@body, " ")', "AS", "word", "GROUPBY", 1, "@word", "REDUCE", "COUNT", 0, "AS",
+          "count", "SORTBY", 2, "@count", "DESC", "MAX", 10)
+
+
+def report(context: Context) -> None:
+    with context.span(), context.client() as client:
+        client.ask(*REPORT)
+
+
+def report_in_transaction(context: Context) -> None:
+    with context.span(is_large_write=True), context.client() as client:
+        client.send("transaction", REPORT)
+
+
+def searches_in_transactions(context: Context) -> None:
+    """Small writes, each with a query that takes less than a millisecond."""
+    with context.span(), context.client() as client:
+        for _ in range(30):
+            client.send("transaction", ["FT.SEARCH", "Documents", "@kind:{kind2}", "LIMIT", 0, 1])
+            context.site.pause(0.1)
+
+
+class Action(NamedTuple):
+    function: Callable[[Context], None]
+    probability: float  # that a round draws it, if it has the application
+    application: type[Application] | None = None
+
+    @property
+    def name(self) -> str:
+        return self.function.__name__
+
+
+ACTIONS = (
+    Action(backup, 0.4), Action(snapshot, 0.15), Action(leader_transfer, 0.35),
+    Action(restart, 0.3), Action(replacement, 0.15), Action(undo, 0.15),
+    Action(kill, 0.3), Action(hang, 0.15), Action(full_disk, 0.35), Action(stalled_disk, 0.15),
+    Action(power_failure, 0.1), Action(restart_elsewhere, 0.1), Action(forgotten_option, 0.2),
+    Action(upload, 0.3), Action(bulk_import, 0.25, Sessions),
+    Action(mass_deletion, 0.6, Sessions), Action(bitop, 0.8, Bitmaps),
+    Action(new_index_field, 0.4, Documents), Action(report, 0.5, Documents),
+    Action(report_in_transaction, 0.4, Documents), Action(searches_in_transactions, 0.5, Documents),
+)

@@ -1,0 +1,118 @@
+"""What happened in a round. Threads append to a History, and promises.py judges it."""
+
+import contextlib
+import dataclasses
+import math
+import time
+from collections.abc import Iterator
+from typing import NamedTuple
+
+MIB = 1 << 20
+PROMISES = {
+    1: "No server exits unless it is stopped",
+    2: "A small request waits only for writes that are ahead of it in the log",
+    3: "An error that invites a retry means that nothing happened",
+    4: "Health and readiness say what clients experience",
+    5: "A minority that is down, behind or out of disk costs the others no write and no cached key",
+    6: "When the trouble ends, the cluster recovers without an operator",
+}
+
+
+class Setup(NamedTuple):
+    memory_mib: int  # of each data member
+    is_cache: bool
+    has_witness: bool
+
+    def __str__(self) -> str:
+        return (f"{'cache' if self.is_cache else 'store'} of {self.memory_mib} MiB"
+                + (" with a witness" if self.has_witness else ""))
+
+    @property
+    def capacity(self) -> int:
+        """The limit minus the reserve of docs/MEMORY.md, in bytes."""
+        return (self.memory_mib - max(32, self.memory_mib // 10)) * MIB
+
+    def has_room(self, used_memory: int) -> bool:
+        """Whether a server is so far from its limit that it has no reason to refuse or evict."""
+        return used_memory < 0.7 * self.capacity
+
+
+@dataclasses.dataclass
+class Span:
+    """An action, or a part of one."""
+    name: str
+    start: float
+    end: float = math.inf
+    troubled: frozenset[int] = frozenset()  # the members that are impaired or catching up
+    is_large_write: bool = False  # Other requests may have to wait for it.
+
+
+class Probe(NamedTuple):
+    """One request of a canary. clients.Waiter defines the two measures of waiting."""
+    kind: str  # PING, SET, GET, keepalive, search, ready or health
+    member: int  # 0 for `kvapp client health`
+    start: float
+    end: float
+    error: str = ""
+    cpu_s: float = 0
+    stalled_s: float = 0
+
+
+class Reading(NamedTuple):
+    """A part of one server's INFO."""
+    member: int
+    time: float
+    term: int
+    used_memory: int
+    data_size: int  # keys and indexes
+    evicted_keys: int
+
+
+class Violation(NamedTuple):
+    promise: int
+    what: str
+    start: float
+    end: float
+
+
+class History:
+    def __init__(self, setup: Setup) -> None:
+        self.setup = setup
+        self.start = time.monotonic()
+        self.spans: list[Span] = []
+        self.probes: list[Probe] = []
+        self.readings: list[Reading] = []
+        self.violations: list[Violation] = []  # those that need no further judgment
+
+    def now(self) -> float:
+        return time.monotonic() - self.start
+
+    @contextlib.contextmanager
+    def span(self, name: str, troubled: frozenset[int] = frozenset(),
+             is_large_write: bool = False) -> Iterator[Span]:
+        span = Span(name, self.now(), math.inf, troubled, is_large_write)
+        self.spans.append(span)
+        try:
+            yield span
+        finally:
+            span.end = self.now()
+
+    def violate(self, promise: int, what: str, since: float | None = None) -> None:
+        now = self.now()
+        self.violations.append(Violation(promise, what, now if since is None else since, now))
+
+    def during(self, start: float, end: float) -> list[Span]:
+        return [span for span in self.spans if span.start <= end and span.end >= start]
+
+    def troubled(self, start: float, end: float) -> set[int]:
+        return {member for span in self.during(start, end) for member in span.troubled}
+
+    def has_large_write(self, start: float, end: float) -> bool:
+        return any(span.is_large_write for span in self.during(start, end))
+
+    def describe(self, violation: Violation) -> str:
+        """The line that a user reads, and that the signatures of known failures match."""
+        during = [span.name for span in self.during(violation.start, violation.end)]
+        after = [span.name for span in self.spans if span.end < violation.start]
+        return (f"{self.setup}: {violation.what} | during: {', '.join(dict.fromkeys(during))}"
+                f" | after: {', '.join(dict.fromkeys(after))}")

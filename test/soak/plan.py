@@ -1,0 +1,75 @@
+"""
+Draws a round from its seed. Each application and each action has a random generator of its own, so
+adding or omitting one does not change what a seed draws for the others.
+"""
+
+import random
+from typing import NamedTuple
+
+from actions import ACTIONS, DURATIONS_S, ROLES, Action
+from applications import APPLICATIONS, Application, Counters
+from history import Setup
+
+STEPS = 3
+DELAYS_S = (0, 0, 0.2, 0.5, 2)
+
+
+class Event(NamedTuple):
+    action: Action
+    delay_s: float  # from the start of its step
+    role: str
+    duration_s: int
+
+
+class Plan(NamedTuple):
+    seed: int
+    setup: Setup
+    options: list[str]  # for `kvapp init`
+    fill: float  # the initial data, relative to the capacity
+    applications: list[type[Application]]
+    steps: list[list[Event]]  # The events of a step overlap. Steps follow each other.
+
+    def names(self) -> list[str]:
+        return list(dict.fromkeys([application.name for application in self.applications]
+                                  + [event.action.name for step in self.steps for event in step]))
+
+    def __str__(self) -> str:
+        steps = "; ".join(" + ".join(event.action.name for event in step) for step in self.steps)
+        return (f"seed {self.seed}: {self.setup}, filled to {self.fill:.0%}; "
+                f"{', '.join(application.name for application in self.applications)}; {steps}")
+
+
+def chance_of(seed: int, *names: object) -> random.Random:
+    return random.Random(repr((seed, *names)))
+
+
+def draw_events(seed: int, action: Action) -> dict[int, Event]:
+    """The action's events by step: none, one or two."""
+    chance = chance_of(seed, action.name)
+    if chance.random() >= action.probability:
+        return {}
+    return {step: Event(action, chance.choice(DELAYS_S), chance.choice(ROLES),
+                        chance.choice(DURATIONS_S))
+            for step in chance.sample(range(STEPS), chance.choice((1, 1, 2)))}
+
+
+def draw(seed: int, memory_mib: int | None = None, mode: str | None = None,
+         only: list[str] | None = None) -> Plan:
+    """The other arguments override what the seed draws, or omit parts of it."""
+    chance = chance_of(seed)
+    drawn_mib, drawn_mode = chance.choice((128, 128, 128, 192)), chance.choice(("store", "cache"))
+    setup = Setup(memory_mib or drawn_mib, (mode or drawn_mode) == "cache", chance.random() < 0.4)
+    policy = chance.choice(("allkeys-lru", "allkeys-lfu"))
+    options = ["--io", chance.choice(("auto", "portable")),
+               "--segment-size", chance.choice(("4M", "4M", "16M")),
+               "--maxmemory-policy", policy if setup.is_cache else "noeviction"]
+    applications = [one for one in APPLICATIONS
+                    if chance_of(seed, one.name).random() < one.probability
+                    and (only is None or one.name in only or one is Counters)]
+    events = [draw_events(seed, action) for action in ACTIONS
+              if action.application in (None, *applications)
+              and (only is None or action.name in only)]
+    steps = [sorted((one[step] for one in events if step in one), key=lambda event: event.delay_s)
+             for step in range(STEPS)]
+    return Plan(seed, setup, options, chance.choice((0.4, 0.6, 1.1, 1.1)), applications,
+                [step for step in steps if step])

@@ -1,0 +1,95 @@
+"""Promise 6: when the trouble ends, the cluster recovers without an operator."""
+
+import os
+from collections.abc import Callable
+
+from activity import Meter
+from clients import Redis, error_of
+from deployment import Deployment, RoundOver
+from history import MIB
+
+POLL_S = 0.25
+PATIENCE_S = 20
+PATIENCE_S_MAX = 300  # even if the members are busy
+VALUE_SIZE = 50_000
+
+
+def await_recovery(site: Deployment, obstacle: Callable[[], str]) -> None:
+    """
+    Polls until `obstacle` returns an empty string, or else ends the round. Time counts only while
+    all members are idle, and no action impairs any of them.
+    """
+    history = site.history
+    start, waited_s = history.now(), 0.0
+    while text := obstacle():
+        meter = Meter(site.members)
+        site.pause(POLL_S)
+        if meter.tick().is_idle and not site.impaired:
+            waited_s += POLL_S
+        if waited_s > PATIENCE_S or history.now() > start + PATIENCE_S_MAX:
+            history.violate(6, text, since=start)
+            site.is_over.set()
+            raise RoundOver()
+
+
+def is_full(site: Deployment) -> bool:
+    memory = site.json("status").get("memory") or {}
+    return not site.setup.has_room(memory.get("used_bytes", 0))
+
+
+def why_unhealthy(site: Deployment) -> str:
+    health = site.json("health")
+    if "problems" not in health:
+        return f"health fails: {health}"
+    # The drawn commands create indexes over keys of any kind.
+    expected = {"index_invalid_keys"} | ({"memory_full", "memory_low"} if is_full(site) else set())
+    return "; ".join(f"health reports {one['problem']}: {one['message']}"
+                     for one in health["problems"] if one["problem"] not in expected)
+
+
+def why_unequal(site: Deployment) -> str:
+    members = site.json("status").get("members", [])
+    states = {(one.get("applied"), one.get("digest")) for one in members if not one.get("witness")}
+    return "" if len(states) == 1 else f"the members differ in their index and digest: {states}"
+
+
+def why_unserved(site: Deployment, has_index: bool) -> str:
+    counts = []
+    for member in site.data_members:
+        with Redis(site, member) as client:
+            error = error_of(client.ask("SET", "Recovered", "yes"))
+            if error and not (error.startswith("OOM") and is_full(site)):
+                return f"a SET at server {member.id} fails: {error}"
+            if has_index:
+                counts.append(client.ask("FT.SEARCH", "Documents", "*", "LIMIT", 0, 0))
+                if error := error_of(counts[-1]):
+                    return f"a search at server {member.id} fails: {error}"
+    return f"the servers find {counts} documents" if counts[1:] != counts[:-1] else ""
+
+
+def check_recovery(site: Deployment, has_index: bool) -> None:
+    await_recovery(site, lambda: (why_unhealthy(site) or why_unserved(site, has_index)
+                                  or why_unequal(site)))
+
+
+def check_freed_memory(site: Deployment) -> None:
+    """After a store's data has shrunk, at least half of the freed memory accepts new values."""
+    def data_size() -> int:
+        memory = site.json("status")["memory"]
+        return memory["keys_bytes"] + memory["indexes_bytes"]
+
+    peak = max((reading.data_size for reading in site.history.readings), default=0)
+    freed, stored = peak - data_size(), 0
+    if freed < site.setup.capacity / 5:
+        return
+
+    def why_refused() -> str:
+        nonlocal stored
+        while stored < freed / 2:
+            if error := error_of(client.ask("SET", f"Refill:{stored}", os.urandom(VALUE_SIZE))):
+                return f"only {stored // MIB} of {freed // MIB} freed MiB can be used: {error}"
+            stored += VALUE_SIZE
+        return ""
+
+    with site.history.span("refilling"), Redis(site, site.data_members[0]) as client:
+        await_recovery(site, why_refused)

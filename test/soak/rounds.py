@@ -1,0 +1,152 @@
+"""Runs one round: a new cluster, its initial data, the steps of the plan, and the recovery."""
+
+import argparse
+import contextlib
+import threading
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from actions import Context, Stage
+from canaries import CANARIES, Health, Searcher
+from cluster import Environment
+from deployment import Deployment, Member, RoundOver
+from history import History
+from plan import Event, Plan, chance_of
+from recovery import check_freed_memory, check_recovery
+
+CALM_S = 2  # before each step, and after the last
+
+
+class Result(NamedTuple):
+    history: History
+    peaks: list[tuple[float, int]]  # each server's peak and limit, in MiB
+    logs: dict[int, str]
+
+
+class Threads:
+    """Threads whose exceptions end the round, and are raised again by `join`."""
+
+    def __init__(self, site: Deployment) -> None:
+        self.site = site
+        self.threads: list[threading.Thread] = []
+        self.errors: list[Exception] = []
+        self.stopping = threading.Event()
+
+    def start(self, function: Callable[[], None]) -> None:
+        def run() -> None:
+            try:
+                function()
+            except RoundOver:
+                pass
+            except Exception as error:  # pylint: disable=broad-except
+                if not self.site.is_over.is_set():
+                    self.errors.append(error)
+                self.site.is_over.set()
+
+        thread = threading.Thread(target=run, daemon=True)
+        thread.start()
+        self.threads.append(thread)
+
+    def repeat(self, step: Callable[[], None], period_s: float,
+               is_needed: Callable[[], bool] = lambda: True) -> None:
+        def loop() -> None:
+            while not self.stopping.wait(period_s) and is_needed():
+                self.site.pause(0)
+                step()
+
+        self.start(loop)
+
+    def join(self) -> None:
+        self.stopping.set()
+        for thread in self.threads:
+            thread.join()
+        if self.errors:
+            raise self.errors.pop(0)
+
+
+class Round:
+    def __init__(self, plan: Plan, site: Deployment) -> None:
+        self.plan, self.site, self.history = plan, site, site.history
+        self.applications: dict[str, Any] = {}
+        self.supervisor, self.load, self.actions = Threads(site), Threads(site), Threads(site)
+
+    def run(self) -> None:
+        site = self.site
+        site.create(self.plan.options)
+        site.add_user("app", "on")
+        self.supervisor.repeat(site.supervise, 0.1)
+        self.start_applications()
+        for member in site.members:
+            self.watch(member)
+        self.load.repeat(Health(site).step, Health.period_s)
+        stage = Stage(site, self.applications, self.watch)
+        for number, step in enumerate(self.plan.steps):
+            site.pause(CALM_S)
+            positions = stage.positions()
+            for event in step:
+                self.begin(stage, number, event, positions[event.role])
+            self.actions.join()
+        site.pause(CALM_S)
+        self.load.join()
+        self.check_end()
+
+    def start_applications(self) -> None:
+        plan = self.plan
+        self.applications = {one.name: one(self.site, chance_of(plan.seed, one.name, "requests"))
+                             for one in plan.applications}
+        weights = sum(one.weight for one in plan.applications) or 1
+        with self.history.span("loading", is_large_write=True):
+            for one in self.applications.values():
+                one.load(round(plan.fill * plan.setup.capacity * one.weight / weights))
+        for one in self.applications.values():
+            self.load.repeat(one.step, one.period_s)
+
+    def watch(self, member: Member) -> None:
+        """Starts the member's canaries, which stop when it is replaced."""
+        if member.has_data:
+            for kind in (*CANARIES, Searcher) if "documents" in self.applications else CANARIES:
+                self.load.repeat(kind(self.site, member).step, kind.period_s,
+                                 lambda: member in self.site.members)
+
+    def begin(self, stage: Stage, number: int, event: Event, position: int) -> None:
+        def perform() -> None:
+            self.site.pause(event.delay_s)
+            name = event.action.name
+            event.action.function(Context(stage, self.site, chance_of(self.plan.seed, name, number),
+                                          name, position, event.duration_s))
+
+        self.actions.start(perform)
+
+    def check_end(self) -> None:
+        check_recovery(self.site, "documents" in self.applications)
+        for application in self.applications.values():
+            application.client.increment()  # shows the effects of its last requests
+        if not self.plan.setup.is_cache:
+            check_freed_memory(self.site)
+
+    def end(self) -> None:
+        """Kills the servers first, so that no thread keeps waiting for one."""
+        self.site.is_over.set()
+        self.supervisor.join()
+        end = self.history.now()
+        for member in self.site.machines:
+            if member.running:
+                member.process.kill()
+        self.actions.join()
+        self.load.join()
+        self.history.probes = [probe for probe in self.history.probes if probe.end <= end]
+
+
+def run_round(plan: Plan, options: argparse.Namespace) -> Result:
+    env = Environment(options)
+    with contextlib.ExitStack() as stack:
+        stack.callback(env.forget)
+        site = Deployment(env, History(plan.setup), stack, options.build)
+        this_round = Round(plan, site)
+        try:
+            with contextlib.suppress(RoundOver):
+                this_round.run()
+        finally:
+            this_round.end()
+        return Result(site.history, [(one.peak_mib, one.memory_mib) for one in site.machines],
+                      {one.id: one.log() for one in site.machines})

@@ -1,0 +1,153 @@
+"""The soak test's checks report a broken promise, and accept what only resembles one."""
+
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+
+TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path[1:1] = [os.path.join(TESTS, path) for path in ("lib", "front/etcd")]
+
+from activity import Meter
+from cluster import Environment, Server
+from history import MIB, History, Probe, Reading, Setup, Span
+from known_failures import read_known_failures
+from plan import draw
+from promises import Counter, violations
+from tap import case, expect, expect_equal, run, wait_until
+
+STORE, CACHE = Setup(128, False, False), Setup(128, True, False)
+
+
+def history_of(*parts: Span | Probe | Reading, setup: Setup = STORE) -> History:
+    history = History(setup)
+    history.spans = [part for part in parts if isinstance(part, Span)]
+    history.probes = [part for part in parts if isinstance(part, Probe)]
+    history.readings = [part for part in parts if isinstance(part, Reading)]
+    return history
+
+
+def broken(*parts: Span | Probe | Reading, setup: Setup = STORE) -> set[int]:
+    return {violation.promise for violation in violations(history_of(*parts, setup=setup))}
+
+
+def polls(kind: str, error: str = "") -> Iterator[Probe]:
+    """Quick probes at server 1, from second 10 to second 20."""
+    return (Probe(kind, 1, tick / 4, tick / 4 + 0.01, error) for tick in range(41, 79))
+
+
+def down(*members: int) -> Span:
+    return Span("kill", 9, 21, frozenset(members))
+
+
+def reading(at: float, term: int = 1, used_mib: int = 20, evicted_keys: int = 0) -> Reading:
+    return Reading(1, at, term, used_mib * MIB, used_mib * MIB, evicted_keys)
+
+
+@case()
+def a_wait_counts_by_cpu_time_unless_the_log_explains_it(_: Environment) -> None:
+    def slow(kind: str) -> Probe:
+        return Probe(kind, 1, 10, 12, cpu_s=1)
+
+    large = Span("bitop", 9, 11, is_large_write=True)
+    expect_equal(broken(slow("SET")), {2}, "a wait for computation")
+    expect_equal(broken(Probe("SET", 1, 10, 40)), set(), "a wait on a busy machine")
+    expect_equal(broken(slow("SET"), large), set(), "a wait for a large write")
+    expect_equal(broken(slow("keepalive"), large), {2}, "a keepalive that waits for the log")
+    expect_equal(broken(slow("SET"), reading(9), reading(13, term=2)), set(), "an election")
+    expect_equal(broken(slow("PING"), large, down(2)), {2}, "a blocked event loop")
+
+
+@case()
+def a_lagging_server_has_an_excuse_until_it_has_replied(_: Environment) -> None:
+    large, slow = Span("bitop", 1, 2, is_large_write=True), Probe("GET", 1, 10, 12, cpu_s=1)
+    expect_equal(broken(large, slow), set(), "its first reply")
+    expect_equal(broken(large, Probe("GET", 1, 3, 4), slow), {2}, "a later reply")
+
+
+@case()
+def a_counter_shows_refused_writes_that_were_applied(_: Environment) -> None:
+    def count(setup: Setup, *outcomes: int | str) -> list[int]:
+        history = History(setup)
+        counter = Counter(history, "key")
+        for outcome in outcomes:
+            if outcome == "UNKNOWN":
+                counter.unknown()
+            elif isinstance(outcome, str):
+                counter.refused(outcome)
+            else:
+                counter.acknowledged(outcome)
+        return [violation.promise for violation in history.violations]
+
+    expect_equal(count(STORE, 1, "OOM", 2), [], "a refusal without effect")
+    expect_equal(count(STORE, 1, "OOM", 3), [3], "a refusal with an effect")
+    expect_equal(count(STORE, "UNKNOWN", 1, 3), [], "a write that is applied late")
+    expect_equal(count(STORE, "UNKNOWN", 2, "OOM", 4), [3], "a doubt that was resolved")
+    expect_equal(count(STORE, 1, 2, 1), [6], "lost writes")
+    expect_equal(count(CACHE, 1, 2, 1), [], "an evicted counter")
+
+
+@case()
+def readiness_must_agree_with_the_writes(_: Environment) -> None:
+    hang, majority = Probe("SET", 1, 10, 20, stalled_s=9), down(2, 3)
+    expect_equal(broken(majority, hang, *polls("ready")), {4}, "ready while writes hang")
+    expect_equal(broken(majority, hang, *polls("ready", "no leader")), set(), "unready")
+    expect_equal(broken(*polls("SET"), *polls("ready", "no leader")), {4}, "unready for no reason")
+    expect_equal(broken(*polls("SET"), *polls("ready")), set(), "ordinary service")
+
+
+@case()
+def only_a_majority_or_full_memory_may_stop_writes(_: Environment) -> None:
+    refusals = list(polls("SET", "OOM no room"))
+    expect_equal(broken(down(2), reading(9), *refusals), {5}, "refusals with room")
+    expect_equal(broken(down(2), reading(9, used_mib=100), *refusals), set(), "a full store")
+    expect_equal(broken(down(2, 3), reading(9), *refusals), set(), "a majority")
+    expect_equal(broken(down(1), reading(9), *refusals), set(), "the server that is down")
+    expect_equal(broken(down(2), reading(9), *refusals[:8]), set(), "a failover")
+
+
+@case()
+def only_a_full_cache_may_evict(_: Environment) -> None:
+    for used_mib, promises in (30, {5}), (90, set()):
+        readings = reading(10), reading(11, used_mib=used_mib, evicted_keys=100)
+        expect_equal(broken(down(3), *readings, setup=CACHE), promises, f"with {used_mib} MiB")
+
+
+@case()
+def the_meter_tells_computing_from_polling(env: Environment) -> None:
+    for loop, is_busy in ("pass", True), ("time.sleep(0.005)", False):
+        server = Server(sys.executable, 1, 0, env.folder, [])
+        program = f"import time\nprint(flush=True)\nwhile True: {loop}"
+        with subprocess.Popen([sys.executable, "-c", program], stdout=subprocess.PIPE) as process:
+            try:
+                server.process = process
+                process.stdout.readline()
+                meter = Meter([server])
+                before = meter.usages[server].cpu_s
+                wait_until(lambda one=server: Meter([one]).usages[one].cpu_s > before + 0.002, 20,
+                           "the process has run")
+                time.sleep(0.2)
+                expect_equal(bool(meter.tick().busy), is_busy, f"whether `{loop}` is busy")
+            finally:
+                process.kill()
+
+
+@case()
+def omitting_an_action_does_not_change_the_others(_: Environment) -> None:
+    for seed in range(20):
+        plan = draw(seed)
+        narrow = draw(seed, only=[name for name in plan.names() if name != "backup"])
+        steps = [[event for event in step if event.action.name != "backup"] for step in plan.steps]
+        expect_equal(narrow, plan._replace(steps=[step for step in steps if step]), "the plan")
+
+
+@case()
+def each_known_failure_has_a_seed_that_draws_its_actions(_: Environment) -> None:
+    for entry in read_known_failures():
+        drawn = draw(entry.seed, only=entry.only).names()
+        expect(set(entry.only) <= set(drawn), f"the seed of {entry.name} draws only", drawn)
+
+
+if __name__ == "__main__":
+    run()
