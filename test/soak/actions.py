@@ -13,9 +13,9 @@ from typing import Any, NamedTuple
 from applications import BATCH_BYTES, Application, Bitmaps, Documents, Sessions
 from clients import Client, Http, error_of
 from deployment import PORT, Deployment, Member, host_of
-from history import Span
 from recovery import await_recovery
 from small_disk import fill, frozen, make_room
+from timeline import Span
 
 ROLES = ("leader", "follower", "third")  # The third server is the witness, if there is one.
 DURATIONS_S = (1, 4, 10, 10)
@@ -51,7 +51,7 @@ class Context(NamedTuple):
         return self.site.members[self.position]
 
     def span(self, is_large_write: bool = False) -> contextlib.AbstractContextManager[Span]:
-        return self.site.history.span(self.name, is_large_write=is_large_write)
+        return self.site.timeline.span(self.name, is_large_write=is_large_write)
 
     @contextlib.contextmanager
     def client(self) -> Iterator[Client]:
@@ -76,7 +76,7 @@ class Context(NamedTuple):
             self.site.pause(0)
             troubled = frozenset(self.site.members[position].id for position in positions)
             name = self.name if of_all else f"{self.name} of {self.site.name_of(self.member)}"
-            stack.enter_context(self.site.history.span(name, troubled))
+            stack.enter_context(self.site.timeline.span(name, troubled))
             self.site.impaired.update(troubled)
             yield
             self.site.impaired.difference_update(troubled)
@@ -96,7 +96,7 @@ def stop(site: Deployment, member: Member) -> None:
     member.ask_to_end()
     await_recovery(site, lambda: f"{site.name_of(member)} ignores SIGTERM" * member.running)
     if member.process.returncode != 0:
-        site.history.violate(1, f"{site.name_of(member)} {member.cause_of_exit()}")
+        site.timeline.violate(1, f"{site.name_of(member)} {member.cause_of_exit()}")
 
 
 # ---- procedures ----
@@ -147,7 +147,7 @@ def replacement(context: Context) -> None:
 
 
 def undo(context: Context) -> None:
-    """Reverts a DEL from the history in a member's data directory."""
+    """Reverts a DEL from the log in a member's data directory."""
     prefix = f"Order:{context.chance.getrandbits(32):x}:"
     keys = [f"{prefix}{number}" for number in range(200)]
     with context.span(), context.client() as client:
@@ -203,7 +203,7 @@ def misconfigure(context: Context, directories: dict[Member, Any]) -> None:
     if site.json("health", timeout_s=2).get("ok"):
         users = site.run("client", "acl", "users")
         if users.returncode == 0 and b"app" not in users.stdout:
-            site.history.violate(4, "health is OK, but the cluster has lost its users and data")
+            site.timeline.violate(4, "health is OK, but the cluster has lost its users and data")
     for member in directories:
         if member.running:
             member.kill()

@@ -86,7 +86,7 @@ class Sessions(Application):
         request = self.batch(BATCH_BYTES // 8)
         reply = self.client.ask(*request)
         if invites_retry(reply) and self.client.ask("EXISTS", request[1]) == 1:
-            self.site.history.violate(3, f"an MSET was applied, but failed with {error_of(reply)}")
+            self.site.timeline.violate(3, f"an MSET was applied, but failed with {error_of(reply)}")
 
 
 class Pages(Application):
@@ -207,20 +207,20 @@ class Locks(Application):
     TTL_S = 3
 
     def step(self) -> None:
-        history = self.site.history
+        timeline = self.site.timeline
         with Etcd(self.site, self.chance.choice(self.site.data_members)) as etcd:
-            renewed = history.now()
+            renewed = timeline.now()
             if not (lease := etcd.post("lease/grant", TTL=self.TTL_S).get("ID")):
                 return
             etcd.post("kv/txn", compare=[{"key": b"/lock", "target": "CREATE"}],
                       success=[{"request_put": {"key": b"/lock", "value": b"me", "lease": lease}}])
             for _ in range(self.chance.randrange(10)):
                 self.site.pause(self.period_s)
-                sent, response = history.now(), etcd.post("lease/keepalive", ID=lease)
+                sent, response = timeline.now(), etcd.post("lease/keepalive", ID=lease)
                 if "TTL" in response:
                     renewed = sent
-                elif "error" not in response and history.now() < renewed + self.TTL_S:
-                    history.violate(6, "a lease ended before its TTL", since=renewed)
+                elif "error" not in response and timeline.now() < renewed + self.TTL_S:
+                    timeline.violate(6, "a lease ended before its TTL", since=renewed)
             etcd.post("lease/revoke", ID=lease)
 
 
@@ -245,12 +245,12 @@ class Commands(Application):
         # A blocking command does not wait in a transaction or script.
         form = self.chance.choice(FORMS[1:] if "blocking" in row.flags else FORMS)
         self.table.now_ms = round(time.time() * 1000)
-        history = self.site.history
+        timeline = self.site.timeline
         # With a huge number as an argument, a small request can be a large write.
-        with history.span(f"{row.name.upper()} ({form})", is_large_write=True) as span:
+        with timeline.span(f"{row.name.upper()} ({form})", is_large_write=True) as span:
             self.client.send(form, self.table.draw(row.name))
         if span.end - span.start < self.SLOW_S and self.client.connection:
-            history.spans.remove(span)
+            timeline.spans.remove(span)
 
 
 APPLICATIONS = (Counters, Documents, Bitmaps, Queue, Pages, Sessions, Locks, Commands)

@@ -7,7 +7,7 @@ import re
 
 from clients import Etcd, Http, Redis, Waiter, error_of
 from deployment import Deployment, Member
-from history import Probe, Reading
+from timeline import Probe, Reading
 
 PERIOD_S = 0.25
 
@@ -17,11 +17,11 @@ class Canary:
     client: Waiter
 
     def __init__(self, site: Deployment, member: Member) -> None:
-        self.site, self.member, self.history = site, member, site.history
+        self.site, self.member, self.timeline = site, member, site.timeline
 
     def record(self, kind: str, start: float, error: str) -> None:
-        self.history.probes.append(Probe(kind, self.member.id, start, self.history.now(), error,
-                                         self.client.cpu_s, self.client.stalled_s))
+        self.timeline.probes.append(Probe(kind, self.member.id, start, self.timeline.now(), error,
+                                          self.client.cpu_s, self.client.stalled_s))
 
     def step(self) -> None:
         raise NotImplementedError
@@ -35,7 +35,7 @@ class RedisCanary(Canary):
         self.client = Redis(site, member)
 
     def probe(self, kind: str, *words: str | int) -> None:
-        start = self.history.now()
+        start = self.timeline.now()
         self.record(kind, start, error_of(self.client.ask(*words)))
 
     def step(self) -> None:
@@ -62,10 +62,10 @@ class Monitor(RedisCanary):
 
     def step(self) -> None:
         self.probe("PING", "PING")
-        start, info = self.history.now(), self.client.ask("INFO", "raft", "memory", "stats")
+        start, info = self.timeline.now(), self.client.ask("INFO", "raft", "memory", "stats")
         fields = {name: int(value) for name, value in re.findall(r"(\w+):(\d+)\r", info.decode())}
         if "raft_term" in fields:
-            self.history.readings.append(Reading(
+            self.timeline.readings.append(Reading(
                 self.member.id, start, fields["raft_term"], fields["used_memory"],
                 fields["used_memory_keys"] + fields["used_memory_indexes"], fields["evicted_keys"]))
 
@@ -78,7 +78,7 @@ class LoadBalancer(Canary):
         self.client = Http(site, member, member.http_address)
 
     def step(self) -> None:
-        start = self.history.now()
+        start = self.timeline.now()
         status, text = self.client.request("/health/ready")
         self.record("ready", start, "" if status == 200 else text.strip())
 
@@ -95,7 +95,7 @@ class LeaseHolder(Canary):
         if self.lease is None:
             self.lease = self.client.post("lease/grant", TTL=600).get("ID")
             return
-        start = self.history.now()
+        start = self.timeline.now()
         response = self.client.post("lease/keepalive", ID=self.lease)
         self.record("keepalive", start, str(response.get("error", "")))
 
@@ -105,17 +105,17 @@ class Health:
     period_s = 1.0
 
     def __init__(self, site: Deployment) -> None:
-        self.site, self.history = site, site.history
+        self.site, self.timeline = site, site.timeline
 
     def step(self) -> None:
-        start, health = self.history.now(), self.site.json("health", timeout_s=2)
+        start, health = self.timeline.now(), self.site.json("health", timeout_s=2)
         problems = health.get("problems", [])
         error = "" if health.get("ok") else "; ".join(
             f"{one['problem']}: {one['message']}" for one in problems) or "no response"
-        self.history.probes.append(Probe("health", 0, start, self.history.now(), error))
+        self.timeline.probes.append(Probe("health", 0, start, self.timeline.now(), error))
         for one in problems:
             if one["problem"] in ("held", "quarantine"):
-                self.history.violate(1, f"health reports {one['problem']}: {one['message']}")
+                self.timeline.violate(1, f"health reports {one['problem']}: {one['message']}")
                 self.site.is_over.set()
 
 

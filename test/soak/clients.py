@@ -108,7 +108,7 @@ class Client(Redis):
                  user: str = "app") -> None:
         super().__init__(site, chance.choice(site.data_members), user)
         self.key = f"Counter:{name}"
-        self.counter = Counter(site.history, self.key)
+        self.counter = Counter(site.timeline, self.key)
 
     def pipeline(self, requests: Sequence[Request]) -> list[Any]:
         self.site.pause(0)

@@ -8,6 +8,7 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import ssl
 import subprocess
 import threading
@@ -17,9 +18,9 @@ from typing import Any
 import resp
 from cluster import Environment, Server
 from control_group import container, oom_kills, peak_mib
-from history import History
 from namespaces import add_address
 from small_disk import volume
+from timeline import Timeline
 from workstation import Terminal
 
 PORT = 8081
@@ -47,7 +48,7 @@ class Member(Server):
         super().__init__(env.binary, number, PORT, env.folder,
                          ["--config", str(self.config), "--http-host", host_of(number)],
                          host_of(number))
-        self.data = str(self.home / "data")
+        self.data = str(self.home / "data")  # both ./data, and what `data-dir = auto` selects
         self.memory_mib, self.has_data = memory_mib, has_data
         self.group = ""
         self.peak_mib = 0.0
@@ -63,10 +64,10 @@ class Member(Server):
 
 
 class Deployment:
-    def __init__(self, env: Environment, history: History, stack: contextlib.ExitStack,
+    def __init__(self, env: Environment, timeline: Timeline, stack: contextlib.ExitStack,
                  build: str) -> None:
         self.build = build
-        self.env, self.history, self.setup, self.stack = env, history, history.setup, stack
+        self.env, self.timeline, self.setup, self.stack = env, timeline, timeline.setup, stack
         self.terminal = Terminal(env)
         self.members: list[Member] = []  # A replacement takes the position of the old server.
         self.machines: list[Member] = []  # including those that were replaced
@@ -98,10 +99,7 @@ class Deployment:
         member.home.mkdir()
         self.stack.enter_context(volume(member.data, 256 + 5 * memory_mib))
         member.group = self.stack.enter_context(container(member, member.memory_mib))
-        # A file that names no data directory uses ./data, which is the volume, too.
-        member.config.touch(0o600)
-        member.config.write_text(re.sub(r"(?m)^data-dir = .*", f"data-dir = {member.data}",
-                                        self.terminal.text(f"server-{number}.conf")))
+        shutil.copy(self.terminal.directory / f"server-{number}.conf", member.config)
         self.machines.append(member)
         return member
 
@@ -121,8 +119,8 @@ class Deployment:
             elif member.may_refuse and member.process.returncode > 0:
                 member.expected_end = True
             elif not member.expected_end:
-                self.history.violate(1, f"{self.name_of(member)} {member.cause_of_exit()}",
-                                     since=self.history.now() - 1)
+                self.timeline.violate(1, f"{self.name_of(member)} {member.cause_of_exit()}",
+                                      since=self.timeline.now() - 1)
                 self.is_over.set()
 
     def pause(self, seconds: float) -> None:

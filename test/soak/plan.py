@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from actions import ACTIONS, DURATIONS_S, ROLES, Action
 from applications import APPLICATIONS, Application, Counters
-from history import Setup
+from timeline import Setup
 
 STEPS = 3
 DELAYS_S = (0, 0, 0.2, 0.5, 2)

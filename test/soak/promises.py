@@ -1,5 +1,5 @@
 """
-Judges a History. Nothing here talks to a server, so test_promises.py can try each check from both
+Judges a Timeline. Nothing here talks to a server, so test_promises.py can try each check from both
 sides. Deployment.supervise checks promise 1, and recovery.py checks promise 6.
 """
 
@@ -9,7 +9,7 @@ import itertools
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from history import MIB, History, Probe, Reading, Violation
+from timeline import MIB, Timeline, Probe, Reading, Violation
 
 CPU_S_MAX = 0.4  # The server works in slices of a few milliseconds.
 OUTAGE_S = 5  # longer than two elections
@@ -20,9 +20,9 @@ MISREPORT_S = 4  # Health may take this long to notice a change.
 class Counter:
     """Promise 3: a key that one client increments with each write, so that effects show."""
 
-    def __init__(self, history: History, key: str) -> None:
-        self.history, self.key = history, key
-        self.value, self.time = 0, history.now()
+    def __init__(self, timeline: Timeline, key: str) -> None:
+        self.timeline, self.key = timeline, key
+        self.value, self.time = 0, timeline.now()
         self.in_doubt = 0  # writes with an unknown outcome, which may still be applied
         self.refusals: list[str] = []
 
@@ -35,14 +35,14 @@ class Counter:
     def acknowledged(self, value: int) -> None:
         extra = value - self.value - 1
         if extra > self.in_doubt:
-            self.history.violate(3, f"{self.key} shows {extra - self.in_doubt} more writes than "
-                                 f"can have happened, after {sorted(set(self.refusals))}",
-                                 since=self.time)
-        elif extra < 0 and not self.history.setup.is_cache:
-            self.history.violate(6, f"acknowledged writes are lost: {self.key} fell from "
-                                 f"{self.value} to {value - 1}", since=self.time)
+            self.timeline.violate(3, f"{self.key} shows {extra - self.in_doubt} more writes than "
+                                  f"can have happened, after {sorted(set(self.refusals))}",
+                                  since=self.time)
+        elif extra < 0 and not self.timeline.setup.is_cache:
+            self.timeline.violate(6, f"acknowledged writes are lost: {self.key} fell from "
+                                  f"{self.value} to {value - 1}", since=self.time)
         self.in_doubt -= min(self.in_doubt, max(0, extra))
-        self.value, self.time, self.refusals = value, self.history.now(), []
+        self.value, self.time, self.refusals = value, self.timeline.now(), []
 
 
 class Outage(NamedTuple):
@@ -57,10 +57,10 @@ class Outage(NamedTuple):
                 f"({self.errors[0][:100] if self.errors else 'it hung'})")
 
 
-def series(history: History, kind: str) -> dict[int, list[Probe]]:
+def series(timeline: Timeline, kind: str) -> dict[int, list[Probe]]:
     """The probes of one kind by member, oldest first."""
     found = collections.defaultdict(list)
-    for probe in history.probes:
+    for probe in timeline.probes:
         if probe.kind == kind:
             found[probe.member].append(probe)
     return found
@@ -70,15 +70,15 @@ def within(probes: list[Probe], start: float, end: float) -> list[Probe]:
     return [probe for probe in probes if start <= probe.start and probe.end <= end]
 
 
-def readings_around(history: History, member: int, start: float, end: float) -> list[Reading]:
+def readings_around(timeline: Timeline, member: int, start: float, end: float) -> list[Reading]:
     """The member's readings in this time, with one before and one after it."""
-    readings = [reading for reading in history.readings if reading.member == member]
+    readings = [reading for reading in timeline.readings if reading.member == member]
     times = [reading.time for reading in readings]
     return readings[max(0, bisect.bisect(times, start) - 1):bisect.bisect(times, end) + 1]
 
 
-def outages(history: History) -> Iterator[Outage]:
-    for member, probes in series(history, "SET").items():
+def outages(timeline: Timeline) -> Iterator[Outage]:
+    for member, probes in series(timeline, "SET").items():
         run: list[Probe] = []
         for probe in probes:
             run.append(probe)
@@ -98,12 +98,12 @@ def long_runs(probes: list[Probe], has_error: bool) -> Iterator[list[Probe]]:
             yield run
 
 
-def slow_probes(history: History, kind: str) -> Iterator[tuple[Probe, float]]:
+def slow_probes(timeline: Timeline, kind: str) -> Iterator[tuple[Probe, float]]:
     """
     Each comes with the start of the last success before it. A lagging server may still be applying
     any write since then.
     """
-    for probes in series(history, kind).values():
+    for probes in series(timeline, kind).values():
         since = 0.0
         for probe in probes:
             if probe.cpu_s >= CPU_S_MAX:
@@ -115,38 +115,38 @@ def waiting(probe: Probe) -> str:
     return f"a {probe.kind} at server {probe.member} waited for {probe.cpu_s:.1f} s of its CPU time"
 
 
-def small_requests_do_not_wait(history: History) -> Iterator[Violation]:
-    for probe, _ in slow_probes(history, "PING"):
+def small_requests_do_not_wait(timeline: Timeline) -> Iterator[Violation]:
+    for probe, _ in slow_probes(timeline, "PING"):
         yield Violation(2, waiting(probe), probe.start, probe.end)
     for kind in "SET", "GET", "keepalive", "search":
-        for probe, since in slow_probes(history, kind):
+        for probe, since in slow_probes(timeline, kind):
             # Without a leader, a request waits while the server is free to do other work.
-            terms = {one.term for one in readings_around(history, probe.member, since, probe.end)}
-            if len(terms) > 1 or history.troubled(since, probe.end):
+            terms = {one.term for one in readings_around(timeline, probe.member, since, probe.end)}
+            if len(terms) > 1 or timeline.troubled(since, probe.end):
                 continue
-            if kind == "keepalive" or not history.has_large_write(since, probe.end):
+            if kind == "keepalive" or not timeline.has_large_write(since, probe.end):
                 yield Violation(2, waiting(probe), probe.start, probe.end)
 
 
-def health_admits_outages(history: History) -> Iterator[Violation]:
-    ready, health = series(history, "ready"), series(history, "health")[0]
-    for outage in outages(history):
-        if history.has_large_write(outage.start, outage.end):
+def health_admits_outages(timeline: Timeline) -> Iterator[Violation]:
+    ready, health = series(timeline, "ready"), series(timeline, "health")[0]
+    for outage in outages(timeline):
+        if timeline.has_large_write(outage.start, outage.end):
             continue
         for run in long_runs(within(ready[outage.member], outage.start, outage.end), False):
             # Health speaks for the cluster, which may serve at other members.
-            others = within(history.probes, run[0].start, run[-1].end)
+            others = within(timeline.probes, run[0].start, run[-1].end)
             is_total = not any(probe.kind == "SET" and not probe.error for probe in others)
             agrees = is_total and any(long_runs(within(health, run[0].start, run[-1].end), False))
             yield Violation(4, f"{outage}, but it was ready" + (", and health was OK" * agrees),
                             run[0].start, run[-1].end)
 
 
-def health_admits_service(history: History) -> Iterator[Violation]:
+def health_admits_service(timeline: Timeline) -> Iterator[Violation]:
     """A full server is unready although small writes may still fit."""
-    writes, ready = series(history, "SET"), series(history, "ready")
+    writes, ready = series(timeline, "SET"), series(timeline, "ready")
     for member, probes in writes.items():
-        for reports in ready[member], series(history, "health")[0]:
+        for reports in ready[member], series(timeline, "health")[0]:
             for run in long_runs(reports, True):
                 start, end = run[0].start, run[-1].end
                 served = [probe for probe in probes if probe.end >= start and probe.start <= end]
@@ -158,41 +158,41 @@ def health_admits_service(history: History) -> Iterator[Violation]:
                                     f"s, but {run[0].kind} said: {run[0].error}", start, end)
 
 
-def ready_servers_can_search(history: History) -> Iterator[Violation]:
+def ready_servers_can_search(timeline: Timeline) -> Iterator[Violation]:
     """Covers the searches that promise 2 excuses because their own server has restarted."""
-    ready = series(history, "ready")
-    for probe, since in slow_probes(history, "search"):
+    ready = series(timeline, "ready")
+    for probe, since in slow_probes(timeline, "search"):
         reports = within(ready[probe.member], probe.start, probe.end)
-        reads = within(series(history, "GET")[probe.member], probe.start, probe.end)
-        if (probe.member in history.troubled(since, probe.end)
+        reads = within(series(timeline, "GET")[probe.member], probe.start, probe.end)
+        if (probe.member in timeline.troubled(since, probe.end)
                 and sum(not one.error for one in reports) > 1
                 and sum(not one.error for one in reads) > 1):
             yield Violation(4, f"{waiting(probe)}, but the server was ready", since, probe.end)
 
 
-def a_minority_costs_no_write(history: History) -> Iterator[Violation]:
-    for outage in outages(history):
-        troubled = history.troubled(outage.start, outage.end)
+def a_minority_costs_no_write(timeline: Timeline) -> Iterator[Violation]:
+    for outage in outages(timeline):
+        troubled = timeline.troubled(outage.start, outage.end)
         if (len(troubled) > 1 or outage.member in troubled
-                or history.has_large_write(outage.start, outage.end)):
+                or timeline.has_large_write(outage.start, outage.end)):
             continue
-        readings = readings_around(history, outage.member, outage.start, outage.end)
-        is_full = not all(history.setup.has_room(reading.used_memory) for reading in readings)
+        readings = readings_around(timeline, outage.member, outage.start, outage.end)
+        is_full = not all(timeline.setup.has_room(reading.used_memory) for reading in readings)
         if not (is_full and any(error.startswith("OOM") for error in outage.errors)):
             yield Violation(5, str(outage), outage.start, outage.end)
 
 
-def a_minority_costs_no_key(history: History) -> Iterator[Violation]:
+def a_minority_costs_no_key(timeline: Timeline) -> Iterator[Violation]:
     """A cache that is far from its limit has no reason of its own to evict."""
-    for member in {reading.member for reading in history.readings}:
-        readings = [reading for reading in history.readings if reading.member == member]
+    for member in {reading.member for reading in timeline.readings}:
+        readings = [reading for reading in timeline.readings if reading.member == member]
         for before, after in itertools.pairwise(readings):
             # Eviction continues for a moment after its cause has ended.
-            troubled = history.troubled(before.time - 2, after.time)
+            troubled = timeline.troubled(before.time - 2, after.time)
             if (after.evicted_keys > before.evicted_keys and len(troubled) == 1
                     and member not in troubled
-                    and history.setup.has_room(max(before.used_memory, after.used_memory))
-                    and not history.has_large_write(before.time - 2, after.time)):
+                    and timeline.setup.has_room(max(before.used_memory, after.used_memory))
+                    and not timeline.has_large_write(before.time - 2, after.time)):
                 yield Violation(5, f"server {member} evicted keys although it used only "
                                 f"{after.used_memory // MIB} MiB", before.time - 2, after.time)
 
@@ -201,7 +201,7 @@ CHECKS = (small_requests_do_not_wait, health_admits_outages, health_admits_servi
           ready_servers_can_search, a_minority_costs_no_write, a_minority_costs_no_key)
 
 
-def violations(history: History) -> list[Violation]:
+def violations(timeline: Timeline) -> list[Violation]:
     """Everything that went wrong, in the order in which it showed."""
-    found = history.violations + [violation for check in CHECKS for violation in check(history)]
+    found = timeline.violations + [violation for check in CHECKS for violation in check(timeline)]
     return sorted(found, key=lambda violation: violation.end)

@@ -6,10 +6,10 @@ from collections.abc import Callable
 from activity import Meter
 from clients import Redis, error_of
 from deployment import Deployment, RoundOver
-from history import MIB
+from timeline import MIB
 
 POLL_S = 0.25
-PATIENCE_S = 20
+PATIENCE_S = 15
 PATIENCE_S_MAX = 300  # even if the members are busy
 VALUE_SIZE = 50_000
 
@@ -19,15 +19,16 @@ def await_recovery(site: Deployment, obstacle: Callable[[], str]) -> None:
     Polls until `obstacle` returns an empty string, or else ends the round. Time counts only while
     all members are idle, and no action impairs any of them.
     """
-    history = site.history
-    start, waited_s = history.now(), 0.0
+    timeline = site.timeline
+    start, waited_s = timeline.now(), 0.0
+    meter, polled = Meter(site.members), start
     while text := obstacle():
-        meter = Meter(site.members)
         site.pause(POLL_S)
         if meter.tick().is_idle and not site.impaired:
-            waited_s += POLL_S
-        if waited_s > PATIENCE_S or history.now() > start + PATIENCE_S_MAX:
-            history.violate(6, text, since=start)
+            waited_s += min(timeline.now() - polled, 4 * POLL_S)
+        polled = timeline.now()
+        if waited_s > PATIENCE_S or timeline.now() > start + PATIENCE_S_MAX:
+            timeline.violate(6, text, since=start)
             site.is_over.set()
             raise RoundOver()
 
@@ -78,7 +79,7 @@ def check_freed_memory(site: Deployment) -> None:
         memory = site.json("status")["memory"]
         return memory["keys_bytes"] + memory["indexes_bytes"]
 
-    peak = max((reading.data_size for reading in site.history.readings), default=0)
+    peak = max((reading.data_size for reading in site.timeline.readings), default=0)
     freed, stored = peak - data_size(), 0
     if freed < site.setup.capacity / 5:
         return
@@ -91,5 +92,5 @@ def check_freed_memory(site: Deployment) -> None:
             stored += VALUE_SIZE
         return ""
 
-    with site.history.span("refilling"), Redis(site, site.data_members[0]) as client:
+    with site.timeline.span("refilling"), Redis(site, site.data_members[0]) as client:
         await_recovery(site, why_refused)

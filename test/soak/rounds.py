@@ -10,15 +10,15 @@ from actions import Context, Stage
 from canaries import CANARIES, Health, Searcher
 from cluster import Environment
 from deployment import Deployment, Member, RoundOver
-from history import History
 from plan import Event, Plan, chance_of
 from recovery import check_freed_memory, check_recovery
+from timeline import Timeline
 
 CALM_S = 2  # before each step, and after the last
 
 
 class Result(NamedTuple):
-    history: History
+    timeline: Timeline
     peaks: list[tuple[float, int]]  # each server's peak and limit, in MiB
     logs: dict[int, str]
 
@@ -66,7 +66,7 @@ class Threads:
 
 class Round:
     def __init__(self, plan: Plan, site: Deployment) -> None:
-        self.plan, self.site, self.history = plan, site, site.history
+        self.plan, self.site, self.timeline = plan, site, site.timeline
         self.applications: dict[str, Any] = {}
         self.supervisor, self.load, self.actions = Threads(site), Threads(site), Threads(site)
 
@@ -95,7 +95,7 @@ class Round:
         self.applications = {one.name: one(self.site, chance_of(plan.seed, one.name, "requests"))
                              for one in plan.applications}
         weights = sum(one.weight for one in plan.applications) or 1
-        with self.history.span("loading", is_large_write=True):
+        with self.timeline.span("loading", is_large_write=True):
             for one in self.applications.values():
                 one.load(round(plan.fill * plan.setup.capacity * one.weight / weights))
         for one in self.applications.values():
@@ -128,25 +128,25 @@ class Round:
         """Kills the servers first, so that no thread keeps waiting for one."""
         self.site.is_over.set()
         self.supervisor.join()
-        end = self.history.now()
+        end = self.timeline.now()
         for member in self.site.machines:
             if member.running:
                 member.process.kill()
         self.actions.join()
         self.load.join()
-        self.history.probes = [probe for probe in self.history.probes if probe.end <= end]
+        self.timeline.probes = [probe for probe in self.timeline.probes if probe.end <= end]
 
 
 def run_round(plan: Plan, options: argparse.Namespace) -> Result:
     env = Environment(options)
     with contextlib.ExitStack() as stack:
         stack.callback(env.forget)
-        site = Deployment(env, History(plan.setup), stack, options.build)
+        site = Deployment(env, Timeline(plan.setup), stack, options.build)
         this_round = Round(plan, site)
         try:
             with contextlib.suppress(RoundOver):
                 this_round.run()
         finally:
             this_round.end()
-        return Result(site.history, [(one.peak_mib, one.memory_mib) for one in site.machines],
+        return Result(site.timeline, [(one.peak_mib, one.memory_mib) for one in site.machines],
                       {one.id: one.log() for one in site.machines})

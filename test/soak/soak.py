@@ -19,7 +19,6 @@ sys.path[1:1] = [os.path.join(TESTS, path) for path in ("lib", "front/etcd", "ru
 
 from actions import ACTIONS
 from applications import APPLICATIONS
-from history import PROMISES, Violation
 from known_failures import KnownFailure, read_known_failures
 from namespaces import enter_namespaces, need_namespaces
 from nightly import duration
@@ -27,6 +26,7 @@ from plan import Plan, draw
 from promises import violations
 from rounds import Result, run_round
 from tap import Skip, chosen_seed
+from timeline import PROMISES, Violation
 
 SKIPPED = 77
 ATTEMPTS = 6  # to show a known failure, since a seed does not fix the timing
@@ -119,8 +119,8 @@ class Soak:
         result = run_round(plan, self.options)
         self.rounds += 1
         seen, new = set(), []
-        for violation in violations(result.history):
-            text = result.history.describe(violation)
+        for violation in violations(result.timeline):
+            text = result.timeline.describe(violation)
             matches = {one.name for one in self.known if one.matches(violation.promise, text)}
             seen |= matches
             if not matches:
@@ -157,18 +157,18 @@ class Soak:
 
 
 def print_failure(plan: Plan, result: Result, found: list[Violation]) -> None:
-    history = result.history
+    timeline = result.timeline
     for number, log in result.logs.items():
         print(f"\nThe end of the log of server {number}:")
         print("\n".join("    " + line[:300] for line in log.splitlines()[-LOG_LINES:]))
     print("\nThe last actions:")
-    for span in [span for span in history.spans if span.start <= found[0].end][-LAST_ACTIONS:]:
+    for span in [span for span in timeline.spans if span.start <= found[0].end][-LAST_ACTIONS:]:
         print(f"    {span.start:5.1f} to {span.end:5.1f} s  {span.name}")
     for promise in dict.fromkeys(violation.promise for violation in found):
         print(f"\nSeed {plan.seed} broke promise {promise}: {PROMISES[promise]}.")
         for violation in [one for one in found if one.promise == promise][:LAST_ACTIONS]:
             print(f"    {violation.start:5.1f} to {violation.end:5.1f} s  "
-                  + history.describe(violation))
+                  + timeline.describe(violation))
 
 
 def main() -> int:

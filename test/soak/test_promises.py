@@ -3,33 +3,32 @@
 import os
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path[1:1] = [os.path.join(TESTS, path) for path in ("lib", "front/etcd")]
 
-from activity import Meter
+from activity import Meter, usage_of
 from cluster import Environment, Server
-from history import MIB, History, Probe, Reading, Setup, Span
 from known_failures import read_known_failures
 from plan import draw
 from promises import Counter, violations
 from tap import case, expect, expect_equal, run, wait_until
+from timeline import MIB, Timeline, Probe, Reading, Setup, Span
 
 STORE, CACHE = Setup(128, False, False), Setup(128, True, False)
 
 
-def history_of(*parts: Span | Probe | Reading, setup: Setup = STORE) -> History:
-    history = History(setup)
-    history.spans = [part for part in parts if isinstance(part, Span)]
-    history.probes = [part for part in parts if isinstance(part, Probe)]
-    history.readings = [part for part in parts if isinstance(part, Reading)]
-    return history
+def timeline_of(*parts: Span | Probe | Reading, setup: Setup = STORE) -> Timeline:
+    timeline = Timeline(setup)
+    timeline.spans = [part for part in parts if isinstance(part, Span)]
+    timeline.probes = [part for part in parts if isinstance(part, Probe)]
+    timeline.readings = [part for part in parts if isinstance(part, Reading)]
+    return timeline
 
 
 def broken(*parts: Span | Probe | Reading, setup: Setup = STORE) -> set[int]:
-    return {violation.promise for violation in violations(history_of(*parts, setup=setup))}
+    return {violation.promise for violation in violations(timeline_of(*parts, setup=setup))}
 
 
 def polls(kind: str, error: str = "") -> Iterator[Probe]:
@@ -69,8 +68,8 @@ def a_lagging_server_has_an_excuse_until_it_has_replied(_: Environment) -> None:
 @case()
 def a_counter_shows_refused_writes_that_were_applied(_: Environment) -> None:
     def count(setup: Setup, *outcomes: int | str) -> list[int]:
-        history = History(setup)
-        counter = Counter(history, "key")
+        timeline = Timeline(setup)
+        counter = Counter(timeline, "key")
         for outcome in outcomes:
             if outcome == "UNKNOWN":
                 counter.unknown()
@@ -78,7 +77,7 @@ def a_counter_shows_refused_writes_that_were_applied(_: Environment) -> None:
                 counter.refused(outcome)
             else:
                 counter.acknowledged(outcome)
-        return [violation.promise for violation in history.violations]
+        return [violation.promise for violation in timeline.violations]
 
     expect_equal(count(STORE, 1, "OOM", 2), [], "a refusal without effect")
     expect_equal(count(STORE, 1, "OOM", 3), [3], "a refusal with an effect")
@@ -114,6 +113,11 @@ def only_a_full_cache_may_evict(_: Environment) -> None:
         expect_equal(broken(down(3), *readings, setup=CACHE), promises, f"with {used_mib} MiB")
 
 
+def wait_for_cpu_time(server: Server) -> None:
+    goal = usage_of(server).cpu_s + 0.001
+    wait_until(lambda: usage_of(server).cpu_s > goal, 60, "the process has run")
+
+
 @case()
 def the_meter_tells_computing_from_polling(env: Environment) -> None:
     for loop, is_busy in ("pass", True), ("time.sleep(0.005)", False):
@@ -124,10 +128,7 @@ def the_meter_tells_computing_from_polling(env: Environment) -> None:
                 server.process = process
                 process.stdout.readline()
                 meter = Meter([server])
-                before = meter.usages[server].cpu_s
-                wait_until(lambda one=server: Meter([one]).usages[one].cpu_s > before + 0.002, 20,
-                           "the process has run")
-                time.sleep(0.2)
+                wait_for_cpu_time(server)
                 expect_equal(bool(meter.tick().busy), is_busy, f"whether `{loop}` is busy")
             finally:
                 process.kill()

@@ -1,4 +1,4 @@
-"""What happened in a round. Threads append to a History, and promises.py judges it."""
+"""What happened in a round. Threads append to a Timeline, and promises.py judges it."""
 
 import contextlib
 import dataclasses
@@ -75,7 +75,7 @@ class Violation(NamedTuple):
     end: float
 
 
-class History:
+class Timeline:
     def __init__(self, setup: Setup) -> None:
         self.setup = setup
         self.start = time.monotonic()
