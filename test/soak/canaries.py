@@ -66,7 +66,8 @@ class Monitor(RedisCanary):
         fields = {name: int(value) for name, value in re.findall(r"(\w+):(\d+)\r", info.decode())}
         if "raft_term" in fields:
             self.timeline.readings.append(Reading(
-                self.member.id, start, fields["raft_term"], fields["used_memory"],
+                self.member.id, start, fields["raft_term"],
+                fields.get("raft_leader") == self.member.id, fields["used_memory"],
                 fields["used_memory_keys"] + fields["used_memory_indexes"], fields["evicted_keys"]))
 
 

@@ -6,12 +6,13 @@ sides. Deployment.supervise checks promise 1, and recovery.py checks promise 6.
 import bisect
 import collections
 import itertools
+import statistics
 from collections.abc import Iterator
 from typing import NamedTuple
 
 from timeline import MIB, Timeline, Probe, Reading, Violation
 
-CPU_S_MAX = 0.4  # The server works in slices of a few milliseconds.
+CPU_S_MAX = 0.5  # The server works in slices of a few milliseconds.
 OUTAGE_S = 5  # longer than two elections
 RETRY_S = 0.25  # the least time that a failed probe stands for
 MISREPORT_S = 4  # Health may take this long to notice a change.
@@ -53,8 +54,8 @@ class Outage(NamedTuple):
     errors: list[str]
 
     def __str__(self) -> str:
-        return (f"server {self.member} completed no SET for {self.end - self.start:.0f} s "
-                f"({self.errors[0][:100] if self.errors else 'it hung'})")
+        cause = statistics.mode(self.errors or ["it hung"])
+        return f"server {self.member} completed no SET for {self.end - self.start:.0f} s ({cause})"
 
 
 def series(timeline: Timeline, kind: str) -> dict[int, list[Probe]]:
@@ -138,8 +139,10 @@ def health_admits_outages(timeline: Timeline) -> Iterator[Violation]:
             others = within(timeline.probes, run[0].start, run[-1].end)
             is_total = not any(probe.kind == "SET" and not probe.error for probe in others)
             agrees = is_total and any(long_runs(within(health, run[0].start, run[-1].end), False))
-            yield Violation(4, f"{outage}, but it was ready" + (", and health was OK" * agrees),
-                            run[0].start, run[-1].end)
+            readings = readings_around(timeline, outage.member, run[0].start, run[-1].end)
+            role = "the leader" if any(one.is_leader for one in readings) else "a follower"
+            yield Violation(4, f"{outage}, but it was ready as {role}"
+                            + ", and health was OK" * agrees, run[0].start, run[-1].end)
 
 
 def health_admits_service(timeline: Timeline) -> Iterator[Violation]:

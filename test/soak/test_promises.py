@@ -41,7 +41,7 @@ def down(*members: int) -> Span:
 
 
 def reading(at: float, term: int = 1, used_mib: int = 20, evicted_keys: int = 0) -> Reading:
-    return Reading(1, at, term, used_mib * MIB, used_mib * MIB, evicted_keys)
+    return Reading(1, at, term, True, used_mib * MIB, used_mib * MIB, evicted_keys)
 
 
 @case()

@@ -63,6 +63,7 @@ class Reading(NamedTuple):
     member: int
     time: float
     term: int
+    is_leader: bool
     used_memory: int
     data_size: int  # keys and indexes
     evicted_keys: int
