@@ -31,7 +31,7 @@ class Stage:
 
     def positions(self) -> dict[str, int]:
         """The position of the member that has each role now."""
-        leader = self.site.json("status").get("leader")
+        leader = self.site.timeline.leader()
         members = self.site.members
         ranked = sorted(members, key=lambda member: (not member.has_data, member.id != leader))
         return dict(zip(ROLES, map(members.index, ranked)))
@@ -115,8 +115,7 @@ def snapshot(context: Context) -> None:
 def leader_transfer(context: Context) -> None:
     with context.span():
         site = context.site
-        leader = site.json("status").get("leader")
-        others = [member for member in site.data_members if member.id != leader]
+        others = [member for member in site.data_members if member.id != site.timeline.leader()]
         site.run("client", "leader", "transfer", context.chance.choice(others).id)
 
 
@@ -247,9 +246,9 @@ def mass_deletion(context: Context) -> None:
             return
         command = context.chance.choice(("DEL", "UNLINK"))
         count = context.chance.choice((1000, 5000))
-        numbers = context.chance.sample(range(sessions.count), sessions.count // 2)
-        for first in range(0, len(numbers), count):
-            client.ask(command, *map(sessions.key, numbers[first:first + count]))
+        for _ in range(round(0.7 * sessions.count / count)):  # Some keys are drawn twice.
+            numbers = context.chance.choices(range(sessions.count), k=count)
+            client.ask(command, *map(sessions.key, numbers))
 
 
 def bulk_import(context: Context) -> None:

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from timeline import MIB, Timeline, Probe, Reading, Violation
 
 CPU_S_MAX = 0.5  # The server works in slices of a few milliseconds.
+PING_CPU_S_MAX = 0.25  # lower, since a PING never waits for another server
 OUTAGE_S = 5  # longer than two elections
 RETRY_S = 0.25  # the least time that a failed probe stands for
 MISREPORT_S = 4  # Health may take this long to notice a change.
@@ -107,7 +108,7 @@ def slow_probes(timeline: Timeline, kind: str) -> Iterator[tuple[Probe, float]]:
     for probes in series(timeline, kind).values():
         since = 0.0
         for probe in probes:
-            if probe.cpu_s >= CPU_S_MAX:
+            if probe.cpu_s >= (PING_CPU_S_MAX if kind == "PING" else CPU_S_MAX):
                 yield probe, since
             since = since if probe.error else probe.start
 

@@ -102,6 +102,10 @@ class Timeline:
         now = self.now()
         self.violations.append(Violation(promise, what, now if since is None else since, now))
 
+    def leader(self) -> int:
+        """The id of the member that was last seen leading, or 0."""
+        return next((one.member for one in reversed(self.readings) if one.is_leader), 0)
+
     def during(self, start: float, end: float) -> list[Span]:
         return [span for span in self.spans if span.start <= end and span.end >= start]
 
