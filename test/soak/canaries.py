@@ -61,12 +61,13 @@ class Monitor(RedisCanary):
     """PING needs neither the log nor a quorum, so it waits only if the event loop is blocked."""
 
     def step(self) -> None:
-        self.probe("PING", "PING")
-        start, info = self.timeline.now(), self.client.ask("INFO", "raft", "memory", "stats")
+        start = self.timeline.now()
+        pong, info = self.client.pipeline([["PING"], ["INFO", "raft", "memory", "stats"]])
+        self.record("PING", start, error_of(pong))
         fields = {name: int(value) for name, value in re.findall(r"(\w+):(\d+)\r", info.decode())}
         if "raft_term" in fields:
             self.timeline.readings.append(Reading(
-                self.member.id, start, fields["raft_term"],
+                self.member.id, self.timeline.now(), fields["raft_term"],
                 fields.get("raft_leader") == self.member.id, fields["used_memory"],
                 fields["used_memory_keys"] + fields["used_memory_indexes"], fields["evicted_keys"]))
 
