@@ -8,6 +8,7 @@ import random
 import re
 import threading
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from applications import BATCH_BYTES, Application, Bitmaps, Documents, Sessions
@@ -44,7 +45,7 @@ class Context(NamedTuple):
     chance: random.Random
     name: str
     position: int  # of the member that it concerns
-    duration_s: float
+    duration_s: int
 
     @property
     def member(self) -> Member:
@@ -193,7 +194,7 @@ def power_failure(context: Context) -> None:
             context.site.start(member)
 
 
-def misconfigure(context: Context, directories: dict[Member, Any]) -> None:
+def misconfigure(context: Context, directories: dict[Member, Path]) -> None:
     """Runs stopped servers with a mistake for a while. They may refuse to start."""
     site = context.site
     for member, directory in directories.items():
@@ -204,8 +205,7 @@ def misconfigure(context: Context, directories: dict[Member, Any]) -> None:
         if users.returncode == 0 and b"app" not in users.stdout:
             site.timeline.violate(4, "health is OK, but the cluster has lost its users and data")
     for member in directories:
-        if member.running:
-            member.kill()
+        member.kill()
 
 
 def restart_elsewhere(context: Context) -> None:
@@ -254,7 +254,7 @@ def mass_deletion(context: Context) -> None:
 def bulk_import(context: Context) -> None:
     """Adds sessions as fast as it can, and retries what is refused."""
     sessions = context.stage.applications["sessions"]
-    with context.span(), context.client() as client:
+    with context.span(is_large_write=True), context.client() as client:
         for _ in range(context.site.setup.capacity // 2 // BATCH_BYTES):
             if error_of(client.send("transaction", sessions.batch(BATCH_BYTES))):
                 context.site.pause(0.03)

@@ -111,7 +111,10 @@ class Deployment:
                             environment={"HOME": str(member.home), "XDG_STATE_HOME": ""}).result()
 
     def supervise(self) -> None:
-        """Checks promise 1, and records the peaks of memory."""
+        """Checks promise 1, and records the peaks of memory. No server starts meanwhile."""
+        self.starter.submit(self.check_members).result()
+
+    def check_members(self) -> None:
         for member in self.members:
             if member.running:
                 with contextlib.suppress(OSError, KeyError):  # It may be exiting.

@@ -6,6 +6,7 @@ sides. Deployment.supervise checks promise 1, and recovery.py checks promise 6.
 import bisect
 import collections
 import itertools
+import math
 import statistics
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -17,6 +18,7 @@ PING_CPU_S_MAX = 0.25  # lower, since a PING never waits for another server
 OUTAGE_S = 5  # longer than two elections
 RETRY_S = 0.25  # the least time that a failed probe stands for
 MISREPORT_S = 4  # Health may take this long to notice a change.
+EVICTION_LAG_S = 2  # Eviction may continue for so long after its cause has ended.
 
 
 class Counter:
@@ -181,8 +183,11 @@ def a_minority_costs_no_write(timeline: Timeline) -> Iterator[Violation]:
                 or timeline.has_large_write(outage.start, outage.end)):
             continue
         readings = readings_around(timeline, outage.member, outage.start, outage.end)
-        is_full = not all(timeline.setup.has_room(reading.used_memory) for reading in readings)
-        if not (is_full and any(error.startswith("OOM") for error in outage.errors)):
+        has_room = all(timeline.setup.has_room(reading.used_memory) for reading in readings)
+        refusals = [error for error in outage.errors if error.startswith("OOM")]
+        # OOM names the member whose limit is reached. Any other member is really full.
+        if not refusals or has_room and any(f"node {member} has" in refusals[-1]
+                                            for member in troubled):
             yield Violation(5, str(outage), outage.start, outage.end)
 
 
@@ -190,15 +195,18 @@ def a_minority_costs_no_key(timeline: Timeline) -> Iterator[Violation]:
     """A cache that is far from its limit has no reason of its own to evict."""
     for member in {reading.member for reading in timeline.readings}:
         readings = [reading for reading in timeline.readings if reading.member == member]
+        # Deleting keys from a full cache leaves holes, which `used_memory` omits.
+        filled = next((reading.time for reading in readings
+                       if not timeline.setup.has_room(reading.used_memory)), math.inf)
         for before, after in itertools.pairwise(readings):
-            # Eviction continues for a moment after its cause has ended.
-            troubled = timeline.troubled(before.time - 2, after.time)
+            start = before.time - EVICTION_LAG_S
+            troubled = timeline.troubled(start, after.time)
             if (after.evicted_keys > before.evicted_keys and len(troubled) == 1
                     and member not in troubled
                     and timeline.setup.has_room(max(before.used_memory, after.used_memory))
-                    and not timeline.has_large_write(before.time - 2, after.time)):
+                    and not timeline.has_large_write(min(start, filled), after.time)):
                 yield Violation(5, f"server {member} evicted keys although it used only "
-                                f"{after.used_memory // MIB} MiB", before.time - 2, after.time)
+                                f"{after.used_memory // MIB} MiB", start, after.time)
 
 
 CHECKS = (small_requests_do_not_wait, health_admits_outages, health_admits_service,

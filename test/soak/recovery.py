@@ -33,9 +33,9 @@ def await_recovery(site: Deployment, obstacle: Callable[[], str]) -> None:
             raise RoundOver()
 
 
-def is_full(site: Deployment) -> bool:
-    memory = site.json("status").get("memory") or {}
-    return not site.setup.has_room(memory.get("used_bytes", 0))
+def may_be_full(site: Deployment) -> bool:
+    """Whether the data has come close to the limit. check_freed_memory covers what was deleted."""
+    return not all(site.setup.has_room(reading.used_memory) for reading in site.timeline.readings)
 
 
 def why_unhealthy(site: Deployment) -> str:
@@ -43,7 +43,9 @@ def why_unhealthy(site: Deployment) -> str:
     if "problems" not in health:
         return f"health fails: {health}"
     # The drawn commands create indexes over keys of any kind.
-    expected = {"index_invalid_keys"} | ({"memory_full", "memory_low"} if is_full(site) else set())
+    expected = {"index_invalid_keys"}
+    if may_be_full(site):
+        expected |= {"memory_full", "memory_low"}
     return "; ".join(f"health reports {one['problem']}: {one['message']}"
                      for one in health["problems"] if one["problem"] not in expected)
 
@@ -59,7 +61,7 @@ def why_unserved(site: Deployment, has_index: bool) -> str:
     for member in site.data_members:
         with Redis(site, member) as client:
             error = error_of(client.ask("SET", "Recovered", "yes"))
-            if error and not (error.startswith("OOM") and is_full(site)):
+            if error and not (error.startswith("OOM") and may_be_full(site)):
                 return f"a SET at server {member.id} fails: {error}"
             if has_index:
                 counts.append(client.ask("FT.SEARCH", "Documents", "*", "LIMIT", 0, 0))

@@ -98,9 +98,10 @@ def readiness_must_agree_with_the_writes(_: Environment) -> None:
 
 @case()
 def only_a_majority_or_full_memory_may_stop_writes(_: Environment) -> None:
-    refusals = list(polls("SET", "OOM no room"))
+    refusals = list(polls("SET", "OOM node 2 has no room"))
     expect_equal(broken(down(2), reading(9), *refusals), {5}, "refusals with room")
     expect_equal(broken(down(2), reading(9, used_mib=100), *refusals), set(), "a full store")
+    expect_equal(broken(down(3), reading(9), *refusals), set(), "a full member that is up")
     expect_equal(broken(down(2, 3), reading(9), *refusals), set(), "a majority")
     expect_equal(broken(down(1), reading(9), *refusals), set(), "the server that is down")
     expect_equal(broken(down(2), reading(9), *refusals[:8]), set(), "a failover")
