@@ -1,15 +1,19 @@
 """
 Runs the simulator as users do: fixed seeds, seeds of past bugs, and random seeds must pass, and a
-seed must have the same hash in every build. --suite selects the slower cases: in `nightly`, a large
-set of seeds must reach every rare branch. Prints TAP.
+seed must have the same hash in every build. A large set of seeds must reach every rare branch.
 """
 
-import argparse
 import os
+import random
 import re
 import subprocess
 import sys
-import time
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "lib"))
+
+from cluster import Environment
+from tap import case, release_of, run
 
 FIXED_SEEDS = "1..8"         # under the sanitizers
 FIXED_WITNESS_SEEDS = "1..3"
@@ -21,32 +25,15 @@ WITNESS_SEEDS = "1..40"
 WITNESS_BRANCH_SEEDS = "1..200"
 CRASHED = (("2", "2", "none"), ("5", "3", "power"))
 FRESH_SECONDS = 5
-HUNG_SECONDS = 600           # for runs that never end; a busy machine may be very slow
-CRASH_POINTS_SECONDS = 3600  # for the thousands of runs of one seed
-
-OPTIONS = argparse.Namespace()
-CASES = []  # pairs: a function, and its suite
 
 
-class Skip(Exception):
-    pass
-
-
-def case(suite="quick"):
-    def register(function):
-        CASES.append((function, suite))
-        return function
-    return register
-
-
-def sim(binary, *words, timeout=HUNG_SECONDS):
-    done = subprocess.run((binary, "sim") + words, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                          timeout=timeout, check=False, text=True)
+def sim(binary: str, *words: str) -> tuple[int, str, str]:
+    done = subprocess.run((binary, "sim") + words, capture_output=True, check=False, text=True)
     return done.returncode, done.stdout, done.stderr
 
 
-def expect_well(binary, *words, timeout=HUNG_SECONDS):
-    status, out, err = sim(binary, *words, timeout=timeout)
+def expect_well(binary: str, *words: str) -> str:
+    status, out, err = sim(binary, *words)
     if status != 0 or err:
         raise AssertionError("\n".join([" ".join(words), out[-3000:], err[-3000:]]))
     return out
@@ -58,93 +45,84 @@ def reached(out: str) -> dict[str, int]:
 
 
 def read_header() -> str:
-    path = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../src/sim/sim.h")
-    with open(path, encoding="utf-8") as file:
+    with open(os.path.join(HERE, "../../src/sim/sim.h"), encoding="utf-8") as file:
         return file.read()
 
 
-def release():
-    if not os.path.exists(OPTIONS.release):
-        raise Skip("no release build")
-    return OPTIONS.release
+@case(timeout=150, only="portable")
+def fixed_seeds_pass(env: Environment) -> None:
+    expect_well(env.binary, "--seeds", FIXED_SEEDS)
+    expect_well(env.binary, "--seeds", FIXED_WITNESS_SEEDS, "--witnesses")
 
 
-@case()
-def fixed_seeds_pass():
-    expect_well(OPTIONS.kvapp, "--seeds", FIXED_SEEDS)
-    expect_well(OPTIONS.kvapp, "--seeds", FIXED_WITNESS_SEEDS, "--witnesses")
-
-
-@case()
-def seeds_of_past_bugs_pass():
-    binary = OPTIONS.release if os.path.exists(OPTIONS.release) else OPTIONS.kvapp
-    with open(os.path.join(os.path.dirname(__file__), "seeds.txt"), encoding="utf-8") as file:
+@case(timeout=150, only="portable")
+def seeds_of_past_bugs_pass(env: Environment) -> None:
+    with open(os.path.join(HERE, "seeds.txt"), encoding="utf-8") as file:
         lines = [line.split("#")[0].split() for line in file]
     for words in filter(None, lines):
-        expect_well(binary, *words)
+        expect_well(release_of(env), *words)
 
 
-@case()
-def known_failures_still_occur() -> None:
-    binary = OPTIONS.release if os.path.exists(OPTIONS.release) else OPTIONS.kvapp
+@case(timeout=150, only="portable")
+def known_failures_still_occur(env: Environment) -> None:
     table = read_header().split("#define KNOWN_FAILURES(X)")[1].split("\n\n")[0]
     rows = re.findall(r'"([^"]+)",[\s\\]+"(--[^"]+)"', table)
     if len(rows) != table.count(" X("):
         raise AssertionError("a row of KNOWN_FAILURES names no run:" + table)
     for words, options in rows:
-        if words not in expect_well(binary, *options.split()):
+        if words not in expect_well(release_of(env), *options.split()):
             raise AssertionError(
                 f'kvapp sim {options} no longer shows that "{words}". If that bug is fixed, remove '
                 "its row from KNOWN_FAILURES in src/sim/sim.h. Otherwise choose another seed.")
 
 
-@case()
-def random_seeds_pass():
-    first = int(os.environ.get("TEST_SEED", time.time() * 1000)) % 1000000000 * 1000
+@case(timeout=150, only="portable")
+def random_seeds_pass(env: Environment) -> None:
+    first = random.randrange(10**9) * 1000
     print("# fresh seeds from %d on" % first)
-    expect_well(OPTIONS.kvapp, "--seeds", "%d..%d" % (first, first + 999),
+    expect_well(env.binary, "--seeds", "%d..%d" % (first, first + 999),
                 "--for", str(FRESH_SECONDS))
 
 
-@case()
-def the_same_seed_is_the_same_run_on_every_build():
+@case(timeout=150, only="portable")
+def the_same_seed_is_the_same_run_on_every_build(env: Environment) -> None:
     for seed in HASH_SEEDS:
         lines = [expect_well(binary, "--seed", str(seed))
-                 for binary in (OPTIONS.kvapp, OPTIONS.kvapp, release())]
+                 for binary in (env.binary, env.binary, release_of(env))]
         if len(set(lines)) != 1 or "hash" not in lines[0]:
             raise AssertionError("\n".join(lines))
 
 
-@case(suite="nightly")
-def every_rare_branch_is_reached():
-    counts = reached(expect_well(release(), "--seeds", BRANCH_SEEDS))
-    witnesses = reached(expect_well(release(), "--seeds", WITNESS_BRANCH_SEEDS, "--witnesses"))
+@case(timeout=900, only="portable")
+def every_rare_branch_is_reached(env: Environment) -> None:
+    counts = reached(expect_well(release_of(env), "--seeds", BRANCH_SEEDS))
+    witnesses = reached(expect_well(release_of(env), "--seeds", WITNESS_BRANCH_SEEDS, "--witnesses"))
     counts |= {words: count for words, count in witnesses.items() if "witness" in words}
     missed = [words for words, count in counts.items() if count == 0 and "tiny limits" not in words]
     if missed or len(counts) < 20:
         raise AssertionError("never reached: " + ", ".join(missed))
 
 
-@case(suite="full")
-def witnesses_hand_over_copy_snapshots_and_change_roles() -> None:
-    out = expect_well(release(), "--seeds", WITNESS_SEEDS, "--witnesses", "--jobs", "1")
+@case(timeout=150, only="portable")
+def witnesses_hand_over_copy_snapshots_and_change_roles(env: Environment) -> None:
+    out = expect_well(release_of(env), "--seeds", WITNESS_SEEDS, "--witnesses", "--jobs", "1")
     summary = re.search(r"^witnesses .*", out, re.MULTILINE)
     if summary is None or " 0 " in summary[0]:
         raise AssertionError(out)
 
 
-@case(suite="full")
-def servers_under_pressure_come_near_their_ceiling_and_stay_below_it() -> None:
-    out = expect_well(release(), "--seeds", PRESSURE_SEEDS, "--pressure", "--jobs", "1")
+@case(timeout=150, only="portable")
+def servers_under_pressure_come_near_their_ceiling_and_stay_below_it(env: Environment) -> None:
+    out = expect_well(release_of(env), "--seeds", PRESSURE_SEEDS, "--pressure", "--jobs", "1")
     if int(re.search(r"(\d+) within 10% of the ceiling", out).group(1)) == 0:
         raise AssertionError(out)
 
 
-@case(suite="full")
-def every_crash_point_is_survived():
+@case(timeout=900, only="portable")
+def every_crash_point_is_survived(env: Environment) -> None:
     for seed, seconds, faults in CRASHED:
-        out = expect_well(release(), "--seed", seed, "--duration", seconds, "--faults", faults,
-                          "--crash-points", timeout=CRASH_POINTS_SECONDS)
+        out = expect_well(release_of(env), "--seed", seed, "--duration", seconds, "--faults", faults,
+                          "--crash-points")
         runs, crashes = (int(re.search(what, out).group(1))
                          for what in (r"^runs +(\d+)", r"elections, (\d+) crashes"))
         counts = reached(out)
@@ -154,9 +132,9 @@ def every_crash_point_is_survived():
             raise AssertionError(out)
 
 
-@case(suite="nightly")
-def beyond_the_fault_budget_every_reply_is_correct():
-    out = expect_well(release(), "--seeds", BEYOND_SEEDS, "--beyond",
+@case(timeout=900, only="portable")
+def beyond_the_fault_budget_every_reply_is_correct(env: Environment) -> None:
+    out = expect_well(release_of(env), "--seeds", BEYOND_SEEDS, "--beyond",
                       "--faults", "io-error,rot,power,kill,stall")
     for words, least in (("a damaged log set aside", 1),
                          ("a server stopped by a disk failure", 20)):
@@ -164,64 +142,40 @@ def beyond_the_fault_budget_every_reply_is_correct():
             raise AssertionError(out)
 
 
-@case()
-def a_run_has_enough_requests():
-    out = expect_well(OPTIONS.kvapp, "--seed", "1", "--faults", "none")
+@case(timeout=60, only="portable")
+def a_run_has_enough_requests(env: Environment) -> None:
+    out = expect_well(env.binary, "--seed", "1", "--faults", "none")
     operations, answered = map(int, re.search(r"(\d+) operations, (\d+) answered", out).groups())
     if operations < 500 or answered < 0.95 * operations:
         raise AssertionError(out)
 
 
-@case()
-def a_trace_shows_elections_commits_and_requests():
-    out = expect_well(OPTIONS.kvapp, "--seed", "2", "--duration", "4", "--trace")
+@case(timeout=60, only="portable")
+def a_trace_shows_elections_commits_and_requests(env: Environment) -> None:
+    out = expect_well(env.binary, "--seed", "2", "--duration", "4", "--trace")
     for word in ("leads term", "commit", "client 1: operation", "everything heals"):
         if word not in out:
             raise AssertionError("the trace has no " + word)
 
 
-@case()
-def wrong_options_are_refused():
+@case(timeout=60, only="portable")
+def wrong_options_are_refused(env: Environment) -> None:
     for words in (("--seeds", "5"), ("--seeds", "9..3"), ("--nodes", "2"),
                   ("--nodes", "1", "--witnesses"),
                   ("--faults", "rain"), ("--crash-points",), ("--seeds", "1..2", "--trace")):
-        status, out, err = sim(OPTIONS.kvapp, *words)
+        status, out, err = sim(env.binary, *words)
         if status != 2 or out or not err.startswith("kvapp sim: "):
             raise AssertionError("%r: %d, %r, %r" % (words, status, out, err))
 
 
-@case()
-def the_help_names_every_fault():
+@case(timeout=60, only="portable")
+def the_help_names_every_fault(env: Environment) -> None:
     faults = re.findall(r'X\([A-Z_]+, "([a-z-]+)"\)', read_header())
-    said = expect_well(OPTIONS.kvapp, "--help").split("--faults LIST")[1].split("[default")[0]
+    said = expect_well(env.binary, "--help").split("--faults LIST")[1].split("[default")[0]
     missing = set(faults) - set(re.findall(r"[a-z-]+", said))
     if len(faults) < 10 or missing:
         raise AssertionError("of %d faults the help lacks %s" % (len(faults), sorted(missing)))
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--kvapp", required=True)
-    parser.add_argument("--release", required=True)
-    parser.add_argument("--suite", choices=["quick", "full", "nightly"], default="quick")
-    parser.parse_args(namespace=OPTIONS)
-    cases = [function for function, suite in CASES if suite == OPTIONS.suite]
-    sys.stdout.reconfigure(line_buffering=True)
-    print("1..%d" % len(cases))
-    failed = False
-    for number, function in enumerate(cases, 1):
-        began = time.monotonic()
-        try:
-            function()
-            print("ok %d - %s" % (number, function.__name__))
-        except Skip as skip:
-            print("ok %d - %s # SKIP %s" % (number, function.__name__, skip))
-        except (AssertionError, subprocess.TimeoutExpired) as error:
-            failed = True
-            print("not ok %d - %s" % (number, function.__name__))
-            print("\n".join("# " + line for line in str(error).split("\n")))
-        print("# %.1f s" % (time.monotonic() - began))
-    sys.exit(1 if failed else 0)
-
-
-main()
+if __name__ == "__main__":
+    run()
