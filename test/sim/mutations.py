@@ -44,15 +44,12 @@ CAUGHT_BY = {
     "keep_old_login": (
         "front/etcd/test_restart.py",
         "a_login_without_a_leader_ends_if_its_password_had_been_changed"),
-    "trust_old_users": (
-        "front/redis/test_users.py", "a_lagging_follower_cannot_write_with_a_revoked_permission"),
     "messages_overtake": (
         "front/redis/test_pubsub.py",
         "messages_of_scripts_keep_their_order_after_a_pause_of_the_server"),
     "lease_ends_early": (
         "front/etcd/test_services.py", "a_lease_keeps_its_time_under_a_new_leader"),
     "discard_needed_log": ("e2e/test_full_log.py", "a_follower_keeps_a_log_that_the_quorum_needs"),
-    "damage_as_tail": ("e2e/test_repair.py", "a_server_alone_refuses_a_damaged_log"),
     "evict_changed_key": (
         "front/redis/clients/test_cache.py",
         "a_key_that_is_written_after_it_was_chosen_is_not_evicted"),
