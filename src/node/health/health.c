@@ -113,8 +113,7 @@ static void check_member(const struct kvapp_node *node, const struct raft_member
             " entries behind: it is still catching up, or its disk, network or CPU is too slow",
             member->id, member->address, node->core.commit_index - match);
     } else if (error != NULL && strstr(error, "certificate") != NULL) {
-        /* While a cluster changes over to TLS, a member may not speak it yet. That is no problem.
-         */
+        /* While a cluster changes over to TLS, a member may not speak it yet, which is fine. */
         health_add(health, HEALTH_CERTIFICATE, member->id,
                    "TLS with node %" PRIu64 " at %s fails, so its connection is not encrypted: %s",
                    member->id, member->address, error);
@@ -173,8 +172,7 @@ static const char *refusal(const struct kvapp_node *node)
                : NULL;
 }
 
-/* Whether this server leads, or can ask the leader. A server that the leader refuses knows the
- * leader, but cannot ask it. */
+/* Whether this server leads, or can ask the leader, which may refuse a server that knows it. */
 static bool reaches_leader(const struct kvapp_node *node)
 {
     return node->core.leader != 0 && (node->core.leader == node->config.id ||
@@ -382,7 +380,6 @@ static void check_archive(struct kvapp_node *node, struct health *health)
     }
     struct item room;
     const struct map *map = archive.note.chain == 0 ? NULL : kv_map(node->machine.kv);
-    /* There is no map while a long command is paused. */
     const struct slice damage = map == NULL ? slice_of(NULL, 0) : archives_find_damage(map, &room);
     if (damage.size > 0) {
         health_add(

@@ -574,12 +574,6 @@ uint32_t faults_drawn(const struct faults *faults)
     return faults->drawn;
 }
 
-bool faults_may_inject(const struct simulation *simulation, enum simulation_fault kind)
-{
-    return !simulation->healed && !simulation->quiet &&
-           (simulation->options->faults & 1u << kind) != 0;
-}
-
 struct network_faults *faults_network(const struct faults *faults)
 {
     return faults->network;

@@ -18,7 +18,13 @@ void faults_free(struct faults *faults);
 uint32_t faults_drawn(const struct faults *faults);
 
 /* Whether a client may inject a fault of this kind now, to aim it at its own requests. */
-bool faults_may_inject(const struct simulation *simulation, enum simulation_fault kind);
+static inline bool faults_may_inject(const struct simulation *simulation,
+                                     enum simulation_fault kind)
+{
+    return !simulation->healed && !simulation->quiet &&
+           (simulation->options->faults & 1u << kind) != 0;
+}
+
 struct network_faults *faults_network(const struct faults *faults);
 
 /* Whether the server's disk is slow, stalled, limited or failing now. */
