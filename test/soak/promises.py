@@ -143,7 +143,7 @@ def health_admits_outages(timeline: Timeline) -> Iterator[Violation]:
             is_total = not any(probe.kind == "SET" and not probe.error for probe in others)
             agrees = is_total and any(long_runs(within(health, run[0].start, run[-1].end), False))
             readings = readings_around(timeline, outage.member, run[0].start, run[-1].end)
-            role = "the leader" if any(one.is_leader for one in readings) else "a follower"
+            role = "the leader" if all(one.is_leader for one in readings) else "a follower"
             yield Violation(4, f"{outage}, but it was ready as {role}"
                             + ", and health was OK" * agrees, run[0].start, run[-1].end)
 

@@ -29,7 +29,7 @@ from tap import Skip, chosen_seed
 from timeline import PROMISES, Violation
 
 SKIPPED = 77
-ATTEMPTS = 6  # to show a known failure, since a seed does not fix the timing
+ATTEMPTS = 10  # to show a known failure, since a seed does not fix the timing
 LAST_ACTIONS = 12
 LOG_LINES = 12
 
@@ -73,6 +73,9 @@ def parse_options() -> argparse.Namespace:
     options = parser.parse_args()
     if not os.access(options.kvapp, os.X_OK):
         parser.error(f"{options.kvapp} is not a program; run ./dev build")
+    if not os.access(os.path.join(options.build, "test/draw_requests"), os.X_OK):
+        parser.error(f"the generator of requests is missing; run ninja -C {options.build} "
+                     "test/draw_requests")
     if options.only and not set(options.needed) <= set(options.only):
         parser.error("--only omits a name of --with; add it to both")
     return options
