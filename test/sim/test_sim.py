@@ -15,10 +15,9 @@ sys.path.insert(0, os.path.join(HERE, "..", "lib"))
 from cluster import Environment
 from tap import case, release_of, run
 
-FIXED_SEEDS = "1..8"         # under the sanitizers
+FIXED_SEEDS = "1..8"
 FIXED_WITNESS_SEEDS = "1..3"
 BRANCH_SEEDS = "1..600"      # in the release build
-HASH_SEEDS = (1, 2, 3)
 BEYOND_SEEDS = "1..200"
 PRESSURE_SEEDS = "1..6"
 WITNESS_SEEDS = "1..40"
@@ -49,10 +48,26 @@ def read_header() -> str:
         return file.read()
 
 
+def expect_fixed_seeds(binary: str) -> None:
+    expect_well(binary, "--seeds", FIXED_SEEDS)
+    expect_well(binary, "--seeds", FIXED_WITNESS_SEEDS, "--witnesses")
+
+
+def expect_same_run(env: Environment, seed: int) -> None:
+    lines = [expect_well(binary, "--seed", str(seed))
+             for binary in (env.binary, env.binary, release_of(env))]
+    if len(set(lines)) != 1 or "hash" not in lines[0]:
+        raise AssertionError("\n".join(lines))
+
+
 @case(timeout=150, only="portable")
 def fixed_seeds_pass(env: Environment) -> None:
-    expect_well(env.binary, "--seeds", FIXED_SEEDS)
-    expect_well(env.binary, "--seeds", FIXED_WITNESS_SEEDS, "--witnesses")
+    expect_fixed_seeds(release_of(env))
+
+
+@case(timeout=150, only="portable")
+def fixed_seeds_pass_under_the_sanitizers(env: Environment) -> None:
+    expect_fixed_seeds(env.binary)
 
 
 @case(timeout=150, only="portable")
@@ -86,11 +101,13 @@ def random_seeds_pass(env: Environment) -> None:
 
 @case(timeout=150, only="portable")
 def the_same_seed_is_the_same_run_on_every_build(env: Environment) -> None:
-    for seed in HASH_SEEDS:
-        lines = [expect_well(binary, "--seed", str(seed))
-                 for binary in (env.binary, env.binary, release_of(env))]
-        if len(set(lines)) != 1 or "hash" not in lines[0]:
-            raise AssertionError("\n".join(lines))
+    expect_same_run(env, 1)
+
+
+@case(timeout=150, only="portable")
+def more_seeds_are_the_same_run_on_every_build(env: Environment) -> None:
+    for seed in 2, 3:
+        expect_same_run(env, seed)
 
 
 @case(timeout=900, only="portable")

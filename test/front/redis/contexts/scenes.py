@@ -86,7 +86,8 @@ class Stage:
                 names |= {b"hash0", b"hash1"}
             requests += [[b"RESTORE", step.prefix + name, *self.values[name]]
                          for name in sorted(names & self.values.keys())]
-        self.send(requests)
+        # The read waits for the follower, where a late FLUSHALL would notify a tracking client.
+        self.send(requests + [[b"DBSIZE"]])
 
     def read_data(self) -> Data:
         """Reads at the follower, which has only what the leader has logged."""
