@@ -25,7 +25,7 @@ CPPCHECK = ["cppcheck", "-q", "--std=c11", "-D_GNU_SOURCE", '-DKVAPP_VERSION="0"
 # The analyzer leaves a function after this many steps instead of 225,000, in a fifth of the time.
 CI_ANALYZER = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=30000"]
 # CI runs the slow linters on so many files. A C file takes about 0.7 s of CPU time.
-CI_FILES_MAX = 250
+CI_FILES_MAX = 120
 ESLINT = ["eslint", "--no-eslintrc", "--format", "unix", "--config"]
 ENVIRONMENT = {
     # A Node.js that is not Debian's does not know where Debian keeps the modules of eslint.

@@ -2,7 +2,7 @@
 Turns the tests that Meson knows into jobs. The suites of a test in meson.build say how:
 
     cases      a program of test/lib/tap.py: each case is a job; test/quick.txt has the quick ones
-    full       any other program that is too slow for the quick tests; test/slow.txt has single cases
+    full       any other program that is too slow for the quick tests; see also test/slow.txt
     releases   needs the released versions, which are built first
 
 A case runs once, in one of the VARIANTS, unless its program is registered with --io.

@@ -113,7 +113,8 @@ def more_seeds_are_the_same_run_on_every_build(env: Environment) -> None:
 @case(timeout=900, only="portable")
 def every_rare_branch_is_reached(env: Environment) -> None:
     counts = reached(expect_well(release_of(env), "--seeds", BRANCH_SEEDS))
-    witnesses = reached(expect_well(release_of(env), "--seeds", WITNESS_BRANCH_SEEDS, "--witnesses"))
+    witnesses = reached(expect_well(release_of(env), "--seeds", WITNESS_BRANCH_SEEDS,
+                                    "--witnesses"))
     counts |= {words: count for words, count in witnesses.items() if "witness" in words}
     missed = [words for words, count in counts.items() if count == 0 and "tiny limits" not in words]
     if missed or len(counts) < 20:
@@ -138,8 +139,8 @@ def servers_under_pressure_come_near_their_ceiling_and_stay_below_it(env: Enviro
 @case(timeout=900, only="portable")
 def every_crash_point_is_survived(env: Environment) -> None:
     for seed, seconds, faults in CRASHED:
-        out = expect_well(release_of(env), "--seed", seed, "--duration", seconds, "--faults", faults,
-                          "--crash-points")
+        out = expect_well(release_of(env), "--seed", seed, "--duration", seconds,
+                          "--faults", faults, "--crash-points")
         runs, crashes = (int(re.search(what, out).group(1))
                          for what in (r"^runs +(\d+)", r"elections, (\d+) crashes"))
         counts = reached(out)
