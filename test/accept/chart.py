@@ -1,6 +1,6 @@
 """
-Helm and the chart, for the tests beside this file. They need Helm 3.14 or later:
-`go install helm.sh/helm/v3/cmd/helm@v3.16.4`.
+Helm and the chart, for the tests beside this file. They need Helm 3.14 or later. If it is not in
+PATH, conda installs it into build-helm.
 """
 
 import json
@@ -14,6 +14,7 @@ import textwrap
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
+import conda
 from cluster import environment_of
 from tap import Skip, expect, expect_equal
 
@@ -48,12 +49,11 @@ BUCKET = {"enabled": True, "bucket": "s3://backups/kvapp", "secret": "bucket", "
 
 def try_helm(*words, values=None, kubeconfig="/nonexistent"):
     """Without a kubeconfig, Helm must only get commands that need no cluster."""
-    if shutil.which("helm") is None:
-        raise Skip("helm is missing")
+    program = shutil.which("helm") or conda.install("helm", "build-helm", "kubernetes-helm=3")
     given = [] if values is None else ["--values", "-"]
     # Helm accepts a missing configuration directory, but not /dev/null.
     variables = environment_of(KUBECONFIG=kubeconfig, XDG_CONFIG_HOME="/nonexistent")
-    return subprocess.run(["helm", *words, *given], input=json.dumps(values), capture_output=True,
+    return subprocess.run([program, *words, *given], input=json.dumps(values), capture_output=True,
                           text=True, check=False, env=variables)
 
 

@@ -4,32 +4,23 @@ server. Otherwise conda or one of its kind installs it from conda-forge into bui
 """
 
 import os
-import shutil
-import subprocess
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, path)
                 for path in ("../lib", "../front/etcd", "../tools/migrate")]
 
+import conda
 from cluster import Environment
 from migrating import Redis
 from procedure import Procedure
 from sources import PlainRedis
-from tap import Skip, case, expect, run
+from tap import case, expect, run
 
 
 def find_server() -> str:
-    prefix = os.path.join(HERE, "..", "..", "build-redis6")
-    path = os.environ.get("KVAPP_TEST_REDIS_6") or os.path.join(prefix, "bin", "redis-server")
-    if not os.path.exists(path):
-        installer = next(filter(shutil.which, ("conda", "mamba", "micromamba")), None)
-        if installer is None:
-            raise Skip("Redis 6.2 is missing, and so is conda, which would install it")
-        subprocess.run([installer, "create", "--yes", "--quiet", "--prefix", prefix,
-                        "--override-channels", "--channel", "conda-forge", "redis-server=6.2"],
-                       check=True, stdout=subprocess.DEVNULL)
-    return path
+    return (os.environ.get("KVAPP_TEST_REDIS_6")
+            or conda.install("redis-server", "build-redis6", "redis-server=6.2"))
 
 
 @case(timeout=300)

@@ -1,6 +1,6 @@
 """
 The directory that `./dev release` builds: its file names, checksums and versions, and whether its
-binary and its chart work. The cases that need Helm are skipped if it is not installed.
+binary and its chart work.
 
 KVAPP_DIST names a directory that `./dev release` has already built; it saves a build.
 """

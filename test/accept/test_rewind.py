@@ -1,6 +1,6 @@
 """
 Point-in-time recovery under faults and at scale. Rewound states are compared with redis-server and
-with etcd's reads at a revision. The S3 case needs MinIO's server in $PATH.
+with etcd's reads at a revision. The S3 case uses MinIO from $PATH or from conda-forge.
 """
 # packages: redis-tools curl time
 
@@ -21,12 +21,13 @@ from typing import Any
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path[:0] = [os.path.join(ROOT, "test", "lib"), os.path.join(ROOT, "test", "front", "etcd")]
 
+import conda
 import etcd
 import resp
 from archives import Archive
 from cluster import HOST, Cluster, Environment, Server
 from migrating import Process, Redis, contents, differences
-from tap import Skip, case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, run, wait_until
 
 LOAD_S, OUTAGE_S, KILLS, MOMENTS = 600, 60, 10, 50
 FAR_MS = 4_000_000_000_000
@@ -48,8 +49,7 @@ class Directory(Archive):
 class Minio(Archive):
     def __init__(self, env: Environment) -> None:
         super().__init__(env)
-        if shutil.which("minio") is None:
-            raise Skip("minio is not in $PATH")
+        self.minio = shutil.which("minio") or conda.install("minio", "build-minio", "minio-server")
         self.data, self.place = self.place, "s3://vault/main"
         self.address = f"{HOST}:{env.ports.take()}"
         self.variables = {"AWS_ENDPOINT_URL": f"http://{self.address}", "AWS_REGION": "us-east-1",
@@ -60,7 +60,8 @@ class Minio(Archive):
                         f"http://{self.address}/vault"], check=True)
 
     def start(self) -> None:
-        self.server = Process(self.env, ["minio", "server", "--address", self.address, self.data],
+        self.server = Process(self.env,
+                              [self.minio, "server", "--address", self.address, self.data],
                               "minio", MINIO_ROOT_USER="tester", MINIO_ROOT_PASSWORD="password",
                               MINIO_UPDATE="off", MINIO_BROWSER="off")
         wait_until(self.is_ready, 60, "the start of MinIO")

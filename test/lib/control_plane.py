@@ -21,9 +21,10 @@ import threading
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
+import conda
 from certificates import Authority
 from cluster import die_with_parent, environment_of
-from tap import Skip, expect, wait_until
+from tap import expect, wait_until
 
 NODES = ["node-%d" % number for number in range(5)]
 MERGE = "application/merge-patch+json"
@@ -34,15 +35,8 @@ def find_programs():
     in_path = shutil.which("kube-apiserver")
     folder = os.environ.get("KUBERNETES_PROGRAMS") or (in_path and os.path.dirname(in_path))
     if not folder:
-        prefix = os.path.join(ROOT, "build-kubernetes")
-        folder = os.path.join(prefix, "bin")
-        installer = next(filter(shutil.which, ("conda", "mamba", "micromamba")), None)
-        if not os.path.exists(os.path.join(folder, "kube-apiserver")):
-            if installer is None:
-                raise Skip("kube-apiserver is missing, and so is conda, which would install it")
-            subprocess.run([installer, "create", "--yes", "--quiet", "--prefix", prefix,
-                            "--override-channels", "--channel", "conda-forge", "kubernetes-server",
-                            "kubernetes-client", "etcd"], check=True, stdout=subprocess.DEVNULL)
+        folder = os.path.dirname(conda.install("kube-apiserver", "build-kubernetes",
+                                               "kubernetes-server", "kubernetes-client", "etcd"))
     return folder + os.pathsep + os.environ["PATH"]
 
 
