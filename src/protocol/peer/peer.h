@@ -19,7 +19,7 @@
 #include "protocol/native/frame.h"
 
 /* The lowest and highest feature level that this version supports (node/level.h). */
-enum { PEER_PROTOCOL_MIN = 2, PEER_PROTOCOL_MAX = 10 };
+enum { PEER_PROTOCOL_MIN = 2, PEER_PROTOCOL_MAX = 11 };
 
 enum peer_purpose {
     PEER_MESSAGES = 0,
