@@ -46,13 +46,18 @@ static void read_expiry(struct reader *reader, struct expiry *expiry)
     expiry->ms = (int64_t)reader_u64(reader);
 }
 
+enum { MODE_HAS_CAPACITY = 0x80 }; /* a bit in the byte of budget_mode */
+
 static void put_budget(const struct entry_budget *budget, struct buf *out)
 {
     buf_put_u64(out, budget->weight_max);
     buf_put_u64(out, budget->evictable);
     if (budget->work_max != 0) {
         buf_put_u64(out, budget->work_max);
-        buf_put_u8(out, budget_mode(budget));
+        buf_put_u8(out, budget_mode(budget) | (budget->capacity != 0 ? MODE_HAS_CAPACITY : 0));
+        if (budget->capacity != 0) {
+            buf_put_u64(out, budget->capacity);
+        }
         if (budget->scratch != 0) {
             buf_put_u64(out, budget->scratch);
         }
@@ -66,8 +71,13 @@ static void read_budget(struct reader *reader, struct entry_budget *budget)
     reader->failed = reader->failed || budget->weight_max == 0;
     if (reader->left > 0) { /* The budget is the last part. */
         budget->work_max = reader_u64(reader);
-        budget_set_mode(budget, reader_u8(reader));
+        const uint8_t mode = reader_u8(reader);
+        budget_set_mode(budget, (uint8_t)(mode & ~MODE_HAS_CAPACITY));
         reader->failed = reader->failed || budget->work_max == 0 || budget->replies >= REPLY_MODES;
+        if ((mode & MODE_HAS_CAPACITY) != 0) {
+            budget->capacity = reader_u64(reader);
+            reader->failed = reader->failed || budget->capacity == 0;
+        }
     }
     if (reader->left > 0) {
         budget->scratch = reader_u64(reader);

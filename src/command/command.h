@@ -14,7 +14,8 @@
  *     │ [TARGET: size u32, bytes] │ [PATTERN: size u32, bytes] │ [COMMANDS: size u32, bytes]
  *     │ [ARGUMENTS: size u32, bytes]
  *     │ [BUDGET: weight_max u64, evictable u64; from LEVEL_WORK on: work_max u64, replies u8,
- *     │  [scratch u64, unless 0]]; `replies` is 3 for REPLIES_STREAMED with `limits_held`
+ *     │  [capacity u64, if `replies` has the bit 0x80], [scratch u64, unless 0]];
+ *     │  `replies` is 3 for REPLIES_STREAMED with `limits_held`
  *
  * operation_parts says, for each operation, which parts it needs and which ones it may have.
  */
@@ -156,9 +157,10 @@ struct expiry {
 };
 
 enum {
-    LEVEL_BUDGETS = 8, /* Entries have a memory budget. */
-    LEVEL_WORK = 9,    /* The budget also has a work limit and a reply mode. */
-    LEVEL_HELD = 10,   /* The budget may have `limits_held`. */
+    LEVEL_BUDGETS = 8,   /* Entries have a memory budget. */
+    LEVEL_WORK = 9,      /* The budget also has a work limit and a reply mode. */
+    LEVEL_HELD = 10,     /* The budget may have `limits_held`. */
+    LEVEL_CAPACITY = 11, /* The budget also has the capacity. */
 };
 
 /* What happens when the reply to an entry exceeds its size limit. */
@@ -173,8 +175,9 @@ enum reply_mode {
 struct entry_budget {
     uint64_t weight_max; /* the largest map_weight; 0: the entry has no budget */
     uint64_t evictable;  /* how far the leader could raise it by evicting keys */
-    uint64_t work_max;   /* in work units; 0: the entry follows the rules of a released level */
-    uint64_t scratch; /* weight that a transaction or script may use in addition, until it ends */
+    uint64_t work_max;   /* in work units; 0: the entry is below LEVEL_WORK */
+    uint64_t scratch;  /* weight that a transaction or script may use in addition, until it ends */
+    uint64_t capacity; /* the largest state that all members can hold; 0: below LEVEL_CAPACITY */
     enum reply_mode replies;
     bool limits_held; /* With REPLIES_STREAMED: what the reply holds must fit the budget, too. */
 };

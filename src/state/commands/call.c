@@ -386,6 +386,9 @@ static uint32_t number_level(const struct command *call)
 /* `batch_level` is the level of command->commands. */
 static uint32_t form_level(const struct command *command, uint32_t batch_level)
 {
+    if (command->budget.capacity != 0) {
+        return LEVEL_CAPACITY;
+    }
     if (command->budget.work_max != 0) {
         return command->budget.limits_held ? LEVEL_HELD : LEVEL_WORK;
     }

@@ -84,8 +84,11 @@ bool kv_fork_effects_need_room(const struct kv *fork)
 struct entry_budget kv_fork_effects_budget(const struct kv *fork)
 {
     /* The fork has already enforced the limits. */
-    const struct entry_budget unlimited = {
-        .weight_max = UINT64_MAX / 4, .work_max = UINT64_MAX / 4, .replies = REPLIES_DISCARDED};
+    const struct entry_budget unlimited = {.weight_max = UINT64_MAX / 4,
+                                           .work_max = UINT64_MAX / 4,
+                                           .capacity =
+                                               fork->store.budget.capacity != 0 ? UINT64_MAX : 0,
+                                           .replies = REPLIES_DISCARDED};
     return executor_has_work_limit(&fork->store) ? unlimited : (struct entry_budget){0};
 }
 
