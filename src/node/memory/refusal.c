@@ -46,6 +46,12 @@ bool memory_spares(const struct memory_account *account, struct slice write)
            used + command.value.size <= larger(nearest->size / SPARED_PARTS, SPARED_MIN);
 }
 
+uint64_t memory_logged_capacity(const struct memory_account *account)
+{
+    const uint64_t capacity = larger(account->members.nearest.memory.state_max, 1);
+    return account->node->level.used >= LEVEL_CAPACITY ? capacity : 0;
+}
+
 uint64_t memory_growth_left(const struct memory_account *account)
 {
     return minus(account->members.nearest.memory.state_max, kv_memory(account->node->machine.kv));
