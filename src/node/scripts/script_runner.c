@@ -457,6 +457,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     if (state->level >= LEVEL_WORK) {
         budget.work_max = WORK_MARGIN * work_of_time_limit(node->options.script_time_limit_ms);
     }
+    budget.capacity = memory_logged_capacity(&node->memory);
     kv_fork_limit(state->kv, &budget);
     state->upload.id = io_random(node->io);
     prng_init(&runner->seeds, state->upload.id);

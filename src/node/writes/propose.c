@@ -396,6 +396,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
             struct entry_budget budget = entry_budget_for(node, entry.payload);
             budget.replies = request.takes_stream ? REPLIES_STREAMED : REPLIES_BOUNDED;
             budget.limits_held = request.takes_stream && node->level.used >= LEVEL_HELD;
+            budget.capacity = memory_logged_capacity(&node->memory);
             stage_request(node, entry, slice_of(NULL, 0), &request, &budget);
             node->proposer.write_index = first + count;
             node->proposer.kept_size += growth;
