@@ -342,3 +342,16 @@ subdir('deploy')
 subdir('runner')
 subdir('tidy')
 subdir('fuzz')
+
+# It needs tiny_state from the fuzzers' directory.
+if not get_option('fuzz')
+    chunks = executable(
+        'test_chunks',
+        'state/types/json/test_chunks.c',
+        include_directories: inc,
+        c_args: '-DKVAPP_TINY=1',
+        link_with: tiny_state,
+        dependencies: cmocka,
+    )
+    test('chunks', chunks, protocol: 'tap', env: tap, timeout: 120)
+endif

@@ -16,9 +16,9 @@ compat_program = executable(
     dependencies: threads,
 )
 foreach name, suites : {
-    'configuration': ['releases'], 'full_replies': [], 'mixed_leases': ['releases'],
-    'mixed_protections': ['releases'], 'module_types': [], 'program': [], 'samples': [],
-    'witness_status': ['releases'],
+    'configuration': ['releases'], 'full_replies': [], 'mixed_json': ['releases'],
+    'mixed_leases': ['releases'], 'mixed_protections': ['releases'], 'module_types': [],
+    'program': [], 'samples': [], 'witness_status': ['releases'],
     'surface': [], 'upgrade': ['releases'],
 }
     test(

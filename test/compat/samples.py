@@ -39,6 +39,7 @@ import etcd_sample
 import native
 import resp
 import search_sample
+from tap import expect_equal
 
 import etcd
 
@@ -120,6 +121,16 @@ def witness(env: library.Environment) -> library.Cluster:
 def single(env: library.Environment, name: str) -> library.Cluster:
     """One of the clusters in SINGLE_PORTS, not started."""
     return make(env, name, [SINGLE_PORTS[name]], None)
+
+
+def start_empty(env: library.Environment, release: str, level: int,
+                binary: str | None = None) -> library.Cluster:
+    """Starts a cluster of one without keys, which is still at the feature level of a release."""
+    unpack(release, env.folder, "voided")
+    made: library.Cluster = make(env, "voided", [SINGLE_PORTS["voided"]], binary).start()
+    expect_equal(env.json(made, "upgrade")["level"], level, "the feature level")
+    expect_equal(resp.ask(made.wait_leader().client_address, "FLUSHALL"), b"OK", "FLUSHALL")
+    return made
 
 
 SERVER_OPTIONS = ["--segment-size", "4M"]

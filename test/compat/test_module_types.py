@@ -17,11 +17,7 @@ LARGE = b'"%s"' % (b"x" * 1_300_000)
 
 
 def start_at_level_9(env: Environment) -> Cluster:
-    samples.unpack("6c11fd36", env.folder, "voided")
-    cluster = samples.single(env, "voided").start()
-    expect_equal(env.json(cluster, "upgrade")["level"], 9, "the feature level")
-    expect_equal(resp.ask(cluster.wait_leader().client_address, "FLUSHALL"), b"OK", "FLUSHALL")
-    return cluster
+    return samples.start_empty(env, "6c11fd36", 9)
 
 
 @case(timeout=60)

@@ -1,5 +1,5 @@
 /* Reads any bytes as JSON text, and as a packed value. Text that is accepted can be printed, and
- * then gives the same packed bytes again. */
+ * then gives the same packed bytes again. Both layouts print the same text. */
 #include "base/assert.h"
 #include "base/utf8.h"
 #include "state/types/json/parser.h"
@@ -26,6 +26,21 @@ static void check_parsed(struct slice packed, size_t depth)
     buf_done(&text);
 }
 
+static void check_compact(struct slice input, struct slice plain)
+{
+    struct buf compact = {0};
+    struct buf texts[2] = {0};
+    CHECK(parse_json(input, &(struct parsing){.is_compact = true}, &compact));
+    CHECK(compact.size <= plain.size &&
+          packed_check(buf_slice(&compact), PACKED_DEPTH_MAX) == compact.size);
+    print(plain.data, &texts[0]);
+    print(compact.data, &texts[1]);
+    CHECK(slice_equal(buf_slice(&texts[0]), buf_slice(&texts[1])));
+    buf_done(&texts[1]);
+    buf_done(&texts[0]);
+    buf_done(&compact);
+}
+
 /* With little memory, the parser either gives the same result or asks for more. */
 static void check_limited(struct slice text, struct slice packed)
 {
@@ -43,6 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct buf out = {0};
     if (parse_json(input, &parsing, &out)) {
         check_parsed(buf_slice(&out), parsing.depth);
+        check_compact(input, buf_slice(&out));
         check_limited(input, buf_slice(&out));
     } else {
         CHECK(parsing.error != NULL && parsing.error_at <= size);

@@ -1,7 +1,7 @@
 /*
  * Reads any bytes as a path, which must have the same matches in a stored document with large
- * containers as in one packed value. If the bytes have two lines, the first is also a regular
- * expression for the second.
+ * containers, in either layout, as in one packed value. If the bytes have two lines, the first is
+ * also a regular expression for the second.
  */
 #include "base/amounts.h"
 #include "base/assert.h"
@@ -19,7 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 enum { MATCHES_MAX = 100, SHOWN_SIZE = 100, WORK_MAX = 10 * 1000 * 1000 };
 
 /* The long string makes all containers around it large. */
-static void put_example(struct buf *packed)
+static void put_example(bool is_compact, struct buf *packed)
 {
     struct buf text = {0};
     buf_print(&text, "{\"a\":[0,1.5,\"ab\",null,true,[1,2],{\"n\":3},7,8,9,10,11,{\"n\":-1,\"s\":"
@@ -27,7 +27,7 @@ static void put_example(struct buf *packed)
     memset(buf_extend(&text, PACKED_CONTAINER_SIZE_MAX), 'x', PACKED_CONTAINER_SIZE_MAX);
     buf_print(&text, "\"}],\"o\":{\"n\":3,\"o\":{\"n\":3.0}},\"n\":18446744073709551615,"
                      "\"s\":\"^a\",\"\":false}");
-    CHECK(parse_json(buf_slice(&text), &(struct parsing){0}, packed));
+    CHECK(parse_json(buf_slice(&text), &(struct parsing){.is_compact = is_compact}, packed));
     buf_done(&text);
 }
 
@@ -68,13 +68,14 @@ static bool find_matches(struct matcher *matcher, const uint8_t *root, struct bu
     return is_complete;
 }
 
-static void check_matches(struct matcher *matcher)
+static void check_matches(struct matcher *matcher, bool is_compact)
 {
     struct buf packed = {0};
     struct buf expected = {0};
     struct buf found = {0};
     struct document *document = &matcher->document;
-    put_example(&packed);
+    put_example(is_compact, &packed);
+    document->is_compact = is_compact;
     document->collection = collection_new(TYPE_JSON);
     document_replace(document, packed.data);
     if (find_matches(matcher, packed.data, &expected) &&
@@ -104,7 +105,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct reply reply = {0};
     struct matcher matcher = {.store = memory_new(1, sizeof *matcher.store), .reply = &reply};
     if (path_parse(&matcher.path, slice_of(data, size))) {
-        check_matches(&matcher);
+        check_matches(&matcher, false);
+        check_matches(&matcher, true);
     } else {
         CHECK(matcher.path.error != NULL && matcher.path.error_at <= size);
     }

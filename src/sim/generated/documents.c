@@ -19,8 +19,10 @@ enum {
 
 static void put_number(struct generator *generator, struct buf *out)
 {
-    static const char *const numbers[] = {"-1",    "32767", "9223372036854775807", "1.5",
-                                          "1e300", "-0",    "18446744073709551615"};
+    static const char *const numbers[] = {
+        "-1",       "32767", "9223372036854775807",  "1.5",
+        "1e300",    "-0",    "18446744073709551615", "-2147483648",
+        "0.0012345"};
     if (generate_one_in(generator, 4)) {
         PUT_ANY(generator, numbers, out);
     } else {
@@ -51,9 +53,11 @@ static void put_named(struct generator *generator, char name, size_t count, size
     } else if (name == 't' || name == '?') {
         buf_print(out, name == '?' ? "null" : generate_one_in(generator, 2) ? "true" : "false");
     } else {
+        const bool has_only_numbers = name == 'a' && generate_one_in(generator, 3);
         buf_put_u8(out, name == 'a' ? '[' : '{');
         for (size_t done = 0, left = depth < DEPTH_MAX ? count : 0; left > 0; done++) {
-            const char child = names[generate_below(generator, strlen(names))];
+            const char child =
+                has_only_numbers ? 'n' : names[generate_below(generator, strlen(names))];
             const size_t share = generate_below(generator, (left + 1) / 2);
             buf_append(out, ",", done > 0);
             if (name == 'o') {

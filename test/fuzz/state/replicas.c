@@ -73,6 +73,15 @@ void run_succeeded(struct run *run, const char *name)
 
 /* ---- budgets ---- */
 
+uint64_t choose_capacity(struct run *run)
+{
+    enum { SMALL_CAPACITY = 2048 }; /* Some Bloom filters exceed it. */
+    if (run->level < LEVEL_CAPACITY) {
+        return 0;
+    }
+    return generate_one_in(&run->generator, 8) ? SMALL_CAPACITY : UINT64_MAX;
+}
+
 struct entry_budget choose_budget(struct run *run)
 {
     static const size_t rooms[] = {1, 256, 2048, 2 * COMMAND_SIZE_MAX, 8 * COMMAND_SIZE_MAX};
@@ -200,6 +209,7 @@ static struct reply propose(struct run *run, struct slice command)
     if (run->level >= LEVEL_WORK) {
         budget.work_max = WORK_TRANSACTION_MAX;
         budget.scratch = budget.weight_max % 2 * budget.weight_max; /* in half of the entries */
+        budget.capacity = choose_capacity(run);
     }
     struct buf entry = {0};
     command_encode_with_budget(command, &budget, &entry);

@@ -249,6 +249,7 @@ void step_script(struct run *run)
     struct entry_budget budget = choose_budget(run);
     budget.work_max = run->level >= LEVEL_WORK ? WORK_TRANSACTION_MAX * WORK_SINGLE_FACTOR : 0;
     budget.replies = REPLIES_BOUNDED;
+    budget.capacity = choose_capacity(run);
     struct kv *fork = kv_fork(run->leader);
     struct kv *before = kv_fork(run->leader);
     kv_note_effects(before, kv_store(run->leader)->effects != NULL);

@@ -90,6 +90,9 @@ void run_succeeded(struct run *run, const char *name);
 /* Returns a budget for the next entry, which often leaves little memory or none. */
 struct entry_budget choose_budget(struct run *run);
 
+/* Returns the `capacity` of a budget at the run's level. */
+uint64_t choose_capacity(struct run *run);
+
 /* Checks the weight of a state after a request with this budget. `size` is that of the request and
  * its reply. */
 void check_growth(const struct entry_budget *budget, uint64_t before, uint64_t after, size_t size);

@@ -135,8 +135,10 @@ static bool has_text(const struct buf *buf, const char *text)
 
 static void compare(struct run *run, const struct batch *batch, const struct command *command)
 {
+    const uint64_t capacity = choose_capacity(run);
     const struct entry_budget budget = {.weight_max = UINT64_MAX / 4,
                                         .work_max = UINT64_MAX / 4,
+                                        .capacity = capacity,
                                         .replies = REPLIES_STREAMED,
                                         .limits_held = run->level >= LEVEL_HELD &&
                                                        generate_below(&run->generator, 2) == 0};

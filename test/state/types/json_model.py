@@ -19,6 +19,7 @@ SCALARS = (None, True, False, 0, 1, 2, -7, 40000, 2**62, 1.0, 2.5, -0.25,
 TYPES = {type(None): "null", bool: "boolean", int: "integer", float: "number", str: "string",
          list: "array", dict: "object"}
 MATCHES_MAX = 1000
+LONG_LENGTH = 9000  # of an array of numbers that exceeds CONTAINER_SIZE
 OK = b"OK"
 
 Step = tuple[tuple[Any, ...], Any]
@@ -58,10 +59,19 @@ def are_equal(one: Any, other: Any) -> bool:
 
 # ---- values ----
 
+def random_number() -> int | float:
+    """Returns a count, a measurement or a component of an embedding."""
+    return random.choice((random.randrange(100), random.randint(-999, 999) / 10,
+                          random.randint(-2**33, 2**33) >> random.randrange(32),
+                          float(f"{random.gauss(0, 0.05):.{random.randint(6, 17)}g}")))
+
+
 def random_value(size: int, string_size: int = 4000) -> Any:
     """Returns a value of about `size` bytes, whose strings have at most `string_size`."""
     if size < 12:
         return random.choice(SCALARS)
+    if size < 200 and random.random() < 0.2:
+        return [random_number() for _ in range(size // 8)]
     if size <= string_size and random.random() < 0.8:
         return random.choice("ab") * size
     count = min(random.choice((2, 3, 6, 30)), size // 6)
@@ -77,7 +87,9 @@ def random_value(size: int, string_size: int = 4000) -> Any:
 def random_document() -> Any:
     size = random.choice((100, 2000, CONTAINER_SIZE - 2000, CONTAINER_SIZE + 2000,
                           3 * CONTAINER_SIZE, 8 * CONTAINER_SIZE))
-    parts = [random_value(size, size // 8), [1, True, "a", [], {}]]
+    has_numbers = random.random() < 0.08  # Such a document takes the model much longer.
+    parts = [[random_number() for _ in range(LONG_LENGTH)] if has_numbers
+             else random_value(size, size // 8), [1, True, "a", [], {}]]
     return parts if random.random() < 0.3 else dict(zip(NAMES, parts))
 
 
@@ -118,9 +130,13 @@ def selector_of(key: str | int) -> Selector:
 WILDCARD = Selector("*", keys_of)
 
 
+def far_index() -> int:
+    return random.randint(-LONG_LENGTH, LONG_LENGTH) // 2
+
+
 def random_slice() -> Selector:
-    bounds = [random.choice((None, None, 0, 1, 3, 20, -1, -4, -99)) for _ in range(2)]
-    bounds.append(random.choice((None, None, 2, 9, -1, -3)))
+    bounds = [random.choice((None, None, 0, 1, 3, 20, -1, -4, -99, far_index())) for _ in range(2)]
+    bounds.append(random.choice((None, None, 2, 9, 200, -1, -3)))
     return Selector(":".join("" if bound is None else str(bound) for bound in bounds),
                     lambda value: keys_of(value)[slice(*bounds)] if isinstance(value, list) else [])
 
@@ -486,7 +502,7 @@ def write_boolean(document: Document) -> Step:
 def write_insert(document: Document) -> Step:
     path = document.path("array")
     operands = [random_operand(path) for _ in range(random.randint(1, 3))]
-    index = random.choice((None, None, None, 0, 1, 2, -1, -3))
+    index = random.choice((None, None, None, 0, 1, 2, -1, -3, far_index()))
 
     def edit(array: list[Any]) -> tuple[Any, Any]:
         at = len(array) if index is None else index
@@ -498,7 +514,7 @@ def write_insert(document: Document) -> Step:
 
 
 def write_pop(document: Document) -> Step:
-    index = random.choice((0, 1, 5, 99, -1, -1, -2, -99))
+    index = random.choice((0, 1, 5, 99, -1, -1, -2, -99, far_index()))
 
     def edit(array: list[Any]) -> tuple[Any, Any]:
         at = min(resolve(index, array), len(array) - 1)
@@ -507,7 +523,8 @@ def write_pop(document: Document) -> Step:
 
 
 def write_trim(document: Document) -> Step:
-    start, stop = random.choice((0, 0, 1, 1, 3, -30)), random.choice((-1, -1, -2, 30, 99, 0))
+    start = random.choice((0, 0, 1, 1, 3, -30, far_index()))
+    stop = random.choice((-1, -1, -2, 30, 99, 0, far_index()))
 
     def edit(array: list[Any]) -> tuple[Any, Any]:
         kept = array[resolve(start, array):resolve(stop, array) + 1]

@@ -10,9 +10,11 @@ from collections.abc import Iterable
 from decimal import Decimal
 from typing import Any
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
+TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+sys.path[:0] = [os.path.join(TESTS, "lib"), os.path.join(TESTS, "compat")]
 
 import resp
+import samples
 from cluster import Environment, Server
 from migrating import info
 from tap import case, expect, expect_equal, release_of, run, wait_until
@@ -60,6 +62,8 @@ def expect_refused(client: resp.Connection, words: str, requests: Iterable[Reque
 def doubles_come_back_with_their_shortest_digits(env: Environment) -> None:
     numbers = [struct.unpack("d", random.randbytes(8))[0] for _ in range(3000)]
     numbers += [random.random() * 10 ** random.randint(-8, 20) for _ in range(3000)]
+    numbers += [float(f"{random.randrange(10 ** random.randint(1, 10))}e{random.randint(-25, 2)}")
+                * random.choice((1, -1)) for _ in range(6000)]
     numbers = [5e-324, sys.float_info.min, sys.float_info.max, *filter(math.isfinite, numbers)]
     with connect(lone_server(env)) as client:
         for form in "%r", "%.16e", "%.40e":
@@ -73,7 +77,9 @@ def doubles_come_back_with_their_shortest_digits(env: Environment) -> None:
 
 @case()
 def integers_of_64_bits_are_exact_and_doubles_remain_doubles(env: Environment) -> None:
-    exact = [0, 32767, 32768, -32768, -32769, 2**53 + 1, 2**63 - 1, 2**63, 2**64 - 1, -2**63, 1.0]
+    exact = [sign * 2**bits - less
+             for bits in (7, 15, 23, 31) for sign in (1, -1) for less in (0, 1)]
+    exact += [0, 2**53 + 1, 2**63 - 1, 2**63, 2**64 - 1, -2**63, 1.0, 0.0, -0.0]
     with connect(lone_server(env)) as client:
         client.ask("JSON.SET", "doc", "$", text_of(exact))
         expect_equal(client.ask("JSON.GET", "doc"), text_of(exact), "the numbers")
@@ -268,14 +274,18 @@ def an_update_costs_as_little_in_a_large_document_as_in_a_small_one(env: Environ
 
 # ---- memory ----
 
+def limit_memory(server: Server, policy: str) -> int:
+    limit = int(info(server.client_address, "used_memory")) + ROOM
+    for name, value in ("maxmemory", limit), ("maxmemory-policy", policy):
+        expect_equal(resp.ask(server.client_address, "CONFIG", "SET", name, value), OK, name)
+    return limit
+
+
 def small_server(env: Environment, policy: str) -> tuple[Server, int]:
     """Returns the server and its memory limit."""
     server = env.cluster(size=1, arguments=["--cache-size", "1M"],
                          binary=release_of(env)).servers[0]
-    limit = int(info(server.client_address, "used_memory")) + ROOM
-    for name, value in ("maxmemory", limit), ("maxmemory-policy", policy):
-        expect_equal(resp.ask(server.client_address, "CONFIG", "SET", name, value), OK, name)
-    return server, limit
+    return server, limit_memory(server, policy)
 
 
 @case(timeout=60)
@@ -296,14 +306,17 @@ def full_memory_refuses_growth_but_allows_deleting(env: Environment) -> None:
 
 @case(timeout=60)
 def arrays_that_outgrow_their_packed_form_respect_the_memory_limit(env: Environment) -> None:
-    """A null takes one byte in an array of up to 32 KiB, and much more in a larger one."""
-    server, _ = small_server(env, "noeviction")
-    with connect(server) as client:
-        client.ask("JSON.SET", "doc", "$", text_of([0] * 64))
-        expect_equal(client.ask("JSON.SET", "doc", "$[*]", text_of([None] * 32_750)), OK)
-        client.ask("JSON.ARRAPPEND", "doc", "$[*]", text_of("a" * 20))
-        usage = client.ask("MEMORY", "USAGE", "doc")
-    expect(usage < ROOM, "the document's size:", usage)
+    """At feature level 10, a null takes one byte in an array of up to 32 KiB, and much more in a
+    larger one."""
+    for cluster in (samples.start_empty(env, "e2670409", 10, release_of(env)),
+                    env.cluster(size=1, binary=release_of(env))):
+        limit_memory(cluster.servers[0], "noeviction")
+        with connect(cluster.servers[0]) as client:
+            client.ask("JSON.SET", "doc", "$", text_of([0] * 64))
+            expect_equal(client.ask("JSON.SET", "doc", "$[*]", text_of([None] * 32_750)), OK)
+            client.ask("JSON.ARRAPPEND", "doc", "$[*]", text_of("a" * 20))
+            usage = client.ask("MEMORY", "USAGE", "doc")
+        expect(usage < ROOM, "the document's size:", usage)
 
 
 @case(timeout=60)

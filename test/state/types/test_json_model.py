@@ -2,64 +2,21 @@
 
 import json
 import os
-import random
 import sys
 from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [HERE, os.path.join(HERE, "..", "..", "lib")]
+sys.path[:0] = [HERE, *(os.path.join(HERE, "..", "..", name) for name in ("lib", "compat"))]
 
 import resp
+import samples
 from browsing import restart
 from cluster import Environment, Server
-from json_model import CONTAINER_SIZE, OK, READS, WRITES, Document, Refused, Step, Text, text_of
+from json_model import CONTAINER_SIZE, OK, Document, Step, text_of
+from json_play import content, creation, expect_replies, play, play_new_documents
 from tap import case, expect, run, wait_until
 
-STEPS = 25  # for each document
 INSERTIONS = 1500
-
-
-def is_same(found: Any, wanted: Any) -> bool:
-    if wanted is Refused or isinstance(found, resp.Error):
-        return wanted is Refused and isinstance(found, resp.Error)
-    if isinstance(wanted, list):
-        return (isinstance(found, list) and len(found) == len(wanted)
-                and all(map(is_same, found, wanted)))
-    if isinstance(found, bytes) and isinstance(wanted, float):
-        return float(found) == wanted
-    if isinstance(found, bytes) and isinstance(wanted, Text) and found != wanted:
-        return text_of(json.loads(found)) == wanted
-    return bool(found == wanted)
-
-
-def expect_replies(client: resp.Connection, steps: list[Step]) -> None:
-    for found, (request, wanted) in zip(client.pipeline([request for request, _ in steps]), steps):
-        if not is_same(found, wanted):
-            texts = repr(found), repr(wanted)
-            at = max(len(os.path.commonprefix(texts)) - 100, 0)
-            shown = [[word[:200] for word in resp.words_of(one)] for one in (steps[0][0], request)]
-            raise AssertionError(f"after {shown[0]}, {shown[1]} returns from offset {at} "
-                                 f"{texts[0][at:at + 300]} instead of {texts[1][at:at + 300]}")
-
-
-def creation(document: Document) -> Step:
-    return ("JSON.SET", document.key, "$", text_of(document.holder[0])), OK
-
-
-def content(document: Document) -> Step:
-    return ("JSON.GET", document.key), text_of(document.holder[0]) if document.holder else None
-
-
-def play(client: resp.Connection, document: Document) -> None:
-    """Stops when a write has removed most of the document, so that large ones get their share."""
-    size = len(text_of(document.holder))
-    for _ in range(STEPS):
-        if not document.holder or len(text_of(document.holder)) < size // 4:
-            return
-        read = random.choice(READS)(document)
-        expect_replies(client, [read])
-        write = random.choice(WRITES)(document)
-        expect_replies(client, [write, content(document)])
 
 
 def expect_kept_by_a_snapshot(server: Server, documents: list[Document]) -> None:
@@ -73,31 +30,29 @@ def expect_kept_by_a_snapshot(server: Server, documents: list[Document]) -> None
             play(client, document)
 
 
-def play_documents(env: Environment, count: int) -> None:
-    server = env.cluster(size=1).servers[0]
-    documents = {}
+def play_documents(server: Server, count: int) -> None:
     with resp.Connection(server.client_address, timeout=30) as client:
-        for number in range(count):
-            document = documents[number % 20] = Document(f"document:{number % 20}")
-            expect_replies(client, [creation(document)])
-            play(client, document)
-    expect_kept_by_a_snapshot(server, list(documents.values()))
+        documents = play_new_documents(client, count)
+    expect_kept_by_a_snapshot(server, documents)
 
 
 @case(timeout=60)
 def random_commands_give_the_replies_of_the_model(env: Environment) -> None:
-    play_documents(env, 50)
+    play_documents(env.cluster(size=1).servers[0], 50)
 
 
 @case(timeout=600)
 def many_random_commands_give_the_replies_of_the_model(env: Environment) -> None:
-    play_documents(env, 3000)
+    play_documents(env.cluster(size=1).servers[0], 3000)
 
 
 @case(timeout=60)
-def an_array_keeps_its_order_through_many_insertions_at_one_place(env: Environment) -> None:
+def random_commands_give_the_same_replies_at_feature_level_10(env: Environment) -> None:
+    play_documents(samples.start_empty(env, "e2670409", 10).servers[0], 50)
+
+
+def insert_at_the_same_places(server: Server) -> None:
     """The elements next to each place are moved again and again, and some of them are large."""
-    server = env.cluster(size=1).servers[0]
     large = ["a" * CONTAINER_SIZE, {"b": 1}]
     document = Document("document")
     array: list[Any] = json.loads(text_of([0, large, 1, large, 2]))
@@ -114,6 +69,16 @@ def an_array_keeps_its_order_through_many_insertions_at_one_place(env: Environme
                 steps.append((("JSON.ARRINSERT", document.key, ".a", index, *values), len(array)))
             expect_replies(client, [*steps, content(document)])
     expect_kept_by_a_snapshot(server, [document])
+
+
+@case(timeout=60)
+def an_array_keeps_its_order_through_many_insertions_at_one_place(env: Environment) -> None:
+    insert_at_the_same_places(env.cluster(size=1).servers[0])
+
+
+@case(timeout=60)
+def an_array_of_feature_level_10_keeps_its_order_too(env: Environment) -> None:
+    insert_at_the_same_places(samples.start_empty(env, "e2670409", 10).servers[0])
 
 
 if __name__ == "__main__":

@@ -1,12 +1,9 @@
 #include "state/types/json/document.h"
 
+#include "base/amounts.h"
 #include "base/pause.h"
 #include "state/commands/executor/work_budget.h"
-
-enum {
-    SKIP_WORK = 8,   /* to skip a packed value */
-    SEEK_WORK = 400, /* to find an element */
-};
+#include "state/types/json/chunks.h"
 
 /* ---- keys ---- */
 
@@ -75,6 +72,20 @@ static inline struct child child_at(const uint8_t *container, const uint8_t *at,
                           .position = position};
 }
 
+/* Moves to the element at children->index. Returns false if there is none. */
+static bool enter_chunk(struct children *children)
+{
+    struct chunk chunk;
+    if (!chunks_find(children->document, container_id(children->container), children->index,
+                     &chunk)) {
+        return false;
+    }
+    children->at = packed_skip(chunk.values.data, children->index - chunk.first);
+    children->end = slice_end(chunk.values);
+    children->document->work += (children->index - chunk.first) * SKIP_WORK;
+    return true;
+}
+
 void children_begin(struct children *children, struct document *document, const uint8_t *container,
                     uint64_t index)
 {
@@ -86,6 +97,9 @@ void children_begin(struct children *children, struct document *document, const 
         for (struct child child; index > 0 && children_next(children, &child);) {
             index--;
         }
+    } else if (*container == PACKED_CHUNKED_ARRAY) {
+        children->at = children->end;
+        children->index = index;
     } else if (index == 0) {
         seek_prefix(document, 2 * container_id(container), &children->place);
     } else {
@@ -106,19 +120,30 @@ bool children_next(struct children *children, struct child *ret_child)
         children->document->work += SKIP_WORK;
         return true;
     }
+    if (*container == PACKED_CHUNKED_ARRAY) {
+        if (children->at == children->end && !enter_chunk(children)) {
+            return false;
+        }
+        *ret_child = (struct child){.value = children->at, .position = children->index++};
+        children->at += packed_size(children->at);
+        children->document->work += SKIP_WORK;
+        return true;
+    }
     struct element element;
     if (!elements_next(&children->document->collection.elements, &children->place, &element) ||
         key_prefix(element.key) != 2 * container_id(container)) {
         return false;
     }
-    *ret_child = child_at(container, element.value.data,
-                          __builtin_bswap64(get_u64(element.key.data + KEY_PREFIX_SIZE)));
+    *ret_child = child_at(container, element.value.data, key_position(element.key));
     children->document->work += WORK_ELEMENT_READ;
     return true;
 }
 
 uint64_t container_length(struct document *document, const uint8_t *container)
 {
+    if (*container == PACKED_CHUNKED_ARRAY) {
+        return branch_count(chunks_node(document, container_id(container), ROOT_NODE));
+    }
     if (packed_is_large(container)) {
         const uint64_t id = container_id(container);
         return container_count(document, id, container_rank(document, id));
@@ -136,6 +161,13 @@ struct child container_child(struct document *document, const uint8_t *container
 {
     if (!packed_is_large(container)) {
         return child_at(container, container + position, position);
+    }
+    if (*container == PACKED_CHUNKED_ARRAY) {
+        struct children children;
+        struct child child;
+        children_begin(&children, document, container, position);
+        CHECK(children_next(&children, &child));
+        return child;
     }
     uint8_t room[CHILD_KEY_SIZE];
     struct slice bytes;
@@ -194,7 +226,8 @@ uint64_t document_value_size(struct document *document, const uint8_t *value)
         struct children children;
         children_begin(&children, document, value, 0);
         for (struct child child; children_next(&children, &child);) {
-            size += CHILD_KEY_SIZE + document_value_size(document, child.value);
+            size += *value == PACKED_CHUNKED_ARRAY ? 0 : CHILD_KEY_SIZE;
+            size += document_value_size(document, child.value);
             size += child.name == NULL ? 0 : CHILD_KEY_SIZE + 2 * packed_size(child.name);
             pause_point(PAUSE_COMPARE);
         }
@@ -212,6 +245,8 @@ struct checking {
 static bool is_child_sound(struct checking *checking, const uint8_t *large,
                            const struct element *element, size_t depth_max);
 
+static bool is_chunked_array_sound(struct checking *checking, uint64_t id, size_t depth_max);
+
 static bool is_value_sound(struct checking *checking, struct slice bytes, size_t depth_max)
 {
     pause_point(PAUSE_COMPARE + bytes.size);
@@ -223,6 +258,9 @@ static bool is_value_sound(struct checking *checking, struct slice bytes, size_t
         return false;
     }
     const uint64_t id = container_id(bytes.data);
+    if (*bytes.data == PACKED_CHUNKED_ARRAY) {
+        return is_chunked_array_sound(checking, id, depth_max - 1);
+    }
     const uint64_t count = container_length(&checking->document, bytes.data);
     const uint64_t used = *bytes.data == PACKED_LARGE_OBJECT ? 2 * count : count;
     if (count == 0 || used > checking->left) {
@@ -253,11 +291,63 @@ static bool is_child_sound(struct checking *checking, const uint8_t *large,
         uint64_t position;
         if (name.size == 0 || packed_type(name.data) != IS_STRING ||
             !find_position(&checking->document, large, packed_content(name.data), &position) ||
-            __builtin_bswap64(position) != get_u64(element->key.data + KEY_PREFIX_SIZE)) {
+            position != key_position(element->key)) {
             return false;
         }
     }
     return is_value_sound(checking, slice_of(rest.at, rest.left), depth_max);
+}
+
+/* This function and the next one return the number of values, or 0 if they find damage. */
+static uint64_t check_chunk(struct checking *checking, struct slice chunk, size_t depth_max)
+{
+    uint64_t count = 0;
+    pause_point(PAUSE_COMPARE + chunk.size);
+    for (struct reader rest = reader_of(chunk); rest.left > 0; count++) {
+        const bool is_large = packed_is_large(rest.at);
+        const size_t size = is_large ? least(PACKED_LARGE_SIZE, rest.left)
+                                     : packed_check(slice_of(rest.at, rest.left), depth_max);
+        const struct slice value = reader_bytes(&rest, size);
+        if (size == 0 || (is_large && !is_value_sound(checking, value, depth_max))) {
+            return 0;
+        }
+    }
+    return count == 1 || chunk.size <= NODE_SIZE_MAX ? count : 0;
+}
+
+static uint64_t check_node(struct checking *checking, uint64_t id, uint64_t number, size_t height,
+                           size_t depth_max)
+{
+    const struct slice node = chunks_node(&checking->document, id, number);
+    if (checking->left == 0) {
+        return 0;
+    }
+    checking->left--;
+    if (height == 0) {
+        return check_chunk(checking, node, depth_max);
+    }
+    if (node.size > NODE_SIZE_MAX || node.size % PACKED_LINK_SIZE != 0) {
+        return 0;
+    }
+    for (size_t i = 0; i < node.size / PACKED_LINK_SIZE; i++) {
+        const struct link link = link_at(node, i);
+        if (node.data[i * PACKED_LINK_SIZE] != PACKED_LINK || link.count == 0 ||
+            check_node(checking, id, link.number, height - 1, depth_max) != link.count) {
+            return 0;
+        }
+    }
+    return branch_count(node);
+}
+
+static bool is_chunked_array_sound(struct checking *checking, uint64_t id, size_t depth_max)
+{
+    enum { HEIGHT_MAX = 64 };
+    size_t height = 0;
+    for (struct slice node = chunks_node(&checking->document, id, ROOT_NODE);
+         node_is_branch(node) && height < HEIGHT_MAX; height++) {
+        node = chunks_node(&checking->document, id, link_at(node, 0).number);
+    }
+    return height > 0 && check_node(checking, id, ROOT_NODE, height, depth_max) > 0;
 }
 
 bool document_is_sound(const struct collection *collection)

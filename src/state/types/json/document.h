@@ -13,7 +13,11 @@
  * stays large until it is empty, and a packed one may become large a few writes late. The layout
  * depends only on the commands that built the document, so it is equal on all servers.
  *
- * The functions on containers take both forms, and also packed values outside a document.
+ * From LEVEL_CAPACITY on, writes use the *compact layout*: their numbers are compact (packed.h),
+ * and an array that becomes large is stored in chunks (chunks.h). What is already stored keeps its
+ * form, so a document may have both, and a write of either level can change both.
+ *
+ * The functions on containers take all forms, and also packed values outside a document.
  */
 #ifndef STATE_TYPES_JSON_DOCUMENT_H
 #define STATE_TYPES_JSON_DOCUMENT_H
@@ -23,7 +27,8 @@
 
 struct document {
     struct collection collection;
-    uint64_t next_id;     /* only during a write */
+    bool is_compact;      /* only during a write: whether it uses the compact layout */
+    uint64_t next_id;     /* the same */
     uint64_t split_until; /* the same: see document_begin_write */
     uint64_t work;        /* that these functions have done (work_budget.h); the caller resets it */
 };
@@ -43,15 +48,17 @@ static inline uint64_t document_size(const struct document *document)
 struct child {
     const uint8_t *name; /* a packed string, directly before the value; NULL in an array */
     const uint8_t *value;
-    uint64_t position; /* in a packed container, the child's offset */
+    uint64_t
+        position; /* in a packed container, the child's offset; in a chunked array, its index */
 };
 
 struct children {
     struct document *document;
     const uint8_t *container;
-    const uint8_t *at; /* in a packed container */
+    const uint8_t *at; /* in a packed container or a chunk */
     const uint8_t *end;
-    struct elements_place place; /* in a large one */
+    uint64_t index;              /* in a chunked array */
+    struct elements_place place; /* in any other large container */
 };
 
 /* Begins with the child at this index, which in a large container is at most their number. */
@@ -77,9 +84,14 @@ uint64_t document_value_size(struct document *document, const uint8_t *value);
 /* Whether a loaded document keeps the invariants above. */
 bool document_is_sound(const struct collection *collection);
 
-/* ---- for document.c and document_write.c ---- */
+/* ---- for the files that implement the layout ---- */
 
 enum { KEY_PREFIX_SIZE = 5, CHILD_KEY_SIZE = 13 };
+
+enum {
+    SKIP_WORK = 8,   /* to skip a packed value */
+    SEEK_WORK = 400, /* to find an element */
+};
 
 static inline uint64_t container_id(const uint8_t *large)
 {
@@ -94,6 +106,12 @@ void name_key(uint64_t id, struct slice name, struct buf *out);
 
 /* Returns the number with which a key begins. */
 uint64_t key_prefix(struct slice key);
+
+/* Returns the position with which a child's key ends. */
+static inline uint64_t key_position(struct slice key)
+{
+    return __builtin_bswap64(get_u64(key.data + KEY_PREFIX_SIZE));
+}
 
 /* Returns the number of elements before those of this container. */
 uint64_t container_rank(struct document *document, uint64_t id);

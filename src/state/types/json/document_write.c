@@ -4,6 +4,7 @@
 #include "base/amounts.h"
 #include "base/pause.h"
 #include "state/commands/executor/work_budget.h"
+#include "state/types/json/chunks_write.h"
 
 /* A new container has its children at these positions, which leaves room on all sides. */
 static const uint64_t FIRST_POSITION = UINT64_C(1) << 62;
@@ -14,7 +15,7 @@ static struct elements *tree_of(struct document *document)
     return &document->collection.elements;
 }
 
-static void count_change(struct document *document, size_t size)
+void document_count_change(struct document *document, size_t size)
 {
     document->work += WORK_ELEMENT + size;
     pause_point((WORK_ELEMENT + size) / 2);
@@ -22,8 +23,7 @@ static void count_change(struct document *document, size_t size)
 
 static uint64_t position_at(struct document *document, uint64_t rank)
 {
-    const struct slice key = elements_nth(tree_of(document), rank).key;
-    return __builtin_bswap64(get_u64(key.data + KEY_PREFIX_SIZE));
+    return key_position(elements_nth(tree_of(document), rank).key);
 }
 
 void document_begin_write(struct document *document, uint64_t growth)
@@ -43,12 +43,9 @@ static void put_name(struct document *document, uint64_t id, const uint8_t *name
     put_u64(bytes, position);
     name_key(id, packed_content(name), &key);
     (void)elements_put(tree_of(document), buf_slice(&key), slice_of(bytes, sizeof bytes));
-    count_change(document, key.size);
+    document_count_change(document, key.size);
     buf_done(&key);
 }
-
-static void put_element(struct document *document, struct slice key, const uint8_t *name,
-                        const uint8_t *value);
 
 /* Adds a packed child of the newest container, whose keys are the last in the tree. */
 static void append_child(struct document *document, struct slice key, const struct child *child)
@@ -59,13 +56,19 @@ static void append_child(struct document *document, struct slice key, const stru
     elements_seek(tree_of(document), elements_count(tree_of(document)), &end);
     elements_insert(tree_of(document), &end,
                     &(struct element){.key = key, .value = slice_of(begin, size)});
-    count_change(document, size);
+    document_count_change(document, size);
 }
 
 /* Stores the children of a packed container, and appends the large container that they form. */
 static void make_large(struct document *document, const uint8_t *container, struct buf *out)
 {
     const uint64_t id = document->next_id++;
+    if (document->is_compact && *container == PACKED_ARRAY) {
+        chunks_create(document, id, packed_content(container));
+        buf_put_u8(out, PACKED_CHUNKED_ARRAY);
+        buf_put_u64(out, id);
+        return;
+    }
     uint8_t key[CHILD_KEY_SIZE];
     struct children children;
     struct child child;
@@ -74,7 +77,7 @@ static void make_large(struct document *document, const uint8_t *container, stru
         if (document->next_id == id + 1 && packed_size(child.value) <= PACKED_CONTAINER_SIZE_MAX) {
             append_child(document, child_key(id, at, key), &child);
         } else {
-            put_element(document, child_key(id, at, key), child.name, child.value);
+            document_put_child(document, child_key(id, at, key), child.name, child.value);
         }
     }
     /* The names come last, so that the children are appended to the tree and fill its leaves. */
@@ -87,8 +90,7 @@ static void make_large(struct document *document, const uint8_t *container, stru
     buf_put_u64(out, id);
 }
 
-/* `name` is NULL, or directly precedes the value. */
-static void put_element(struct document *document, struct slice key, const uint8_t *name,
+void document_put_child(struct document *document, struct slice key, const uint8_t *name,
                         const uint8_t *value)
 {
     const uint8_t *begin = name != NULL ? name : value;
@@ -101,13 +103,13 @@ static void put_element(struct document *document, struct slice key, const uint8
         bytes = buf_slice(&large);
     }
     (void)elements_put(tree_of(document), key, bytes);
-    count_change(document, bytes.size);
+    document_count_change(document, bytes.size);
     buf_done(&large);
 }
 
 void document_put_root(struct document *document, const uint8_t *root)
 {
-    put_element(document, slice_of("", 0), NULL, root);
+    document_put_child(document, slice_of("", 0), NULL, root);
 }
 
 /* ---- removing ---- */
@@ -118,8 +120,8 @@ static void remove_range(struct document *document, uint64_t first, uint64_t cou
     for (; count > 0; count -= least(count, STEP_MAX)) {
         const uint64_t bytes = tree_of(document)->bytes;
         elements_remove_range(tree_of(document), first, least(count, STEP_MAX));
-        count_change(document, least(count, STEP_MAX) * WORK_ELEMENT_READ +
-                                   minus(bytes, tree_of(document)->bytes));
+        document_count_change(document, least(count, STEP_MAX) * WORK_ELEMENT_READ +
+                                            minus(bytes, tree_of(document)->bytes));
     }
 }
 
@@ -174,7 +176,7 @@ static void remove_name(struct document *document, uint64_t id, const uint8_t *n
     struct buf key = {0};
     name_key(id, packed_content(name), &key);
     CHECK(elements_delete(tree_of(document), buf_slice(&key)));
-    count_change(document, key.size);
+    document_count_change(document, key.size);
     buf_done(&key);
 }
 
@@ -195,16 +197,29 @@ void large_edit_child(struct document *document, const uint8_t *large, uint64_t 
     edit(context, before.data + name_size, &after);
     if (after.size == name_size) {
         CHECK(elements_delete(tree_of(document), key));
-        count_change(document, before.size);
+        document_count_change(document, before.size);
         if (name_size > 0) {
             remove_name(document, container_id(large), after.data);
         }
     } else if (!slice_equal(before, buf_slice(&after))) {
         CHECK(after.data != NULL);
-        put_element(document, key, name_size > 0 ? after.data : NULL, after.data + name_size);
+        document_put_child(document, key, name_size > 0 ? after.data : NULL,
+                           after.data + name_size);
     }
     buf_done(&copy);
     buf_done(&after);
+}
+
+void large_edit_children(struct document *document, const uint8_t *large, position_function *next,
+                         child_function *edit, void *context)
+{
+    if (*large == PACKED_CHUNKED_ARRAY) {
+        chunks_edit(document, container_id(large), next, edit, context);
+        return;
+    }
+    for (uint64_t position; next(context, &position);) {
+        large_edit_child(document, large, position, edit, context);
+    }
 }
 
 void large_add_member(struct document *document, const uint8_t *large, const uint8_t *name)
@@ -215,7 +230,7 @@ void large_add_member(struct document *document, const uint8_t *large, const uin
     const uint64_t position =
         count == 0 ? FIRST_POSITION : position_at(document, rank + count - 1) + 1;
     uint8_t key[CHILD_KEY_SIZE];
-    put_element(document, child_key(id, position, key), name, name + packed_size(name));
+    document_put_child(document, child_key(id, position, key), name, name + packed_size(name));
     put_name(document, id, name, position);
 }
 
@@ -224,14 +239,15 @@ void large_finish(struct document *document, const uint8_t *large, struct buf *o
     struct children children;
     struct child child;
     children_begin(&children, document, large, 0);
-    if (children_next(&children, &child)) {
+    if (*large == PACKED_CHUNKED_ARRAY ? container_length(document, large) > 0
+                                       : children_next(&children, &child)) {
         buf_append_slice(out, packed_bytes(large));
     } else {
         packed_end(out, packed_begin(out, packed_type(large)));
     }
 }
 
-/* ---- positions in a large array ---- */
+/* ---- positions in a large array that has no chunks ---- */
 
 /* A range of an array's elements, and the free positions around them. */
 struct window {
@@ -270,7 +286,7 @@ static void move_element(const struct large_array *array, uint64_t index, uint64
     packed_append(&value, elements_nth(tree, array->rank + index).value);
     elements_remove_range(tree, array->rank + index, 1);
     (void)elements_put(tree, child_key(array->id, position, key), buf_slice(&value));
-    count_change(array->document, 2 * value.size);
+    document_count_change(array->document, 2 * value.size);
     buf_done(&value);
 }
 
@@ -357,6 +373,12 @@ void array_insert(struct document *document, const uint8_t *array, uint64_t inde
         splice(array, at, at, values, out);
         return;
     }
+    buf_append_slice(out, packed_bytes(array));
+    if (*array == PACKED_CHUNKED_ARRAY) {
+        chunks_insert(document, container_id(array),
+                      least(index, container_length(document, array)), values, count);
+        return;
+    }
     struct large_array large = {.document = document, .id = container_id(array)};
     large.rank = container_rank(document, large.id);
     large.length = container_count(document, large.id, large.rank);
@@ -364,10 +386,9 @@ void array_insert(struct document *document, const uint8_t *array, uint64_t inde
     uint64_t position = make_room(&large, least(index, large.length), count, &step);
     uint8_t key[CHILD_KEY_SIZE];
     for (const uint8_t *at = values.data; at != slice_end(values); at += packed_size(at)) {
-        put_element(document, child_key(large.id, position, key), NULL, at);
+        document_put_child(document, child_key(large.id, position, key), NULL, at);
         position += step;
     }
-    buf_append_slice(out, packed_bytes(array));
 }
 
 void array_remove(struct document *document, const uint8_t *array, uint64_t first, uint64_t end,
@@ -379,6 +400,10 @@ void array_remove(struct document *document, const uint8_t *array, uint64_t firs
         return;
     }
     drop_children(document, array, first, end - first);
-    remove_range(document, container_rank(document, container_id(array)) + first, end - first);
+    if (*array == PACKED_CHUNKED_ARRAY) {
+        chunks_remove(document, container_id(array), first, end);
+    } else {
+        remove_range(document, container_rank(document, container_id(array)) + first, end - first);
+    }
     large_finish(document, array, out);
 }

@@ -28,14 +28,21 @@ void document_drop(struct document *document, const uint8_t *value);
 /* Appends a new value, with the `context` of edit_child; or nothing, to remove the child. */
 typedef void child_function(void *context, const uint8_t *value, struct buf *out);
 
-/* Replaces the child of a large container with what `edit` makes of it. */
+/* Replaces a child with what `edit` makes of it. The large container must have no chunks. */
 void large_edit_child(struct document *document, const uint8_t *large, uint64_t position,
                       child_function *edit, void *context);
+
+/* Returns the next of some ascending positions, or false after the last one. */
+typedef bool position_function(void *context, uint64_t *ret_position);
+
+/* As large_edit_child, for any large container and each position that `next` returns. */
+void large_edit_children(struct document *document, const uint8_t *large, position_function *next,
+                         child_function *edit, void *context);
 
 /* Adds a member to a large object, which lacks its name. The value directly follows the name. */
 void large_add_member(struct document *document, const uint8_t *large, const uint8_t *name);
 
-/* Call this after the two functions above, which may leave the container empty. */
+/* Call this after the three functions above, which may leave the container empty. */
 void large_finish(struct document *document, const uint8_t *large, struct buf *out);
 
 /* As large_add_member, for any object. */
@@ -50,5 +57,14 @@ void array_insert(struct document *document, const uint8_t *array, uint64_t inde
 /* Removes the elements with the indexes from `first` up to, but not including, `end`. */
 void array_remove(struct document *document, const uint8_t *array, uint64_t first, uint64_t end,
                   struct buf *out);
+
+/* ---- for chunks_write.c ---- */
+
+/* Stores a child, which may become large. `name` is NULL, or directly precedes the value. */
+void document_put_child(struct document *document, struct slice key, const uint8_t *name,
+                        const uint8_t *value);
+
+/* Counts the work of changing an element of this size. */
+void document_count_change(struct document *document, size_t size);
 
 #endif

@@ -129,7 +129,8 @@ bool document_load(struct store *store, struct load *load)
         text_part_append(store, load, reader_sized(&load->elements).data[0]);
         return true;
     }
-    struct document document = {.collection = collection_new(TYPE_JSON)};
+    struct document document = {.collection = collection_new(TYPE_JSON),
+                                .is_compact = uses_compact_layout(store)};
     document.collection.key = load->key;
     document_replace(&document, load->prepared.data);
     collection_create(&store->map, &document.collection, load->expires_ms);

@@ -32,14 +32,14 @@ static const char *calculate(const struct update *update, const uint8_t *number,
 {
     const unsigned operation = update->query.store->row->variant;
     const uint8_t *operand = update_operand(update);
-    if (*number <= PACKED_I64 && *operand <= PACKED_I64) {
+    if (packed_is_i64(number) && packed_is_i64(operand)) {
         const int64_t a = (int64_t)packed_integer_of(number);
         const int64_t b = (int64_t)packed_integer_of(operand);
         int64_t result = 0;
         const bool overflows = operation == ADD        ? __builtin_add_overflow(a, b, &result)
                                : operation == MULTIPLY ? __builtin_mul_overflow(a, b, &result)
                                                        : !raise_integer(a, b, &result);
-        packed_put_integer(out, result);
+        packed_put_integer(out, result, update->query.document.is_compact);
         return overflows ? "ERR numeric overflow: the result is not a 64-bit integer" : NULL;
     }
     const double a = packed_double_of(number);
@@ -47,7 +47,7 @@ static const char *calculate(const struct update *update, const uint8_t *number,
     const double result = operation == ADD        ? a + b
                           : operation == MULTIPLY ? a * b
                                                   : portable_pow(a, b);
-    packed_put_double(out, result);
+    packed_put_double(out, result, update->query.document.is_compact);
     return isfinite(result) ? NULL : "ERR result is not a number, or is out of range";
 }
 

@@ -249,7 +249,7 @@ static enum verdict check_clear(struct update *update, const uint8_t *value)
 static void clear_value(struct update *update, const uint8_t *value, struct buf *out)
 {
     if (packed_is_number(value)) {
-        packed_put_integer(out, 0);
+        packed_put_integer(out, 0, update->query.document.is_compact);
     } else {
         document_drop(&update->query.document, value);
         packed_end(out, packed_begin(out, packed_type(value)));

@@ -7,6 +7,8 @@ enum {
     STEP_WORK = 40, /* to apply a selector to a value */
     FREE_STEPS = LIMIT(4 * 1024 * 1024, 4096),
     STEPS_PER_BYTE = 8, /* of the document */
+    /* A number in a chunk may have only two bytes, and a condition may take many steps for it. */
+    CHUNK_STEPS_PER_BYTE = 64,
 };
 
 const char too_many_matches_error[] =
@@ -69,8 +71,9 @@ static __attribute__((noinline)) bool select_all(const struct selection *selecti
 static __attribute__((noinline)) bool select_range(const struct selection *selection, int64_t index,
                                                    int64_t count, int64_t step)
 {
-    enum { SKIPPED_MAX = 8 }; /* In a large array, seeking is faster than skipping more. */
-    const bool seeks = step < 0 || (step > SKIPPED_MAX && packed_is_large(selection->container));
+    /* In a large array, seeking is faster than skipping more. */
+    const int64_t skipped_max = *selection->container == PACKED_CHUNKED_ARRAY ? 128 : 8;
+    const bool seeks = step < 0 || (step > skipped_max && packed_is_large(selection->container));
     struct children children;
     struct child child;
     for (int64_t i = 0; i < count; i++) {
@@ -154,6 +157,10 @@ bool match_segments(struct matcher *matcher, struct match_sink *sink, uint32_t s
     if (!packed_is_container(value)) {
         return true;
     }
+    if (*value == PACKED_CHUNKED_ARRAY && !matcher->has_met_chunks) {
+        matcher->has_met_chunks = true;
+        matcher->steps_left += CHUNK_STEPS_PER_BYTE * document_size(&matcher->document);
+    }
     const struct path_node *node = path_node(&matcher->path, segment);
     struct selection selection = {matcher, sink, node->next, value, depth};
     for (uint32_t at = node->child; at != 0; at = path_node(&matcher->path, at)->next) {
@@ -169,6 +176,7 @@ bool match_segments(struct matcher *matcher, struct match_sink *sink, uint32_t s
 bool matcher_run(struct matcher *matcher, struct match_sink *sink)
 {
     matcher->steps_left = FREE_STEPS + STEPS_PER_BYTE * document_size(&matcher->document);
+    matcher->has_met_chunks = false;
     (void)match_segments(matcher, sink, matcher->path.first, matcher->root, 0);
     filter_free_patterns(matcher);
     return matcher_spend(matcher);

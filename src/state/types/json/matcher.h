@@ -23,6 +23,7 @@ struct matcher {
     struct reply *reply; /* Its status is set when the work budget is used up. */
     const char *error;   /* Otherwise, why the matcher has stopped; or NULL. */
     uint64_t steps_left;
+    bool has_met_chunks; /* `steps_left` includes the steps for chunked arrays. */
     struct document document;
     struct path path;
     const uint8_t *root;

@@ -1,5 +1,7 @@
 types_sources += files(
     'cbor.c',
+    'chunks.c',
+    'chunks_write.c',
     'comparison.c',
     'document.c',
     'document_write.c',

@@ -1,42 +1,76 @@
 #include "state/types/json/packed.h"
 
 #include "base/amounts.h"
+#include "base/decimal.h"
 #include "base/double_bits.h"
 #include "base/pause.h"
 
 #include <math.h>
 
+static double compact_double(int64_t digits, int decimals)
+{
+    return digits < 0 ? -decimal_to_double((uint64_t)-digits, -decimals)
+                      : decimal_to_double((uint64_t)digits, -decimals);
+}
+
 double packed_double_of(const uint8_t *number)
 {
-    if (*number != PACKED_DOUBLE) {
-        return (double)packed_integer_of(number);
+    if (*number >= PACKED_COMPACT_DOUBLE) {
+        return compact_double(packed_digits(number), (*number - PACKED_COMPACT_INTEGER) / 4);
     }
-    return double_from_bits(get_u64(number + 1));
+    return *number == PACKED_DOUBLE ? double_from_bits(get_u64(number + 1))
+                                    : (double)packed_integer_of(number);
 }
 
 int packed_compare_numbers(const uint8_t *a, const uint8_t *b)
 {
-    if (*a == PACKED_DOUBLE || *b == PACKED_DOUBLE) {
+    const bool a_is_double = packed_type(a) == IS_DOUBLE;
+    const bool b_is_double = packed_type(b) == IS_DOUBLE;
+    if (a_is_double || b_is_double) {
         const double x = packed_double_of(a);
         const double y = packed_double_of(b);
-        if (x != y || *a == *b) {
+        if (x != y || a_is_double == b_is_double) {
             return (x > y) - (x < y);
         }
     }
     /* A double that equals a rounded integer is an integer itself. */
     const packed_integer x =
-        *a == PACKED_DOUBLE ? (packed_integer)packed_double_of(a) : packed_integer_of(a);
+        a_is_double ? (packed_integer)packed_double_of(a) : packed_integer_of(a);
     const packed_integer y =
-        *b == PACKED_DOUBLE ? (packed_integer)packed_double_of(b) : packed_integer_of(b);
+        b_is_double ? (packed_integer)packed_double_of(b) : packed_integer_of(b);
     return (x > y) - (x < y);
 }
 
 /* ---- writing ---- */
 
-void packed_put_double(struct buf *out, double number)
+/* Rounds a double to as many decimals as 31 bits always hold, which leaves 8 or 9 significant
+ * digits. Returns false, and appends nothing, if that changes the number. */
+static bool put_compact_double(struct buf *out, double number)
 {
-    buf_put_u8(out, PACKED_DOUBLE);
-    buf_put_u64(out, double_to_bits(number));
+    const uint64_t bits = double_to_bits(number);
+    const int twos = (int)(bits >> 52 & 0x7ff) - 1022; /* The magnitude is below 2^twos. */
+    int decimals = (31 - twos) * 1233 / 4096;          /* times log10(2) */
+    if (decimals < 1) {
+        return false;
+    }
+    decimals = decimals < PACKED_DECIMALS_MAX ? decimals : PACKED_DECIMALS_MAX;
+    int32_t digits = (int32_t)(number * decimal_to_double(1, decimals) + copysign(0.5, number));
+    if (double_to_bits(compact_double(digits, decimals)) != bits) {
+        return false;
+    }
+    for (; decimals > 1 && digits % 10 == 0; decimals--) {
+        digits /= 10;
+    }
+    packed_put_compact(out, digits, decimals);
+    return true;
+}
+
+void packed_put_double(struct buf *out, double number, bool is_compact)
+{
+    if (!is_compact || !put_compact_double(out, number)) {
+        buf_put_u8(out, PACKED_DOUBLE);
+        buf_put_u64(out, double_to_bits(number));
+    }
 }
 
 static bool is_plain(struct slice text)
@@ -74,13 +108,18 @@ void packed_append(struct buf *out, struct slice bytes)
 
 /* ---- checking ---- */
 
+static bool is_tag_of_value(uint8_t tag)
+{
+    return tag <= PACKED_STRING || tag >= PACKED_SHORT ||
+           (tag >= PACKED_COMPACT_INTEGER && tag < PACKED_COMPACT_DOUBLE + 4 * PACKED_DECIMALS_MAX);
+}
+
 /* The recursion ends at `depth_max`. */
 size_t packed_check(struct slice bytes, size_t depth_max)
 {
     const uint8_t *value = bytes.data;
-    if (bytes.size == 0 || (*value > PACKED_STRING && *value < PACKED_SHORT) ||
-        packed_is_large(value) ||
-        (*value >= PACKED_ARRAY && *value < PACKED_SHORT && bytes.size < PACKED_HEADER_SIZE) ||
+    if (bytes.size == 0 || !is_tag_of_value(*value) || packed_is_large(value) ||
+        (*value >= PACKED_ARRAY && *value <= PACKED_STRING && bytes.size < PACKED_HEADER_SIZE) ||
         packed_size(value) > bytes.size ||
         (*value == PACKED_DOUBLE && !isfinite(packed_double_of(value))) ||
         (packed_is_container(value) && depth_max == 0)) {

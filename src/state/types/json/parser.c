@@ -5,6 +5,7 @@
 #include "base/number.h"
 #include "base/pause.h"
 #include "base/utf8.h"
+#include "state/types/json/chunks.h"
 #include "state/types/json/name_index.h"
 
 #include <math.h>
@@ -288,7 +289,7 @@ static __attribute__((noinline)) bool read_double(struct parser *parser, const u
         parser->at = begin;
         return fail(parser, "the number is out of range");
     }
-    packed_put_double(parser->out, number);
+    packed_put_double(parser->out, number, parser->parsing->is_compact);
     return true;
 }
 
@@ -311,7 +312,8 @@ HOT bool read_number(struct parser *parser)
         parser->paused_at = copy.paused_at;
         return is_valid;
     }
-    packed_put_integer(parser->out, is_negative ? -(packed_integer)digits.value : digits.value);
+    packed_put_integer(parser->out, is_negative ? -(packed_integer)digits.value : digits.value,
+                       parser->parsing->is_compact);
     return true;
 }
 
@@ -457,9 +459,13 @@ HOT bool close_container(struct parser *parser, const struct open_container *con
         }
     }
     packed_end(parser->out, container->offset);
-    if (parser->out->size - container->offset > PACKED_CONTAINER_SIZE_MAX) {
+    const size_t size = parser->out->size - container->offset;
+    if (size > PACKED_CONTAINER_SIZE_MAX) {
         parser->parsing->overhead +=
-            container->names_size + (container->count * ELEMENT_OVERHEAD << container->is_object);
+            parser->parsing->is_compact && !container->is_object
+                ? chunks_overhead(container->count, size)
+                : container->names_size +
+                      (container->count * ELEMENT_OVERHEAD << container->is_object);
     }
     parser->depth--;
     return true;

@@ -14,6 +14,8 @@ struct parsing {
     uint64_t memory_max; /* for the output and for the parser's own use */
     double element_max;  /* The numbers in arrays become doubles of at most this magnitude. */
 
+    bool is_compact; /* for a document with that layout: document.h */
+
     /* ---- results ---- */
     size_t depth;           /* levels of containers */
     uint64_t overhead;      /* bytes that a document needs besides the packed ones */

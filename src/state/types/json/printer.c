@@ -66,24 +66,21 @@ static inline void print_string(struct printer *printer, const uint8_t *string)
 static inline void print_scalar(struct printer *printer, const uint8_t *value)
 {
     struct buf *out = printer->out;
-    switch (*value) {
-    case PACKED_NULL:
+    switch (packed_type(value)) {
+    case IS_NULL:
         buf_append(out, "null", 4);
         break;
-    case PACKED_FALSE:
-        buf_append(out, "false", 5);
+    case IS_BOOLEAN:
+        buf_append_slice(out, *value == PACKED_TRUE ? slice_of("true", 4) : slice_of("false", 5));
         break;
-    case PACKED_TRUE:
-        buf_append(out, "true", 4);
+    case IS_INTEGER:
+        if (*value == PACKED_U64) {
+            buf_print(out, "%" PRIu64, (uint64_t)packed_integer_of(value));
+        } else {
+            number_format((int64_t)packed_integer_of(value), out);
+        }
         break;
-    case PACKED_I16:
-    case PACKED_I64:
-        number_format((int64_t)packed_integer_of(value), out);
-        break;
-    case PACKED_U64:
-        buf_print(out, "%" PRIu64, (uint64_t)packed_integer_of(value));
-        break;
-    case PACKED_DOUBLE:
+    case IS_DOUBLE:
         out->size +=
             decimal_format(packed_double_of(value), buf_reserve(out, DECIMAL_TEXT_SIZE_MAX));
         break;

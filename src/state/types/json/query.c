@@ -36,6 +36,7 @@ bool query_read(struct matcher *query, struct slice key)
 
 bool query_open(struct matcher *query, struct slice key)
 {
+    query->document.is_compact = uses_compact_layout(query->store);
     const bool fits = open_collection(query->store, key, TYPE_JSON, &query->document.collection);
     query->root = fits ? document_root(&query->document) : NULL;
     return fits;
@@ -79,6 +80,7 @@ bool query_parse_json(struct matcher *query, struct slice text, struct parsing *
     /* A large text is in memory twice: in its upload or log entry, and as one flat copy. */
     const uint64_t text_memory = text.size > VALUE_SIZE_MAX ? 2 * (uint64_t)text.size : 0;
     parsing->memory_max = larger(minus(growth_left(store), text_memory), FREE_MEMORY);
+    parsing->is_compact = uses_compact_layout(store);
     if (parse_json(text, parsing, out)) {
         return true;
     }

@@ -13,6 +13,12 @@
 #define NO_KEY_ERROR "ERR could not perform this operation on a key that doesn't exist"
 #define NO_PATH_ERROR "ERR Path does not exist"
 
+/* Whether the entry's writes use the compact layout (document.h). */
+static inline bool uses_compact_layout(const struct store *store)
+{
+    return store->budget.capacity != 0;
+}
+
 /* Frees the matcher, counts the rest of its work, and puts its error if it has one. */
 void query_release(struct matcher *query);
 

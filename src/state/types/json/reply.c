@@ -115,7 +115,7 @@ void put_json(struct matcher *query, const struct text_layout *layout, const uin
 
 void put_json_number(struct store *store, const uint8_t *number)
 {
-    if (*number == PACKED_I16 || *number == PACKED_I64) {
+    if (packed_is_i64(number)) {
         reply_put_integer(&store->page, (int64_t)packed_integer_of(number));
     } else if (is_resp3(store)) {
         reply_put_double(&store->page, packed_double_of(number));

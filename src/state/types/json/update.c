@@ -209,43 +209,54 @@ struct subtree {
     size_t depth;
 };
 
-/* Takes the places below the next child, and returns false if there are none. */
-static bool next_subtree(struct subtree *parent, struct subtree *ret_child, uint64_t *ret_position)
+/* Visits the children of a container that have places at or below them. */
+struct descent {
+    struct subtree rest; /* the places after those of `child` */
+    struct subtree child;
+};
+
+/* A position_function for a struct descent. */
+static bool next_child(void *context, uint64_t *ret_position)
 {
-    if (parent->first == parent->end) {
+    struct descent *descent = context;
+    struct subtree *rest = &descent->rest;
+    if (rest->first == rest->end) {
         return false;
     }
-    *ret_child = *parent;
-    ret_child->depth++;
-    *ret_position = (*parent->first)[ret_child->depth];
-    while (parent->first != parent->end && (*parent->first)[ret_child->depth] == *ret_position) {
-        parent->first++;
+    descent->child = *rest;
+    const size_t depth = ++descent->child.depth;
+    *ret_position = (*rest->first)[depth];
+    while (rest->first != rest->end && (*rest->first)[depth] == *ret_position) {
+        rest->first++;
     }
-    ret_child->end = parent->first;
+    descent->child.end = rest->first;
     return true;
 }
 
-static void rewrite(void *context, const uint8_t *value, struct buf *out);
+static void rewrite(struct subtree subtree, const uint8_t *value, struct buf *out);
+
+/* A child_function for a struct descent. */
+static void rewrite_child(void *context, const uint8_t *value, struct buf *out)
+{
+    rewrite(((const struct descent *)context)->child, value, out);
+}
 
 static void rewrite_children(struct subtree subtree, const uint8_t *container, struct buf *out)
 {
     struct document *document = &subtree.update->query.document;
-    struct subtree below;
-    uint64_t position;
+    struct descent descent = {.rest = subtree};
     if (packed_is_large(container)) {
-        while (next_subtree(&subtree, &below, &position)) {
-            large_edit_child(document, container, position, rewrite, &below);
-        }
+        large_edit_children(document, container, next_child, rewrite_child, &descent);
         large_finish(document, container, out);
         return;
     }
     const size_t offset = out->size;
     const uint8_t *copied = container;
-    while (next_subtree(&subtree, &below, &position)) {
+    for (uint64_t position; next_child(&descent, &position);) {
         const struct child child = container_child(document, container, position);
         buf_append(out, copied, (size_t)(child.value - copied));
         const size_t value_offset = out->size;
-        rewrite(&below, child.value, out);
+        rewrite(descent.child, child.value, out);
         if (out->size == value_offset && child.name != NULL) {
             out->size -= packed_size(child.name);
         }
@@ -255,10 +266,9 @@ static void rewrite_children(struct subtree subtree, const uint8_t *container, s
     packed_end(out, offset);
 }
 
-/* A child_function for a struct subtree. The recursion ends at PACKED_DEPTH_MAX. */
-static void rewrite(void *context, const uint8_t *value, struct buf *out)
+/* The recursion ends at PACKED_DEPTH_MAX. */
+static void rewrite(struct subtree subtree, const uint8_t *value, struct buf *out)
 {
-    struct subtree subtree = *(const struct subtree *)context;
     struct update *update = subtree.update;
     pause_point(MATCH_WORK / 2);
     if ((*subtree.first)[0] > subtree.depth) {
@@ -294,7 +304,7 @@ static void rewrite_root(struct update *update)
     }
     (void)buf_reserve(&after, least(before.size + update->operand.size, VALUE_SIZE_MAX));
     document_begin_write(document, growth_of(update));
-    rewrite(&all, before.data, &after);
+    rewrite(all, before.data, &after);
     if (!slice_equal(before, buf_slice(&after))) {
         document_put_root(document, after.data);
     }

@@ -1,0 +1,71 @@
+"""JSON documents in a cluster that is upgraded from feature level 10, which has an older layout."""
+
+import os
+import sys
+
+import released  # puts test/lib into the path
+
+sys.path.insert(0, os.path.join(released.ROOT, "test", "state", "types"))
+
+import resp
+from cluster import Cluster, Environment, Server
+from json_model import OK, text_of
+from json_play import content, expect_replies, play, play_new_documents
+from tap import Skip, expect, expect_equal, run, wait_until
+
+COUNTS = text_of([number % 100 for number in range(50_000)])
+CALL = "return redis.call(unpack(ARGV))"
+
+
+def upgrade(env: Environment, cluster: Cluster, server: Server, *arguments: str) -> None:
+    server.terminate()
+    server.binary = env.binary
+    server.start(*arguments)
+    cluster.wait_settled()
+
+
+def sizes_of_new_counts(client: resp.Connection, prefix: str) -> list[float]:
+    """Stores them with a command, a script and RESTORE. Returns their memory per byte of text."""
+    keys = [f"{prefix}:{number}" for number in range(3)]
+    replies = [client.ask("JSON.SET", keys[0], "$", COUNTS),
+               client.ask("EVAL", CALL, 0, "JSON.SET", keys[1], "$", COUNTS),
+               client.ask("RESTORE", keys[2], 0, client.ask("DUMP", keys[0]))]
+    expect_equal(replies, [OK] * len(keys), "the writes")
+    return [client.ask("MEMORY", "USAGE", key) / len(COUNTS) for key in keys]
+
+
+@released.case_with_binary("e2670409", timeout=300)
+def documents_keep_the_old_layout_until_the_upgrade_is_finished(
+        env: Environment, release: str) -> None:
+    try:
+        cluster = env.cluster(binary=released.build(release))
+    except released.NoHistory as error:
+        raise Skip(str(error)) from error
+    cluster.wait_settled()
+    leader, *others = cluster.servers
+    upgrade(env, cluster, leader, "--priority", "9")
+    wait_until(lambda: cluster.wait_leader() is leader, 30, "the upgraded leader")
+    with resp.Connection(leader.client_address, timeout=60) as client:
+        documents = play_new_documents(client, 100)
+        sizes = sizes_of_new_counts(client, "old")
+        expect(min(sizes) > 3, "the old layout", sizes)
+    cluster.wait_equal(60)
+
+    for server in others:
+        upgrade(env, cluster, server)
+    expect_equal(env.client(cluster, "upgrade", "finish").returncode, 0, "upgrade finish")
+    with resp.Connection(leader.client_address, timeout=60) as client:
+        for document in documents:
+            expect_replies(client, [content(document)])
+            play(client, document)
+        sizes = sizes_of_new_counts(client, "new")
+        expect(max(sizes) < 1.5, "the compact layout", sizes)
+        expect_equal(client.pipeline([("JSON.ARRINSERT", "old:0", ".", 1, 0.5),
+                                      ("JSON.NUMINCRBY", "old:0", "[2]", 6),
+                                      ("JSON.GET", "old:0", "$[:4]")]),
+                     [50_001, b"7", b"[0,0.5,7,2]"], "an array in the old layout")
+    cluster.wait_equal(60)
+
+
+if __name__ == "__main__":
+    run()
