@@ -9,6 +9,7 @@
 #include "state/types/stream/stream.h"
 #include "state/values/modules.h"
 #include "state/values/savepoint.h"
+#include "storage/entry.h"
 
 enum action {
     ACTION_UNKNOWN,
@@ -138,6 +139,11 @@ static void execute(const struct later_write *write, const struct command *comma
 {
     struct store *store = write->intended;
     struct reply reply;
+    struct command logged;
+    /* The intended value needs the same layout as the real one, or their digests differ. */
+    if (command_decode(entry_command(write->entry->kind, write->entry->payload), &logged) == 0) {
+        store->budget.capacity = logged.budget.capacity;
+    }
     if ((command->options & OPTION_UPLOADED) != 0) {
         share_uploads(&store->map, write->before);
     }

@@ -12,7 +12,10 @@
 #include "state/commands/store.h"
 #include "tools/undo/affected_keys.h"
 
+struct entry;
+
 struct later_write {
+    const struct entry *entry;
     const struct command *command;
     const struct map *before; /* the cluster's state */
     const struct map *after;

@@ -277,7 +277,8 @@ static void add_all_later(struct tracker *tracker, const struct command *command
                           const struct reply *reply)
 {
     const bool has_any_change = map_digest(&tracker->before) != map_digest(tracker->after);
-    const struct later_write write = {.command = command,
+    const struct later_write write = {.entry = tracker->entry,
+                                      .command = command,
                                       .before = &tracker->before,
                                       .after = tracker->after,
                                       .intended = tracker->keys.intended,

@@ -106,6 +106,17 @@ def undo_converges_if_the_restored_document_has_another_layout(env: Environment)
 
 
 @case(timeout=120)
+def undo_sees_that_a_long_array_was_replaced_on_purpose(env: Environment) -> None:
+    """Such large values are compared only by their digests, which depend on the layout."""
+    cluster = env.cluster(size=1)
+    old, new = (json.dumps([number] * 50_000, separators=(",", ":")).encode() for number in (1, 2))
+    ask(cluster, ("JSON.SET", "lost", "$", old), ("JSON.SET", "replaced", "$", old))
+    shell, undo = undo_flushall(env, cluster, ("JSON.SET", "replaced", "$", new))
+    expect_equal(shell.undo(undo)[1]["restored"], 1, "restored keys")
+    expect(ask(cluster, ("JSON.GET", "lost"), ("JSON.GET", "replaced")) == [old, new], "the arrays")
+
+
+@case(timeout=120)
 def undo_never_merges_the_values_of_modules(env: Environment) -> None:
     cluster = env.cluster(size=1)
     keys = "untouched", "replaced", "deleted", "recreated", "redacted", "settled"
