@@ -51,10 +51,13 @@ struct loading {
 static bool apply_part(struct load_arguments *load)
 {
     struct kv *kv = CONTAINER_OF(load, struct loading, load)->kv;
-    const struct command call = command_call(call_row(LOAD_NUMBER), 0, buf_slice(&load->arguments));
+    struct command call = command_call(call_row(LOAD_NUMBER), 0, buf_slice(&load->arguments));
     struct buf encoded = {0};
     struct reply reply = {.status = command_check(&call)};
     if (reply.status == 0) {
+        /* Without a budget, a value would get the layout of an old feature level. */
+        call.budget = (struct entry_budget){
+            .weight_max = UINT64_MAX / 4, .work_max = UINT64_MAX / 4, .capacity = UINT64_MAX};
         command_encode(&call, &encoded);
         kv_apply(kv, kv_applied_index(kv) + 1, 1, buf_slice(&encoded), &reply);
     }
