@@ -108,6 +108,11 @@ bool level_allows(const struct kvapp_node *node, struct slice command)
            encoded_command_level(command) <= level_of(newest_members(node));
 }
 
+bool level_is_rising(const struct kvapp_node *node)
+{
+    return node->level.used != LEVEL_NEWEST && node->level.used < level_of(newest_members(node));
+}
+
 const struct raft_member *level_awaited_founder(const struct kvapp_node *node)
 {
     const struct raft_membership *membership = newest_members(node);
@@ -179,6 +184,7 @@ void level_step(struct kvapp_node *node)
     }
     CHECK(committed > node->level.used);
     node->level.used = committed;
+    node->shared.more_work = true; /* Writes may have waited for it. */
     if (committed >= LEVEL_SECTORS) {
         storage_use_sector_layout(node->core.storage);
     }

@@ -65,6 +65,10 @@ const struct raft_member *level_awaited_founder(const struct kvapp_node *node);
 /* Whether the log already has the level that a write needs. */
 bool level_allows(const struct kvapp_node *node, struct slice command);
 
+/* Whether the log has a level that is not in use yet. Writes wait until it is, because their
+ * budgets would otherwise have the rules of the older level. */
+bool level_is_rising(const struct kvapp_node *node);
+
 /*
  * Leader: logs a level that a write needs, unless the log has it. If that is not possible or not
  * allowed, fails the write with an error that says what to do, and returns true.

@@ -385,7 +385,8 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
                 node->shared.more_work = true; /* The next turn begins with prepare_level. */
                 break;
             }
-            if (count == room || !disk_full_has_room(&node->disk_full, command.size)) {
+            if (count == room || level_is_rising(node) ||
+                !disk_full_has_room(&node->disk_full, command.size)) {
                 break;
             }
             const struct entry entry = {
