@@ -62,8 +62,7 @@ static inline struct reply execute_words(struct driver *driver, struct words *wo
     return reply;
 }
 
-/* Executes a command that is written in one line. */
-static inline struct reply execute_line(struct driver *driver, const char *line)
+static inline struct words words_of_line(const char *line)
 {
     char *copy = memory_copy_string(line);
     char *rest = NULL;
@@ -72,6 +71,13 @@ static inline struct reply execute_line(struct driver *driver, const char *line)
         add_text(&words, word);
     }
     free(copy);
+    return words;
+}
+
+/* Executes a command that is written in one line. */
+static inline struct reply execute_line(struct driver *driver, const char *line)
+{
+    struct words words = words_of_line(line);
     return execute_words(driver, &words);
 }
 

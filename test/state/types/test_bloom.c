@@ -293,6 +293,44 @@ static void a_filter_with_all_its_blocks_needs_no_more_memory(void **state)
     assert_int_equal(apply_within(driver, items("bf.madd", "f", "new", 0, 5000), budget).status, 0);
 }
 
+static struct entry_budget with_capacity(uint64_t capacity)
+{
+    return (struct entry_budget){
+        .weight_max = UINT64_MAX / 4, .work_max = UINT64_MAX / 4, .capacity = capacity};
+}
+
+static void the_capacity_is_compared_with_the_memory_of_the_full_filter(void **state)
+{
+    struct driver *driver = *state;
+    const uint64_t before = kv_memory(driver->kv);
+    expect_ok(driver, "bf.reserve full 0.01 1000000");
+    (void)count_true(driver, "bf.madd", "full", "", 5000);
+    const uint64_t memory = kv_memory(driver->kv) - before;
+    const uint64_t digest = map_digest(kv_map(driver->kv));
+    const char *line = "bf.reserve f 0.01 1000000";
+    expect_error(
+        value_at(apply_within(driver, words_of_line(line), with_capacity(memory / 100 * 95)), 0),
+        "OOM");
+    assert_int_equal(map_digest(kv_map(driver->kv)), digest);
+    assert_int_equal(
+        value_at(apply_within(driver, words_of_line(line), with_capacity(memory / 100 * 105)), 0)
+            .kind,
+        VALUE_OK);
+}
+
+static void an_entry_without_a_capacity_creates_and_scales_any_filter(void **state)
+{
+    struct driver *driver = *state;
+    const struct entry_budget budget = {.weight_max = 10 * MB, .work_max = UINT64_MAX / 4};
+    const struct reply reply =
+        apply_within(driver, words_of_line("bf.reserve f 0.001 1000 expansion 32768"), budget);
+    assert_int_equal(value_at(reply, 0).kind, VALUE_OK);
+    assert_int_equal(
+        value_at(apply_within(driver, items("bf.madd", "f", "", 0, 1010), budget), 1010).kind,
+        VALUE_BOOLEAN);
+    assert_int_equal(value_at(execute_line(driver, "bf.info f filters"), 1).integer, 2);
+}
+
 /* ---- copies ---- */
 
 static void a_snapshot_has_the_filter_as_it_was_at_its_start(void **state)
@@ -502,6 +540,8 @@ int main(void)
         TEST(a_huge_filter_takes_memory_only_for_its_items),
         TEST(items_that_exceed_a_budget_change_nothing),
         TEST(a_filter_with_all_its_blocks_needs_no_more_memory),
+        TEST(the_capacity_is_compared_with_the_memory_of_the_full_filter),
+        TEST(an_entry_without_a_capacity_creates_and_scales_any_filter),
         TEST(a_snapshot_has_the_filter_as_it_was_at_its_start),
         TEST(scandump_and_loadchunk_copy_a_filter),
         TEST(a_chunk_of_zeros_frees_its_blocks),

@@ -1,15 +1,18 @@
 """Bloom filters on real servers. test_bloom.c covers hashing, limits and damaged input."""
 
+import contextlib
 import os
+import re
 import sys
+import time
 from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
 
 import resp
-from cluster import Environment
-from migrating import Migrate
-from tap import case, expect, expect_equal, run, wait_until
+from cluster import Cluster, Environment
+from migrating import Migrate, info
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 COPY_SCRIPT = """
 local iterator, chunk = 0
@@ -18,6 +21,9 @@ repeat
     if iterator ~= 0 then redis.call('BF.LOADCHUNK', KEYS[2], iterator, chunk) end
 until iterator == 0
 """
+CALL = "return redis.pcall(unpack(ARGV))"
+MIB = 1024 * 1024
+HUGE = ("BF.RESERVE", "huge", 0.001, 100_000_000)  # 198 MB
 ITEMS = [f"item:{number}" for number in range(300)]
 
 
@@ -108,6 +114,110 @@ def export_and_import_keep_a_large_sparse_filter(env: Environment) -> None:
     env.run("import", "--cluster", target.text, path).check_returncode()
     expect_equal(resp.ask(target.client_addresses[0], "BF.MEXISTS", "f", "other", *ITEMS),
                  [0] + [1] * len(ITEMS))
+
+
+# ---- filters that can never fit ----
+
+def small_cluster(env: Environment, size: int) -> Cluster:
+    """Only one server has a limit, and it is a follower if there is one."""
+    cluster = env.cluster(size=size, arguments=["--cache-size", "1M"], binary=release_of(env))
+    leader = cluster.wait_settled()
+    smallest = (cluster.followers() or [leader])[0]
+    limit = int(info(smallest.client_address, "used_memory")) + 32 * MIB
+    expect_equal(resp.ask(smallest.client_address, "CONFIG", "SET", "memory-max", limit), b"OK")
+    wait_until(lambda: int(info(leader.client_address, "migration_free_memory")) < limit, 20,
+               "the leader knows the limit")
+    return cluster
+
+
+def expect_too_large(reply: Any) -> None:
+    """The error names the filter's size, the capacity and the remedy."""
+    wanted = rb"OOM .* need (\d+) MiB.* only \d\d(\.\d)? MiB.* more memory"
+    expect(isinstance(reply, resp.Error) and re.match(wanted, reply) is not None,
+           "the refusal", reply)
+
+
+def replies_in_each_context(client: resp.Connection, request: tuple[Any, ...]) -> list[Any]:
+    return [client.ask(*request), client.pipeline([("MULTI",), request, ("EXEC",)])[-1][0],
+            client.ask("EVAL", CALL, 0, *request)]
+
+
+@case()
+def a_filter_that_the_smallest_server_cannot_hold_is_refused(env: Environment) -> None:
+    cluster = small_cluster(env, 3)
+    for server in cluster.servers:
+        with resp.Connection(server.client_address) as client:
+            for request in HUGE, ("BF.INSERT", "huge", "CAPACITY", 100_000_000, "ITEMS", "a"):
+                for reply in replies_in_each_context(client, request):
+                    expect_too_large(reply)
+            expect_equal(client.pipeline([("EXISTS", "huge"),
+                                          ("BF.RESERVE", server.id, 0.001, 5_000_000)]), [0, b"OK"])
+    cluster.wait_equal()
+
+
+@case()
+def it_is_refused_as_the_first_write_of_a_new_cluster(env: Environment) -> None:
+    """That write arrives before the cluster's feature level is committed."""
+    cluster = env.cluster(size=1, arguments=["--memory-max", "64M"], binary=release_of(env),
+                          wait=False)
+    deadline = time.monotonic() + 20
+    reply = None
+    while reply is None or (isinstance(reply, resp.Error) and not reply.startswith(b"OOM")):
+        expect(time.monotonic() < deadline, "the server does not serve", reply)
+        with contextlib.suppress(OSError):
+            reply = resp.ask(cluster.client_addresses[0], *HUGE)
+    expect_too_large(reply)
+
+
+@case()
+def a_filter_does_not_scale_beyond_the_capacity(env: Environment) -> None:
+    cluster = small_cluster(env, 3)
+    with resp.Connection(cluster.followers()[1].client_address) as client:
+        for key, expansion in ("f", 32768), ("modest", 2):
+            client.ask("BF.RESERVE", key, 1e-9, 1000, "EXPANSION", expansion)
+            expect_equal(client.ask("BF.MADD", key, *range(999)), [1] * 999)
+        for reply in replies_in_each_context(client, ("BF.MADD", "f", "last", "extra")):
+            expect_too_large(reply)
+        expect_equal(client.ask("BF.ADD", "f", "last"), 1, "an item that needs no subfilter")
+        for request in ("BF.ADD", "f", "extra"), ("BF.INSERT", "f", "ITEMS", "extra"):
+            for reply in replies_in_each_context(client, request):
+                expect_too_large(reply)
+        expect_equal(client.pipeline([("BF.ADD", "f", 7), ("BF.CARD", "f"),
+                                      ("BF.MADD", "modest", "last", "extra")]), [0, 1000, [1, 1]])
+    cluster.wait_equal()
+
+
+@case(timeout=60)
+def a_full_cache_takes_a_filter_that_fits_and_evicts_nothing_for_another(env: Environment) -> None:
+    server = small_cluster(env, 1).servers[0]
+    with resp.Connection(server.client_address, timeout=30) as client:
+        expect_equal(client.ask("CONFIG", "SET", "maxmemory-policy", "allkeys-lru"), b"OK")
+        for number in range(500):
+            expect_equal(client.ask("SET", number, b"v" * 100_000), b"OK")
+        count = client.ask("DBSIZE")
+        expect(count < 500, "the cache is full")
+        expect_too_large(client.ask(*HUGE))
+        expect(client.ask("DBSIZE") > 0.8 * count, "the keys remain")
+        expect_equal(client.ask("BF.RESERVE", "f", 0.001, 5_000_000), b"OK")
+        for first in range(0, 5000, 100):
+            expect_equal(client.ask("BF.MADD", "f", *range(first, first + 100)), [1] * 100)
+        expect(client.ask("MEMORY", "USAGE", "f") > 9 * MIB, "the filter has all its blocks")
+
+
+@case(timeout=60)
+def restoring_and_migrating_accept_any_filter(env: Environment) -> None:
+    source, target = env.cluster(size=1).wait_leader(), small_cluster(env, 1)
+    address = target.client_addresses[0]
+    resp.ask(source.client_address, "BF.INSERT", "copied", "CAPACITY", 30_000_000, "ITEMS", "a")
+    migrate = Migrate(env, target, "redis://" + source.client_address).wait_for("caught up")
+    expect_equal(resp.ask(source.client_address, *HUGE), b"OK")
+    wait_until(lambda: resp.ask(address, "EXISTS", "copied", "huge") == 2, 20, "both filters")
+    migrate.stop_quietly()
+    with resp.Connection(address, timeout=30) as client:
+        expect_equal(client.ask("KV.FOLLOW", "STOP"), 1, "stopped links")
+        expect_too_large(client.ask("BF.INSERT", "new", "CAPACITY", 30_000_000, "ITEMS", "a"))
+        expect_equal(client.ask("RESTORE", "restored", 0, client.ask("DUMP", "copied")), b"OK")
+        expect_equal(client.ask("BF.MADD", "restored", "a", "b"), [0, 1])
 
 
 run()

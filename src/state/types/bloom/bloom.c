@@ -101,11 +101,25 @@ void bloom_set_items(struct elements *elements, size_t index, uint64_t items)
     elements_set_first_word(elements, subfilter_offset(index) / WORD_SIZE, items);
 }
 
+static uint64_t all_blocks(const struct bloom_totals *totals)
+{
+    return totals->size / BLOOM_BLOCK_SIZE + totals->count;
+}
+
+static uint64_t bytes_of_all_blocks(const struct bloom_totals *totals)
+{
+    return totals->size + all_blocks(totals) * BLOCK_OVERHEAD;
+}
+
+uint64_t bloom_full_weight(const struct bloom_totals *totals)
+{
+    return elements_weight(all_blocks(totals), bytes_of_all_blocks(totals));
+}
+
 uint64_t bloom_growth(const struct bloom *bloom, const struct bloom_totals *totals, uint64_t blocks)
 {
     const struct elements *elements = bloom->elements;
-    const uint64_t whole =
-        totals->size + (totals->size / BLOOM_BLOCK_SIZE + totals->count) * BLOCK_OVERHEAD;
+    const uint64_t whole = bytes_of_all_blocks(totals);
     const uint64_t stored = minus(elements->bytes, bloom->header.size + BLOCK_OVERHEAD);
     const uint64_t bytes =
         least(blocks * (BLOOM_BLOCK_SIZE + BLOCK_OVERHEAD), minus(whole, stored));

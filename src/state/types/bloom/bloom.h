@@ -41,6 +41,9 @@ void bloom_append(struct elements *elements, struct bloom_options options,
 
 void bloom_set_items(struct elements *elements, size_t index, uint64_t items);
 
+/* Returns the weight that the bitmaps have once all their blocks exist. */
+uint64_t bloom_full_weight(const struct bloom_totals *totals);
+
 /* Returns the most that blocks can add to the weight, if a write touches this many. */
 uint64_t bloom_growth(const struct bloom *bloom, const struct bloom_totals *totals,
                       uint64_t blocks);

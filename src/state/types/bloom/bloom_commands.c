@@ -4,6 +4,7 @@
  */
 #include "base/amounts.h"
 #include "base/number.h"
+#include "state/commands/admin/follow.h"
 #include "state/commands/call.h"
 #include "state/commands/effects/verbatim.h"
 #include "state/types/bloom/bloom_kind.h"
@@ -32,6 +33,29 @@ bool read_bloom(struct store *store, struct slice key, struct collection *ret_co
     }
     *ret_bloom = bloom_of(&ret_collection->elements);
     return ret_bloom->count > 0 || fail(store, "ERR not found");
+}
+
+/*
+ * Whether the cluster could hold a filter with these subfilters if it had no other keys. If not,
+ * puts an error. A few thousand items touch nearly all blocks, so such a filter would soon stop all
+ * writes. A migration must copy whatever its source has accepted.
+ */
+static bool can_ever_fit(struct store *store, const struct bloom_totals *totals)
+{
+    const uint64_t capacity = store->budget.capacity;
+    const uint64_t weight = bloom_full_weight(totals);
+    if (capacity == 0 || weight <= capacity || follow_is_source(store)) {
+        return true;
+    }
+    const bool is_new = totals->count == 1;
+    char sizes[2][SIZE_TEXT];
+    return fail_with(store,
+                     "OOM the Bloom filter would need %s%s, but the cluster can hold only %s of "
+                     "data: %s, or give the servers more memory",
+                     number_describe_size(weight, sizes[0]), is_new ? "" : " to grow",
+                     number_describe_size(capacity, sizes[1]),
+                     is_new ? "lower its capacity, raise its error rate"
+                            : "use a new filter with a higher error rate or a lower expansion");
 }
 
 /* ---- creating a filter ---- */
@@ -75,6 +99,9 @@ static bool create(struct store *store, struct collection *collection,
     note_work(store, WORK_SIZING);
     if (!subfilter_first(options, (uint64_t)creation->capacity, creation->error, &first)) {
         return fail_bloom_size(store);
+    }
+    if (!can_ever_fit(store, &(struct bloom_totals){.count = 1, .size = first.size})) {
+        return false;
     }
     bloom_append(&collection->elements, options, &first);
     return true;
@@ -164,7 +191,7 @@ static bool test_item(struct store *store, const struct bloom *bloom, struct blo
 }
 
 /* Whether work and memory suffice for adding this many items. Assumes that every bit needs a new
- * block, until the filter has all its blocks. */
+ * block, until the filter has all its blocks. If not, sets the status or puts an error. */
 static inline __attribute__((always_inline)) bool
 additions_fit(struct store *store, const struct bloom *bloom, uint64_t count, struct reply *reply)
 {
@@ -182,6 +209,9 @@ additions_fit(struct store *store, const struct bloom *bloom, uint64_t count, st
             break;
         }
         bloom_totals_add(&totals, &newest);
+        if (!can_ever_fit(store, &totals)) {
+            return false;
+        }
         probes_to_test += USUAL_PROBES;
         work += WORK_SIZING + totals.count * WORK_ELEMENT_READ;
     }
@@ -220,7 +250,7 @@ static bool add_one(struct store *store, struct elements *elements, const struct
 }
 
 /* Tests all items before anything changes, and notes in store->value which ones exist. Returns
- * false, with the status set, if adding the others could exceed a limit. */
+ * false, with the status set or an error, if adding the others could exceed a limit. */
 static bool prepare_many(struct store *store, const struct bloom *bloom, struct reader items,
                          struct reply *reply)
 {
