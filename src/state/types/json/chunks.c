@@ -12,7 +12,8 @@ bool chunks_find(struct document *document, uint64_t id, uint64_t index, struct 
     if (within >= link.count) {
         return false;
     }
-    *ret_chunk = (struct chunk){.values = node, .first = index - within, .count = link.count};
+    *ret_chunk = (struct chunk){
+        .values = node, .first = index - within, .count = link.count, .number = link.number};
     return true;
 }
 

@@ -30,6 +30,7 @@ struct chunk {
     struct slice values;
     uint64_t first; /* the index of the first one */
     uint64_t count;
+    uint64_t number; /* of its node */
 };
 
 /* Finds the chunk that has the value with this index. Returns false if there is no such value. */

@@ -220,6 +220,19 @@ static void splice_array(struct document *document, uint64_t id, uint64_t first,
     store_root(&splice, &links);
 }
 
+/* The branches stay as they are if the chunk keeps its count, and need not be cut or merged. */
+static void replace_chunk(struct document *document, uint64_t id, const struct chunk *chunk,
+                          struct content content)
+{
+    const size_t size = content.bytes.size;
+    if (content.count == chunk->count && size <= NODE_SIZE_MAX &&
+        size >= least(chunk->values.size, NODE_SIZE_MAX / 2)) {
+        put_node(&(struct splice){.document = document, .id = id}, chunk->number, content.bytes);
+    } else {
+        splice_array(document, id, chunk->first, chunk->first + chunk->count, content);
+    }
+}
+
 /* ---- arrays ---- */
 
 void chunks_create(struct document *document, uint64_t id, struct slice values)
@@ -275,8 +288,7 @@ void chunks_edit(struct document *document, uint64_t id, position_function *next
         }
         buf_append(&after, at, (size_t)(slice_end(chunk.values) - at));
         if (!slice_equal(chunk.values, buf_slice(&after))) {
-            splice_array(document, id, chunk.first, chunk.first + chunk.count,
-                         (struct content){buf_slice(&after), kept});
+            replace_chunk(document, id, &chunk, (struct content){buf_slice(&after), kept});
         }
         removed += chunk.count - kept;
     }

@@ -58,6 +58,9 @@ static bool put_compact_double(struct buf *out, double number)
     if (double_to_bits(compact_double(digits, decimals)) != bits) {
         return false;
     }
+    for (; decimals > 3 && digits % 1000 == 0; decimals -= 3) {
+        digits /= 1000;
+    }
     for (; decimals > 1 && digits % 10 == 0; decimals--) {
         digits /= 10;
     }
