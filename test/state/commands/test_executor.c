@@ -483,9 +483,33 @@ static void claims_stay_within_the_memory_budget(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
+static void a_budget_with_a_capacity_needs_feature_level_11(void **state)
+{
+    (void)state;
+    for (uint64_t capacity = 0; capacity <= MB; capacity += MB) {
+        const struct entry_budget budget = {.weight_max = 1,
+                                            .work_max = 2,
+                                            .scratch = 3,
+                                            .capacity = capacity,
+                                            .replies = REPLIES_STREAMED,
+                                            .limits_held = true};
+        const struct command copy = copy_of("a", "b", budget);
+        struct buf bytes = {0};
+        struct command decoded;
+        command_encode(&copy, &bytes);
+        assert_int_equal(command_decode(buf_slice(&bytes), &decoded), 0);
+        assert_int_equal(decoded.budget.capacity, capacity);
+        assert_int_equal(decoded.budget.scratch, budget.scratch);
+        assert_true(decoded.budget.limits_held);
+        assert_int_equal(command_level(&decoded), capacity == 0 ? 10 : 11);
+        buf_done(&bytes);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_budget_with_a_capacity_needs_feature_level_11),
         TEST(a_refused_transaction_leaves_no_keys_events_or_changes),
         TEST(a_transaction_with_scratch_memory_is_judged_by_its_net_growth),
         TEST(a_pipeline_ends_before_the_command_that_does_not_fit),
