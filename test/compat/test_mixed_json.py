@@ -34,7 +34,7 @@ def sizes_of_new_counts(client: resp.Connection, prefix: str) -> list[float]:
     return [client.ask("MEMORY", "USAGE", key) / len(COUNTS) for key in keys]
 
 
-@released.case_with_binary("e2670409", timeout=300)
+@released.case_with_binary("e2670409", timeout=600)
 def documents_keep_the_old_layout_until_the_upgrade_is_finished(
         env: Environment, release: str) -> None:
     try:
@@ -46,7 +46,7 @@ def documents_keep_the_old_layout_until_the_upgrade_is_finished(
     upgrade(env, cluster, leader, "--priority", "9")
     wait_until(lambda: cluster.wait_leader() is leader, 30, "the upgraded leader")
     with resp.Connection(leader.client_address, timeout=60) as client:
-        documents = play_new_documents(client, 100)
+        documents = play_new_documents(client, 100) + play_new_documents(client, 4, True)
         sizes = sizes_of_new_counts(client, "old")
         expect(min(sizes) > 3, "the old layout", sizes)
     cluster.wait_equal(60)

@@ -69,9 +69,7 @@ def random_number() -> int | float:
 def random_value(size: int, string_size: int = 4000) -> Any:
     """Returns a value of about `size` bytes, whose strings have at most `string_size`."""
     if size < 12:
-        return random.choice(SCALARS)
-    if size < 200 and random.random() < 0.2:
-        return [random_number() for _ in range(size // 8)]
+        return random.choice(SCALARS) if random.random() < 0.8 else random_number()
     if size <= string_size and random.random() < 0.8:
         return random.choice("ab") * size
     count = min(random.choice((2, 3, 6, 30)), size // 6)
@@ -84,10 +82,9 @@ def random_value(size: int, string_size: int = 4000) -> Any:
     return dict(zip(names, children))
 
 
-def random_document() -> Any:
+def random_document(has_numbers: bool) -> Any:
     size = random.choice((100, 2000, CONTAINER_SIZE - 2000, CONTAINER_SIZE + 2000,
                           3 * CONTAINER_SIZE, 8 * CONTAINER_SIZE))
-    has_numbers = random.random() < 0.08  # Such a document takes the model much longer.
     parts = [[random_number() for _ in range(LONG_LENGTH)] if has_numbers
              else random_value(size, size // 8), [1, True, "a", [], {}]]
     return parts if random.random() < 0.3 else dict(zip(NAMES, parts))
@@ -237,9 +234,10 @@ class Path:
 
 
 class Document:
-    def __init__(self, key: str) -> None:
+    def __init__(self, key: str, has_numbers: bool = False) -> None:
+        """A document with a long array of numbers takes the model much longer."""
         self.key = key
-        self.holder: list[Any] = [random_document()]  # empty if the key does not exist
+        self.holder: list[Any] = [random_document(has_numbers)]  # empty if the key does not exist
 
     def any_path(self) -> Path:
         path = Path([Match((0,), self.holder)])

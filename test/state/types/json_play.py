@@ -54,11 +54,13 @@ def play(client: resp.Connection, document: Document) -> None:
         expect_replies(client, [write, content(document)])
 
 
-def play_new_documents(client: resp.Connection, count: int) -> list[Document]:
+def play_new_documents(client: resp.Connection, count: int,
+                       has_numbers: bool = False) -> list[Document]:
     """Returns the documents that remain, since later ones replace earlier ones."""
     documents = {}
     for number in range(count):
-        document = documents[number % 20] = Document(f"document:{number % 20}")
+        key = f"{'numbers' if has_numbers else 'document'}:{number % 20}"
+        document = documents[key] = Document(key, has_numbers)
         expect_replies(client, [creation(document)])
         play(client, document)
     return list(documents.values())

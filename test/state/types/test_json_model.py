@@ -30,9 +30,9 @@ def expect_kept_by_a_snapshot(server: Server, documents: list[Document]) -> None
             play(client, document)
 
 
-def play_documents(server: Server, count: int) -> None:
+def play_documents(server: Server, count: int, has_numbers: bool = False) -> None:
     with resp.Connection(server.client_address, timeout=30) as client:
-        documents = play_new_documents(client, count)
+        documents = play_new_documents(client, count, has_numbers)
     expect_kept_by_a_snapshot(server, documents)
 
 
@@ -44,6 +44,11 @@ def random_commands_give_the_replies_of_the_model(env: Environment) -> None:
 @case(timeout=600)
 def many_random_commands_give_the_replies_of_the_model(env: Environment) -> None:
     play_documents(env.cluster(size=1).servers[0], 3000)
+
+
+@case(timeout=600)
+def long_arrays_of_numbers_give_the_replies_of_the_model(env: Environment) -> None:
+    play_documents(env.cluster(size=1).servers[0], 25, has_numbers=True)
 
 
 @case(timeout=60)

@@ -268,8 +268,8 @@ void chunks_edit(struct document *document, uint64_t id, position_function *next
         CHECK(chunks_find(document, id, position - removed, &chunk));
         if (chunk.values.size <= NODE_SIZE_MAX) { /* Editing a large container changes the tree. */
             buf_clear(&copy);
-            buf_append_slice(&copy, chunk.values);
-            chunk.values = buf_slice(&copy);
+            chunk.values.data =
+                memcpy(buf_extend(&copy, chunk.values.size), chunk.values.data, chunk.values.size);
         }
         const uint8_t *at = chunk.values.data;
         const uint64_t end = chunk.first + removed + chunk.count;

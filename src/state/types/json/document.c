@@ -91,6 +91,7 @@ void children_begin(struct children *children, struct document *document, const 
 {
     children->document = document;
     children->container = container;
+    children->index = index;
     children->at = container + PACKED_HEADER_SIZE;
     children->end = container + packed_size(container);
     if (!packed_is_large(container)) {
@@ -99,7 +100,6 @@ void children_begin(struct children *children, struct document *document, const 
         }
     } else if (*container == PACKED_CHUNKED_ARRAY) {
         children->at = children->end;
-        children->index = index;
     } else if (index == 0) {
         seek_prefix(document, 2 * container_id(container), &children->place);
     } else {
