@@ -224,6 +224,7 @@ void large_edit_children(struct document *document, const uint8_t *large, positi
 
 void large_add_member(struct document *document, const uint8_t *large, const uint8_t *name)
 {
+    CHECK(name != NULL);
     const uint64_t id = container_id(large);
     const uint64_t rank = container_rank(document, id);
     const uint64_t count = container_count(document, id, rank);
