@@ -55,11 +55,11 @@ static void put_budget(const struct entry_budget *budget, struct buf *out)
     if (budget->work_max != 0) {
         buf_put_u64(out, budget->work_max);
         buf_put_u8(out, budget_mode(budget) | (budget->capacity != 0 ? MODE_HAS_CAPACITY : 0));
-        if (budget->capacity != 0) {
-            buf_put_u64(out, budget->capacity);
-        }
         if (budget->scratch != 0) {
             buf_put_u64(out, budget->scratch);
+        }
+        if (budget->capacity != 0) {
+            buf_put_u64(out, budget->capacity);
         }
     }
 }
@@ -69,19 +69,21 @@ static void read_budget(struct reader *reader, struct entry_budget *budget)
     budget->weight_max = reader_u64(reader);
     budget->evictable = reader_u64(reader);
     reader->failed = reader->failed || budget->weight_max == 0;
+    bool has_capacity = false;
     if (reader->left > 0) { /* The budget is the last part. */
         budget->work_max = reader_u64(reader);
         const uint8_t mode = reader_u8(reader);
+        has_capacity = (mode & MODE_HAS_CAPACITY) != 0;
         budget_set_mode(budget, (uint8_t)(mode & ~MODE_HAS_CAPACITY));
         reader->failed = reader->failed || budget->work_max == 0 || budget->replies >= REPLY_MODES;
-        if ((mode & MODE_HAS_CAPACITY) != 0) {
-            budget->capacity = reader_u64(reader);
-            reader->failed = reader->failed || budget->capacity == 0;
-        }
     }
-    if (reader->left > 0) {
+    if (reader->left > (has_capacity ? sizeof budget->capacity : 0)) {
         budget->scratch = reader_u64(reader);
         reader->failed = reader->failed || budget->scratch == 0;
+    }
+    if (has_capacity) {
+        budget->capacity = reader_u64(reader);
+        reader->failed = reader->failed || budget->capacity == 0;
     }
 }
 
