@@ -24,11 +24,11 @@ from namespaces import enter_namespaces, need_namespaces
 from nightly import duration
 from plan import Plan, draw
 from promises import violations
+from results import STATUS_SKIPPED
 from rounds import Result, run_round
 from tap import Skip, chosen_seed
 from timeline import PROMISES, Violation
 
-SKIPPED = 77
 ATTEMPTS = 10  # to show a known failure, since a seed does not fix the timing
 LAST_ACTIONS = 12
 LOG_LINES = 12
@@ -191,7 +191,7 @@ def main() -> int:
                 soak.check_known(entries[name])
     except Skip as skip:
         print(f"The soak test needs root, control groups and loop devices: {skip}")
-        return SKIPPED
+        return STATUS_SKIPPED
     except KeyboardInterrupt:
         soak.summarize()
         return 128 + signal.SIGINT
