@@ -69,7 +69,7 @@ unit_tests = {
     'base': {
         'tests': [
             'base', 'decimal', 'extended', 'heavy_hitters', 'histogram', 'log_terms', 'number',
-            'portable_math', 'regex',
+            'portable_math', 'regex', 'slabs',
         ],
         'dependencies': [base, math],
     },
@@ -153,7 +153,8 @@ unit_tests = {
     },
     'state/machine': {
         'tests': [
-            'kv', 'kv_backups', 'kv_batch', 'kv_call', 'kv_changes', 'kv_collections', 'kv_compare',
+            'kv', 'kv_backups', 'kv_batch', 'kv_call', 'kv_changes', 'kv_collections',
+            'kv_compaction', 'kv_compare',
             'kv_databases', 'kv_expiry', 'kv_forget', 'kv_fork', 'kv_functions', 'kv_hash_expiry',
             'kv_hash_model', 'kv_large_strings', 'kv_load', 'kv_memory_scan', 'kv_operations',
             'kv_pauses', 'kv_replicas', 'kv_session', 'kv_session_data', 'kv_sharing',

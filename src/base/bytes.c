@@ -127,7 +127,7 @@ uint8_t *buf_reserve(struct buf *buf, size_t size)
     size_t needed = buf->size + size;
     if (needed > buf->capacity || buf->data == NULL) {
         const size_t capacity = next_capacity(buf->capacity, needed);
-        buf->data = memory_grow(buf->data, capacity);
+        buf->data = memory_resize(buf->data, buf->capacity, capacity);
         buf->capacity = capacity;
     }
     return buf->data + buf->size;

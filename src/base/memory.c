@@ -2,7 +2,6 @@
 
 #include "base/amounts.h"
 #include "base/last_words.h"
-#include "base/pause.h"
 
 #include <malloc.h>
 #include <stdio.h>
@@ -15,7 +14,7 @@
 /* The program never writes to the reserve, so it takes addresses, but no memory. */
 enum { RESERVE_SIZE = 17 * 1024 * 1024 };
 enum { FREED_KEPT_MAX = 64 * 1024 * 1024, FREED_KEPT_MIN = 256 * 1024, FREED_KEPT_PARTS = 32 };
-enum { MAPPED_SIZE_MIN = 512 * 1024 };
+enum { MAPPED_SIZE_MIN = 512 * 1024, ULIMIT_MAPPED_SIZE_MIN = 24 * 1024 };
 
 static _Thread_local struct memory_reserve *reserve_in_use;
 static _Thread_local uint64_t *counter_in_use;
@@ -102,20 +101,18 @@ void memory_find(size_t size)
     }
 }
 
-/* Whether the pauser lets the next allocation succeed. */
-static bool may_allocate(void)
+static void await_memory(size_t size, size_t growth)
 {
-    if (pausing.allocations > 0) {
-        pausing.allocations--;
-        return true;
+    while (!memory_claim(growth)) {
     }
-    return false;
+    memory_await_permit(size);
 }
 
 void *memory_new(size_t count, size_t size)
 {
     for (;;) {
-        void *memory = may_allocate() ? calloc(count == 0 ? 1 : count, size == 0 ? 1 : size) : NULL;
+        await_memory(count * size, count * size);
+        void *memory = calloc(count == 0 ? 1 : count, size == 0 ? 1 : size);
         if (memory != NULL) {
             return counted(memory, count * size);
         }
@@ -130,15 +127,21 @@ void *memory_try_grow(void *memory, size_t size)
     return grown == NULL ? NULL : counted(grown, size);
 }
 
-void *memory_grow(void *memory, size_t size)
+void *memory_resize(void *memory, size_t old_size, size_t size)
 {
     for (;;) {
-        void *grown = may_allocate() ? memory_try_grow(memory, size) : NULL;
+        await_memory(size, minus(size, old_size));
+        void *grown = memory_try_grow(memory, size);
         if (grown != NULL) {
             return grown;
         }
         memory_find(size);
     }
+}
+
+void *memory_grow(void *memory, size_t size)
+{
+    return memory_resize(memory, 0, size);
 }
 
 static bool has_ulimit(void)
@@ -149,7 +152,7 @@ static bool has_ulimit(void)
 }
 
 /* glibc gives a block of FREED_KEPT_MAX bytes its own mapping, and keeps that when it shrinks.
- * Under `ulimit`, such a block may not fit, and the array should fill the heap's holes instead. */
+ * Under `ulimit`, such a block may not fit, and the array has its own mapping anyway. */
 void *memory_grow_mapped(void *memory, size_t size)
 {
     if (size >= MAPPED_SIZE_MIN && size < FREED_KEPT_MAX && pausing.allocations > 0 &&
@@ -169,14 +172,14 @@ void *memory_make_room(void *array, size_t count, size_t *capacity, size_t size)
         return array;
     }
     *capacity = *capacity == 0 ? 16 : *capacity * 2;
-    return memory_grow(array, *capacity * size);
+    return memory_resize(array, count * size, *capacity * size);
 }
 
 void memory_tune_heap(uint64_t size)
 {
     const uint64_t part = least(size / FREED_KEPT_PARTS, FREED_KEPT_MAX);
     const int kept = part < FREED_KEPT_MIN ? FREED_KEPT_MIN : (int)part;
-    (void)mallopt(M_MMAP_THRESHOLD, kept / 2);
+    (void)mallopt(M_MMAP_THRESHOLD, has_ulimit() ? ULIMIT_MAPPED_SIZE_MIN : kept / 2);
     (void)mallopt(M_TRIM_THRESHOLD, kept);
     (void)prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
 }

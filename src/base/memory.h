@@ -1,5 +1,6 @@
 /*
- * Memory allocation. Most of these functions never return NULL. When no memory is left:
+ * Memory allocation. Most of these functions never return NULL. In a cgroup, malloc never fails and
+ * the kernel kills the process instead, so a pauser is asked first. When no memory is left:
  *
  *     work with a pauser (pause.h)    waits, and tries again
  *     everything else                 uses the thread's reserve; without one, the process aborts
@@ -8,15 +9,16 @@
 #ifndef BASE_MEMORY_H
 #define BASE_MEMORY_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "base/pause.h"
 
 /* Returns `count * size` zeroed bytes, checked for overflow. Release them with free(). */
 void *memory_new(size_t count, size_t size);
 
 /* Like realloc(). Bytes beyond the old size are not initialised. */
 void *memory_grow(void *memory, size_t size);
+
+/* The same for a block of `old_size` bytes, so that only its growth has to be free. */
+void *memory_resize(void *memory, size_t old_size, size_t size);
 
 /* As memory_grow, for a long-lived array that keeps growing. Copying a large array blocks the
  * thread for about a millisecond per megabyte, so it is remapped instead, except under `ulimit`. */
@@ -40,6 +42,22 @@ bool memory_addresses_resize(void *begin, size_t old_size, size_t size);
 /* Call this when an essential allocation has failed. It waits for memory or releases the
  * reserve, and the caller then retries. If neither is possible, it aborts the process. */
 void memory_find(size_t size);
+
+/* Whether the present work may allocate `size` more bytes now. If not, the work has paused. */
+static inline bool memory_claim(size_t size)
+{
+    struct pauser *pauser = pausing.pauser;
+    return pauser == NULL || pauser->claim_memory == NULL || pauser->claim_memory(pauser, size);
+}
+
+/* Counts an allocation against the pauser's `allocations`, and waits if none is left. */
+static inline void memory_await_permit(size_t size)
+{
+    while (__builtin_expect(pausing.allocations <= 0, 0)) {
+        memory_find(size);
+    }
+    pausing.allocations--;
+}
 
 /* Aborts the process because `what` could not be allocated, for code that does not use the
  * functions above. */
@@ -80,6 +98,8 @@ void memory_observe(struct memory_observer *observer);
  *   zero the pages again, which takes longer than building the reply.
  * - Transparent huge pages are turned off. A cgroup stays charged for a whole huge page after most
  *   of it was trimmed, so a cache would evict all its keys without gaining memory.
+ * - `ulimit` counts address space, which trimming does not release. So under that limit, slabs and
+ *   large blocks are separate mappings, and freeing them makes room as it does in a cgroup.
  */
 void memory_tune_heap(uint64_t size);
 

@@ -84,6 +84,7 @@ enum mutation {
     MUTATION_unready_for_minority = 70,   /* a leader is not ready while any member is away */
     MUTATION_refuse_for_minority = 71,    /* refuse writes while any member's disk is full */
     MUTATION_skip_index_rebuild = 72,     /* a restarted server does not rebuild its indexes */
+    MUTATION_no_ceiling = 73,             /* entries allocate without regard to the free memory */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

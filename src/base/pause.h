@@ -3,9 +3,9 @@
  * runs while it is paused. The caller that starts the work sets a pauser, whose functions return
  * when the work may continue.
  *
- *     the work     pause_point ... pause_point             memory_new: no memory is left
- *                                       │ budget used up               │
- *     its pauser                        └─► pause                      └─► wait_for_memory
+ *     the work     pause_point ... pause_point            memory_new ... malloc fails
+ *                                       │ budget used up      │                │
+ *     its pauser                        └─► pause             └─► claim_memory └─► wait_for_memory
  *
  * Work must not depend on its pauses: it gives the same result without a pauser.
  */
@@ -34,6 +34,9 @@ struct subject {
 
 struct pauser {
     void (*pause)(struct pauser *pauser);
+    /* Precedes each allocation of `size` more bytes. If they are not free, it pauses and returns
+     * false, and the allocation starts over. NULL: only malloc limits the work. */
+    bool (*claim_memory)(struct pauser *pauser, size_t size);
     /* An allocation of `size` bytes has failed, and is tried again when this function returns.
      * NULL: the work cannot wait. */
     void (*wait_for_memory)(struct pauser *pauser, size_t size);

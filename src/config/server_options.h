@@ -236,7 +236,7 @@ SERVER_OPTION(SEGMENT_SIZE, "segment-size", OPTION_BYTES, "BYTES", GROUP_STORAGE
 SERVER_OPTION(CACHE_SIZE, "cache-size", OPTION_BYTES, "BYTES", GROUP_STORAGE,
     FIELD(cache_size), RANGE(1 * MIB, 64 * GIB), .initial = "8M",
     .help = "The size of the in-memory cache of recent log entries. The default shrinks to as "
-            "little as 2M if maxmemory is below 1gb.")
+            "little as 2M if maxmemory or the memory limit is below 1gb.")
 
 SERVER_OPTION(MEMORY_MAX, "memory-max", OPTION_BYTES, "BYTES", GROUP_MEMORY,
     FIELD(memory_max), RANGE(1 * MIB, 1024 * 1024 * GIB), .off = "0", .at_run_time = true,

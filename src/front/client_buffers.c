@@ -186,7 +186,7 @@ void client_buffers_step(struct kvapp_node *node)
     const bool sockets_matter = front->memory->system.sockets > front->memory->free / 8;
     const bool measures = sockets_matter || front->buffers.counts_sockets;
     if ((!measures && !memory_is_needed(front->node)) ||
-        (io_now_us(front->io) < front->buffers.check_us && !front->memory->is_outgrown)) {
+        io_now_us(front->io) < front->buffers.check_us) {
         return;
     }
     front->buffers.check_us = io_now_us(front->io) + CHECK_US;

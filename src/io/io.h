@@ -69,8 +69,7 @@ struct io_memory_limit {
 enum { IO_MEMORY_LIMITS_MAX = 8 };
 
 struct io_memory {
-    uint64_t used;  /* bytes that this process uses */
-    bool has_holes; /* Freed blocks may stay in the heap. The simulator has no such holes. */
+    uint64_t used; /* bytes that this process uses */
     /* cgroup v2 charges for socket buffers. These are set if such a cgroup has a limit: */
     bool charges_sockets;
     uint64_t sockets; /* the bytes in all of its sockets */

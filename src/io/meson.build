@@ -3,7 +3,6 @@ io_lib = static_library(
     'address.c',
     'dial.c',
     'fiber.c',
-    'heap_holes.c',
     'io.c',
     'libuv.c',
     'libuv_listen.c',

@@ -126,7 +126,6 @@ static void add_process(const char *root, struct io_memory *memory)
     if (getrlimit(RLIMIT_DATA, &limit) == 0) {
         add(memory, IO_MEMORY_PROCESS, limit.rlim_cur, minus(limit.rlim_cur, pages[5] * page_size));
     }
-    memory->has_holes = true;
 }
 
 void posix_memory_below(const char *root, struct io_memory *ret_memory)

@@ -1,12 +1,10 @@
 /*
- * Reclaims memory that a snapshot or deletions have fragmented. While a snapshot is written, each
- * write copies its leaf; afterwards the old leaves are holes all over the heap.
+ * Reclaims memory that deletions or a snapshot have fragmented. While a snapshot is written, each
+ * write copies its leaf; afterwards the old leaves are holes all over the slabs.
  *
- *     IDLE ──► PACKING ──► MOVING ──► FREEING ──► free pages go to the system ──► IDLE
- *              thin leaves   leaves go into holes (base/relocation.h)
- *
- * Under `ulimit`, holes are useless for large blocks even after a trim. In that case the memory
- * account can also request a run (node/memory/holes.c), which moves values as well.
+ *     IDLE ──writes are calm──► PACKING ──────────► COMPACTING ──► IDLE
+ *       │                       merges thin leaves    ▲ empties slabs (base/slabs.h)
+ *       └──the memory account needs the holes─────────┘
  *
  * A turn does one short step. Each server decides for itself, and nothing is logged: neither the
  * digest nor any reply depends on the shape of the tree.
@@ -14,14 +12,13 @@
 #ifndef SERVER_DEFRAGMENT_H
 #define SERVER_DEFRAGMENT_H
 
-#include "base/relocation.h"
 #include "node/node.h"
+#include "state/tree/elements_move.h"
 
 enum defragment_phase {
     DEFRAGMENT_IDLE,
     DEFRAGMENT_PACKING,
-    DEFRAGMENT_MOVING,
-    DEFRAGMENT_FREEING,
+    DEFRAGMENT_COMPACTING,
 };
 
 /* A zeroed struct is ready. */
@@ -29,17 +26,19 @@ struct defragment {
     enum defragment_phase phase;
     uint64_t check_us;   /* when to check next whether to begin */
     uint64_t log_bytes;  /* bytes that storage had written at the last check */
-    uint64_t snapshots;  /* the snapshot count when the last run began */
-    uint64_t state_peak; /* the largest size of the state since the last run */
-    uint64_t free_min;   /* A compaction stops when less memory than this is free. */
-    bool is_stopped;     /* The run has not visited all keys. */
-    struct kv_pack_cursor cursor;
-    struct relocation relocation;
+    uint64_t snapshots;  /* the snapshot count when packing last began */
+    uint64_t state_peak; /* the largest size of the state since then */
+    uint64_t began_us;   /* of the compaction */
+    uint64_t unpin_us;   /* when to try again to free the holes that it could not free */
+    bool is_calm;        /* The run has begun because writes were calm. */
+    struct kv_pack_cursor packed;
+    unsigned database; /* of `moved` */
+    struct move_cursor moved;
 };
 
 /* Call it once a turn, once all deleted data are freed. While a command has paused, call it only if
  * that command waits for memory. */
 void defragment_step(struct kvapp_node *node);
-void defragment_done(struct defragment *defragment);
+void defragment_done(struct kvapp_node *node);
 
 #endif

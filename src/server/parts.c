@@ -61,23 +61,28 @@ static void apply(struct kvapp_node *node)
     latency_end(&node->latency, LATENCY_APPLY, begin_us);
 }
 
+/* A command that waits for memory may get it from a snapshot, or from what was deleted before. */
+static bool is_busy(const struct kvapp_node *node)
+{
+    return kv_is_suspended(node->machine.kv) && !state_machine_awaits_memory(&node->machine);
+}
+
 static void take_snapshot(struct kvapp_node *node)
 {
-    if (kv_is_suspended(node->machine.kv)) {
+    if (is_busy(node)) {
         return;
     }
-    state_digest_send(node);
+    if (!kv_is_suspended(node->machine.kv)) {
+        state_digest_send(node);
+    }
     const uint64_t begin_us = latency_begin(&node->latency);
     snapshot_take(node);
     latency_end(&node->latency, LATENCY_SNAPSHOT, begin_us);
 }
 
-/* A command that waits for memory may get it from what was deleted before. */
 static void free_deleted(struct kvapp_node *node)
 {
-    const bool is_busy =
-        kv_is_suspended(node->machine.kv) && !state_machine_lacks_memory(&node->machine);
-    if (is_busy) {
+    if (is_busy(node)) {
         return;
     }
     if (node->load.kv != NULL || kv_lazy_free_step(node->machine.kv, LAZY_FREE_NODES)) {

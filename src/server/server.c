@@ -319,9 +319,9 @@ static void free_parts(struct kvapp_node *node)
     buf_done(&node->proposer.scratch);
     raft_free(node->core.raft);
     admin_reset_done(&node->server->admin_reset);
-    defragment_done(&node->server->defragment);
+    defragment_done(node);
     snapshot_done(node);
-    snapshot_load_done(&node->load);
+    snapshot_load_done(node);
     if (node->machine.kv != NULL && !kv_is_suspended(node->machine.kv)) {
         kv_free(node->machine.kv);
     }

@@ -10,7 +10,6 @@
 #include "node/search/linker.h"
 #include "peers/peers.h"
 #include "server/server.h"
-#include "state/tree/tree_memory.h"
 
 enum {
     TOGETHER_US = 100, /* Requests that arrive within this time of each other share a turn. */
@@ -24,6 +23,9 @@ enum {
 void server_close(struct kvapp_node *node)
 {
     node->shared.state = NODE_CLOSING;
+    if (state_machine_awaits_memory(&node->machine)) {
+        snapshot_drop(node);
+    }
     state_machine_end(&node->machine);
     if (node->ended_err == 0) {
         quarantine_stop(&node->quarantine);
@@ -223,11 +225,9 @@ int kvapp_node_step(struct kvapp_node *node, uint32_t wait_ms)
     }
     node->server->in_step = true;
     memory_reserve_use(&node->machine.reserve);
-    tree_memory_count(&node->memory.trees);
-    memory_count(&node->memory.allocated);
+    memory_account_use(&node->memory);
     step(node, wait_ms);
-    memory_count(NULL);
-    tree_memory_count(NULL);
+    memory_account_use(NULL);
     memory_reserve_use(NULL);
     node->server->in_step = false;
     return 0;

@@ -11,7 +11,6 @@
 #include "sim/memory/ceiling.h"
 #include "sim/scenarios/crash_faults.h"
 #include "sim/shape.h"
-#include "state/tree/tree_memory.h"
 #include "storage/layout.h"
 
 #include <inttypes.h>
@@ -429,11 +428,11 @@ bool cluster_turn(struct cluster *cluster, const struct sim_host *host)
         /* Check the recovered state before the server's first turn can change it. Recovery needs
          * several rounds of I/O, of which some may complete at once. */
         ceiling_enter(cluster->simulation->ceiling, server);
-        tree_memory_count(&node->memory.trees); /* as kvapp_node_step does */
+        memory_account_use(&node->memory); /* as kvapp_node_step does */
         for (int i = 0; i < RECOVERY_RUNS && node->core.raft == NULL; i++) {
             CHECK(io_run(server->io, 0) == 0);
         }
-        tree_memory_count(NULL);
+        memory_account_use(NULL);
         ceiling_leave(cluster->simulation->ceiling, server);
         server_checks_after_recovery(cluster->simulation, server);
     }

@@ -393,6 +393,7 @@ static size_t write_alone(struct scene *scene)
     struct buf bytes = {0};
     const size_t number = (size_t)(leader_of(scene) - scene->servers);
     const struct server *leader = &scene->servers[number];
+    put_something(scene); /* Writes wait until a new cluster has committed its feature level. */
     for (size_t i = 0; i < SERVERS; i++) {
         if (i != number) {
             crash(&scene->servers[i]);
@@ -420,8 +421,9 @@ static void a_leader_that_cannot_read_uncommitted_entries_steps_down(void **stat
     crash(&scene.servers[number]);
     boot(&scene, number);
     assert_true(run_until(&scene, has_recovered));
+    /* The new feature level has its own log layout, and so a second segment. */
     assert_int_equal(
-        sim_disk_break(scene.unreadable->host, "/data/log-0000000000000001", BROKEN_OFFSET), 0);
+        sim_disk_break(scene.unreadable->host, "/data/log-0000000000000002", BROKEN_OFFSET), 0);
     boot(&scene, (number + 1) % SERVERS);
     assert_true(run_until(&scene, it_leads)); /* Only its log is long enough for two voters. */
     boot(&scene, (number + 2) % SERVERS);

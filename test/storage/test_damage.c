@@ -16,7 +16,7 @@
 
 static const char directory[] = "data";
 
-struct subject {
+struct sample {
     struct disk *disk; /* as found after the script */
     struct batches batches;
     uint64_t segment_size;
@@ -80,10 +80,10 @@ static struct disk *session(struct disk *disk, uint64_t segment_size, uint64_t t
     return found;
 }
 
-static struct subject *subject_new(uint64_t segment_size, size_t sessions,
-                                   const enum ending *endings)
+static struct sample *subject_new(uint64_t segment_size, size_t sessions,
+                                  const enum ending *endings)
 {
-    struct subject *subject = memory_new(1, sizeof *subject);
+    struct sample *subject = memory_new(1, sizeof *subject);
     subject->disk = disk_new();
     subject->segment_size = segment_size;
     for (size_t i = 0; i < sessions; i++) {
@@ -93,7 +93,7 @@ static struct subject *subject_new(uint64_t segment_size, size_t sessions,
     return subject;
 }
 
-static void subject_free(struct subject *subject)
+static void subject_free(struct sample *subject)
 {
     disk_free(subject->disk);
     free(subject);
@@ -119,7 +119,7 @@ static void check_log(struct scene *scene, const struct batches *batches, size_t
 }
 
 /* After a cut the log can be written and read again. */
-static void check_going_on(struct disk *disk, const struct subject *subject, size_t left)
+static void check_going_on(struct disk *disk, const struct sample *subject, size_t left)
 {
     struct io *io = disk_io(disk);
     struct scene scene;
@@ -153,7 +153,7 @@ static void check_going_on(struct disk *disk, const struct subject *subject, siz
 }
 
 /* With peers to repair it, a damaged log is set aside; its end is known, or that it is not. */
-static void check_repair(const struct subject *subject, struct disk *damaged)
+static void check_repair(const struct sample *subject, struct disk *damaged)
 {
     struct io *io = disk_io(damaged);
     struct scene scene;
@@ -173,7 +173,7 @@ static void check_repair(const struct subject *subject, struct disk *damaged)
 }
 
 /* Opens the damaged disk, checks everything, frees it. Returns the verdict that was right. */
-static enum verdict check_verdict(const struct subject *subject, struct disk *damaged, bool go_on)
+static enum verdict check_verdict(const struct sample *subject, struct disk *damaged, bool go_on)
 {
     size_t left = 0;
     enum verdict verdict = batches_verdict(&subject->batches, subject->disk, damaged, &left);
@@ -231,7 +231,7 @@ static void count(struct tally *tally, enum verdict verdict)
 }
 
 /* Flipping, zeroing from, and cutting at one byte. */
-static void damage_byte(const struct subject *subject, const char *path, size_t at,
+static void damage_byte(const struct sample *subject, const char *path, size_t at,
                         struct tally *tally)
 {
     bool go_on = at % 61 == 0;
@@ -258,7 +258,7 @@ static void damage_byte(const struct subject *subject, const char *path, size_t 
 }
 
 /* Bytes behind the last batch of a segment are all alike; a few of them will do. */
-static bool is_worth_it(const struct subject *subject, const char *path, size_t at)
+static bool is_worth_it(const struct sample *subject, const char *path, size_t at)
 {
     const struct buf *bytes = disk_bytes(subject->disk, path);
     size_t end = bytes->size;
@@ -269,7 +269,7 @@ static bool is_worth_it(const struct subject *subject, const char *path, size_t 
 }
 
 /* Every `step`-th byte of each segment, beginning with a different one in each. */
-static struct tally damage_bytes(const struct subject *subject, size_t step)
+static struct tally damage_bytes(const struct sample *subject, size_t step)
 {
     struct tally tally = {0};
     const struct placed_batch *last = &subject->batches.at[subject->batches.count - 1];
@@ -291,7 +291,7 @@ static struct tally damage_bytes(const struct subject *subject, size_t step)
 static void damage_to_any_byte_of_a_crashed_log_is_told_from_a_torn_tail(void **state)
 {
     (void)state;
-    struct subject *subject = subject_new(8192, 1, (enum ending[]){BY_CRASH});
+    struct sample *subject = subject_new(8192, 1, (enum ending[]){BY_CRASH});
     struct tally tally = damage_bytes(subject, 1);
     assert_true(tally.whole > 0);
     assert_true(tally.torn > 0);
@@ -302,7 +302,7 @@ static void damage_to_any_byte_of_a_crashed_log_is_told_from_a_torn_tail(void **
 static void damage_to_any_byte_before_an_end_marker_is_found(void **state)
 {
     (void)state;
-    struct subject *subject = subject_new(8192, 1, (enum ending[]){BY_CLOSE});
+    struct sample *subject = subject_new(8192, 1, (enum ending[]){BY_CLOSE});
     struct tally tally = damage_bytes(subject, 1);
     assert_true(tally.whole > 0);
     /* Nothing in a sealed log can be taken for a torn write. */
@@ -314,7 +314,7 @@ static void damage_to_any_byte_before_an_end_marker_is_found(void **state)
 static void damage_in_a_log_of_several_segments_is_told_from_a_torn_tail(void **state)
 {
     (void)state;
-    struct subject *subject = subject_new(3072, 2, (enum ending[]){BY_CRASH, BY_CRASH});
+    struct sample *subject = subject_new(3072, 2, (enum ending[]){BY_CRASH, BY_CRASH});
     assert_true(subject->batches.segment_count > 1);
     struct tally tally = damage_bytes(subject, 3);
     assert_true(tally.torn > 0);
@@ -325,7 +325,7 @@ static void damage_in_a_log_of_several_segments_is_told_from_a_torn_tail(void **
 static void damage_in_a_compacted_log_is_told_from_a_torn_tail(void **state)
 {
     (void)state;
-    struct subject *subject = memory_new(1, sizeof *subject);
+    struct sample *subject = memory_new(1, sizeof *subject);
     struct disk *disk = disk_new();
     struct io *io = disk_io(disk);
     struct scene scene;
@@ -374,7 +374,7 @@ static void damage_in_a_compacted_log_is_told_from_a_torn_tail(void **state)
 static void a_missing_segment_is_damage(void **state)
 {
     (void)state;
-    struct subject *subject = subject_new(3072, 1, (enum ending[]){BY_CRASH});
+    struct sample *subject = subject_new(3072, 1, (enum ending[]){BY_CRASH});
     /* The last one may be the spare, which holds nothing. */
     for (size_t i = 0; i + 2 < subject->batches.segment_count; i++) {
         struct disk *disk = disk_copy(subject->disk);
@@ -408,7 +408,7 @@ static int open_copy(struct disk *disk, struct storage_recovered *ret_restored)
 static void either_vote_slot_may_be_damaged_but_not_both(void **state)
 {
     (void)state;
-    struct subject *subject = subject_new(8192, 1, (enum ending[]){BY_CLOSE});
+    struct sample *subject = subject_new(8192, 1, (enum ending[]){BY_CLOSE});
     struct storage_recovered restored;
     for (size_t at = 0; at < VOTE_FILE_SIZE; at += at % 4096 < 80 ? 1 : 97) {
         struct disk *disk = disk_copy(subject->disk);
@@ -475,7 +475,7 @@ static void an_older_vote_file_is_damage(void **state)
 static void a_damaged_identity_is_refused(void **state)
 {
     (void)state;
-    struct subject *subject = subject_new(8192, 1, (enum ending[]){BY_CLOSE});
+    struct sample *subject = subject_new(8192, 1, (enum ending[]){BY_CLOSE});
     struct storage_recovered restored;
     size_t size = disk_bytes(subject->disk, "data/IDENTITY")->size;
     assert_true(size > IDENTITY_HEADER_SIZE);
@@ -493,7 +493,7 @@ static void a_damaged_identity_is_refused(void **state)
 static void a_log_without_its_identity_votes_or_segments_is_refused(void **state)
 {
     (void)state;
-    struct subject *subject = subject_new(8192, 1, (enum ending[]){BY_CLOSE});
+    struct sample *subject = subject_new(8192, 1, (enum ending[]){BY_CLOSE});
     struct storage_recovered restored;
     const char *paths[] = {"data/IDENTITY", "data/VOTE", "data/log-0000000000000001"};
     for (size_t i = 0; i < 3; i++) {
@@ -523,7 +523,7 @@ static void change_version(uint8_t *at, size_t size, uint64_t seed)
 static void a_newer_format_is_refused_with_its_own_error(void **state)
 {
     (void)state;
-    struct subject *subject = subject_new(8192, 1, (enum ending[]){BY_CLOSE});
+    struct sample *subject = subject_new(8192, 1, (enum ending[]){BY_CLOSE});
     struct storage_recovered restored;
     struct identity identity = {.cluster_id = 0xc1, .node_id = 7};
     struct disk *disk = disk_copy(subject->disk);
@@ -551,7 +551,7 @@ static void a_newer_format_is_refused_with_its_own_error(void **state)
 static void files_of_another_server_are_refused(void **state)
 {
     (void)state;
-    struct subject *subject = subject_new(8192, 1, (enum ending[]){BY_CLOSE});
+    struct sample *subject = subject_new(8192, 1, (enum ending[]){BY_CLOSE});
     struct storage_recovered restored;
     struct identity own = {.cluster_id = 0xc1, .node_id = 7};
     struct identity other = {.cluster_id = 0xc1, .node_id = 8};
@@ -602,7 +602,7 @@ static void add_batch(struct disk *disk, const struct batches *batches, uint64_t
 static void a_valid_batch_that_does_not_fit_to_the_log_is_damage(void **state)
 {
     (void)state;
-    struct subject *subject = subject_new(8192, 1, (enum ending[]){BY_CLOSE});
+    struct sample *subject = subject_new(8192, 1, (enum ending[]){BY_CLOSE});
     const struct batches *batches = &subject->batches;
     uint64_t last = batches->at[batches->count - 1].last;
     uint64_t last_term = batches->at[batches->count - 1].terms[last - 1];

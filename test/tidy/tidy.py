@@ -139,6 +139,7 @@ SHARED_VARIABLES = ("src/io/resolver.c: static _Atomic uint64_t threads",
                     "*observer_in_use",
                     "src/sim/memory/heap.c: static _Thread_local struct heap_ledger *ledger_in_use",
                     "src/state/tree/tree_memory.c: static _Thread_local uint64_t *counter_in_use",
+                    "src/state/tree/tree_memory.c: static _Thread_local struct slabs *slabs_in_use",
                     "src/io/crash/guard.c: static _Thread_local struct io_guard *guard_in_use",
                     "src/base/pause.c: _Thread_local struct pausing pausing = {}")
 

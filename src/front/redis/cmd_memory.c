@@ -6,8 +6,6 @@
 #include "node/interface/health.h"
 #include "node/interface/indexes.h"
 
-#include "base/memory.h"
-
 #include <malloc.h>
 
 void memory_use(const struct front *front, struct memory_use *ret_use)
@@ -71,7 +69,7 @@ static void cmd_memory_doctor(const struct handler_call *call)
 
 static void cmd_memory_purge(const struct handler_call *call)
 {
-    memory_trim();
+    memory_trim_now(call->front->memory);
     resp_status(call->writer, "OK");
 }
 

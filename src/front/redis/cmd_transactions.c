@@ -15,7 +15,8 @@
  * state.
  *
  * A search must not run in a log entry. So the leader runs a transaction with a search on a fork,
- * as it does one with a script, and logs only the writes.
+ * as it does one with a script, and logs only the writes. It also runs those that might copy more
+ * than the free memory (state/commands/executor/copies.h).
  */
 #include "base/amounts.h"
 #include "front/front.h"
@@ -323,6 +324,9 @@ static enum redis_taken queue_request(struct client_connection *connection,
     const bool is_valid =
         needs_store ? redis_translate_into(connection, &redis->transaction.queued, request, writer)
                     : !loads_script || script_load_prepare(connection, request, writer);
+    if (!is_valid && large_room_retries(connection, writer)) {
+        return REDIS_NEXT_BATCH;
+    }
     if (!is_valid &&
         ((form->flags & FORM_EXCEEDS_LIMIT) != 0 || is_followed(&redis->transaction))) {
         return REDIS_REJECTED;
@@ -414,6 +418,7 @@ static enum redis_taken take_exec(struct client_connection *connection,
     if (has_search && batch->command_count > 0) {
         return REDIS_NEXT_BATCH;
     }
+    queued->traits |= large_room_needs_fork(connection->front, queued) ? TRAIT_ON_FORK : 0;
     struct redis_request *exec = &redis->request;
     exec->kind = REPLY_EXEC;
     exec->queued_count = (uint32_t)pipeline_batch_count(queued);

@@ -94,11 +94,12 @@ struct redis_connection {
     struct client_connection *connection;
     struct list ready; /* in redis_server.ready, while received bytes can be processed */
     struct resp_decoder decoder;
-    struct buf received;  /* bytes that are not decoded yet, from `decoded_size` on */
-    size_t decoded_size;  /* 0 unless a batch is executed: see drop_decoded */
-    bool is_ending;       /* after QUIT or malformed bytes: takes no more requests */
-    bool is_script_large; /* The request that is waiting for memory runs a script. */
-    bool lacks_room;      /* The request or transaction has given up waiting for memory. */
+    struct buf received;    /* bytes that are not decoded yet, from `decoded_size` on */
+    size_t decoded_size;    /* 0 unless a batch is executed: see drop_decoded */
+    bool is_ending;         /* after QUIT or malformed bytes: takes no more requests */
+    bool is_script_large;   /* The request that is waiting for memory runs a script. */
+    bool lacks_room;        /* The request or transaction has given up waiting for memory. */
+    uint32_t expanded_size; /* for which the next RESTORE has waited; see large_room_retries */
 
     const struct redis_wait *wait; /* NULL: it takes requests */
     struct list waiting;           /* in redis_server.waiting, if the wait has `is_over` */

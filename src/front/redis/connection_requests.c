@@ -48,7 +48,7 @@ static inline struct translation_context context_of(struct front *front,
         .level = view_level(front->node),
         .database = record->database,
         .map = (flags & ROW_HAS_CURSOR) != 0 ? kv_map(keys) : NULL,
-        .size_max = (flags & ROW_MAY_BE_LARGE) != 0 ? front->memory->request_max : 0,
+        .size_max = (flags & ROW_MAY_BE_LARGE) != 0 ? large_room_expanded_max(front->memory) : 0,
     };
 }
 
@@ -191,7 +191,7 @@ static enum redis_taken take_for_store(struct client_connection *connection,
         return REDIS_NEXT_BATCH;
     }
     if (!redis_translate_into(connection, batch, request, writer)) {
-        return REDIS_TAKEN;
+        return large_room_retries(connection, writer) ? REDIS_NEXT_BATCH : REDIS_TAKEN;
     }
     const bool blocks = redis_request_blocks(&redis->request);
     if (!has_room(redis, pipeline_batch_commands_size(batch)) ||
@@ -402,6 +402,7 @@ static bool take_request(struct client_connection *connection, const struct resp
         return false;
     }
     redis->request.is_rejected = taken == REDIS_REJECTED;
+    redis->expanded_size = 0;
     end_request(connection, features, request, &writer);
     return true;
 }

@@ -281,7 +281,7 @@ static struct slice complete_single(struct pipeline_batch *batch, struct slice c
 }
 
 struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool is_first_alone,
-                                            bool may_lend)
+                                            bool may_lend, bool may_retry)
 {
     uint8_t *at = batch->commands.data + BATCH_HEADER_MAX + batch->answered_size;
     size_t size = pipeline_batch_commands_size(batch) - batch->answered_size;
@@ -296,8 +296,11 @@ struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool i
     } else if (batch->answered > 0 && command.count > REST_COMMANDS_MAX) {
         size = take_prefix(batch, REST_COMMANDS_MAX, &command);
     }
-    /* A guard works only within a command batch. */
-    command.is_list = command.count > 1 || operation_is_guard(at[SIZE_BYTES]);
+    /* A guard works only within a command batch. A call consumes its uploads even if it lacks
+     * memory, unless it is a transaction, which is rolled back. */
+    command.is_list =
+        command.count > 1 || operation_is_guard(at[SIZE_BYTES]) ||
+        (may_retry && (command.traits & TRAIT_UPLOADS) != 0 && at[SIZE_BYTES] == OPERATION_CALL);
     if (!command.is_list) {
         command.bytes = complete_single(batch, slice_of(at + SIZE_BYTES, size - SIZE_BYTES));
     } else if (command.is_shared && (command.traits & TRAITS_OF_FORK) != 0) {

@@ -39,7 +39,7 @@ enum reply_kind {
 /* What the commands of a request mean for their batch. */
 enum batch_trait {
     TRAIT_WRITES = 1 << 0,
-    TRAIT_ON_FORK = 1 << 1, /* The leader runs it on a fork: a script, or a search in MULTI. */
+    TRAIT_ON_FORK = 1 << 1, /* The leader runs it on a fork: a script, or some transactions. */
     /* Several commands, of which one writes. The store must not stop between them, as it may in a
      * command batch. So they share a batch only if the leader runs it like a script. */
     TRAIT_ATOMIC = 1 << 2,
@@ -169,9 +169,9 @@ void pipeline_batch_answer(struct pipeline_batch *batch, size_t index, struct sl
 void pipeline_batch_tidy(struct pipeline_batch *batch);
 
 /* Builds the command for the store. At least one request must have commands. `may_lend`: the
- * feature level allows OPTION_LARGE. */
+ * feature level allows OPTION_LARGE. `may_retry`: the command may be sent again after evictions. */
 struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool is_first_alone,
-                                            bool may_lend);
+                                            bool may_lend, bool may_retry);
 
 /* Marks the requests before index `end` as replied to. Clears the batch if no request remains. */
 void pipeline_batch_advance(struct pipeline_batch *batch, size_t end);

@@ -137,6 +137,7 @@ bool request_job_delays_large(struct client_connection *connection,
 bool request_job_succeeded(const struct request_job *job, const struct resp_writer *writer)
 {
     redis_of(job->connection)->request.form.flags |= job->form.flags & FORM_EXCEEDS_LIMIT;
+    redis_of(job->connection)->request.form.number = job->form.number;
     buf_append_slice(writer->out, buf_slice(&job->error));
     return job->error.size == 0;
 }
@@ -294,7 +295,7 @@ static void step(struct front *front)
     node_wake(front->node);
 }
 
-static void drop_job(struct client_connection *connection)
+void request_job_drop(struct client_connection *connection)
 {
     struct job_runner *runner = connection->front->redis->job_runner;
     struct request_job *job = redis_of(connection)->job;
@@ -317,7 +318,7 @@ static bool watches(const struct redis_connection *redis)
 
 static void taken(const struct handler_call *call)
 {
-    drop_job(call->connection);
+    request_job_drop(call->connection);
 }
 
 static void init(struct front *front)
@@ -342,6 +343,6 @@ static void done(struct front *front)
 const struct redis_feature request_job_feature = {.init = init,
                                                   .step = step,
                                                   .done = done,
-                                                  .closed = drop_job,
+                                                  .closed = request_job_drop,
                                                   .watches = watches,
                                                   .taken = taken};

@@ -39,6 +39,9 @@ struct slice request_job_libraries(const struct request_job *job);
 bool request_job_take_translation(struct request_job *job, struct pipeline_batch *batch,
                                   const struct resp_writer *writer, struct reply_form *ret_form);
 
+/* Discards the connection's job, if it has one. */
+void request_job_drop(struct client_connection *connection);
+
 /* Returns the size of a job's buffers. `job` may be NULL. */
 size_t request_job_memory(const struct request_job *job);
 

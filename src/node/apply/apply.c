@@ -7,7 +7,7 @@
 #include "node/node.h"
 
 #include "command/command_iterator.h"
-#include "node/memory/entry_budget.h"
+#include "node/memory/ceiling.h"
 #include "node/scripts/script_results.h"
 #include "node/search/indexer.h"
 #include "state/commands/effects/effects.h"
@@ -369,7 +369,7 @@ void apply_committed(struct kvapp_node *node)
         struct reply reply;
         if (!state_digest_matches(node) ||
             kv_applied_index(node->machine.kv) >= node->core.commit_index ||
-            memory_delays_apply(&node->memory, are_own) ||
+            (node->memory.large_reply_us != 0 && memory_holds_writes(&node->memory)) ||
             (quarantine_is_active(&node->quarantine) && !quarantine_admits(node))) {
             return;
         }
@@ -377,7 +377,9 @@ void apply_committed(struct kvapp_node *node)
             continue;
         }
         if (!next_entry(node, &encoded) ||
-            (!are_own && entry_budget_awaits_snapshot(node, first_command(encoded)))) {
+            (node->memory.holes > 0 &&
+             memory_awaits_compaction(&node->memory,
+                                      are_own ? slice_of(NULL, 0) : first_command(encoded)))) {
             return;
         }
         if (n > 0 && must_begin_turn(first_command(encoded))) {

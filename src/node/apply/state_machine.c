@@ -1,7 +1,9 @@
 #include "node/apply/state_machine.h"
 
 #include "io/fiber.h"
+#include "node/memory/ceiling.h"
 #include "node/node.h"
+#include "state/commands/executor/executor.h"
 #include "state/commands/store.h"
 #include "state/search/index/engine.h"
 
@@ -12,6 +14,7 @@ enum {
     READ_ALLOCATION_MAX = 16 * 1024 * 1024, /* largest allocation from the reserve */
     READ_REPLY_MAX = 4 * 1024 * 1024,       /* and the most by which a reply grows then */
     READ_WAIT_MS = 10 * 1000,               /* how long another read may wait for memory */
+    RECLAIM_MS = 200,                       /* for closing the clients that hold memory */
     FROZEN_MS = 1000,                       /* by which a turn is later than any timer */
     LAST_BUDGET = 1000 * 1000 * 1000,       /* when the server ends: up to two seconds */
 };
@@ -21,9 +24,43 @@ static struct state_machine *machine_of(struct pauser *pauser)
     return CONTAINER_OF(pauser, struct state_machine, pauser);
 }
 
+static struct kvapp_node *node_of(const struct state_machine *machine)
+{
+    return CONTAINER_OF(machine, struct kvapp_node, machine);
+}
+
 static void pause(struct pauser *pauser)
 {
     fiber_pause(machine_of(pauser)->fiber);
+}
+
+/* Deletes must work even if other programs have taken the last free memory. */
+static bool may_overdraw(struct state_machine *machine, size_t size)
+{
+    const struct slice command = machine->entry_command;
+    if (machine->overdraft + size > node_of(machine)->memory.kept / 8 ||
+        (command.size > 0 && write_needs_space(command))) {
+        return false;
+    }
+    machine->overdraft += size;
+    return true;
+}
+
+/* A read needs no ceiling: it has a limit for its reply and scratch memory, and keeps nothing. */
+static bool claim_memory(struct pauser *pauser, size_t size)
+{
+    struct state_machine *machine = machine_of(pauser);
+    struct memory_account *memory = &node_of(machine)->memory;
+    if (machine->is_query || size == 0 ||
+        (!memory_awaits_snapshot(memory, size) &&
+         (memory_is_above_floor(memory, size) || may_overdraw(machine, size)))) {
+        return true;
+    }
+    memory->wanted = size;
+    memory->read_us = 0;
+    fiber_pause(machine->fiber);
+    memory->wanted = 0;
+    return false;
 }
 
 /* There is no memory. A read goes on with the reserve, which is free again when the read ends, and
@@ -53,7 +90,10 @@ void state_machine_init(struct state_machine *machine, struct shared *shared)
 {
     *machine = (struct state_machine){
         .shared = shared,
-        .pauser = {.pause = pause, .wait_for_memory = wait_for_memory, .allocations = INT64_MAX},
+        .pauser = {.pause = pause,
+                   .claim_memory = claim_memory,
+                   .wait_for_memory = wait_for_memory,
+                   .allocations = INT64_MAX},
         .turn_budget = TURN_BUDGET,
         .fiber = fiber_new(),
     };
@@ -136,7 +176,7 @@ static void give_up_read(struct state_machine *machine)
     if (machine->is_query && machine->missing != 0 &&
         shared_now_ms(machine->shared) - machine->missing_since_ms >= READ_WAIT_MS &&
         machine->shared->stopped_err == 0) {
-        struct kvapp_node *node = CONTAINER_OF(machine, struct kvapp_node, machine);
+        struct kvapp_node *node = node_of(machine);
         const struct evidence evidence = watchdog_paused_evidence(node);
         quarantine_on_death(node, CRASH_MEMORY, &evidence);
         shared_stop(machine->shared, KV_ERR_NO_MEMORY,
@@ -145,8 +185,23 @@ static void give_up_read(struct state_machine *machine)
     }
 }
 
+/* A wait at the ceiling is an ordinary pause while there is memory to reclaim. */
+static void judge_wait(struct state_machine *machine)
+{
+    const struct kvapp_node *node = node_of(machine);
+    const uint64_t now_ms = shared_now_ms(machine->shared);
+    if (node->memory.wanted == 0 || snapshot_holds_state(&node->snapshot)) {
+        machine->reclaim_until_ms = 0;
+    } else if (machine->reclaim_until_ms == 0) {
+        machine->reclaim_until_ms = now_ms + RECLAIM_MS;
+    } else if (now_ms >= machine->reclaim_until_ms) {
+        machine->missing = node->memory.wanted;
+    }
+}
+
 static void note_memory(struct state_machine *machine)
 {
+    judge_wait(machine);
     if (machine->missing != 0 && machine->missing_since_ms == 0) {
         machine->missing_since_ms = shared_now_ms(machine->shared);
         if (machine->present == STATE_CALL_APPLY) {
@@ -168,7 +223,7 @@ static void note_memory(struct state_machine *machine)
 /* A call that has returned counts as paused until the watchdog's alarm about it has ended. */
 static bool may_end(struct state_machine *machine)
 {
-    struct kvapp_node *node = CONTAINER_OF(machine, struct kvapp_node, machine);
+    struct kvapp_node *node = node_of(machine);
     machine->has_returned = node->quarantine.watchdog.is_alarmed && !watchdog_end_alarm(node);
     return !machine->has_returned;
 }
@@ -230,6 +285,7 @@ bool state_machine_apply(struct state_machine *machine, uint64_t index, uint64_t
     machine->index = index;
     machine->time_ms = time_ms;
     machine->entry_command = command;
+    machine->overdraft = 0;
     return start(machine, STATE_CALL_APPLY, apply, ret_reply);
 }
 
@@ -267,7 +323,8 @@ bool state_machine_go_on(struct state_machine *machine, struct reply *ret_reply)
         *ret_reply = machine->reply;
     }
     /* Without memory the next turn comes when something happens, which is soon enough. */
-    machine->shared->more_work = machine->shared->more_work || machine->missing == 0;
+    machine->shared->more_work =
+        machine->shared->more_work || !state_machine_awaits_memory(machine);
     return has_ended;
 }
 
@@ -285,6 +342,11 @@ void state_machine_end(struct state_machine *machine)
 void state_machine_end_loans(struct state_machine *machine)
 {
     loans_end_from(&machine->loans, machine->loans.first_number);
+}
+
+bool state_machine_awaits_memory(const struct state_machine *machine)
+{
+    return machine->missing != 0 || node_of(machine)->memory.wanted != 0;
 }
 
 bool state_machine_lacks_memory(const struct state_machine *machine)

@@ -1,8 +1,10 @@
 #include "node/memory/account.h"
 
 #include "base/memory.h"
+#include "node/memory/ceiling.h"
 #include "node/node.h"
 #include "node/search/indexer.h"
+#include "state/tree/tree_memory.h"
 #include "state/values/changes.h"
 
 enum {
@@ -16,6 +18,7 @@ void memory_init(struct memory_account *memory, struct kvapp_node *node)
 {
     *memory = (struct memory_account){
         .node = node, .available_if_empty = UINT64_MAX, .used_idle = UINT64_MAX};
+    slabs_init(&memory->slabs);
     memory_reports_compare(&memory->members, 0, &(struct raft_membership){0});
     memory_judge_pressure(memory);
     memory_judge_capacity(memory, &memory->system, 0);
@@ -24,7 +27,14 @@ void memory_init(struct memory_account *memory, struct kvapp_node *node)
 
 void memory_done(struct memory_account *memory)
 {
-    heap_holes_done(&memory->unmapped);
+    slabs_trim(&memory->slabs);
+}
+
+void memory_account_use(struct memory_account *memory)
+{
+    memory_count(memory == NULL ? NULL : &memory->allocated);
+    tree_memory_count(memory == NULL ? NULL : &memory->trees);
+    tree_memory_use(memory == NULL ? NULL : &memory->slabs);
 }
 
 void memory_step(struct kvapp_node *node)
@@ -32,14 +42,9 @@ void memory_step(struct kvapp_node *node)
     struct memory_account *memory = &node->memory;
     const uint64_t now_us = io_now_us(node->io);
     memory_report_if_due(memory);
-    /* The leader has admitted a long write for memory that clients may have taken since. The write
-     * may need it for its keys, or as scratch memory. */
-    const bool is_applying = node->machine.present == STATE_CALL_APPLY;
-    if (memory->allocated >= memory->step || now_us >= memory->read_us ||
-        (is_applying && memory->trees > memory->trees_at_reading + memory->step)) {
+    if (memory->allocated >= memory->step || now_us >= memory->read_us) {
         memory_read(memory);
     }
-    memory->is_outgrown = is_applying && memory->pressure == PRESSURE_CRITICAL;
     if (memory->is_cache) {
         memory_reports_hear_held(&memory->members, now_us, node->config.id, memory->held);
         memory_compare_members(memory);
@@ -83,8 +88,7 @@ void memory_judge_pressure(struct memory_account *memory)
         memory->pressure = PRESSURE_SHORT;
     }
     memory->allocated = 0;
-    const bool has_much = memory->spare / 2 > STEP_MIN && !memory->needs_compaction;
-    memory->step = has_much ? (uint64_t)memory->spare / 2 : STEP_MIN;
+    memory->step = memory->spare / 2 > STEP_MIN ? (uint64_t)memory->spare / 2 : STEP_MIN;
 }
 
 static void ask_kernel(struct memory_account *memory)
@@ -96,16 +100,18 @@ static void ask_kernel(struct memory_account *memory)
 
 static uint64_t interval_us(const struct memory_account *memory)
 {
-    if (memory_is_needed(memory->node) || memory->demand != 0 || memory->waits_for_snapshot ||
-        memory->clients.forwarded > 0) {
+    if (memory_is_needed(memory->node) || memory->demand != 0 || memory->clients.forwarded > 0 ||
+        memory_awaits_release(memory)) {
         return PRESSED_INTERVAL_US;
     }
     return memory->clients.sockets_max > memory->step ? SOCKETS_INTERVAL_US : MEMORY_INTERVAL_US;
 }
 
-static void trim(struct memory_account *memory, uint64_t now_us)
+void memory_trim_now(struct memory_account *memory)
 {
+    const uint64_t now_us = io_clock_us(memory->node->io);
     const uint64_t used = memory->system.used;
+    slabs_trim(&memory->slabs);
     memory_trim();
     ask_kernel(memory);
     memory->trimmed_us = io_clock_us(memory->node->io);
@@ -122,21 +128,16 @@ void memory_read(struct memory_account *memory)
     struct kvapp_node *node = memory->node;
     const bool was_pressed = memory->pressure != PRESSURE_NONE;
     memory->clients = node->shared.callbacks->measure_clients(node);
-    memory->trees_at_reading = memory->trees;
+    memory->holes = slabs_holes(&memory->slabs);
     ask_kernel(memory);
     const uint64_t now_us = io_clock_us(node->io);
     if (memory->demand != 0 && now_us >= memory->demand_us) {
         memory_end_wait(memory);
     }
-    if (memory_unmap_holes(memory)) {
-        ask_kernel(memory);
-    }
     memory_judge_holes(memory);
     if (memory_should_trim(memory, now_us)) {
-        trim(memory, now_us);
+        memory_trim_now(memory);
     }
-    const uint64_t low = memory->kept / 4 * (memory->is_cache ? 5 : 7);
-    memory->waits_for_snapshot = memory->held > CLIENT_MEMORY_MIN && memory->free < low;
     memory->read_us = now_us + interval_us(memory);
     const bool is_pressed = memory->pressure != PRESSURE_NONE;
     if (is_pressed && !was_pressed) {
@@ -149,7 +150,6 @@ void memory_read(struct memory_account *memory)
 void memory_note_freed(struct memory_account *memory, uint64_t size)
 {
     memory->freed += size;
-    memory->unmapped_trees = UINT64_MAX;
     memory->step = 0;
 }
 
@@ -160,7 +160,8 @@ void memory_note_large_request(struct memory_account *memory)
 
 bool memory_is_needed(const struct kvapp_node *node)
 {
-    return node->memory.pressure != PRESSURE_NONE || node->reads.starved.queue.size > 0;
+    return node->memory.pressure != PRESSURE_NONE || node->reads.starved.queue.size > 0 ||
+           node->memory.wanted != 0;
 }
 
 uint64_t memory_configured_max(const struct memory_account *memory)
@@ -222,7 +223,6 @@ bool memory_demand(struct memory_account *memory, uint64_t needed)
         memory->node->shared.more_work = true;
     }
     if (is_new) {
-        memory->unmapped_trees = UINT64_MAX;
         memory_read(memory); /* Perhaps a trim is enough. */
     }
     const bool fits = needed <= memory_request_room(memory);

@@ -11,7 +11,7 @@
 #define NODE_MEMORY_ACCOUNT_H
 
 #include "base/amounts.h"
-#include "io/heap_holes.h"
+#include "base/slabs.h"
 #include "io/io.h"
 #include "node/interface/view.h"
 #include "node/memory/reports.h"
@@ -57,12 +57,14 @@ struct memory_account {
     struct kvapp_node *node;
     uint64_t allocated; /* by the main thread since the last reading; frees do not count */
     uint64_t trees;     /* all trees of this server: state/tree/tree_memory.h */
+    struct slabs slabs; /* of those trees */
 
     /* The last reading: */
     struct io_memory system;
     struct client_totals clients;
     uint64_t limit; /* the smallest limit of the system */
     uint64_t free;  /* memory left under the system's limits; safe to add to */
+    uint64_t holes; /* in the slabs */
     uint64_t kept;  /* the part of `free` that clients must not use */
     int64_t spare;  /* what clients may still allocate; negative: they hold too much */
     enum memory_pressure pressure;
@@ -95,7 +97,6 @@ struct memory_account {
     size_t request_max; /* the same for bytes that cannot wait for evictions, as in a script */
     bool is_tight;      /* So little is spare that connections should not read ahead. */
 
-    /* Of a cache, or during a snapshot; otherwise 0: */
     uint64_t beside_state; /* trees that only frozen roots keep alive */
     uint64_t held;         /* the same, if a snapshot or a lazy free is going to release them */
 
@@ -115,15 +116,10 @@ struct memory_account {
     uint64_t trimmed_us;     /* when the heap was last trimmed, */
     uint64_t trim_took_us;   /* how long that took, */
     uint64_t unused_min;     /* and the least unused memory since then */
-    struct unmapped_holes unmapped;
-    uint64_t trees_at_reading; /* `trees` at the last reading */
-    bool is_outgrown; /* A running write needs the memory that clients hold, without delay. */
-    uint64_t unmapped_trees; /* `trees` when unmapping last found too little; or UINT64_MAX */
-    uint64_t lasting_holes;  /* the small holes that the last compaction has left */
-    uint64_t measure_us;     /* when the holes may be measured again */
-    bool needs_compaction;   /* Heap compaction is due or running: server/defragment.h. */
+    uint64_t pinned_holes;   /* holes that the last compaction could not free */
+    bool needs_compaction;   /* Compaction is urgent: server/defragment.h. */
+    uint64_t wanted;         /* the bytes for which the running entry waits; see ceiling.h */
     uint64_t large_reply_us; /* see memory_note_large_reply; 0: that was long ago */
-    bool waits_for_snapshot; /* Memory is nearly short, and a snapshot holds some. */
     uint64_t refused_us;     /* leader: when it last refused a write; 0: writes are accepted */
 };
 
@@ -131,6 +127,9 @@ struct memory_account {
 
 void memory_init(struct memory_account *memory, struct kvapp_node *node);
 void memory_done(struct memory_account *memory);
+
+/* Makes the account count this thread's allocations, and hold its trees. NULL: no account does. */
+void memory_account_use(struct memory_account *memory);
 
 /* Call it once a turn. */
 void memory_step(struct kvapp_node *node);
@@ -140,6 +139,9 @@ void memory_update_limit(struct kvapp_node *node);
 
 /* Takes a reading now. */
 void memory_read(struct memory_account *memory);
+
+/* Returns free memory to the kernel. May be slow. */
+void memory_trim_now(struct memory_account *memory);
 
 /* A large request or script has freed `size` bytes. The next one must find them available. */
 void memory_note_freed(struct memory_account *memory, uint64_t size);
@@ -170,7 +172,7 @@ static inline uint64_t memory_critical_line(const struct memory_account *memory)
     return memory->kept / 4 * 3;
 }
 
-/* Whether memory is short, or a read waits for it. */
+/* Whether memory is short, or a read or an entry waits for it. */
 bool memory_is_needed(const struct kvapp_node *node);
 
 /* Returns how much one request may allocate before memory is critical. */
@@ -208,6 +210,9 @@ void memory_compare_members(struct memory_account *memory);
 void memory_judge_capacity(struct memory_account *memory, const struct io_memory *system,
                            uint64_t state);
 
+/* Returns the size of the log's cache. The default would take too much of a small limit. */
+uint64_t memory_log_cache_size(const struct memory_account *memory);
+
 /* Whether the cluster is a cache, and has keys that its policy may evict. */
 bool memory_can_evict(const struct memory_account *memory);
 
@@ -217,17 +222,18 @@ bool memory_can_evict(const struct memory_account *memory);
  * reuse for new keys. memory_track_holes does the same for any measure of `used`, and updates
  * `peak`. */
 uint64_t memory_reusable(const struct memory_account *memory, uint64_t used, uint64_t state);
-uint64_t memory_track_holes(struct state_peak *peak, uint64_t used, uint64_t state);
+uint64_t memory_track_holes(const struct memory_account *memory, struct state_peak *peak,
+                            uint64_t used, uint64_t state);
 
 /* Returns the most that trimming the heap can gain. */
 uint64_t memory_unused(const struct memory_account *memory);
 bool memory_should_trim(struct memory_account *memory, uint64_t now_us);
 
-/* Returns the holes that a `ulimit` counts as used. */
-uint64_t memory_small_holes(const struct memory_account *memory);
-
-/* Under `ulimit`, makes small holes available if that is needed. Returns whether it has tried. */
-bool memory_unmap_holes(struct memory_account *memory);
+/* Returns what a compaction is expected to free. */
+static inline uint64_t memory_compactable(const struct memory_account *memory)
+{
+    return minus(memory->holes, memory->pinned_holes);
+}
 
 /* Decides whether compaction is needed. Call it after a reading. */
 void memory_judge_holes(struct memory_account *memory);
@@ -238,9 +244,6 @@ uint64_t memory_trimmable(const struct memory_account *memory);
 
 /* Returns the most that the end of a snapshot, and a compaction that is due, will free. */
 uint64_t memory_soon_free(const struct memory_account *memory);
-
-/* Call it when a compaction has ended. */
-void memory_note_compaction(struct memory_account *memory, bool is_complete);
 
 /* ---- allowances.c: what clients may take ---- */
 
@@ -270,20 +273,5 @@ bool memory_admits(struct memory_account *memory, size_t cost);
  * it. So under pressure, the next writes wait a moment after each reply above LARGE_REPLY_SIZE. */
 void memory_note_large_reply(struct memory_account *memory);
 bool memory_holds_writes(struct memory_account *memory);
-
-/* Whether to delay the next entry: after a large reply, or while a snapshot holds memory that the
- * entry may need. A leader allows only for its own snapshots when it admits entries. */
-static inline bool memory_delays_apply(struct memory_account *memory, bool are_own_entries)
-{
-    return (memory->waits_for_snapshot && (memory->is_cache || !are_own_entries)) ||
-           (memory->large_reply_us != 0 && memory_holds_writes(memory));
-}
-
-/* Leader: whether the next scripts must wait. Unlike other writes, they may rewrite data in a full
- * store, which takes memory until the snapshot has passed the old copy. */
-static inline bool memory_delays_scripts(struct memory_account *memory)
-{
-    return memory->waits_for_snapshot || memory_holds_writes(memory);
-}
 
 #endif

@@ -78,7 +78,7 @@ void memory_set_allowances(struct memory_account *memory)
         const uint64_t data = capacity - capacity / OVERHEAD_PARTS;
         limit = larger(capacity / CACHED_REQUEST_PARTS, least(beside, data / CACHED_DATA_PARTS));
     } else {
-        const uint64_t freeable = memory->clients.buffers + memory_small_holes(memory) / 2;
+        const uint64_t freeable = memory->clients.buffers + memory_compactable(memory);
         limit = minus(memory->free + freeable, critical) / REQUEST_COPIES;
         limit = memory->own.kind == PEER_MEMORY_OPTION ? least(limit, capacity) : limit;
     }
@@ -97,11 +97,10 @@ size_t memory_script_limit(struct memory_account *memory, size_t held, size_t wa
     }
     const uint64_t missing = minus(wanted, held + memory_request_room(memory));
     if (missing > 0) {
-        /* The reading may trim or unmap holes for this demand. A cache cannot evict meanwhile. */
+        /* The reading may trim the heap for this demand. A cache cannot evict meanwhile. */
         const uint64_t demand = memory->demand;
         memory->demand = larger(demand, memory->free + missing + memory->share);
         memory->demand_us = UINT64_MAX;
-        memory->unmapped_trees = UINT64_MAX;
         memory_read(memory);
         memory->demand = demand;
         memory->demand_us = io_now_us(memory->node->io) + MEMORY_INTERVAL_US;

@@ -31,16 +31,14 @@ uint64_t memory_reserve_of(uint64_t size)
  * in steps for which the system has enough memory anyway.
  */
 static uint64_t state_max(const struct io_memory_limit *one, uint64_t reserve, uint64_t freed,
-                          uint64_t state, bool evicts_for_holes)
+                          uint64_t state)
 {
     if (one->available >= reserve) {
         return state + freed + (one->available - reserve);
     }
     const uint64_t missing = reserve - one->available;
-    /* A reserve that was raised for clients must stay theirs, except for its last quarter. Under
-     * `ulimit`, memory_rejects_large_write ensures that, so small values can fill the holes. */
-    const bool is_raised =
-        one->kind == IO_MEMORY_PROCESS ? evicts_for_holes : reserve > one->size / RESERVE_PARTS;
+    /* A reserve that was raised for clients must stay theirs, except for its last quarter. */
+    const bool is_raised = reserve > one->size / RESERVE_PARTS;
     const uint64_t quarter = reserve / UNTOUCHED_PARTS;
     const uint64_t step = minus(one->available, is_raised ? reserve - quarter : quarter);
     return step == 0 || freed <= missing ? minus(state, missing)
@@ -71,11 +69,11 @@ void memory_judge_capacity(struct memory_account *memory, const struct io_memory
         [IO_MEMORY_GROUP] = PEER_MEMORY_GROUP,
         [IO_MEMORY_PROCESS] = PEER_MEMORY_PROCESS,
     };
-    const uint64_t freed = memory_track_holes(&memory->peak, system->used, state);
+    const uint64_t freed = memory_track_holes(memory, &memory->peak, system->used, state);
     const uint64_t smallest = smallest_limit(system, memory->max);
     const uint64_t tenth = smallest / RESERVE_PARTS;
-    /* Unless compaction is about to help, a cache evicts keys until their holes merge. */
-    const bool evicts_for_holes = memory->is_cache && !memory->needs_compaction;
+    /* A cache must not evict keys for what compaction frees. Its entries wait for that instead. */
+    const uint64_t soon_free = memory->is_cache ? memory_compactable(memory) : 0;
     memory->own =
         (struct peer_memory){.size = UINT64_MAX, .available = UINT64_MAX, .state_max = UINT64_MAX};
     memory->is_exhausted = false;
@@ -84,17 +82,19 @@ void memory_judge_capacity(struct memory_account *memory, const struct io_memory
         const uint64_t of_size = memory_reserve_of(one->size);
         const uint64_t reserve = of_size > one->size / RESERVE_PARTS ? of_size : tenth;
         /* `ulimit` limits address space, which trimming the heap does not release. */
-        const uint64_t holes =
-            one->kind == IO_MEMORY_PROCESS
-                ? memory_track_holes(&memory->ulimit_peaks[i], one->size - one->available, state)
-                : freed;
+        const uint64_t holes = one->kind == IO_MEMORY_PROCESS
+                                   ? memory_track_holes(memory, &memory->ulimit_peaks[i],
+                                                        one->size - one->available, state)
+                                   : freed;
         /* If other programs use nearly all memory, deleting a small state would not help. */
         const uint64_t harmless = one->available / RESERVE_PARTS;
+        struct io_memory_limit soon = *one;
+        soon.available += soon_free;
         const struct peer_memory report = {
             .kind = kinds[one->kind],
             .size = one->size,
             .available = one->available,
-            .state_max = larger(state_max(one, reserve, holes, state, evicts_for_holes), harmless),
+            .state_max = larger(state_max(&soon, reserve, holes - soon_free, state), harmless),
         };
         memory->is_exhausted = memory->is_exhausted || is_exhausted(&report, tenth);
         lower(&memory->own, report);
@@ -138,10 +138,13 @@ static uint64_t measure_state(struct memory_account *memory)
     const uint64_t lasting = memory->beside_state - memory->held; /* of replies and full syncs */
     memory->beside_state = 0;
     memory->held = 0;
-    const bool has_snapshot = node->snapshot.frozen != NULL || node->snapshot.releasing != NULL;
-    if ((memory->is_cache || has_snapshot) && !node->load.has_dropped_state) {
+    const bool has_snapshot = snapshot_holds_state(&node->snapshot);
+    if (!node->load.has_dropped_state) {
+        /* While an entry runs, the difference is its own growth, unless it has run out of memory.
+         */
         const struct map *map = kv_map(node->machine.kv);
-        const bool is_temporary = has_snapshot || map == NULL || map->garbage.count > 0;
+        const bool is_temporary =
+            has_snapshot || (map == NULL ? memory->wanted == 0 : map->garbage.count > 0);
         memory->beside_state = minus(memory->trees, state);
         memory->held = is_temporary ? minus(memory->beside_state, lasting) : 0;
     }
@@ -171,8 +174,6 @@ static void look_at_empty_cache(struct memory_account *memory, const struct io_m
     const uint64_t keys = memory_can_evict(memory) ? memory->usage.bytes[MEMORY_KEYS] : 0;
     const uint64_t used_if_empty = memory->used_idle + minus(kv_memory(kv), keys);
     memory->freeable = minus(system->used, used_if_empty);
-    const uint64_t holes = memory_small_holes(memory); /* These need not be resident. */
-    memory->freeable = holes == 0 ? memory->freeable : larger(memory->freeable, keys + holes);
     const uint64_t of_system =
         system->limit_count == 0 ? UINT64_MAX : io_memory_available(system) + memory->freeable;
     memory->available_if_empty =
@@ -198,12 +199,11 @@ static uint64_t size_for_demand(const struct memory_account *memory, const struc
 
 /* ---- the report ---- */
 
-/* The default log cache would take too much of a small `maxmemory`. */
-static uint64_t log_cache_size(const struct memory_account *memory)
+uint64_t memory_log_cache_size(const struct memory_account *memory)
 {
     const uint64_t size = memory->node->options.cache_size;
-    const bool adapts = memory->cluster_max != 0 && size == LOG_CACHE_SIZE_DEFAULT;
-    return adapts ? larger(size / 4, least(size, memory->cluster_max / 128)) : size;
+    const uint64_t limit = smallest_limit(&memory->system, memory->cluster_max);
+    return size == LOG_CACHE_SIZE_DEFAULT ? larger(size / 4, least(size, limit / 128)) : size;
 }
 
 /* Returns the last reading as it will soon be: the log's cache fills up, and copies of a value
@@ -213,8 +213,8 @@ static struct io_memory expected(const struct memory_account *memory)
     const struct kvapp_node *node = memory->node;
     struct storage_stats stats;
     storage_stats(node->core.storage, &stats);
-    const uint64_t promised =
-        minus(log_cache_size(memory), stats.cache_bytes) + minus(state_size(node), memory->trees);
+    const uint64_t promised = minus(memory_log_cache_size(memory), stats.cache_bytes) +
+                              minus(state_size(node), memory->trees);
     struct io_memory system = memory->system;
     system.used += promised;
     for (size_t i = 0; i < system.limit_count; i++) {
@@ -237,8 +237,8 @@ static void read_max(struct memory_account *memory)
     if (memory->cluster_max != (uint64_t)cluster_max) {
         memory->cluster_max = (uint64_t)cluster_max;
         memory_reports_forget_options(&memory->members);
-        storage_resize_cache(memory->node->core.storage, log_cache_size(memory));
     }
+    storage_resize_cache(memory->node->core.storage, memory_log_cache_size(memory));
 }
 
 /* A cache reports what its snapshot holds separately, because writes can wait for that. Evicting

@@ -23,7 +23,8 @@ static struct entry_budget choose(const struct kvapp_node *node)
     const uint64_t share = memory_share(&node->memory, unlimited);
     /* A cache's snapshot holds evicted keys. A write that needs their memory must be retried. */
     const uint64_t held = least(left, memory_held_by_snapshots(&node->memory));
-    const uint64_t growth = left - held + larger(share, LARGEST_WRITE);
+    const uint64_t growth =
+        least(memory_entry_room(&node->memory), unlimited) + larger(share, LARGEST_WRITE);
     const uint64_t most = larger(eviction_room_max(node), growth + held);
     return (struct entry_budget){.weight_max = kv_weight(node->machine.kv) + growth,
                                  .evictable = most - growth};
@@ -33,7 +34,7 @@ static struct entry_budget choose(const struct kvapp_node *node)
  * for the state. That is part of the reserve, or more under `maxmemory`. */
 static uint64_t scratch_of(const struct kvapp_node *node)
 {
-    const uint64_t left = memory_growth_left(&node->memory);
+    const uint64_t left = memory_entry_room(&node->memory);
     const uint64_t useful = SCRATCH_STATES * kv_weight(node->machine.kv);
     return left >= useful ? 0 : least(minus(memory_system_left(&node->memory), left) / 3, useful);
 }
@@ -97,7 +98,7 @@ struct entry_budget entry_budget_for(const struct kvapp_node *node, struct slice
         leave_room_for_join(node, joined, &budget);
     }
     const uint64_t for_deletes = DELETE_SHARES * memory_share(&node->memory, UINT32_MAX);
-    const uint64_t left = memory_growth_left(&node->memory);
+    const uint64_t left = memory_entry_room(&node->memory);
     if ((left >= for_deletes && left >= kv_weight(node->machine.kv)) ||
         write_needs_space(command)) {
         return budget;
@@ -127,20 +128,10 @@ struct result entry_budget_exceeded(struct kvapp_node *node, const struct reply 
                    "the request needs at least %" PRIu64
                    " KiB, more memory than is left, and had no effect: %s",
                    (reply->count + 1023) / 1024,
-                   is_retried ? "the cache is evicting keys, try again"
-                              : "split it, delete keys or give the servers more memory");
+                   is_retried
+                       ? "the cache is evicting keys, try again"
+                       : memory_remedy(&node->memory,
+                                       "split it, delete keys or give the servers more memory"));
     return (struct result){
         .reply.status = reply->status, .sentence = sentence, .is_out_of_memory = !is_retried};
-}
-
-bool entry_budget_awaits_snapshot(struct kvapp_node *node, struct slice bytes)
-{
-    struct command command;
-    /* The reserve covers a snapshot that holds little. */
-    if (node->memory.held <= node->memory.kept / 2 || command_decode(bytes, &command) != 0) {
-        return false;
-    }
-    const uint64_t growth = minus(command.budget.weight_max, kv_weight(node->machine.kv));
-    const uint64_t needed = growth + command.budget.scratch + 2 * memory_joined_size(bytes);
-    return needed > memory_request_room(&node->memory);
 }

@@ -28,8 +28,4 @@ enum { ENTRY_BUDGET_SENTENCE_SIZE = 200 };
 struct result entry_budget_exceeded(struct kvapp_node *node, const struct reply *reply,
                                     char sentence[ENTRY_BUDGET_SENTENCE_SIZE]);
 
-/* Whether an entry must wait until this server's snapshot has released more memory. If the server
- * is catching up, the leader chose the entry's budget before it knew of that snapshot. */
-bool entry_budget_awaits_snapshot(struct kvapp_node *node, struct slice bytes);
-
 #endif

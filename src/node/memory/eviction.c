@@ -328,14 +328,19 @@ bool eviction_rejects_upload(const struct kvapp_node *node, const struct request
 
 uint64_t eviction_room_max(const struct kvapp_node *node)
 {
+    const uint64_t evictable = node->memory.usage.bytes[MEMORY_KEYS];
     const bool can_evict = node->memory.makes_room && !node->eviction.found_nothing;
-    return can_evict ? size_to_keep(node) / 2 : 0;
+    return can_evict ? minus(size_to_keep(node), minus(kv_memory(node->machine.kv), evictable)) : 0;
 }
 
 void eviction_make_room(struct kvapp_node *node, uint64_t bytes)
 {
     struct eviction *eviction = &node->eviction;
-    eviction->reserved = larger(eviction->reserved, 2 * least(bytes, eviction_room_max(node) / 2));
+    /* Most writes know their size. One that fails again learns it only as it goes. */
+    const uint64_t wanted = bytes + (eviction->reserved == 0 ? bytes / 8 : bytes / 2);
+    if (bytes > eviction->reserved) {
+        eviction->reserved = larger(eviction->reserved, least(wanted, eviction_room_max(node)));
+    }
     eviction->reserved_until_ms = shared_now_ms(&node->shared) + RESERVED_MS;
     node->shared.more_work = true;
 }

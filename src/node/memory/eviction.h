@@ -69,8 +69,8 @@ bool eviction_admits_scripts(struct kvapp_node *node, size_t size);
 bool eviction_rejects_upload(const struct kvapp_node *node, const struct request *request,
                              struct slice command);
 
-/* Returns the most memory that evictions may free for one write: half of the cache, so that a write
- * which can never fit does not empty it. 0: this server does not evict. */
+/* Returns the most memory that evictions may free for one write, which is what an empty cache
+ * would have. Nothing is evicted for a write that needs more. 0: this server does not evict. */
 uint64_t eviction_room_max(const struct kvapp_node *node);
 
 /* A write needs at least `bytes`, and will be retried: evicts for it, and keeps that room free. */

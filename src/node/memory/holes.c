@@ -1,19 +1,14 @@
 /*
- * Unlike the simulator's heap, the C library's heap has holes where blocks were freed. Small holes
- * can hold new tree nodes and short values, but a large block needs whole pages, or under `ulimit`
- * contiguous address space. This file estimates the holes, and decides how to make them usable:
+ * Freed memory stays in the process as holes. New keys of a similar size can use them, but anything
+ * else needs memory that is really free. This file decides when to convert them:
  *
- *     limit                 what makes small holes available
- *     machine or cgroup     trimming returns their pages to the kernel
- *     ulimit                compaction merges them (server/defragment.h), and unmapping returns
- *                           their address space (io/heap_holes.h)
+ *     holes in           known from           remedy
+ *     the slabs          their own count      compaction frees whole slabs (server/defragment.h)
+ *     malloc's heap      an estimate          trimming returns its free pages to the kernel
  *
  * The functions are declared in account.h.
  */
 #include "node/memory/account.h"
-
-#include "node/node.h"
-#include "state/commands/large/uploads.h"
 
 enum {
     SMALL_HEAP = MEMORY_OVERHEAD / 2, /* A smaller heap is never trimmed. */
@@ -29,31 +24,45 @@ static uint64_t holes_since(const struct state_peak *peak, uint64_t used, uint64
     return minus(minus(peak->state, state), returned);
 }
 
-uint64_t memory_reusable(const struct memory_account *memory, uint64_t used, uint64_t state)
+/* Returns the holes in malloc's heap. */
+static uint64_t heap_holes(const struct memory_account *memory)
 {
-    return holes_since(&memory->peak, used, state);
+    return holes_since(&memory->peak, memory->system.used, memory->trees + memory->holes);
 }
 
-uint64_t memory_track_holes(struct state_peak *peak, uint64_t used, uint64_t state)
+uint64_t memory_reusable(const struct memory_account *memory, uint64_t used, uint64_t state)
 {
-    const uint64_t holes = holes_since(peak, used, state);
+    return memory->holes + holes_since(&memory->peak, used, state + memory->holes);
+}
+
+uint64_t memory_track_holes(const struct memory_account *memory, struct state_peak *peak,
+                            uint64_t used, uint64_t state)
+{
+    const uint64_t holes = holes_since(peak, used, state + memory->holes);
     if (holes == 0) {
-        *peak = (struct state_peak){.state = state, .used = used};
+        *peak = (struct state_peak){.state = state + memory->holes, .used = used};
     }
-    return holes;
+    return memory->holes + holes;
+}
+
+/* Returns by how much the process may grow before it reaches the reserve or `maxmemory`. */
+static uint64_t room_left(const struct memory_account *memory)
+{
+    const uint64_t room = minus(memory->free, memory_reserve_of(memory->limit));
+    return memory->max == 0 ? room : least(room, minus(memory->max, memory->system.used));
 }
 
 /* ---- trimming ---- */
 
 /* Whether a large request waits, here or possibly at another member. Every member needs whole pages
- * for it, but the others only see that the cache shrinks. */
+ * for it, but the others only see that keys were deleted. */
 static bool is_demanded(const struct memory_account *memory)
 {
-    const uint64_t holes = memory_reusable(memory, memory->system.used, memory->trees);
-    const uint64_t needed_max =
-        least(memory->available_if_empty, (uint64_t)CACHED_REQUEST_PARTS * STRING_SIZE_MAX);
-    return memory->demand != 0 ||
-           (memory->is_cache && memory->free < needed_max && holes / 3 >= memory->share);
+    const uint64_t holes = heap_holes(memory);
+    const uint64_t needed_max = (uint64_t)CACHED_REQUEST_PARTS * STRING_SIZE_MAX;
+    const uint64_t room = minus(memory->free, memory_reserve_of(memory->limit));
+    return memory->demand != 0 || memory->wanted != 0 ||
+           (memory->free < needed_max && holes / 3 >= memory->share && holes > room / 2);
 }
 
 /* New keys can use the holes that deleted ones have left, so those only count if whole pages are
@@ -61,11 +70,10 @@ static bool is_demanded(const struct memory_account *memory)
 uint64_t memory_unused(const struct memory_account *memory)
 {
     const uint64_t used = memory->system.used;
-    const uint64_t holes = memory_reusable(memory, used, memory->trees);
     const bool needs_pages = is_demanded(memory) ||
                              memory->free < memory_reserve_of(memory->limit) ||
                              (memory->max != 0 && used > memory->max + memory->share);
-    return minus(used, memory->trees + (needs_pages ? 0 : holes));
+    return minus(used, memory->trees + memory->holes + (needs_pages ? 0 : heap_holes(memory)));
 }
 
 uint64_t memory_trimmable(const struct memory_account *memory)
@@ -103,126 +111,29 @@ bool memory_should_trim(struct memory_account *memory, uint64_t now_us)
     if (!is_large && gain - memory->unused_min >= used / 4) {
         return true; /* A large rollback frees memory without calling memory_note_freed. */
     }
+    if (is_urgent && memory->pressure == PRESSURE_CRITICAL &&
+        gain - memory->unused_min >= memory->share) {
+        return true; /* Otherwise active clients would be disconnected. */
+    }
     /* The pause is a multiple of the last trim's duration, which bounds the share of CPU time. */
     const bool is_promising = is_urgent || gain - memory->unused_min >= used / PROMISING_PARTS;
     const uint64_t factor = is_urgent && memory->free < memory->kept ? 1 : is_promising ? 10 : 1000;
     return now_us >= memory->trimmed_us + factor * memory->trim_took_us;
 }
 
-/* ---- unmapping ---- */
+/* ---- compacting ---- */
 
-/* Returns the `ulimit` that leaves the least, or NULL. The simulator's has no holes. */
-static const struct io_memory_limit *nearest_ulimit(const struct io_memory *system)
+/* Compaction is urgent if the holes are a large part of the room that is left. Members cannot see
+ * each other's large requests, and this keeps most of that room usable for them. */
+void memory_judge_holes(struct memory_account *memory)
 {
-    const struct io_memory_limit *nearest = NULL;
-    for (size_t i = 0; i < system->limit_count && system->has_holes; i++) {
-        const struct io_memory_limit *one = &system->limits[i];
-        if (one->kind == IO_MEMORY_PROCESS &&
-            (nearest == NULL || one->available < nearest->available)) {
-            nearest = one;
-        }
-    }
-    return nearest;
-}
-
-uint64_t memory_small_holes(const struct memory_account *memory)
-{
-    const struct io_memory_limit *limit = nearest_ulimit(&memory->system);
-    if (limit == NULL) {
-        return 0;
-    }
-    const struct state_peak *peak = &memory->ulimit_peaks[limit - memory->system.limits];
-    return holes_since(peak, limit->size - limit->available, memory->trees);
-}
-
-/* Returns how much more a `ulimit` should leave: the reserve, what a request of this server waits
- * for, and what joining the uploads of any member will take. */
-static uint64_t wanted_addresses(const struct memory_account *memory)
-{
-    const struct io_memory_limit *limit = nearest_ulimit(&memory->system);
-    if (limit == NULL) {
-        return 0;
-    }
-    const struct map *map = kv_map(memory->node->machine.kv);
-    const uint64_t uploads = map == NULL ? 0 : uploads_memory(map);
-    const uint64_t needed = larger(memory_reserve_of(limit->size) + 2 * uploads, memory->demand);
-    return needed > limit->available ? needed - limit->available + memory->share : 0;
-}
-
-bool memory_unmap_holes(struct memory_account *memory)
-{
-    const uint64_t wanted = wanted_addresses(memory);
-    const uint64_t little = memory->share / 4;
-    const uint64_t change =
-        minus(memory->trees, memory->unmapped_trees) + minus(memory->unmapped_trees, memory->trees);
-    /* Compaction needs the holes, but it cannot run during a command or while a snapshot loads. */
-    const struct kvapp_node *node = memory->node;
-    const bool compacts_first =
-        memory->needs_compaction && !kv_is_suspended(node->machine.kv) && node->load.kv == NULL;
-    if (wanted == 0 || change < little || compacts_first) {
-        return false;
-    }
-    const uint64_t freed =
-        heap_holes_unmap(&memory->unmapped, wanted, nearest_ulimit(&memory->system));
-    memory->unmapped_trees = freed < little / 2 ? memory->trees : UINT64_MAX;
-    return true;
-}
-
-static uint64_t compactable(const struct memory_account *memory)
-{
-    return minus(memory_small_holes(memory), memory->lasting_holes);
+    memory->pinned_holes = least(memory->pinned_holes, memory->holes);
+    const uint64_t holes = memory_compactable(memory);
+    memory->needs_compaction =
+        holes >= memory->share && (holes > room_left(memory) / 2 || memory->demand > memory->free);
 }
 
 uint64_t memory_soon_free(const struct memory_account *memory)
 {
-    return memory->held + (memory->needs_compaction ? compactable(memory) : 0);
-}
-
-/*
- * Corrects the estimate of the heap's holes with malloc's own count. Whenever the process shrinks,
- * even briefly, the estimate drops and does not recover, so the server would refuse writes with
- * much of its heap unused. Asking malloc is slow, so this happens only near the limit, and at
- * intervals. A cache needs no correction, because it evicts keys until their holes merge.
- */
-static void correct_estimate(struct memory_account *memory)
-{
-    enum {
-        USUAL_SHARES = 3,   /* not counted: every heap has some holes that nothing fits */
-        PAUSE_FACTOR = 100, /* Asking malloc takes at most 1% of the server's time. */
-    };
-    const struct io_memory_limit *limit = nearest_ulimit(&memory->system);
-    if (limit == NULL || memory->is_cache || limit->size - limit->available > LARGE_HEAP ||
-        limit->available > memory_reserve_of(limit->size) + 2 * memory->share) {
-        return;
-    }
-    const uint64_t now_us = io_clock_us(memory->node->io);
-    if (now_us < memory->measure_us) {
-        return;
-    }
-    const uint64_t holes = minus(heap_holes_size(), USUAL_SHARES * memory->share);
-    const uint64_t took_us = io_clock_us(memory->node->io) - now_us;
-    memory->measure_us = now_us + larger(MEMORY_INTERVAL_US, PAUSE_FACTOR * took_us);
-    if (holes > memory_small_holes(memory) + memory->share) {
-        memory->ulimit_peaks[limit - memory->system.limits] = (struct state_peak){
-            .state = memory->trees + holes, .used = limit->size - limit->available};
-    }
-}
-
-void memory_judge_holes(struct memory_account *memory)
-{
-    correct_estimate(memory);
-    memory->lasting_holes = least(memory->lasting_holes, memory_small_holes(memory));
-    memory->needs_compaction =
-        memory->needs_compaction ||
-        (wanted_addresses(memory) > 0 && compactable(memory) >= 2 * memory->share);
-}
-
-void memory_note_compaction(struct memory_account *memory, bool is_complete)
-{
-    memory->needs_compaction = false;
-    memory->unmapped_trees = UINT64_MAX;
-    if (is_complete) {
-        memory->lasting_holes = UINT64_MAX; /* The next reading finds out. */
-    }
-    memory_refresh(memory);
+    return memory->held + (memory->needs_compaction ? memory_compactable(memory) : 0);
 }

@@ -17,7 +17,6 @@ enum {
     LOW_PARTS = 10,    /* Memory is low when less than this part of the state's room is left. */
     SPARED_PARTS = 40, /* of a full member's limit are for uploads that may free memory, */
     SPARED_MIN = 4 * 1024 * 1024, /* or at least so many bytes */
-    SMALL_WRITE_SIZE = 64 * 1024,
     RECOVERED_US = 10 * MEMORY_INTERVAL_US,
 };
 
@@ -55,6 +54,14 @@ uint64_t memory_logged_capacity(const struct memory_account *account)
 uint64_t memory_growth_left(const struct memory_account *account)
 {
     return minus(account->members.nearest.memory.state_max, kv_memory(account->node->machine.kv));
+}
+
+uint64_t memory_entry_room(const struct memory_account *account)
+{
+    const uint64_t limit = least(account->limit, account->members.nearest.memory.size);
+    const uint64_t reserve = memory_reserve_of(limit);
+    return least(minus(account->members.room, kv_memory(account->node->machine.kv)),
+                 minus(memory_system_left(account), reserve - reserve / 4));
 }
 
 uint64_t memory_held_by_snapshots(const struct memory_account *account)
@@ -99,6 +106,13 @@ void memory_advise(enum memory_consumer consumer, uint64_t bytes, char *text, si
     char amount[SIZE_TEXT];
     (void)snprintf(text, size, "%s %s: %s", advice[consumer][0],
                    number_describe_size(bytes, amount), advice[consumer][1]);
+}
+
+const char *memory_remedy(const struct memory_account *account, const char *usual)
+{
+    return account->needs_compaction && !account->is_cache
+               ? "freed memory is being compacted: try again in a few seconds"
+               : usual;
 }
 
 /* Returns what memory a member has left now that the state has this size. */
@@ -172,6 +186,11 @@ static const char *put_advice(const struct memory_account *account, char text[AD
                        "the server needs more than that even without keys: raise the limit");
         return "";
     }
+    const char *wait = memory->kind == PEER_MEMORY_DISK ? NULL : memory_remedy(account, NULL);
+    if (wait != NULL) {
+        (void)snprintf(text, ADVICE_SIZE, "%s", wait);
+        return "";
+    }
     if (memory->kind == PEER_MEMORY_DISK && largest == MEMORY_KEYS) {
         (void)snprintf(text, ADVICE_SIZE, "delete keys or add disk space");
     } else {
@@ -241,10 +260,11 @@ void memory_refuse_size(const struct memory_account *account, const struct reque
 {
     char cause[CAUSE_SIZE];
     char size[SIZE_TEXT];
-    char sentence[220];
+    char sentence[255];
+    const char *wait = memory_remedy(account, "");
     put_cause(account, cause, sizeof cause);
-    (void)snprintf(sentence, sizeof sentence, "%s needs %s, but %s", what,
-                   number_describe_size(bytes, size), cause);
+    (void)snprintf(sentence, sizeof sentence, "%s needs %s, but %s%s%s", what,
+                   number_describe_size(bytes, size), cause, wait[0] == '\0' ? "" : "; ", wait);
     refuse(request, sentence);
 }
 
@@ -260,16 +280,6 @@ bool memory_rejects_growth(const struct memory_account *account, const struct re
         memory_refuse_size(account, request, "the result", growth);
     }
     return true;
-}
-
-/* Under `ulimit`, the state may grow into the small holes of the heap. A large value does not fit
- * those, and would take the reserve instead. */
-static bool needs_reserve(const struct memory_account *account, struct slice write)
-{
-    const struct peer_memory *nearest = &account->members.nearest.memory;
-    return write.size > SMALL_WRITE_SIZE && nearest->kind == PEER_MEMORY_PROCESS &&
-           nearest->available < memory_reserve_of(nearest->size) / 4 * 3 &&
-           write_needs_space(write) && !memory_spares(account, write);
 }
 
 /* Returns what a JOIN needs before its budget can stop it: a copy of its upload, and its growth. */
@@ -295,12 +305,12 @@ bool memory_rejects_large_write(const struct memory_account *account, const stru
                                 struct slice write)
 {
     const uint64_t joined = needed_to_join(account->node, request, write);
-    if (joined <= memory_system_room(account) && !needs_reserve(account, write)) {
+    if (joined <= memory_system_room(account)) {
         return false;
     }
     const struct reply reply = {.status = eviction_room_max(account->node) > 0 ? KV_ERR_BUSY
                                                                                : KV_ERR_FULL,
-                                .count = larger(joined, write.size)};
+                                .count = joined};
     request_finish(request, &(struct result){.reply = reply});
     return true;
 }

@@ -12,6 +12,9 @@ struct request;
 /* Writes a remedy, such as "keys take 90 MiB: delete keys or add memory", in under 100 bytes. */
 void memory_advise(enum memory_consumer consumer, uint64_t bytes, char *text, size_t size);
 
+/* Returns what to do about a refusal for lack of memory: `usual`, or to wait for a compaction. */
+const char *memory_remedy(const struct memory_account *account, const char *usual);
+
 /* Leader: whether the state has reached the size that the member with the least memory can hold,
  * and no eviction is going to change that. */
 bool memory_is_full(const struct memory_account *account);
@@ -38,6 +41,10 @@ uint64_t memory_logged_capacity(const struct memory_account *account);
 /* Leader: returns the bytes by which the state may still grow. */
 uint64_t memory_growth_left(const struct memory_account *account);
 
+/* Leader: returns the part of that which one entry may take. Holes do not count, because they only
+ * fit small values of certain sizes, and an entry cannot wait for their compaction. */
+uint64_t memory_entry_room(const struct memory_account *account);
+
 /* Leader: returns how much of memory_growth_left a cache's snapshots hold for removed keys. */
 uint64_t memory_held_by_snapshots(const struct memory_account *account);
 
@@ -48,8 +55,7 @@ uint64_t memory_system_left(const struct memory_account *account);
 /* Leader: returns how much every member can allocate before its memory is critical. */
 uint64_t memory_system_room(const struct memory_account *account);
 
-/* Leader: rejects a write that needs large blocks which some member cannot allocate, and returns
- * true: a large value under `ulimit`, or the copy that a JOIN makes of its upload. */
+/* Leader: rejects a JOIN if some member has no memory to copy its upload, and returns true. */
 bool memory_rejects_large_write(const struct memory_account *account, const struct request *request,
                                 struct slice write);
 

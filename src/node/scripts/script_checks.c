@@ -76,3 +76,22 @@ bool script_suspects_rejected(struct kvapp_node *node, const struct request *req
     }
     return is_suspect;
 }
+
+void script_fail_undelivered(const struct request *request, bool lacks_memory)
+{
+    const struct result result = {
+        .reply.status = lacks_memory ? KV_ERR_FULL : KV_ERR_BUSY,
+        .sentence = lacks_memory ? "this server has no memory for the reply, so the script's "
+                                   "changes were discarded: send it to the leader, or add memory"
+                                 : "the reply did not reach this server in time, so the script's "
+                                   "changes were discarded: try again",
+        .is_out_of_memory = lacks_memory,
+    };
+    request_finish(request, &result);
+}
+
+size_t script_changes_size_max(const struct kvapp_node *node)
+{
+    const size_t size = memory_system_room(&node->memory) / APPLIED_COPIES;
+    return least(larger(size, CLIENT_MEMORY_MIN), STRING_SIZE_MAX);
+}

@@ -20,6 +20,7 @@
  * Many short scripts pause between two requests instead, and continue in the next turn, while the
  * entries so far are replicated. So each write batch has a result to adopt (script_results.h).
  */
+#include "node/memory/ceiling.h"
 #include "node/memory/entry_budget.h"
 #include "node/node.h"
 
@@ -66,6 +67,7 @@ struct script_runner {
     size_t answers_size; /* of the batch; the answers wait until their entries are applied */
     uint64_t end_index;  /* the first index for which there is no room */
     struct prng seeds;   /* for the scripts of a batch, since io_random is a system call */
+    struct fork_memory memory;
     struct script_results results;
     uint64_t first_index;  /* of the fork's first entry */
     uint64_t result_index; /* of the first entry that has no result yet */
@@ -156,21 +158,6 @@ static int send_reply(struct script_runner *runner, const struct request *reques
     return status;
 }
 
-/* Fails a request after send_reply. It cannot run again under the same tag, because the client's
- * server may have a part of this reply. */
-static void fail_undelivered(const struct request *request, bool lacks_memory)
-{
-    const struct result result = {
-        .reply.status = lacks_memory ? KV_ERR_FULL : KV_ERR_BUSY,
-        .sentence = lacks_memory ? "this server has no memory for the reply, so the script's "
-                                   "changes were discarded: send it to the leader, or add memory"
-                                 : "the reply did not reach this server in time, so the script's "
-                                   "changes were discarded: try again",
-        .is_out_of_memory = lacks_memory,
-    };
-    request_finish(request, &result);
-}
-
 /* Sets runner->script to the first script of the queue, or to the request in its upload. Fails the
  * request and returns false if the upload is gone. */
 static bool read_script(struct script_runner *runner, const struct request *request,
@@ -203,27 +190,23 @@ static bool read_script(struct script_runner *runner, const struct request *requ
     return false;
 }
 
-/* Returns the limit on a script's changes, which every member must be able to apply. */
-static size_t changes_size_max(const struct script_runner *runner)
-{
-    const struct memory_account *memory = &runner->node->memory;
-    const size_t size = memory_system_room(memory) / APPLIED_COPIES;
-    return least(larger(size, CLIENT_MEMORY_MIN), STRING_SIZE_MAX);
-}
-
 static void set_limits(struct script_runner *runner, const struct request *request)
 {
     struct kvapp_node *node = runner->node;
     runner->state.is_full = memory_is_full(&node->memory);
+    runner->memory.missing = 0;
     const size_t large_size =
         node->level.used >= LEVEL_WORK ? FORK_REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
     runner->state.answer_size_max = request->has_large_reply ? large_size : REPLY_SIZE_MAX;
-    runner->state.upload_size_max = changes_size_max(runner);
+    runner->state.upload_size_max = script_changes_size_max(node);
 }
 
-static size_t limit_lua(void *memory, size_t held, size_t wanted)
+static size_t limit_lua(void *context, size_t held, size_t wanted)
 {
-    return memory_script_limit(memory, held, wanted);
+    struct script_runner *runner = context;
+    const size_t limit = memory_script_limit(&runner->node->memory, held, wanted);
+    runner->memory.missing = larger(runner->memory.missing, minus(wanted, limit));
+    return limit;
 }
 
 /* Ends the fork's entry after it was staged. Returns false if the fork cannot take another one. */
@@ -236,6 +219,22 @@ static bool end_entry(struct script_runner *runner)
     fork_result_end_entry(fork, runner->next_index - 1);
     /* A client that waits for the change stream must not cut the next pipeline short. */
     runner->checked_size = kv_map(fork)->written[WAITS_FOR_ELEMENTS].keys.size;
+    return true;
+}
+
+/* In a cache, the client's server sends the request again after the evictions. */
+static bool rejects_for_memory(struct script_runner *runner, const struct request *request,
+                               const struct reply *refusal)
+{
+    if (refusal != NULL) {
+        request_finish(request, &(struct result){.reply = *refusal});
+        return true;
+    }
+    if (runner->state.stop != STOP_MEMORY || runner->entries.size > 0 ||
+        !memory_evicts_for_script(&runner->node->memory, &runner->memory)) {
+        return false;
+    }
+    request_fail(request, KV_ERR_BUSY, "the cache is evicting keys for the script: try again");
     return true;
 }
 
@@ -287,7 +286,7 @@ static bool run(struct script_runner *runner, struct request request)
     if (delivery < 0 || (delivery == 0 && runner->state.is_cancelled)) {
         request_queue_take(&node->proposer.scripts);
         runner->host.on_end(node->front, &runner->state.calls, false);
-        fail_undelivered(&request, delivery == KV_ERR_FULL);
+        script_fail_undelivered(&request, delivery == KV_ERR_FULL);
         return false;
     }
     if (must_wait || runner->state.is_cancelled) {
@@ -301,8 +300,7 @@ static bool run(struct script_runner *runner, struct request request)
     node->apply.keys.hits += runner->state.reads.hits;
     node->apply.keys.misses += runner->state.reads.misses;
     runner->host.on_end(node->front, &runner->state.calls, true);
-    if (refusal != NULL) {
-        request_finish(&request, &(struct result){.reply = *refusal});
+    if (rejects_for_memory(runner, &request, refusal)) {
         return false;
     }
     if (!has_parts) {
@@ -391,12 +389,28 @@ static void pause_command(struct pauser *pauser)
     }
 }
 
+/* Only the fork's commands may pause here, because other allocations belong to the whole server. */
+static bool claim_memory(struct pauser *pauser, size_t size)
+{
+    struct script_runner *runner = CONTAINER_OF(pauser, struct script_runner, pauser);
+    struct memory_account *memory = &runner->node->memory;
+    if (runner->state.is_executing && !runner->state.is_cancelled) {
+        if (runner->may_pause && memory_awaits_snapshot(memory, size)) {
+            pause_command(pauser);
+            return false;
+        }
+        memory_check_fork(memory, &runner->memory, runner->state.kv, size);
+    }
+    return true;
+}
+
 /* Lets the scripts run until they pause or end. `budget` is the work that commands may do. Returns
  * true at the end. */
 static bool continue_scripts(struct script_runner *runner, int64_t budget)
 {
     if (!runner->is_running) {
-        runner->pauser = (struct pauser){.pause = pause_command, .allocations = INT64_MAX};
+        runner->pauser = (struct pauser){
+            .pause = pause_command, .claim_memory = claim_memory, .allocations = INT64_MAX};
     }
     runner->pauser.budget = budget;
     runner->state.time.limit_ms = runner->node->options.script_time_limit_ms;
@@ -470,6 +484,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     fork_result_prepare(state->kv, node->machine.kv);
     runner->first_index = kv_applied_index(state->kv) + 1;
     runner->result_index = runner->next_index;
+    runner->memory = memory_of_new_fork(&node->memory);
     runner->checked_size = 0;
     state->clock_us = clock_us;
     state->on_call = on_call;
@@ -482,7 +497,8 @@ uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t t
 {
     struct script_runner *runner = node->scripts;
     if (room < SERIES_COUNT_MAX ||
-        (!node->proposer.is_script_running && memory_delays_scripts(&node->memory))) {
+        (!node->proposer.is_script_running &&
+         (memory_awaits_release(&node->memory) || memory_holds_writes(&node->memory)))) {
         return 0;
     }
     if (runner->is_running && first != runner->next_index) {
@@ -503,46 +519,9 @@ uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t t
     return count;
 }
 
-/* Only a script that has paused can be killed: others end before the server takes a request. */
-static void kill(struct script_runner *runner, bool kills_function,
-                 const struct resp_writer *writer)
+struct script_state *script_runner_paused(const struct kvapp_node *node)
 {
-    if (!runner->is_running || runner->state.has_ended) {
-        resp_error(writer, "NOTBUSY No scripts in execution right now.");
-        return;
-    }
-    const bool is_function = script_is_function(runner->state.running);
-    if (is_function != kills_function) {
-        resp_error(writer, "BUSY Redis is busy running a script. You can only call %s KILL.",
-                   is_function ? "FUNCTION" : "SCRIPT");
-        return;
-    }
-    script_state_stop(&runner->state, STOP_KILLED);
-    resp_status(writer, "OK");
-}
-
-bool script_runner_kill(const struct request *request, struct slice command)
-{
-    if (command.data[0] != SCRIPT_KILL) {
-        return false;
-    }
-    struct buf text = {0};
-    const struct resp_writer writer = {.out = &text, .version = 2};
-    kill(request->caller->node->scripts, command.data[1] != 0, &writer);
-    const struct result result = {.reply.data = buf_slice(&text)};
-    request_finish(request, &result);
-    buf_done(&text);
-    return true;
-}
-
-void script_runner_describe(const struct kvapp_node *node, const struct resp_writer *writer)
-{
-    const struct script_runner *runner = node->scripts;
-    if (runner->is_running) {
-        script_put_running(&runner->state, writer);
-    } else {
-        resp_null(writer);
-    }
+    return node->scripts->is_running ? &node->scripts->state : NULL;
 }
 
 void script_runner_cancel(struct kvapp_node *node)
@@ -556,6 +535,11 @@ void script_runner_cancel(struct kvapp_node *node)
         node->proposer.is_script_running = false;
     }
     script_results_clear(&runner->results);
+}
+
+bool script_runner_shares_state(const struct kvapp_node *node)
+{
+    return node->scripts->is_running || node->scripts->results.queue.size > 0;
 }
 
 bool script_runner_may_continue(const struct kvapp_node *node)
@@ -580,7 +564,7 @@ void script_runner_start(struct kvapp_node *node, struct script_host host,
     runner->fiber = fiber_new();
     unlogged_messages_init(&runner->unlogged, node, host.on_unlogged_messages);
     runner->interpreter.busy_us = busy_us;
-    lua_interpreter_reserve(&runner->interpreter, (struct lua_limit){limit_lua, &node->memory});
+    lua_interpreter_reserve(&runner->interpreter, (struct lua_limit){limit_lua, runner});
 }
 
 void script_runner_stop(struct kvapp_node *node)

@@ -79,8 +79,8 @@ static void set_limits(struct kvapp_node *node)
     const uint64_t now_ms = shared_now_ms(&node->shared);
     count_memory(node);
     (void)memory_request_room(memory); /* takes a reading if the last one is outdated */
-    const uint64_t holes = larger(memory_reusable(memory, memory->system.used, memory->trees),
-                                  memory_small_holes(memory));
+    const uint64_t holes =
+        memory_reusable(memory, memory->system.used, memory->trees) - memory->holes;
     engine->room = difference(memory->free + holes, memory->kept / 2 + memory->allocated);
     const int64_t capacity_left =
         difference(memory->own.state_max, kv_memory(node->machine.kv) + indexer->memory) +

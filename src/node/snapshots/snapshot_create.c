@@ -268,7 +268,7 @@ void snapshot_take(struct kvapp_node *node)
         }
     } else if (node->snapshot.state == SNAPSHOT_WRITING) {
         write_chunk(node);
-    } else if (node->snapshot.state == SNAPSHOT_IDLE &&
+    } else if (node->snapshot.state == SNAPSHOT_IDLE && !kv_is_suspended(node->machine.kv) &&
                !node->shared.callbacks->is_receiving_snapshot(node) && node->load.kv == NULL &&
                is_due(node) && members_are_known(node)) {
         begin(node);
@@ -304,11 +304,23 @@ void snapshot_stop(struct kvapp_node *node)
     }
 }
 
+static void free_frozen(struct snapshot *snapshot)
+{
+    if (snapshot->releasing != NULL) {
+        CHECK(kv_snapshot_free_step(snapshot->releasing, SIZE_MAX));
+        snapshot->releasing = NULL;
+    }
+}
+
+void snapshot_drop(struct kvapp_node *node)
+{
+    snapshot_stop(node);
+    free_frozen(&node->snapshot);
+}
+
 void snapshot_done(struct kvapp_node *node)
 {
     caller_done(&node->snapshot.caller);
     release(node, SNAPSHOT_IDLE);
-    if (node->snapshot.releasing != NULL) {
-        CHECK(kv_snapshot_free_step(node->snapshot.releasing, SIZE_MAX));
-    }
+    free_frozen(&node->snapshot);
 }

@@ -6,7 +6,11 @@
  */
 #include "node/node.h"
 
+#include "node/memory/ceiling.h"
+
 #include <inttypes.h>
+
+enum { RETRY_US = 100 * 1000 };
 
 static void fail(struct kvapp_node *node, int err)
 {
@@ -36,6 +40,31 @@ static void finish(struct kvapp_node *node)
     load->on_loaded(node);
 }
 
+/* A server whose limit is too small for the snapshot waits, as it does in an entry. */
+static void read_next(struct io_timer *timer)
+{
+    struct kvapp_node *node = CONTAINER_OF(timer, struct kvapp_node, load.retry);
+    struct snapshot_load *load = &node->load;
+    if (node->shared.state >= NODE_CLOSING) {
+        return;
+    }
+    if (load->has_waited) {
+        memory_read(&node->memory);
+    }
+    if (kv_load_memory(load->kv) < CLIENT_MEMORY_MIN ||
+        memory_is_above_floor(&node->memory, KV_CHUNK_SIZE)) {
+        storage_snapshot_read_next(node->core.storage, &load->read);
+        return;
+    }
+    if (!load->has_waited) {
+        TRACE(&node->trace, TRACE_WARN,
+              "not enough memory to load the snapshot: this server waits until its memory limit is "
+              "raised");
+    }
+    load->has_waited = true;
+    io_timer_set(node->io, timer, io_now_us(node->io) + RETRY_US);
+}
+
 static void on_chunk(struct storage_snapshot_read *read, int err, struct slice raw,
                      const char *sentence)
 {
@@ -57,7 +86,7 @@ static void on_chunk(struct storage_snapshot_read *read, int err, struct slice r
         fail(node, err);
         return;
     }
-    storage_snapshot_read_next(node->core.storage, read);
+    read_next(&load->retry);
 }
 
 void snapshot_load_begin(struct kvapp_node *node, void (*on_loaded)(struct kvapp_node *node))
@@ -69,6 +98,9 @@ void snapshot_load_begin(struct kvapp_node *node, void (*on_loaded)(struct kvapp
         (struct storage_snapshot_read){.on_done = on_chunk, .task = "loading the snapshot"};
     load->on_loaded = on_loaded;
     load->began_us = io_now_us(node->io);
+    load->has_waited = false;
+    io_timer_init(&load->retry, read_next);
+    memory_read(&node->memory);
     storage_snapshot_read_next(node->core.storage, &load->read);
 }
 
@@ -97,7 +129,10 @@ uint64_t snapshot_load_memory(const struct snapshot_load *load)
     return load->kv == NULL ? 0 : kv_load_memory(load->kv);
 }
 
-void snapshot_load_done(struct snapshot_load *load)
+void snapshot_load_done(struct kvapp_node *node)
 {
-    kv_load_free(load->kv);
+    if (node->load.kv != NULL) {
+        io_timer_cancel(node->io, &node->load.retry);
+    }
+    kv_load_free(node->load.kv);
 }

@@ -61,6 +61,8 @@ struct snapshot_load {
     struct storage_snapshot_read read;
     void (*on_loaded)(struct kvapp_node *node);
     uint64_t began_us;
+    struct io_timer retry; /* while the next chunk waits for memory */
+    bool has_waited;
     bool has_dropped_state; /* node->machine.kv has no keys any more, to make room for the new
                                state. */
 };
@@ -68,7 +70,15 @@ struct snapshot_load {
 /* ---- functions of snapshot_create.c ---- */
 
 void snapshot_init(struct snapshot *snapshot);
+/* Begins a snapshot if one is due, or continues it. It can continue while a command is paused. */
 void snapshot_take(struct kvapp_node *node);
+
+/* Whether a frozen state shares the nodes of the present one, or keeps replaced ones in memory. */
+static inline bool snapshot_holds_state(const struct snapshot *snapshot)
+{
+    return snapshot->frozen != NULL || snapshot->releasing != NULL;
+}
+
 /*
  * Requests a snapshot now, even if none is due. The snapshot is durable when
  * storage_snapshot_newest has reached the returned index, which is that of the last applied entry,
@@ -89,6 +99,8 @@ void snapshot_renew(struct snapshot *snapshot);
 void snapshot_count_anew(struct kvapp_node *node);
 void snapshot_compact(struct kvapp_node *node);
 void snapshot_stop(struct kvapp_node *node);
+/* The same, and frees the frozen state immediately. */
+void snapshot_drop(struct kvapp_node *node);
 void snapshot_done(struct kvapp_node *node);
 
 /* ---- functions of snapshot_load.c ---- */
@@ -98,7 +110,7 @@ void snapshot_done(struct kvapp_node *node);
  * is set. */
 void snapshot_load_again(struct kvapp_node *node, void (*on_loaded)(struct kvapp_node *node));
 void snapshot_load_begin(struct kvapp_node *node, void (*on_loaded)(struct kvapp_node *node));
-void snapshot_load_done(struct snapshot_load *load);
+void snapshot_load_done(struct kvapp_node *node);
 /* Returns the bytes of the state that is being loaded. */
 uint64_t snapshot_load_memory(const struct snapshot_load *load);
 

@@ -6,6 +6,7 @@
 #include "node/writes/write_delay.h"
 
 struct kvapp_node;
+struct script_state;
 
 struct proposer {
     /* writes that are not proposed yet, and reads that have to see them */
@@ -64,6 +65,12 @@ uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t t
 /* Whether script_runner_batch may continue although entries are not applied yet: it has paused
  * between two requests, and its fork has the effects of the whole log. */
 bool script_runner_may_continue(const struct kvapp_node *node);
+
+/* Returns the state of the script that has paused, or NULL. */
+struct script_state *script_runner_paused(const struct kvapp_node *node);
+
+/* Whether a fork, or a result that waits for its entries, shares the nodes of the state. */
+bool script_runner_shares_state(const struct kvapp_node *node);
 
 /* If the request is a SCRIPT KILL, ends the running script, replies, and returns true. */
 bool script_runner_kill(const struct request *request, struct slice command);

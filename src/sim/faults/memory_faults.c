@@ -139,6 +139,7 @@ static void set_limits(const struct memory_faults *faults, const struct server *
     struct state_machine *calls = &server->node->machine;
     const int64_t most = faults->victim == server ? faults->allocations : INT64_MAX;
     calls->turn_budget = faults->turn_budget;
+    calls->pauser.claim_memory = NULL; /* The server sees only the memory of its state. */
     if (most == INT64_MAX || calls->pauser.allocations > most) {
         calls->pauser.allocations = most;
     }
@@ -148,7 +149,7 @@ static void set_limits(const struct memory_faults *faults, const struct server *
  * that evicts keys gets only what is still reserved, so that its state fills up sooner. */
 static uint64_t for_log_cache(const struct memory_faults *faults, const struct server *server)
 {
-    const uint64_t size = faults->simulation->cluster->cache_size;
+    const uint64_t size = memory_log_cache_size(&server->node->memory);
     struct storage_stats stats = {0};
     if (memory_faults_cache_room(faults) != 0 && server->node->core.raft != NULL &&
         server->node->core.storage != NULL) {
@@ -164,7 +165,7 @@ void memory_faults_set_available(struct memory_faults *faults, struct server *se
     }
     set_limits(faults, server);
     server->node->eviction.first_database = CACHE_FIRST_DATABASE;
-    const uint64_t state = state_size(server->node);
+    const uint64_t state = state_size(server->node) + slabs_holes(&server->node->memory.slabs);
     uint64_t available = faults->room + faults->reserve;
     available = available > state ? available - state : 0;
     const struct io_memory memory = {

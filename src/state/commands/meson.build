@@ -34,6 +34,7 @@ commands_sources = commands_row_sources + files(
     'effects/verbatim.c',
     'executor/batch.c',
     'executor/continuation.c',
+    'executor/copies.c',
     'executor/drain.c',
     'executor/executor.c',
     'executor/fork_notes.c',

@@ -71,6 +71,15 @@ bool kv_fork_check_growth(struct kv *fork)
     return net_growth_fits(&fork->store, &fork->store.notes->refusal);
 }
 
+void kv_fork_refuse_memory(struct kv *fork, uint64_t size)
+{
+    struct store *store = &fork->store;
+    if (store->notes->refusal.status == 0) {
+        store->notes->refusal = (struct reply){
+            .status = size <= store->budget.evictable ? KV_ERR_BUSY : KV_ERR_FULL, .count = size};
+    }
+}
+
 const struct reply *kv_fork_refusal(const struct kv *fork)
 {
     return fork->store.notes->refusal.status != 0 ? &fork->store.notes->refusal : NULL;

@@ -57,7 +57,7 @@ void kv_drop_content(struct kv *kv);
  */
 bool kv_lazy_free_step(struct kv *kv, size_t nodes);
 
-struct relocation;
+struct move_cursor;
 
 /* Where kv_pack_step resumes. A zeroed struct starts at the first key. */
 struct kv_pack_cursor {
@@ -67,7 +67,10 @@ struct kv_pack_cursor {
 
 /* Repacks the next keys to save memory (elements_pack). Returns true after the last key. The only
  * visible effect is on kv_memory. Entries may be applied between steps. */
-bool kv_pack_step(struct kv *kv, struct kv_pack_cursor *cursor, struct relocation *relocation);
+bool kv_pack_step(struct kv *kv, struct kv_pack_cursor *cursor);
+
+/* The same for the walk of a compaction (state/tree/elements_move.h). `*database` begins at 0. */
+bool kv_move_step(struct kv *kv, unsigned *database, struct move_cursor *cursor);
 
 /*
  * Applies the entry `index`, which must follow the last applied one; the first index is 1.
@@ -293,6 +296,10 @@ void kv_fork_limit(struct kv *fork, const struct entry_budget *budget);
 /* Whether the changes so far fit the budget without its scratch memory. If not, the fork has a
  * refusal, and they must not be logged. */
 bool kv_fork_check_growth(struct kv *fork);
+
+/* Gives the fork a refusal, because it needs `size` bytes that the server does not have. The
+ * command that is running ends as usual, and later writes are not executed. */
+void kv_fork_refuse_memory(struct kv *fork, uint64_t size);
 
 /* Frees large reply buffers. The last reply of kv_fork_execute becomes invalid. */
 void kv_fork_release_reply(struct kv *fork);

@@ -50,13 +50,18 @@ void sessions_preserve(struct sessions *sessions, struct session *session)
     if (!is_pending(sessions, session)) {
         return;
     }
-    session->frozen = sessions->freezings;
     struct session *copy = memory_new(1, sizeof *copy);
-    *copy = *session;
-    if (session->capacity > 0) {
-        copy->ring = memory_grow(NULL, session->capacity * sizeof *copy->ring);
-        memcpy(copy->ring, session->ring, session->capacity * sizeof *copy->ring);
+    const size_t ring_size = session->capacity * sizeof *copy->ring;
+    void *ring =
+        ring_size == 0 ? NULL : memcpy(memory_grow(NULL, ring_size), session->ring, ring_size);
+    if (!is_pending(sessions, session)) {
+        free(ring); /* The snapshot has written the session while this waited for memory. */
+        free(copy);
+        return;
     }
+    session->frozen = sessions->freezings;
+    *copy = *session;
+    copy->ring = ring;
     for (size_t position = 0; copy->data_size > 0 && position < copy->count; position++) {
         const struct stored_reply *reply = session_reply(copy, position);
         if (reply->has_data) {

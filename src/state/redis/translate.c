@@ -26,6 +26,7 @@ bool redis_translate(const struct command_row *row, const struct resp_request *r
         *ret_form = translation.form;
     } else {
         ret_form->flags = translation.form.flags & FORM_EXCEEDS_LIMIT;
+        ret_form->number = ret_form->flags != 0 ? translation.form.number : 0;
         resp_error(writer, "%.*s", SLICE_ARGS(translation.error));
         buf_done(&translation.error);
     }

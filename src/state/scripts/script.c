@@ -479,13 +479,18 @@ bool script_run(struct lua_interpreter *interpreter, struct script_state *state,
     const struct resp_writer writer = {.out = answer, .version = 2};
     answer->size = before;
     buf_clear(entries);
+    const bool lacks_memory =
+        result == EFFECTS_TOO_LARGE && state->upload_size_max < STRING_SIZE_MAX;
+    if (lacks_memory) {
+        script_state_stop(state, STOP_MEMORY);
+    }
     if (is_transaction) {
         script_transaction_refuse(request, KV_ERR_TOO_MUCH_WORK, answer);
     } else if (result == EFFECTS_NEED_UPGRADE) {
         resp_error(&writer,
                    "ERR the script's changes were discarded: read fewer stream entries with "
                    "COUNT, or run `kvapp client upgrade finish`");
-    } else if (state->upload_size_max < STRING_SIZE_MAX) {
+    } else if (lacks_memory) {
         resp_error(&writer, "OOM the script's changes were discarded: some server lacks the memory "
                             "to apply them. Change less in one script, or add memory");
     } else {

@@ -81,7 +81,9 @@ void script_state_execute(struct script_state *state, struct slice commands, boo
     store->budget.weight_max -= missing;
     store->notes->logs_removals = state->level >= LEVEL_LOGGED_REMOVALS;
     kv_fork_limit_replies(state->kv, state->reply_room);
+    state->is_executing = true;
     kv_fork_execute(state->kv, commands, is_for_script, ret_reply);
+    state->is_executing = false;
     store->budget.weight_max = weight_max;
     if (reply_lacks_memory(&store->notes->refusal)) {
         store->notes->refusal.count += missing; /* A cache must evict for Lua, too. */
@@ -348,7 +350,8 @@ static void execute(struct script_state *state, const struct command_row *row,
         .level = state->level,
         .database = state->database,
         .map = kv_map(state->kv),
-        .size_max = state->upload_size_max,
+        .size_max = larger(state->upload_size_max,
+                           least(state->write_room / EXPANDED_COPIES, SERIES_SIZE_MAX)),
     };
     struct translation translation = {.row = row,
                                       .protocol = (uint8_t)writer->version,

@@ -96,10 +96,14 @@ struct script_state {
     struct buf notes;
     size_t reply_room; /* memory available for the reply to the next command */
     size_t write_room; /* the same for what that command writes */
+    bool is_executing; /* The fork is in a command. */
 };
 
 /* Applying large changes needs the upload, the JOIN's copy of it, and the keys. */
 enum { APPLIED_COPIES = 3 };
+
+/* A value that RESTORE decompresses is in its commands as well. */
+enum { EXPANDED_COPIES = APPLIED_COPIES + 1 };
 
 enum {
     WORK_PER_STEP = 80

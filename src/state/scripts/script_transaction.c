@@ -78,6 +78,21 @@ static bool contains_script(struct slice request)
     return false;
 }
 
+/* Whether a transaction runs on a fork only to limit its copies (executor/copies.h). */
+static bool is_plain(struct slice request)
+{
+    if (contains_script(request)) {
+        return false;
+    }
+    struct command_iterator parts = transaction_parts(request);
+    for (struct command one; command_next(&parts, &one);) {
+        if (command_is_call(one.operation) && command_has_trait(&one, READS_INDEX)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 int script_transaction_check(struct slice request)
 {
     struct script_parts parts = script_parts_of(request);
@@ -219,10 +234,7 @@ static bool has_memory_to_log(const struct execution *execution, struct command_
         needed <= limit->get(limit->context, 0, needed)) {
         return true;
     }
-    struct store *store = kv_store(fork);
-    const size_t wanted = needed + WRITE_COPIES * command_iterator_rest(&parts).size;
-    store->notes->refusal = (struct reply){
-        .status = wanted <= store->budget.evictable ? KV_ERR_BUSY : KV_ERR_FULL, .count = wanted};
+    kv_fork_refuse_memory(fork, needed + WRITE_COPIES * command_iterator_rest(&parts).size);
     return false;
 }
 
@@ -252,6 +264,13 @@ static bool run_transaction(struct execution *execution, struct slice request)
         } else if (replies->size - before > execution->room) {
             status = KV_ERR_REPLY_TOO_LARGE;
         }
+    }
+    if (status == KV_ERR_REPLY_TOO_LARGE && execution->room < LOCAL_REPLY_SIZE_MAX &&
+        is_plain(request)) {
+        /* With more memory, the reply would have had room. */
+        kv_store(state->kv)->notes->refusal.status = 0;
+        kv_fork_refuse_memory(state->kv, execution->room);
+        status = kv_fork_refusal(state->kv)->status;
     }
     if (status != 0) {
         replies->size = before;

@@ -23,7 +23,6 @@
 
 struct elements_garbage;
 struct elements_node; /* elements_node.h */
-struct relocation;
 
 enum {
     RUN_SIZE_MAX = 984, /* bytes of a leaf or run; one with a single element may have more */
@@ -184,11 +183,11 @@ void elements_remove(struct elements *elements, struct elements_place *place);
 void elements_remove_range(struct elements *elements, uint64_t first, uint64_t count);
 
 /*
- * Repacks the leaves around the element of this rank (at most 60 KiB) if they are underfull, and
- * passes their nodes to relocation_move. Skips nodes that other trees share, since copying them
- * would use more memory. Returns the rank at which to continue, or UINT64_MAX at the end.
+ * Repacks the leaves around the element of this rank (at most 60 KiB) if they are underfull. Skips
+ * nodes that other trees share, since copying them would use more memory. Returns the rank at which
+ * to continue, or UINT64_MAX at the end.
  */
-uint64_t elements_pack(struct elements *elements, uint64_t rank, struct relocation *relocation);
+uint64_t elements_pack(struct elements *elements, uint64_t rank);
 
 /* These three are for elements that are sorted by their keys. */
 /* Returns false if the key does not exist. */

@@ -1,12 +1,8 @@
 /*
- * Reduces a tree's memory use without changing its elements. Each step handles the leaves of one
- * parent: it repacks them if they are underfull, and moves them into holes in the heap.
+ * Reduces a tree's memory use without changing its elements. Each step repacks the leaves of one
+ * parent, if they are underfull.
  */
-#include "base/relocation.h"
 #include "state/tree/elements_node.h"
-#include "state/tree/item_record.h"
-
-enum { MOVED_PER_STEP = 1024 * 1024 }; /* bytes */
 
 /* New leaves, and the elements of the next one. */
 struct packer {
@@ -81,49 +77,7 @@ static void pack_leaves(struct elements *elements, struct elements_place *path)
     elements_set_node(elements, path, path->leaf, parent);
 }
 
-static struct elements_node *relocate(struct relocation *relocation, struct elements_node *node)
-{
-    const size_t size = elements_node_size(node);
-    return node->references > 1 || size > RELOCATED_SIZE_MAX
-               ? node
-               : relocation_move(relocation, node, size);
-}
-
-struct elements_node *elements_relocate_small(struct elements_node *root,
-                                              struct relocation *relocation)
-{
-    if (root == NULL || root->references > 1) {
-        return root;
-    }
-    for (unsigned slot = 0; root->level == 1 && slot < root->count; slot++) {
-        inner_of(root)->children[slot] = relocate(relocation, inner_of(root)->children[slot]);
-    }
-    return relocate(relocation, root);
-}
-
-/* Moves the leaves of a parent, whose first element has the rank `begin`, and their values. Begins
- * with the leaf that has `rank`, and returns the rank at which it has stopped. */
-static uint64_t relocate_leaves(struct elements_inner *parent, uint64_t begin, uint64_t rank,
-                                struct relocation *relocation)
-{
-    const uint64_t moved_max = relocation->moved + MOVED_PER_STEP;
-    uint64_t end = begin;
-    for (unsigned slot = 0; slot < parent->node.count && relocation->moved < moved_max; slot++) {
-        end += parent->counts[slot];
-        if (end <= rank) {
-            continue;
-        }
-        struct elements_node *leaf = relocate(relocation, parent->children[slot]);
-        parent->children[slot] = leaf;
-        if (relocation->moves_values && leaf->references == 1 &&
-            (leaf->holds & HOLDS_OUTSIDE) != 0) {
-            records_relocate(leaf_of(leaf), relocation);
-        }
-    }
-    return end;
-}
-
-uint64_t elements_pack(struct elements *elements, uint64_t rank, struct relocation *relocation)
+uint64_t elements_pack(struct elements *elements, uint64_t rank)
 {
     if (elements->root == NULL || elements->root->level == 0 || rank >= elements->count) {
         return UINT64_MAX;
@@ -136,10 +90,6 @@ uint64_t elements_pack(struct elements *elements, uint64_t rank, struct relocati
     for (unsigned slot = path.slots[path.leaf]; slot < parent->node.count; slot++) {
         end += parent->counts[slot];
     }
-    uint64_t begin = rank - path.index;
-    for (unsigned slot = 0; slot < path.slots[path.leaf]; slot++) {
-        begin -= parent->counts[slot];
-    }
     for (unsigned depth = 0; depth <= path.leaf; depth++) {
         if (path.nodes[depth]->references > 1) {
             return end;
@@ -147,11 +97,7 @@ uint64_t elements_pack(struct elements *elements, uint64_t rank, struct relocati
     }
     if (has_thin_leaves(parent)) {
         pack_leaves(elements, &path);
+        elements_tidy_path(elements, &path);
     }
-    for (unsigned depth = 0; depth <= path.leaf; depth++) {
-        elements_set_node(elements, &path, depth, relocate(relocation, path.nodes[depth]));
-    }
-    end = relocate_leaves(inner_of(path.nodes[path.leaf]), begin, rank, relocation);
-    elements_tidy_path(elements, &path);
     return end;
 }

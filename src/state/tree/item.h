@@ -109,10 +109,11 @@ static inline uint64_t item_weight(const struct item *item)
     return weight + item_trees_weight(&trees);
 }
 
-/* Returns the memory that an allocation of `size` bytes takes from the heap of the C library. */
+/* Returns the memory that an allocation of `size` bytes takes. A slab may round it up by 3% more.
+ */
 static inline size_t allocation_footprint(size_t size)
 {
-    /* glibc on 64-bit machines adds one word and rounds up to a multiple of 16, at least 32. */
+    /* Slabs and glibc both add one word, and round up to a multiple of 16. */
     size_t rounded = (size + sizeof(size_t) + 15) / 16 * 16;
     return rounded < 32 ? 32 : rounded;
 }

@@ -2,7 +2,6 @@
 
 #include "base/amounts.h"
 #include "base/assert.h"
-#include "base/relocation.h"
 #include "state/tree/elements_node.h"
 #include "state/tree/tree_memory.h"
 
@@ -199,27 +198,10 @@ void records_drop(struct slice leaf, struct elements_garbage *garbage)
     }
 }
 
-void records_relocate(struct elements_leaf *leaf, struct relocation *relocation)
+uint8_t *record_outside_link(struct slice record)
 {
-    struct element element;
-    for (const uint8_t *at = leaf->bytes; at < leaf->bytes + leaf->size;) {
-        at = element_read(at, true, &element);
-        struct outside_value *outside = outside_of(element.value);
-        if (outside == NULL || outside->references > 1 || outside->size > RELOCATED_SIZE_MAX) {
-            continue;
-        }
-        const unsigned marks = element.value.data[0];
-        if ((marks & RECORD_HAS_TREES) != 0) {
-            struct item_trees trees;
-            memcpy(&trees, outside->bytes, sizeof trees);
-            trees.elements = elements_relocate_small(trees.elements, relocation);
-            trees.members = elements_relocate_small(trees.members, relocation);
-            memcpy(outside->bytes, &trees, sizeof trees);
-        }
-        outside = relocation_move(relocation, outside, sizeof *outside + outside->size);
-        const size_t offset = (size_t)(element.value.data - leaf->bytes) + outside_offset(marks);
-        memcpy(leaf->bytes + offset, &outside, sizeof outside);
-    }
+    const unsigned marks = record.data[0];
+    return (marks & RECORD_OUTSIDE) == 0 ? NULL : (uint8_t *)record.data + outside_offset(marks);
 }
 
 /* ---- memory ---- */

@@ -28,7 +28,6 @@ enum {
     RECORD_HAS_TREES = ITEM_HAS_TREES,
 
     INSIDE_MAX = 256,
-    RELOCATED_SIZE_MAX = 128 * 1024, /* A larger block would find no hole. */
     RECORD_SIZE_MAX = 1 + 5 * 8 + INSIDE_MAX,
 };
 
@@ -66,17 +65,14 @@ static inline uint8_t record_holds(struct slice record)
  * trees. */
 void outside_drop(struct outside_value *outside, bool has_trees, struct elements_garbage *garbage);
 
+/* Returns where a record in an unshared leaf has the address of its outside value, or NULL. */
+uint8_t *record_outside_link(struct slice record);
+
 /* ---- operations on all records of a leaf ---- */
 
 /* Adds a reference to each outside value. */
 void records_share(struct slice leaf);
 /* Drops the leaf's reference to each outside value. */
 void records_drop(struct slice leaf, struct elements_garbage *garbage);
-/* Passes the leaf's unshared outside values to relocation_move. */
-void records_relocate(struct elements_leaf *leaf, struct relocation *relocation);
-
-/* The same for the top two levels of a collection's tree (elements_pack.c). Returns its root. */
-struct elements_node *elements_relocate_small(struct elements_node *root,
-                                              struct relocation *relocation);
 
 #endif

@@ -4,6 +4,7 @@ tree_sources = files(
     'elements_diff.c',
     'elements_digest.c',
     'elements_merge.c',
+    'elements_move.c',
     'elements_node.c',
     'elements_pack.c',
     'elements_words.c',

@@ -8,9 +8,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct slabs;
+
 /* Counts this thread's subsequent allocations in `*counter`, as measured by allocation_footprint.
  * NULL turns counting off. */
 void tree_memory_count(uint64_t *counter);
+
+/* Takes this thread's subsequent allocations from `slabs`, which must outlive them. NULL: from
+ * malloc, so that they cannot be compacted. */
+void tree_memory_use(struct slabs *slabs);
 
 /* Memory must be freed with the `size` that it was allocated with. */
 void *tree_memory_new(size_t size);

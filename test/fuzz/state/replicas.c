@@ -1,12 +1,12 @@
 /* Applies entries to two replicas, and checks what must hold after each entry and snapshot. */
 #include "state.h"
 
-#include "base/relocation.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"
 #include "state/commands/large/uploads.h"
 #include "state/etcd/calls.h"
 #include "state/search/index/engine.h"
+#include "state/tree/elements_move.h"
 #include "state/tree/tree_memory.h"
 
 #include <inttypes.h>
@@ -362,10 +362,11 @@ void step_snapshot(struct run *run)
 
 void step_pack(struct run *run)
 {
-    struct relocation relocation = {0};
     struct kv_pack_cursor cursor = {0};
-    while (!kv_pack_step(run->follower, &cursor, &relocation)) {
+    while (!kv_pack_step(run->follower, &cursor)) {
     }
-    CHECK(relocation_free_step(&relocation, SIZE_MAX));
+    struct move_cursor moved = {0};
+    for (unsigned database = 0; !kv_move_step(run->follower, &database, &moved);) {
+    }
     CHECK(kv_digest(run->leader) == kv_digest(run->follower));
 }

@@ -486,10 +486,11 @@ static void claims_stay_within_the_memory_budget(void **state)
 static void a_budget_with_a_capacity_needs_feature_level_11(void **state)
 {
     (void)state;
-    for (uint64_t capacity = 0; capacity <= MB; capacity += MB) {
+    for (uint64_t form = 0; form < 4; form++) {
+        const uint64_t capacity = form / 2 * MB;
         const struct entry_budget budget = {.weight_max = 1,
                                             .work_max = 2,
-                                            .scratch = 3,
+                                            .scratch = form % 2,
                                             .capacity = capacity,
                                             .replies = REPLIES_STREAMED,
                                             .limits_held = true};

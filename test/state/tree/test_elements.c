@@ -4,7 +4,6 @@
  */
 #include "base/memory.h"
 #include "base/prng.h"
-#include "base/relocation.h"
 #include "state/tree/elements.h"
 #include "state/tree/wide_leaf.h"
 
@@ -214,17 +213,11 @@ static void free_elements(struct test *test, const struct elements *elements)
     assert_true(elements_free_step(&test->garbage, &nodes));
 }
 
-/* Packs all leaves, and moves those that lie more than `size` bytes behind the lowest one. */
-static void pack(struct elements *elements, uint64_t size)
+static void pack(struct elements *elements)
 {
-    struct relocation relocation = {0};
-    for (int pass = 0; pass < 2; pass++) {
-        for (uint64_t rank = 0; rank != UINT64_MAX;) {
-            rank = elements_pack(elements, rank, &relocation);
-        }
-        relocation_draw_line(&relocation, size, elements->memory);
+    for (uint64_t rank = 0; rank != UINT64_MAX;) {
+        rank = elements_pack(elements, rank);
     }
-    assert_true(relocation_free_step(&relocation, SIZE_MAX));
 }
 
 /* Begins with a run, grows, shrinks to nothing, and grows again. */
@@ -245,7 +238,7 @@ static void behaves_as_an_array(uint64_t seed, bool is_sorted, bool has_values)
             walk(test);
         }
         if (prng_chance(&test->prng, 1, 500)) {
-            pack(&test->elements, prng_between(&test->prng, 0, 1000 * 1000));
+            pack(&test->elements);
         }
         if (i % CHECK_INTERVAL != 0) {
             continue;
@@ -411,7 +404,7 @@ static void packing_fills_the_leaves_that_deletions_have_thinned_out(void **stat
         assert_true(i % 3 == 0 || elements_delete(&elements, slice_of_string(text)));
     }
     assert_true(elements.memory > COUNT / 3 * 14);
-    pack(&elements, 0);
+    pack(&elements);
     elements_check(&elements);
     assert_int_equal(elements.count, COUNT / 3);
     assert_true(elements.memory < COUNT / 3 * 13);

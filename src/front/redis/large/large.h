@@ -100,6 +100,16 @@ void large_room_set_limits(const struct front *front, struct resp_decoder *decod
  * if the connection now waits for memory. If the wait fails, the decoder discards the request. */
 bool large_room_waits(struct client_connection *connection, struct slice request);
 
+/* Returns the size to which RESTORE may decompress a value now. */
+size_t large_room_expanded_max(struct memory_account *memory);
+
+/* Call it after the newest request has failed to translate. If a cache can make room for its value,
+ * this discards the error and returns true. The caller then returns REDIS_NEXT_BATCH. */
+bool large_room_retries(struct client_connection *connection, const struct resp_writer *writer);
+
+/* Whether a transaction's savepoint may not fit into the memory, so that it must run on a fork. */
+bool large_room_needs_fork(const struct front *front, const struct pipeline_batch *transaction);
+
 /* Returns the error code for exceeding this size limit: OOM if more memory would raise it. */
 const char *large_room_error_code(size_t size_max);
 

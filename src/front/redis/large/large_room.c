@@ -12,6 +12,9 @@
 #include "base/amounts.h"
 #include "base/number.h"
 #include "front/front.h"
+#include "front/redis/request_job.h"
+#include "state/commands/executor/copies.h"
+#include "state/scripts/script_state.h"
 
 enum {
     /* An argument takes up to 128 bytes beside its own: in the decoder, as a command, and as a
@@ -130,6 +133,81 @@ void large_room_set_limits(const struct front *front, struct resp_decoder *decod
     const uint64_t available = front->memory->free + front->memory->freeable;
     decoder->size_max = front->memory->request_limit;
     decoder->count_max = available / ARGUMENT_COST + ARGUMENTS_MIN;
+}
+
+/* ---- values that grow when they are decompressed ---- */
+
+static size_t expanded_max(uint64_t request_max, uint64_t room)
+{
+    return larger(request_max, least(room / EXPANDED_COPIES, SERIES_SIZE_MAX));
+}
+
+size_t large_room_expanded_max(struct memory_account *memory)
+{
+    const uint64_t room = memory_request_room(memory);
+    return expanded_max(memory->request_max, room);
+}
+
+static bool can_expand(struct client_connection *connection)
+{
+    const uint64_t size = redis_of(connection)->expanded_size;
+    const uint64_t copies = size <= SERIES_SIZE_MAX ? EXPANDED_COPIES : REQUEST_COPIES;
+    return memory_demand(connection->front->memory, copies * size) || redis_wait_is_due(connection);
+}
+
+static void end_expanding(struct client_connection *connection)
+{
+    if (redis_wait_is_due(connection)) {
+        redis_of(connection)->expanded_size = UINT32_MAX; /* There is no further attempt. */
+    }
+    memory_end_wait(connection->front->memory);
+    redis_mark_ready(connection);
+    node_wake(connection->front->node);
+}
+
+/* Only a string tells its size in advance, so each attempt gets half as much again. */
+bool large_room_retries(struct client_connection *connection, const struct resp_writer *writer)
+{
+    static const struct redis_wait wait = {
+        .is_over = can_expand, .end = end_expanding, .is_uploading = true};
+    struct redis_connection *redis = redis_of(connection);
+    const struct memory_account *memory = connection->front->memory;
+    const struct reply_form *form = &redis->request.form;
+    if ((form->row->flags & ROW_MAY_BE_LARGE) == 0 || (form->flags & FORM_EXCEEDS_LIMIT) == 0 ||
+        !view_memory(connection->front->node).can_evict) {
+        return false;
+    }
+    const uint64_t empty_room = memory->free + memory->freeable / 100 * SCRIPT_PERCENT_MAX;
+    const uint64_t most = expanded_max(memory->request_limit, empty_room);
+    const uint64_t needed = larger((uint64_t)form->number, redis->expanded_size);
+    if (form->number == 0 || needed > most || redis->expanded_size >= most) {
+        return false;
+    }
+    buf_clear(writer->out);
+    request_job_drop(connection);
+    if (pipeline_batch_is_empty(&redis->batch)) {
+        redis->expanded_size = (uint32_t)least(needed + needed / 2, most);
+        redis_wait(connection, &wait, front_now_ms(connection->front) + WAIT_MS_MAX);
+    }
+    return true;
+}
+
+/* ---- limits ---- */
+
+/* A transaction with large values stays in the log: on a fork, those would need more copies. */
+bool large_room_needs_fork(const struct front *front, const struct pipeline_batch *transaction)
+{
+    const unsigned traits = TRAIT_WRITES | TRAIT_ON_FORK | TRAIT_NO_FORK | TRAIT_UPLOADS;
+    const struct kv *kv = view_keys(front->node);
+    const size_t size = pipeline_batch_commands_size(transaction);
+    const uint64_t room =
+        larger(memory_request_room(front->memory) / 2, 2 * size + CLIENT_MEMORY_MIN);
+    if (kv_memory(kv) <= room || (transaction->traits & traits) != TRAIT_WRITES ||
+        transaction->command_count < 2 || view_level(front->node) < LEVEL_WORK) {
+        return false;
+    }
+    const struct slice commands = slice_of(transaction->commands.data + BATCH_HEADER_MAX, size);
+    return transaction_copies(kv_map(kv), commands) > room;
 }
 
 const char *large_room_error_code(size_t size_max)

@@ -9,6 +9,7 @@
 #include "state/commands/rendering.h"
 #include "state/commands/translation.h"
 
+#include "base/amounts.h"
 #include "base/limits.h"
 #include "base/number.h"
 #include "base/prefault.h"
@@ -207,6 +208,9 @@ static bool decode(struct translation *translation, struct restoring *restoring)
     }
     if (input.skipped > 0 || (!is_whole && !input.has_error)) {
         translation->form.flags |= FORM_EXCEEDS_LIMIT;
+        /* The least that the value needs, for large_room_retries. */
+        translation->form.number =
+            (int64_t)least(larger(input.skipped, restoring->size_max + 1), INT64_MAX);
         return translation_fail(
             translation,
             "ERR the value is larger than %zu MiB: use `kvapp import`, which loads it in chunks",
@@ -279,7 +283,7 @@ static bool translate_restore(struct translation *translation)
                     },
                 .part = keep_part,
             },
-        .size_max = size_max > SERIES_SIZE_MAX ? size_max : SERIES_SIZE_MAX,
+        .size_max = size_max != 0 ? size_max : SERIES_SIZE_MAX,
     };
     const bool is_added =
         decode(translation, &restoring) && add_calls(translation, &restoring, &options);

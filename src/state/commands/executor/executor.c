@@ -8,6 +8,7 @@
 #include "state/commands/call.h"
 #include "state/commands/effects/effects.h"
 #include "state/commands/executor/continuation.h"
+#include "state/commands/executor/copies.h"
 #include "state/commands/executor/drain.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/executor/outline.h"
@@ -24,6 +25,7 @@ enum {
     SHORT_GROWTH = 2 * COMMAND_SIZE_MAX,
     /* A transaction with at most this many light commands gets no savepoint. */
     LIGHT_COUNT_MAX = LIMIT(256, 0),
+    MANY_ARGUMENTS_SIZE = LIMIT(2048, 64),
     RESERVED_SCRATCH = 8 * 1024 * 1024, /* bytes that a read may use even if memory is full */
     OVERSHOOT_PARTS = 8,    /* of the ceiling, by which scratch memory lets the state exceed it */
     FREED_NODES = 64,       /* garbage nodes freed between two pause points */
@@ -58,12 +60,9 @@ static bool is_heavy(const struct command *command)
     return !is_light || (row->traits & DELIVERS_ENTRIES) != 0;
 }
 
-/* Whether the transaction needs a savepoint. A savepoint may double the state's memory, and deletes
- * must work when memory is full, so light deletes count only if a second state would fit. */
-static bool may_exceed_budget(const struct store *store, const struct command *transaction)
+bool transaction_needs_savepoint(struct slice batch, bool counts_deletes)
 {
-    const bool counts_deletes = growth_left(store) > map_weight(&store->map);
-    struct command_iterator commands = command_iterator_of_batch(transaction->commands);
+    struct command_iterator commands = command_iterator_of_batch(batch);
     size_t light_count = 0;
     for (struct command one; command_next(&commands, &one);) {
         if (operation_has(one.operation, IS_TRIVIAL)) {
@@ -237,6 +236,10 @@ static void write_and_check(struct store *store, const struct command *command, 
         *reply = store->notes->refusal; /* A script may ignore errors. */
         return;
     }
+    if (store->notes != NULL && command->operation == OPERATION_CALL &&
+        command->arguments.size > MANY_ARGUMENTS_SIZE && !call_copies_fit(store, command, reply)) {
+        return;
+    }
     const bool may_grow = executor_has_budget(store) && command_has(command, ROW_DENYOOM);
     const bool is_undone_whole = store->map.keeps_old_root;
     const bool is_near_ceiling =
@@ -385,7 +388,9 @@ uint64_t executor_single_work(const struct store *store)
 static __attribute__((noinline)) void
 run_transaction(struct store *store, const struct command *batch, struct reply *reply)
 {
-    const bool limits_growth = may_exceed_budget(store, batch);
+    /* A savepoint may double the state's memory, and deletes must work when memory is full. */
+    const bool fits_twice = growth_left(store) > map_weight(&store->map);
+    const bool limits_growth = transaction_needs_savepoint(batch->commands, fits_twice);
     if (!limits_growth && !may_exceed_room(store, batch) && !may_hold_too_much(store, batch)) {
         batch_execute(store, batch, reply);
         return;

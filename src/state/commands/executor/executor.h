@@ -111,6 +111,10 @@ bool net_growth_fits(const struct store *store, struct reply *reply);
  * so it is smaller when memory is short. */
 size_t executor_large_room(const struct store *store, size_t request_size);
 
+/* Whether the commands of a transaction may exceed a budget, so that they must be undone. Many
+ * light deletes count only if `counts_deletes`. */
+bool transaction_needs_savepoint(struct slice batch, bool counts_deletes);
+
 /* Whether an encoded command may make the state larger, so that it is refused when memory or disk
  * are full. A batch does if one of its commands does. */
 bool write_needs_space(struct slice bytes);

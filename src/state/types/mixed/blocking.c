@@ -273,6 +273,7 @@ static const struct command_row rows[] = {
      .level = LEVEL_COLLECTIONS,
      .arity = -5,
      .flags = ROW_WRITES | ROW_BLOCKING | ROW_MOVABLE_KEYS,
+     .traits = POPS_SCATTERED,
      .key_count_at = 2,
      .waits_for = TYPE_SORTED_SET,
      .key_uses = {"RW access delete"},

@@ -1,6 +1,7 @@
 /* Sets: the commands of Redis's group "set". SSCAN is in scan.c. */
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
+#include "state/commands/executor/copies.h"
 #include "state/types/set/set_algebra.h"
 #include "state/values/collection.h"
 
@@ -177,7 +178,8 @@ static void pop_some(struct store *store, struct collection *set, uint64_t count
                      struct reply *reply)
 {
     if (count_is_too_large(store, count, reply) ||
-        !spend_work(store, count * WORK_ELEMENT, reply)) {
+        !spend_work(store, count * WORK_ELEMENT, reply) ||
+        !copies_fit(store, &set->elements, count, reply)) {
         return;
     }
     uint64_t *ranks = choose_ranks(store->random, count, elements_count(&set->elements));
@@ -411,6 +413,7 @@ static const struct command_row rows[] = {
      .level = LEVEL_COLLECTIONS,
      .arity = -2,
      .flags = ROW_WRITES | ROW_FAST | ROW_USES_RANDOM,
+     .traits = POPS_SCATTERED,
      .key_uses = {"RW access delete"},
      .group = "set",
      .since = "1.0.0",

@@ -1,5 +1,7 @@
 #include "state/types/sorted_set/sorted_set_reply.h"
 
+#include "state/commands/executor/copies.h"
+
 #include "base/assert.h"
 
 void put_member(struct store *store, const struct element *element)
@@ -38,7 +40,8 @@ bool remove_rank_range(struct store *store, struct collection *set, const struct
                        struct reply *reply)
 {
     const uint64_t count = rank_range_count(range);
-    if (!spend_work(store, count * WORK_ELEMENT, reply)) {
+    if (!spend_work(store, count * WORK_ELEMENT, reply) ||
+        !copies_fit(store, &set->members, count, reply)) {
         return false;
     }
     if (count > 0) {

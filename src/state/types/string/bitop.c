@@ -165,15 +165,33 @@ static void store_small(struct store *store, const struct sources *sources,
     }
 }
 
+static bool is_computed(const struct sources *sources, size_t from)
+{
+    return sources->operation == BITS_NOT || !is_gap(sources, from);
+}
+
+static uint64_t computed_size(const struct sources *sources)
+{
+    uint64_t size = 0;
+    for (size_t from = 0; from < sources->size; from += STRING_BLOCK_SIZE) {
+        size += is_computed(sources, from) ? STRING_BLOCK_SIZE : 0;
+    }
+    return size;
+}
+
 /* Only sets the status if the result exceeds the memory budget. */
 static void store_large(struct store *store, const struct sources *sources,
                         struct slice destination, struct reply *reply)
 {
     uint64_t block[BLOCK_WORDS];
     struct string_value result = {0};
+    /* The leader predicts the size for an entry (growth.h), and this does so for a script. */
+    if (store->notes != NULL && !growth_fits(store, computed_size(sources), reply)) {
+        return;
+    }
     string_value_write(&result, sources->size, slice_of(NULL, 0));
     for (size_t from = 0; from < sources->size; from += STRING_BLOCK_SIZE) {
-        if (sources->operation == BITS_NOT || !is_gap(sources, from)) {
+        if (is_computed(sources, from)) {
             string_value_write(&result, from, combine(sources, from, block));
             if (!growth_fits(store, string_value_weight(&result), reply)) {
                 string_value_drop(&result, &store->map.garbage);

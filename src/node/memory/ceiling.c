@@ -1,0 +1,98 @@
+#include "node/memory/ceiling.h"
+
+#include "base/mutation.h"
+#include "node/node.h"
+
+enum {
+    /* Smaller allocations are temporary buffers. Trees only allocate slabs and larger blocks. */
+    TREE_ALLOCATION_MIN = LIMIT(16 * 1024, 1024),
+    OVERHEAD_PARTS = 16, /* of the memory of evicted keys, which stays in partly used pages */
+};
+
+static uint64_t high_line(const struct memory_account *memory)
+{
+    return memory->kept + memory->kept / 2;
+}
+
+/* Much of `allocated` may have been freed again, so only a new reading can say no. */
+static bool stays_above(struct memory_account *memory, uint64_t line, uint64_t size)
+{
+    if (memory->free < line + memory->allocated + size && memory->allocated > 0) {
+        memory_read(memory);
+    }
+    return memory->free >= line + memory->allocated + size || MUTATION(no_ceiling);
+}
+
+bool memory_awaits_snapshot(struct memory_account *memory, size_t size)
+{
+    return size >= TREE_ALLOCATION_MIN && snapshot_holds_state(&memory->node->snapshot) &&
+           !stays_above(memory, high_line(memory), size) &&
+           (memory->needs_compaction ||
+            memory->trees > kv_memory(memory->node->machine.kv) + CLIENT_MEMORY_MIN);
+}
+
+bool memory_is_above_floor(struct memory_account *memory, size_t size)
+{
+    return stays_above(memory, memory->kept / 4, size);
+}
+
+struct fork_memory memory_of_new_fork(struct memory_account *memory)
+{
+    return (struct fork_memory){.trees = memory->trees, .room = memory_request_room(memory)};
+}
+
+void memory_check_fork(struct memory_account *memory, const struct fork_memory *used,
+                       struct kv *fork, size_t size)
+{
+    const uint64_t taken = minus(memory->trees, used->trees) + size;
+    if (taken > CLIENT_MEMORY_MIN && !stays_above(memory, memory_critical_line(memory), size)) {
+        kv_fork_refuse_memory(fork, taken);
+    }
+}
+
+/* Nobody knows how much more the script needs, so each attempt gets half as much again. A small
+ * cache on a large machine is not emptied for that. */
+bool memory_evicts_for_script(struct memory_account *memory, const struct fork_memory *used)
+{
+    const uint64_t gain = memory->freeable - memory->freeable / OVERHEAD_PARTS;
+    const uint64_t most = memory_request_room(memory) + gain;
+    if (!memory_can_evict(memory) || most < used->room + larger(used->missing, used->room / 4)) {
+        return false;
+    }
+    (void)memory_demand(memory, least(used->room + larger(used->missing, used->room / 2), most));
+    return true;
+}
+
+/* Returns the most that an entry may allocate, as far as its budget tells. */
+static uint64_t budgeted_size(const struct kvapp_node *node, struct slice bytes)
+{
+    struct command command;
+    if (bytes.size == 0 || command_decode(bytes, &command) != 0) {
+        return 0;
+    }
+    const uint64_t growth = minus(command.budget.weight_max, kv_weight(node->machine.kv));
+    /* The effects of a script have no limit. They fitted when they were first applied. */
+    const bool is_replayed = kv_applied_index(node->machine.kv) < node->replay.marked_index;
+    const bool counts = growth < UINT64_MAX / 8 || (is_replayed && node->memory.needs_compaction);
+    return (counts ? growth : 0) + command.budget.scratch + 2 * memory_joined_size(bytes);
+}
+
+bool memory_awaits_compaction(struct memory_account *memory, struct slice command)
+{
+    const struct kvapp_node *node = memory->node;
+    if (memory_compactable(memory) < memory->share || script_runner_shares_state(node)) {
+        return false;
+    }
+    /* A snapshot hinders compaction, and most entries fit into the holes meanwhile. */
+    const uint64_t size = budgeted_size(node, command);
+    const bool waits =
+        (size > 0 && !stays_above(memory, memory_critical_line(memory), size)) ||
+        (!snapshot_holds_state(&node->snapshot) && !stays_above(memory, high_line(memory), 0));
+    memory->needs_compaction = memory->needs_compaction || waits;
+    return waits;
+}
+
+bool memory_awaits_release(const struct memory_account *memory)
+{
+    return memory->free < high_line(memory) && memory_soon_free(memory) > CLIENT_MEMORY_MIN;
+}
