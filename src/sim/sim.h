@@ -202,9 +202,8 @@ const char *reached_words(enum reached_branch branch);
 /* Bugs of the server that are not fixed yet. A run counts them instead of failing. The test of the
  * simulator fails if a row's run no longer shows it: then remove the row. */
 #define KNOWN_FAILURES(X)                                                                          \
-    X(READY_WITHOUT_QUORUM, "a server is ready while its quorum cannot store entries",             \
-      "--seed 32")                                                                                 \
-    X(READY_FOLLOWER, "a follower is ready while the leader refuses writes", "--seed 85")
+    X(READY_WITHOUT_QUORUM, "a server is ready while its quorum cannot store entries", "--seed 4") \
+    X(READY_FOLLOWER, "a follower is ready while the leader refuses writes", "--seed 7")
 
 enum known_failure {
 #define KNOWN_ENUM(name, words, options) KNOWN_##name,

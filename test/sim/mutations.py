@@ -32,7 +32,7 @@ HEADER = os.path.join(ROOT, "src", "base", "mutation.h")
 SECONDS = 300
 SEED_LAST = 10**9
 # Only pressure runs can catch these, and each of those takes seconds.
-NEED_PRESSURE = ["execute_writes_again", "freeze_whole_store", "unaccounted_lua"]
+NEED_PRESSURE = ["execute_writes_again", "freeze_whole_store", "unaccounted_lua", "no_ceiling"]
 NEED_WITNESSES = ["witness_takes_snapshot", "witness_keeps_leading", "witness_serves_reads"]
 # What an end-to-end case catches instead of the simulator.
 CAUGHT_BY = {

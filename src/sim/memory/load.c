@@ -12,6 +12,8 @@ enum {
     WORDS_MAX = LIMIT(20000, 24),           /* of one request */
     REQUEST_SIZE = LIMIT(512 * 1024, 4096), /* of those that fill a collection */
     COPIES_MAX = 16,
+    SESSIONS_MAX = LIMIT(2000, 12), /* of one request */
+    LEAF_SIZE = 1024,
     INDEX_COUNT = 4,
     ARTICLES_MAX = 8000,
     TAG_COUNT = LIMIT(16, 4), /* of an article */
@@ -160,7 +162,7 @@ static void delete_results(struct load *load)
 void load_delete_large_keys(struct load *load)
 {
     delete_results(load);
-    load_line(load, "DEL events seen");
+    load_line(load, "DEL events seen sessions");
 }
 
 static void put_deletes(struct load *load, size_t size)
@@ -171,6 +173,86 @@ static void put_deletes(struct load *load, size_t size)
     for (size_t i = 0; i < count; i++) {
         put_number(load, "page:", simulation_draw(load->simulation, 0, load->key_count - 1));
     }
+}
+
+/* ---- small values ---- */
+
+/* The caller appends `count` words. */
+static void begin_on_sessions(struct load *load, size_t count, const char *for_keys,
+                              const char *for_fields)
+{
+    begin_request(load, 1 + load->has_session_hash + count,
+                  load->has_session_hash ? for_fields : for_keys);
+    if (load->has_session_hash) {
+        put_word(load, "sessions");
+    }
+}
+
+static void put_random_session(struct load *load)
+{
+    put_number(load, "session:", simulation_draw(load->simulation, 0, load->session_count));
+}
+
+void load_sessions(struct load *load, uint64_t count)
+{
+    for (uint64_t some; (some = least(count, SESSIONS_MAX)) > 0; count -= some) {
+        begin_on_sessions(load, 2 * some, "MSET", "HSET");
+        for (uint64_t i = 0; i < some; i++) {
+            put_number(load, "session:", load->session_count++);
+            put_value(load, load->session_size);
+        }
+    }
+}
+
+void load_session_deletes(struct load *load, uint64_t count)
+{
+    for (uint64_t some; (some = least(count, WORDS_MAX)) > 0; count -= some) {
+        begin_on_sessions(load, some, "DEL", "HDEL");
+        for (uint64_t i = 0; i < some; i++) {
+            put_random_session(load);
+        }
+    }
+}
+
+/* Returns how many sessions to change, so that the leaves which they are in have `size` bytes. */
+static uint64_t scattered_count(const struct load *load, size_t size)
+{
+    return least(size / LEAF_SIZE, load->session_count / 4) + 1;
+}
+
+static void put_cleanup(struct load *load, size_t size)
+{
+    load_session_deletes(load, scattered_count(load, size));
+}
+
+static void put_session_updates(struct load *load, size_t size)
+{
+    for (uint64_t left = scattered_count(load, size), some; left > 0; left -= some) {
+        some = least(left, SESSIONS_MAX);
+        begin_on_sessions(load, 2 * some, "MSET", "HSET");
+        for (uint64_t i = 0; i < some; i++) {
+            put_random_session(load);
+            put_value(load, load->session_size);
+        }
+    }
+}
+
+static void put_cleaning_script(struct load *load, size_t size)
+{
+    begin_script(
+        load,
+        load->has_session_hash
+            ? "for i = 1, ARGV[1] do redis.call('HDEL', 'sessions', 'session:' .. i * 4) end"
+            : "for i = 1, ARGV[1] do redis.call('DEL', 'session:' .. i * 4) end",
+        1);
+    put_number(load, "", scattered_count(load, size));
+}
+
+/* A backup is a snapshot too, whose file is then sent. */
+static void put_snapshot(struct load *load, size_t size)
+{
+    load_line(load, "BGSAVE");
+    put_cleanup(load, size);
 }
 
 /* ---- large replies ---- */
@@ -258,7 +340,7 @@ static void put_document_use(struct load *load, size_t size)
 /* An empty filter takes no memory, but each item then allocates a few blocks of its bitmap. */
 static void put_filter(struct load *load, size_t size)
 {
-    enum { ITEM_SIZE = LIMIT(8192, 1024), CAPACITY = LIMIT(200 * 1000 * 1000, 10 * 1000) };
+    enum { ITEM_SIZE = LIMIT(8192, 1024), CAPACITY = LIMIT(40 * 1000 * 1000, 10 * 1000) };
     const size_t count = least(size / ITEM_SIZE + 1, WORDS_MAX);
     begin_request(load, 5 + count, "BF.INSERT");
     put_word(load, "filter");
@@ -394,6 +476,10 @@ const struct load_kind load_kinds[] = {
     {"a JSON document", put_document, true},
     {"a JSON update or read", put_document_use, false},
     {"Bloom filter items", put_filter, false},
+    {"deletes of sessions", put_cleanup, false},
+    {"updates of sessions", put_session_updates, false},
+    {"a script that deletes sessions", put_cleaning_script, false},
+    {"a snapshot and deletes", put_snapshot, false},
 };
 
 const size_t load_kind_count = sizeof load_kinds / sizeof load_kinds[0];

@@ -14,6 +14,9 @@ struct load {
     size_t element_size; /* of lists and sets */
     uint64_t key_count;  /* After this many strings, the oldest ones are overwritten. */
     uint64_t next_key;
+    size_t session_size;    /* of the small strings, many of which share a leaf */
+    uint64_t session_count; /* that were written */
+    bool has_session_hash;  /* They are the fields of one hash. */
     uint64_t next_member;
     uint64_t added_size; /* of the set, if no SADD was refused */
     struct buf out;
@@ -39,6 +42,12 @@ __attribute__((format(printf, 2, 3))) void load_line(struct load *load, const ch
 void load_sets(struct load *load, size_t size);
 void load_mset(struct load *load, size_t size);
 void load_transaction_of_sets(struct load *load, size_t size);
+
+/* Writes `count` new sessions, with as few requests as possible. */
+void load_sessions(struct load *load, uint64_t count);
+
+/* Deletes `count` random sessions, some of which may be gone already. */
+void load_session_deletes(struct load *load, uint64_t count);
 
 /* Stores one value, which is passed as an argument to a script. */
 void load_script_argument(struct load *load, size_t size);

@@ -18,6 +18,9 @@ enum {
     FILL_PAUSE_US = 100 * 1000,
     LARGE_REPLY_BYTES = LIMIT(64 * 1024, 1024),
     TRAFFIC_ROOMS = 2,
+    SESSION_SIZE_MIN = 20,
+    SESSION_SIZE_MAX = 2000,
+    SESSION_COUNT_MAX = LIMIT(200 * 1000, 5000), /* More would take too long. */
     FAULTS = 1u << FAULT_KILL | 1u << FAULT_STOP | 1u << FAULT_PAUSE | 1u << FAULT_PARTITION |
              1u << FAULT_RESET | 1u << FAULT_SLOW | 1u << FAULT_TRANSFER | 1u << FAULT_ROLE,
 };
@@ -120,7 +123,9 @@ static void put_fill(struct pressure *pressure)
         load_push(load, simulation_draw(load->simulation, 0, pressure->room / 8));
         load_add(load, simulation_draw(load->simulation, 0, pressure->room / 8));
     } else {
-        load_sets(load, size);
+        const uint64_t count = least(size / 2 / load->session_size, SESSION_COUNT_MAX / 12);
+        load_sessions(load, count);
+        load_sets(load, size - count * load->session_size);
         pressure->unfilled -= size;
     }
 }
@@ -269,6 +274,8 @@ static void init(struct client_group *group)
     }
     load->simulation = simulation;
     load->value_size = simulation_draw_wide(simulation, LIMIT(8192, 2048), VALUE_SIZE_MAX);
+    load->session_size = simulation_draw_wide(simulation, SESSION_SIZE_MIN, SESSION_SIZE_MAX);
+    load->has_session_hash = simulation_chance(simulation, 30);
     load->element_size = simulation_draw_wide(simulation, LIMIT(2048, 512), VALUE_SIZE_MAX / 4);
     load->key_count =
         pressure->room * simulation_draw(simulation, 30, 150) / 100 / load->value_size;

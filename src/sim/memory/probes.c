@@ -20,7 +20,11 @@ enum {
     STEP_US = SECOND_US / 50,
     RECOVERY_US = 120 * SECOND_US,
     REPORTED_US = 3 * SECOND_US, /* Then the leader knows the memory of all members. */
-    FILL_PERCENT = 55,           /* More than half, so that a second copy does not fit. */
+    COMPACTED_US = 10 * SECOND_US,
+    CLEANUP_SEEDS = 7, /* One in so many has the probe of a cleanup, which takes longer. */
+    SESSIONS_SIZE = LIMIT(70, 30) * 1024 * 1024, /* twice the reserve */
+    SESSION_SIZE = 250,                          /* small enough to be in the leaves */
+    FILL_PERCENT = 55, /* More than half, so that a second copy does not fit. */
 };
 
 /* A kind of request, and how many times its size must be free for it to fit clearly. */
@@ -179,6 +183,49 @@ static void probe_slow_reader(struct pressure *pressure)
     expect_served(pressure, reader, "a slow read");
 }
 
+static bool is_refused(struct pressure *pressure)
+{
+    struct pressure_client *client = &pressure->clients[0];
+    struct simulation *simulation = pressure->load.simulation;
+    client->stall_us = 0;
+    pressure_send(pressure, client);
+    while (client->replies_left > 0 && !simulation_failed(simulation)) {
+        advance(simulation, STEP_US);
+    }
+    return client->error[0] != '\0' || simulation_failed(simulation);
+}
+
+/* Deletes drain a full store, although a snapshot shares every leaf that they change. The memory
+ * that they free then takes values that fit none of the holes. */
+static void probe_cleanup(struct pressure *pressure)
+{
+    struct load *load = &pressure->load;
+    struct simulation *simulation = load->simulation;
+    load_line(load, "CONFIG SET maxmemory-policy noeviction");
+    delete_all(pressure);
+    load->session_count = 0;
+    load->has_session_hash = true; /* A follower would pace the long replies for keys. */
+    load->session_size = SESSION_SIZE;
+    load->value_size = VALUE_SIZE_MAX / 8;
+    load->key_count = UINT64_MAX;
+    /* Small values take long to simulate, so large ones fill the rest. */
+    load_sessions(load, SESSIONS_SIZE / SESSION_SIZE);
+    (void)is_refused(pressure);
+    do {
+        load_sets(load, pressure->room / 64);
+    } while (!is_refused(pressure));
+    settle(pressure);
+    const uint64_t full = state_size(simulation);
+    load_line(load, "BGSAVE");
+    (void)is_refused(pressure); /* A snapshot may be running already. */
+    load_session_deletes(load, load->session_count / 2);
+    serve(pressure, "a delete during a snapshot");
+    settle(pressure);
+    advance(simulation, COMPACTED_US);
+    load_sets(load, minus(full, state_size(simulation)) / 2);
+    serve(pressure, "a large string after deletes");
+}
+
 void pressure_probe(struct simulation *simulation)
 {
     struct pressure *pressure = clients_find(simulation, &pressure_kind);
@@ -187,7 +234,9 @@ void pressure_probe(struct simulation *simulation)
     }
     settle(pressure);
     pressure->is_cache = kv_policy(simulation->reference_log->reference) != POLICY_NOEVICTION;
-    if (simulation_chance(simulation, 30)) {
+    if (simulation->options->seed % CLEANUP_SEEDS == 0) {
+        probe_cleanup(pressure);
+    } else if (simulation_chance(simulation, 30)) {
         probe_slow_reader(pressure);
     } else {
         probe_large_request(pressure);
