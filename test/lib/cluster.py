@@ -457,6 +457,7 @@ class Environment:
         self.servers = []
         self.load = []
         self.clusters = 0
+        self.after_servers = contextlib.ExitStack()  # closed once the servers have stopped
 
     def cluster(self, size=3, ids=None, arguments=(), start=True, binary=None, wait=True):
         self.clusters += 1
@@ -572,6 +573,7 @@ class Environment:
             if server.has_trapped:
                 complaints.append("server %d was killed by SIGILL, which is UBSan's trap"
                                   % server.id)
+        self.after_servers.close()
         self.ports.give_back()
         return complaints
 

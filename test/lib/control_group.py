@@ -9,13 +9,19 @@ too, and not only the rare run in which the kernel kills it.
 """
 
 import contextlib
+import functools
+import itertools
 import os
-from typing import Iterator, Optional
+from typing import Any, Callable, Iterator, Optional
 
-from cluster import Cluster, Server
-from tap import Skip, expect, wait_until
+from cluster import Cluster, Environment, Server
+from tap import Skip, case, expect, release_of, wait_until
 
 MARGIN_MIB = 4
+NUMBERS = itertools.count(1)
+RESERVED_MIB = 56  # of address space, which a server takes at startup and only `ulimit` counts
+
+Limited = Callable[..., Cluster]
 
 
 def parents() -> Iterator[tuple[str, str]]:
@@ -49,6 +55,12 @@ def make_group(name: str, mib: int) -> Optional[str]:
     return None
 
 
+def set_limit(group: str, mib: int) -> None:
+    paths = (os.path.join(group, name) for name in ("memory.limit_in_bytes", "memory.max"))
+    with open(next(filter(os.path.exists, paths)), "w", encoding="ascii") as file:
+        file.write(str(mib << 20))
+
+
 def remove(group: str) -> bool:
     try:
         os.rmdir(group)
@@ -74,7 +86,7 @@ def oom_kills(group: str) -> int:
 @contextlib.contextmanager
 def container(server: Server, mib: int) -> Iterator[str]:
     """The server starts in a control group of its own. Yields the group's directory."""
-    group = make_group("kvapp-test-%d-%d" % (os.getpid(), server.id), mib)
+    group = make_group("kvapp-test-%d-%d" % (os.getpid(), next(NUMBERS)), mib)
     if group is None:
         raise Skip("no control group with a limit can be made")
     try:
@@ -101,3 +113,33 @@ def containers(cluster: Cluster, mib: int) -> Iterator[None]:
         peaks = [round(peak_mib(server), 1) for server in cluster.running]
         print("# peaks in MiB:", peaks)
         expect(max(peaks, default=0) <= mib - MARGIN_MIB, "the peaks stay below the limit", peaks)
+
+
+def in_containers(env: Environment, mib: int, **options: Any) -> Cluster:
+    """Starts a cluster of release binaries, whose control groups last until the case has ended."""
+    cluster: Cluster = env.cluster(binary=release_of(env), start=False, **options)
+    for server in cluster.servers:
+        env.after_servers.enter_context(container(server, mib))
+    cluster.start()
+    return cluster
+
+
+def under_ulimit(env: Environment, mib: int, **options: Any) -> Cluster:
+    """The same with `ulimit -d`. A running server would notice that limit late."""
+    path = os.path.join(env.folder, "limited-kvapp")
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(f'#!/bin/sh\nulimit -d {(mib + RESERVED_MIB) * 1024}\n'
+                   f'exec "{release_of(env)}" "$@"\n')
+    os.chmod(path, 0o755)
+    return env.cluster(binary=path, **options)
+
+
+def case_under_each_limit(timeout: int) -> Callable[[Callable[[Limited], None]], None]:
+    """Registers a case for containers and one for `ulimit`, where allocations fail instead."""
+    def register(function: Callable[[Limited], None]) -> None:
+        for start in in_containers, under_ulimit:
+            def run(env: Environment, start: Limited = start) -> None:
+                function(functools.partial(start, env))
+            run.__name__ = f"{function.__name__}_{start.__name__}"
+            case(timeout)(run)
+    return register

@@ -44,8 +44,12 @@ def file_of(*records: bytes) -> bytes:
 
 
 def payload_of(module_value: bytes) -> bytes:
+    return dump_of(MODULE + module_value)
+
+
+def dump_of(typed_value: bytes) -> bytes:
     """As DUMP returns it. The checksum is slow, so use this only for small values."""
-    body, crc = MODULE + module_value + struct.pack("<H", 10), 0
+    body, crc = typed_value + struct.pack("<H", 10), 0
     for byte in body:
         crc ^= byte
         for _ in range(8):

@@ -60,15 +60,6 @@ def release_of(env):
     return env.release
 
 
-def release_with_ulimit(env: cluster.Environment, data_mib: int) -> str:
-    """A wrapper of that binary with `ulimit -d`. A running server would notice the limit late."""
-    path = os.path.join(env.folder, "limited-kvapp")
-    with open(path, "w", encoding="utf-8") as file:
-        file.write(f'#!/bin/sh\nulimit -d {data_mib * 1024}\nexec "{release_of(env)}" "$@"\n')
-    os.chmod(path, 0o755)
-    return path
-
-
 def expect(condition, sentence, *shown):
     if not condition:
         raise AssertionError(sentence + "".join(" %r" % (value,) for value in shown))

@@ -11,7 +11,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from cluster import Cluster, Environment
 from rpc import Client, error_of, prefix
 from small_disk import fill, make_room, small_disks
-from tap import case, expect, expect_equal, release_of, release_with_ulimit, run, wait_until
+from control_group import in_containers
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 import etcd
 
@@ -94,8 +95,7 @@ def pipelined_puts_that_keep_a_value_end_at_the_memory_limit(env):
 
 def fill_with_leased_keys(env: Environment) -> tuple[Cluster, Client, int]:
     """The keys are long, so deleting them all adds more history than the reserve can hold."""
-    cluster = env.cluster(binary=release_with_ulimit(env, 200),
-                          arguments=["--etcd-max-txn-ops", "500", "--cache-size", "4M"])
+    cluster = in_containers(env, 144, arguments=["--etcd-max-txn-ops", "500", "--cache-size", "4M"])
     cluster.wait_settled()
     client = Client(cluster.followers()[0])
     lease = client.grant(600)

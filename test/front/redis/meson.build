@@ -11,7 +11,7 @@ foreach file : [
     'clients/test_large_messages.py', 'clients/test_large_requests.py',
     'clients/test_large_strings.py', 'clients/test_newer.py', 'clients/test_pipelines.py',
     'clients/test_large_replies.py', 'clients/test_request_jobs.py',
-    'clients/test_long_pipelines.py', 'clients/test_ulimit.py',
+    'clients/test_long_pipelines.py', 'clients/test_fragmentation.py', 'clients/test_ceiling.py',
     'clients/test_draining.py', 'clients/test_reply_delivery.py', 'clients/test_reply_memory.py',
     'clients/test_reclaim.py', 'clients/test_scaling.py', 'clients/test_sentinel.py',
     'clients/test_work.py', 'contexts/test_contexts.py',

@@ -12,7 +12,8 @@ import differential
 import resp
 from cluster import HOST
 from subscribers import Subscriber, connected, publish, wait_connected
-from tap import case, expect, expect_equal, release_with_ulimit, run, wait_until
+from control_group import Limited, case_under_each_limit
+from tap import case, expect, expect_equal, run, wait_until
 
 import redis
 
@@ -284,9 +285,10 @@ def a_message_of_a_script_that_exceeds_a_frame_reaches_every_server(env):
             subscriber.close()
 
 
-@case(timeout=60)
-def a_script_that_publishes_more_than_the_memory_allows_gets_an_error(env):
-    server = env.cluster(size=1, binary=release_with_ulimit(env, 200)).wait_settled()
+@case_under_each_limit(timeout=60)
+def a_script_that_publishes_more_than_the_memory_allows_gets_an_error(
+        limited: Limited) -> None:
+    server = limited(144, size=1).wait_settled()
     flood = "local m = ('x'):rep(1e6) for i = 1, ARGV[1] do redis.call('PUBLISH', 'c', m) end"
     answer = resp.ask(server.client_address, "EVAL", flood, 0, 100)
     expect(answer.startswith(b"OOM") and b"publish fewer or smaller messages" in answer,

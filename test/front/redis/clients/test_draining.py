@@ -13,7 +13,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 import resp
 from cluster import Cluster, Environment
 from control_group import containers
-from tap import case, expect, expect_equal, release_of, release_with_ulimit, run, wait_until
+from control_group import Limited, case_under_each_limit
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 MIB = 1024 * 1024
 JOB = b"j" * 10_000
@@ -29,10 +30,15 @@ ADD_THEN_REMOVE = """redis.call('DEL', 'none')
 GROW = "redis.call('DEL', 'none') for i = 1, ARGV[1] do redis.call('SETBIT', 'b' .. i, 8e6, 1) end"
 
 
-def limited(env: Environment, by_ulimit: bool) -> Cluster:
-    options = [] if by_ulimit else ["--memory-max", "80M"]
-    cluster = env.cluster(binary=release_with_ulimit(env, 200) if by_ulimit else release_of(env),
-                          arguments=["--cache-size", "4M", *options])
+def start(limited: Limited) -> Cluster:
+    cluster = limited(144, arguments=["--cache-size", "4M"])
+    cluster.wait_settled()
+    return cluster
+
+
+def with_memory_max(env: Environment) -> Cluster:
+    cluster: Cluster = env.cluster(binary=release_of(env),
+                                   arguments=["--cache-size", "4M", "--memory-max", "80M"])
     cluster.wait_settled()
     return cluster
 
@@ -79,12 +85,12 @@ def check_random_requests(cluster: Cluster, jobs_max: int) -> None:
 
 @case(timeout=180)
 def requests_without_net_growth_work_under_maxmemory(env: Environment) -> None:
-    check_random_requests(limited(env, by_ulimit=False), 500)
+    check_random_requests(with_memory_max(env), 500)
 
 
-@case(timeout=180)
-def requests_without_net_growth_work_under_a_ulimit(env: Environment) -> None:
-    check_random_requests(limited(env, by_ulimit=True), 150)
+@case_under_each_limit(timeout=180)
+def requests_without_net_growth_work(limited: Limited) -> None:
+    check_random_requests(start(limited), 150)
 
 
 Request = tuple[Any, ...]
@@ -171,7 +177,7 @@ def so_they_do_for_every_type_in_a_container(env: Environment) -> None:
 
 @case(timeout=120)
 def a_script_may_move_much_but_not_keep_its_scratch_memory(env: Environment) -> None:
-    cluster = limited(env, by_ulimit=False)
+    cluster = with_memory_max(env)
     with connect(cluster) as one:
         fill(one, 4000)
         one.ask("CONFIG", "SET", "maxmemory", "30mb")
@@ -184,18 +190,18 @@ def a_script_may_move_much_but_not_keep_its_scratch_memory(env: Environment) -> 
     cluster.wait_equal()
 
 
-@case(timeout=120)
-def a_script_takes_a_batch_that_fits_the_reserve(env: Environment) -> None:
-    with connect(limited(env, by_ulimit=True)) as one:
+@case_under_each_limit(timeout=120)
+def a_script_takes_a_batch_that_fits_the_reserve(limited: Limited) -> None:
+    with connect(start(limited)) as one:
         count = fill(one)
         expect_equal(errors_in(one.ask("EVAL", TAKE, 0, 400)), [], "4 MB")
         expect(b"OOM" in one.ask("EVAL", TAKE, 0, 4000), "40 MB")
         expect_equal(one.ask("LLEN", "jobs"), count - 400, "jobs")
 
 
-@case(timeout=120)
-def concurrent_writes_with_large_results_stop_at_the_limit(env: Environment) -> None:
-    cluster = limited(env, by_ulimit=True)
+@case_under_each_limit(timeout=120)
+def concurrent_writes_with_large_results_stop_at_the_limit(limited: Limited) -> None:
+    cluster = start(limited)
     with connect(cluster) as one:
         one.ask("SETBIT", "seen", 8 * 30 * MIB, 1)
         one.ask("BITOP", "NOT", "unseen", "seen")

@@ -1,5 +1,6 @@
 """A full cache takes the same large requests as an empty one, and keeps most of its keys."""
 
+import json
 import os
 import sys
 from typing import Any
@@ -10,6 +11,7 @@ sys.path[:0] = [os.path.join(HERE, path) for path in ("..", "../../../lib")]
 import resp
 from cluster import Cluster, Environment, Server
 from control_group import containers
+from module_values import dump_of
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
 MIB = 1024 * 1024
@@ -113,6 +115,47 @@ def a_request_is_refused_if_the_policy_spares_the_keys_in_its_way(env: Environme
             reply = redis.ask("EVAL", STORE, 1, "file", value)
             expect(b"split it" in reply, "the error", reply)
             expect_equal(redis.ask("DBSIZE"), 600, "the keys without an expiry")
+
+
+def refill(redis: resp.Connection) -> int:
+    """Fills 128 MiB, also if room is still kept for an earlier request. Returns the key count."""
+    wait_until(lambda: fill(redis) or redis.ask("DBSIZE") > 750, 60, "the cache is full")
+    return int(redis.ask("DBSIZE"))
+
+
+def compressed_dump(size: int) -> bytes:
+    """The dump of a string of `size` equal bytes in LZF: one literal, and copies of 264 bytes."""
+    packed = b"\0z" + b"\xe0\xff\0" * (size // 264)
+    lengths = b"".join(b"\x80" + length.to_bytes(4, "big")
+                       for length in (len(packed), size // 264 * 264 + 1))
+    return dump_of(b"\0\xc3" + lengths + packed)
+
+
+@case(timeout=180)
+def requests_that_grow_in_the_server_work_in_a_full_container(env: Environment) -> None:
+    readings = json.dumps([{"t": number, "v": "ok"} for number in range(300000)])
+    fills = "local part = ('x'):rep(1e5) for i = 1, 180 do redis.call('RPUSH', 'file', part) end"
+    cluster = env.cluster(binary=release_of(env), start=False,
+                          arguments=("--maxmemory-policy", "allkeys-lru"))
+    with containers(cluster, 128):
+        cluster.start()
+        cluster.wait_settled()
+        with connect(cluster.followers()[0]) as redis:
+            for request, wanted in ((("JSON.SET", "file", "$", readings), b"OK"),
+                                    (("RESTORE", "file", 0, compressed_dump(12 * MIB)), b"OK"),
+                                    (("EVAL", "return #('x'):rep(2e7)", 0), 2 * 10**7),
+                                    (("EVAL", fills, 0), None)):
+                refill(redis)
+                expect_equal(redis.ask(*request), wanted, request[0])
+                redis.ask("DEL", "file")
+            before = refill(redis)
+            for request in (("RESTORE", "file", 0, compressed_dump(40 * MIB)),
+                            ("EVAL", "return #('x'):rep(2e8)", 0),
+                            ("EVAL", "redis.call('SETRANGE', 'a', 2e8, 'x') "
+                                     "redis.call('BITOP', 'NOT', 'file', 'a')", 0)):
+                expect(isinstance(redis.ask(*request), resp.Error), "it cannot fit", request[0])
+                expect(redis.ask("DBSIZE") > before * 9 // 10, "the keys stay", request[0])
+        expect_equal(len(cluster.running), 3, "servers that run")
 
 
 def check_unread_reply(server: Server, writes: int) -> None:

@@ -12,7 +12,8 @@ import resp
 from certificates import Authority
 from cluster import Environment
 from subscribers import Subscriber, connected, wait_connected
-from tap import case, expect, expect_equal, release_with_ulimit, run, wait_until
+from control_group import Limited, case_under_each_limit
+from tap import case, expect, expect_equal, run, wait_until
 
 MIB = 1024 * 1024
 PUBLISH_KEY = "return redis.call('PUBLISH', 'c', redis.call('GET', KEYS[1]))"
@@ -105,10 +106,10 @@ def subscribers_share_one_copy_which_counts_as_client_memory(env: Environment) -
         wait_until(lambda: client_memory(client) < MIB, 10, "the message is freed")
 
 
-@case(timeout=60)
+@case_under_each_limit(timeout=60)
 def a_message_that_is_not_published_is_freed_and_leaves_the_connection_usable(
-        env: Environment) -> None:
-    server = env.cluster(size=1, binary=release_with_ulimit(env, 200)).wait_settled()
+        limited: Limited) -> None:
+    server = limited(144, size=1).wait_settled()
     first, second = text_of(3 * MIB), text_of(3 * MIB)
     with resp.Connection(server.client_address, 30.0) as client, \
             Subscriber(server, "c") as subscriber:

@@ -9,8 +9,9 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "../../../lib")]
 
 import resp
-from cluster import Environment, Server
-from tap import case, expect, expect_equal, release_with_ulimit, run
+from cluster import Server
+from control_group import Limited, case_under_each_limit
+from tap import expect, expect_equal, run
 
 MB = 1000 * 1000
 COUNT = 8000
@@ -19,10 +20,9 @@ ELEMENTS = [b"%09d," % number * 100 for number in range(COUNT)]
 Requests = Sequence[Sequence[Any]]
 
 
-def limited(env: Environment, data_mib: int) -> Server:
+def start(limited: Limited, mib: int) -> Server:
     """The server takes no snapshots, which would also hold replaced values."""
-    return env.cluster(size=1, binary=release_with_ulimit(env, data_mib),
-                       arguments=["--snapshot-bytes", "1G"]).wait_leader()
+    return limited(mib, size=1, arguments=["--snapshot-bytes", "1G"]).wait_leader()
 
 
 def expect_success(client: resp.Connection, requests: Requests) -> None:
@@ -41,10 +41,10 @@ def strings_in(reply: Any) -> list[Any]:
     return [reply]
 
 
-@case(timeout=90)
-def the_writes_after_a_large_read_need_their_memory_only_once(env: Environment) -> None:
+@case_under_each_limit(timeout=90)
+def the_writes_after_a_large_read_need_their_memory_only_once(limited: Limited) -> None:
     """The results take 80 MiB, and about 95 MiB are free. A second execution would not fit."""
-    with resp.Connection(limited(env, 272).client_address, 60) as client:
+    with resp.Connection(start(limited, 216).client_address, 60) as client:
         expect_success(client, [("RPUSH", "list", *ELEMENTS[i:i + 100])
                                 for i in range(0, 6000, 100)])
         expect_success(client, [("SADD", i % 2, *(os.urandom(1000) for _ in range(100)))
@@ -54,9 +54,9 @@ def the_writes_after_a_large_read_need_their_memory_only_once(env: Environment) 
         expect(reply == [ELEMENTS[:6000], 1, 40000, 40000], "the reply", str(reply)[:200])
 
 
-@case(timeout=120)
-def slow_readers_do_not_keep_the_values_that_other_clients_replace(env: Environment) -> None:
-    server = limited(env, 450)
+@case_under_each_limit(timeout=120)
+def slow_readers_do_not_keep_the_values_that_other_clients_replace(limited: Limited) -> None:
+    server = start(limited, 394)
     sessions = [("SET", b"session:%d" % i, b"s" * 20000) for i in range(7500)]
     readers = [
         [("LRANGE", "list", 0, -1)],
@@ -86,10 +86,10 @@ def slow_readers_do_not_keep_the_values_that_other_clients_replace(env: Environm
                 expect(found == ELEMENTS, "all elements", requests[0][0], len(found))
 
 
-@case(timeout=90)
-def a_transaction_whose_replies_do_not_fit_has_no_effect(env: Environment) -> None:
+@case_under_each_limit(timeout=90)
+def a_transaction_whose_replies_do_not_fit_has_no_effect(limited: Limited) -> None:
     """Each GET returns another version of the string, which exists only in the reply."""
-    with resp.Connection(limited(env, 200).client_address, 60) as client:
+    with resp.Connection(start(limited, 144).client_address, 60) as client:
         expect_success(client, [("SET", "string", b"s" * MB), ("RPUSH", "list", "job")])
         for edit in ("APPEND", "string", "x"), ("SETRANGE", "string", 0, "x"):
             reply = transaction(client, [("LPOP", "list"), *[("GET", "string"), edit] * 250])
@@ -99,9 +99,9 @@ def a_transaction_whose_replies_do_not_fit_has_no_effect(env: Environment) -> No
         expect_equal([len(one) for one in reply[::2]], list(range(MB, MB + 20)))
 
 
-@case(timeout=90)
-def a_value_that_does_not_change_is_held_once(env: Environment) -> None:
-    with resp.Connection(limited(env, 160).client_address, 60) as client:
+@case_under_each_limit(timeout=90)
+def a_value_that_does_not_change_is_held_once(limited: Limited) -> None:
+    with resp.Connection(start(limited, 104).client_address, 60) as client:
         for read in ("GET", "string"), ("GETEX", "string", "EX", 1000):
             client.pipeline([("MULTI",), ("SET", "string", b"s" * MB), *[read] * 120,
                              ("DEL", "string")])
@@ -109,9 +109,9 @@ def a_value_that_does_not_change_is_held_once(env: Environment) -> None:
             expect(reply == [b"OK", *[b"s" * MB] * 120, 1], "the reply", str(reply)[:200])
 
 
-@case(timeout=90)
-def a_script_has_no_effect_if_the_follower_cannot_hold_its_reply(env: Environment) -> None:
-    cluster = env.cluster(binary=release_with_ulimit(env, 200))
+@case_under_each_limit(timeout=90)
+def a_script_has_no_effect_if_the_follower_cannot_hold_its_reply(limited: Limited) -> None:
+    cluster = limited(144)
     cluster.wait_settled()
     take = [("GETDEL", "sparse"), ("EVAL", "return 7", 0)]
     with resp.Connection(cluster.followers()[0].client_address, 60) as client:

@@ -12,9 +12,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 import resp
 from cluster import Environment, Server
 from indexes import expect_error, expect_reply, send, succeed
-from tap import case, expect, expect_equal, release_of, release_with_ulimit, run, wait_until
+from control_group import in_containers
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
-LIMIT_MIB = 224  # room for the index of about 5,000 documents with 100 words
+LIMIT_MIB = 168  # room for the index of about 5,000 documents with 100 words
 CREATE = "FT.CREATE i PREFIX 1 k: SCHEMA t TAG n NUMERIC x TEXT"
 COUNT = "FT.SEARCH i @t:{a} LIMIT 0 0"
 KEYS = "FT.SEARCH i @t:{a} NOCONTENT"
@@ -145,7 +146,7 @@ def a_pattern_finds_all_its_words_or_names_the_limit(env: Environment) -> None:
 
 @case(timeout=120)
 def an_index_that_does_not_fit_fails_alone_and_returns_by_itself(env: Environment) -> None:
-    server = env.cluster(size=1, binary=release_with_ulimit(env, LIMIT_MIB)).wait_leader()
+    server = in_containers(env, LIMIT_MIB, size=1).wait_leader()
     client = connect(server)
     write(client, range(12000), words=100)
     succeed(client, CREATE)
@@ -159,7 +160,7 @@ def an_index_that_does_not_fit_fails_alone_and_returns_by_itself(env: Environmen
 
 @case(timeout=120)
 def a_store_that_its_index_fills_refuses_writes_and_stays_searchable(env: Environment) -> None:
-    cluster = env.cluster(size=1, binary=release_with_ulimit(env, LIMIT_MIB))
+    cluster = in_containers(env, LIMIT_MIB, size=1)
     server = cluster.wait_leader()
     client = connect(server)
     succeed(client, CREATE)
@@ -176,8 +177,8 @@ def a_store_that_its_index_fills_refuses_writes_and_stays_searchable(env: Enviro
 
 @case(timeout=120)
 def a_cache_evicts_keys_for_their_index(env: Environment) -> None:
-    server = env.cluster(size=1, binary=release_with_ulimit(env, LIMIT_MIB),
-                         arguments=["--maxmemory-policy", "allkeys-lru"]).wait_leader()
+    server = in_containers(env, LIMIT_MIB, size=1,
+                           arguments=["--maxmemory-policy", "allkeys-lru"]).wait_leader()
     client = connect(server)
     succeed(client, CREATE)
     expect_equal(write(client, range(9000), words=100), 9000, "accepted writes")

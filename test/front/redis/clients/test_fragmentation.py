@@ -1,7 +1,4 @@
-"""
-Under `ulimit`, the holes that freed keys leave in the heap count as used, and large blocks do not
-fit them. The simulator has no such holes, so these cases use real servers.
-"""
+"""The memory that deleted or evicted keys leave behind takes values of any other size."""
 
 import os
 import sys
@@ -12,17 +9,17 @@ sys.path[:0] = [os.path.join(HERE, path) for path in ("..", "../../../lib")]
 
 import resp
 from cluster import Cluster, Environment
-from tap import case, expect, expect_equal, release_with_ulimit, run, wait_until
+from control_group import Limited, case_under_each_limit, in_containers
+from tap import case, expect, expect_equal, run, wait_until
 
 MB = 1000 * 1000
-LIMIT_MIB = 256
+LIMIT_MIB = 200
 STORE = "return redis.call('HSET', KEYS[1], 'data', ARGV[1])"
 
 
-def start(env: Environment, policy: str, size: int = 1) -> tuple[Cluster, resp.Connection]:
+def start(limited: Limited, policy: str, size: int = 1) -> tuple[Cluster, resp.Connection]:
     """With several servers, the client is a follower's."""
-    cluster = env.cluster(size=size, binary=release_with_ulimit(env, LIMIT_MIB),
-                          arguments=("--maxmemory-policy", policy))
+    cluster = limited(LIMIT_MIB, size=size, arguments=("--maxmemory-policy", policy))
     leader = cluster.wait_settled()
     server = cluster.followers()[0] if size > 1 else leader
     return cluster, resp.Connection(server.client_address, timeout=40)
@@ -48,10 +45,10 @@ def is_oom(reply: Any) -> bool:
     return isinstance(reply, resp.Error) and reply.code == "OOM"
 
 
-@case(timeout=180)
-def a_cache_evicts_only_what_larger_values_need(env: Environment) -> None:
+@case_under_each_limit(timeout=180)
+def a_cache_evicts_only_what_larger_values_need(limited: Limited) -> None:
     for policy, size in ("allkeys-lru", 10000), ("allkeys-random", 2000):
-        cluster, redis = start(env, policy)
+        cluster, redis = start(limited, policy)
         with redis:
             store(redis, "old", size, 200)
             before = data_size(redis)
@@ -63,9 +60,9 @@ def a_cache_evicts_only_what_larger_values_need(env: Environment) -> None:
         cluster.stop()
 
 
-@case(timeout=240)
-def a_full_cache_makes_room_for_a_large_request(env: Environment) -> None:
-    cluster, redis = start(env, "allkeys-lru", size=3)
+@case_under_each_limit(timeout=240)
+def a_full_cache_makes_room_for_a_large_request(limited: Limited) -> None:
+    cluster, redis = start(limited, "allkeys-lru", size=3)
     with redis:
         store(redis, "old", 10000, 200)
         before = data_size(redis)
@@ -76,9 +73,9 @@ def a_full_cache_makes_room_for_a_large_request(env: Environment) -> None:
     cluster.wait_equal()
 
 
-@case(timeout=120)
-def large_values_use_the_memory_of_deleted_small_ones(env: Environment) -> None:
-    cluster, redis = start(env, "noeviction")
+@case_under_each_limit(timeout=120)
+def large_values_use_the_memory_of_deleted_small_ones(limited: Limited) -> None:
+    cluster, redis = start(limited, "noeviction")
     with redis:
         keys = store(redis, "job", 10000, LIMIT_MIB)
         redis.pipeline([("DEL", key) for key in keys[::2]])
@@ -94,9 +91,9 @@ def large_values_use_the_memory_of_deleted_small_ones(env: Environment) -> None:
     expect_equal(len(cluster.running), 1, "servers that run")
 
 
-@case(timeout=180)
-def a_flushed_store_takes_large_requests_and_fills_again(env: Environment) -> None:
-    _, redis = start(env, "noeviction")
+@case_under_each_limit(timeout=180)
+def a_flushed_store_takes_large_requests_and_fills_again(limited: Limited) -> None:
+    _, redis = start(limited, "noeviction")
     with redis:
         counts = []
         for _ in range(3):
@@ -109,6 +106,40 @@ def a_flushed_store_takes_large_requests_and_fills_again(env: Environment) -> No
             expect_equal(redis.ask("EVAL", "return #string.rep('x', 3e7)", 0), 30 * MB, "a string")
             redis.ask("DEL", "job")
         expect(min(counts) > max(counts) * 3 // 4, "the jobs that it holds", counts)
+
+
+@case_under_each_limit(timeout=180)
+def holes_that_are_smaller_than_every_value_are_freed(limited: Limited) -> None:
+    """They lie between the nodes of large collections."""
+    _, redis = start(limited, "noeviction")
+    with redis:
+        count = 0
+        while not any(map(is_oom, redis.pipeline([
+                request for number in range(count, count + 500)
+                for request in (("SET", number, b"s" * 600), ("RPUSH", number % 3 - 3, b"j" * 900))
+        ]))):
+            count += 500
+        for first in range(0, count, 1000):
+            redis.ask("DEL", *range(first, first + 1000))
+        redis.ask("DEL", -1)
+        freed = count * (600 + 900 // 3) // MB
+        large: list[str] = []
+        wait_until(lambda: large.extend(store(redis, f"large{len(large)}", 100000, freed))
+                   or len(large) // 10 > freed * 3 // 4, 30, "large values fill that memory")
+
+
+def check_capacity(env: Environment, mib: int, percent: int) -> None:
+    with resp.Connection(in_containers(env, mib, size=1).wait_settled().client_address) as redis:
+        keys: list[str] = []
+        wait_until(lambda: keys.extend(store(redis, f"s{len(keys) // 1000}", 1000, mib * 2))
+                   or len(keys) * 1000 > (mib << 20) * percent // 100,
+                   20, f"values fill {percent}% of {mib} MiB")
+
+
+@case(timeout=180)
+def values_of_a_kilobyte_fill_most_of_a_container(env: Environment) -> None:
+    check_capacity(env, 128, 60)
+    check_capacity(env, 256, 78)
 
 
 if __name__ == "__main__":
