@@ -11,7 +11,8 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-from cluster import ELECTIONS, SMALL_SEGMENTS, Environment, Server
+import resp
+from cluster import CLIENT_OFFSET, ELECTIONS, HOST, SMALL_SEGMENTS, Environment, Server
 from namespaces import enter_namespaces, need_namespaces
 from tap import case, expect, expect_equal, run
 from workstation import WAIT_S, Terminal
@@ -73,6 +74,17 @@ def a_new_file_finds_its_data_from_any_directory(env: Environment) -> None:
     (machine.root / "link.conf").symlink_to(machine.file)
     log = machine.count_start(3, "second", "--config", "../link.conf")
     expect("data directory" not in log, "no warning", log)
+
+
+@case(timeout=60)
+def redis_clients_are_told_the_real_directory(env: Environment) -> None:
+    machine = Machine(env)
+    port = env.ports.take()
+    machine.file.write_text(f"bind = {HOST}:{port}\ndata-dir = auto\n", "ascii")
+    machine.launch("first")
+    machine.run("client", "--cluster", f"{HOST}:{port}", "put", "planet", "earth")
+    expect_equal(resp.ask(f"{HOST}:{port + CLIENT_OFFSET}", "CONFIG", "GET", "dir"),
+                 [b"dir", bytes(machine.root / "etc/data")], "the directory")
 
 
 @case(timeout=120)

@@ -76,6 +76,12 @@ static const char *parse_backlog_size(struct slice value, char ret_value[PARAMET
                : problem;
 }
 
+/* The option may say `auto`. */
+static void format_directory(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
+{
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%s", front->config->data_dir);
+}
+
 static void format_slowlog_time(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
     (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRId64, front->options->slowlog_us);
@@ -188,7 +194,7 @@ static const struct parameter parameters[] = {
      .refusal = "the limit is derived from the server's free memory, up to 512 MiB"},
     {"daemonize", .value = "no"},
     {"databases", .value = "16"},
-    {"dir", .option = "data-dir"},
+    {"dir", .format = format_directory, .option = "data-dir"},
     {"io-threads", .format = format_io_threads,
      .refusal = "start the server with --network-threads"},
     {"latency-monitor-threshold", .option = "latency-monitor-threshold", .parse = parse_number},
