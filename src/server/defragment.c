@@ -29,14 +29,13 @@ static void begin_compaction(struct defragment *defragment, struct kvapp_node *n
     slabs_begin_compaction(&node->memory.slabs, memory_request_room(&node->memory) / 2);
     defragment->phase = DEFRAGMENT_COMPACTING;
     defragment->began_us = io_now_us(node->io);
-    defragment->database = 0;
 }
 
 /* Returns the bytes that the compaction has gained. */
 static uint64_t stop(struct defragment *defragment, struct kvapp_node *node)
 {
     defragment->phase = DEFRAGMENT_IDLE;
-    move_cursor_reset(&defragment->moved);
+    kv_move_cursor_reset(&defragment->moved);
     return slabs_end_compaction(&node->memory.slabs);
 }
 
@@ -107,7 +106,7 @@ static bool is_hindered(const struct kvapp_node *node)
 static void advance(struct defragment *defragment, struct kvapp_node *node)
 {
     if (defragment->phase == DEFRAGMENT_COMPACTING) {
-        if (kv_move_step(node->machine.kv, &defragment->database, &defragment->moved)) {
+        if (kv_move_step(node->machine.kv, &defragment->moved)) {
             end_compaction(defragment, node);
         }
     } else if (node->memory.needs_compaction) {

@@ -13,7 +13,7 @@
 #define SERVER_DEFRAGMENT_H
 
 #include "node/node.h"
-#include "state/tree/elements_move.h"
+#include "state/machine/compaction.h"
 
 enum defragment_phase {
     DEFRAGMENT_IDLE,
@@ -32,8 +32,7 @@ struct defragment {
     uint64_t unpin_us;   /* when to try again to free the holes that it could not free */
     bool is_calm;        /* The run has begun because writes were calm. */
     struct kv_pack_cursor packed;
-    unsigned database; /* of `moved` */
-    struct move_cursor moved;
+    struct kv_move_cursor moved;
 };
 
 /* Call it once a turn, once all deleted data are freed. While a command has paused, call it only if

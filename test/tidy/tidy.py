@@ -90,7 +90,7 @@ ARROWS = {
         "node", "peers", "config/option_table.h", "protocol/http/browser_ports.h",
         "state/access/administrator.h", "state/commands/admin/settings.h",
         "state/commands/admin/users.h", "state/commands/call.h", "state/commands/check.h",
-        "state/tree/tree_memory.h"],
+        "state/machine/compaction.h"],
     "server/configuration": ["config", "server", "kvapp/node.h", "state/commands/admin/settings.h"],
     "server/process": [
         "config", "node", "server/configuration", "state/commands", "tools", "io/io.h"],

@@ -26,7 +26,6 @@
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/operations.h"
 #include "state/machine/state.h"
-#include "state/tree/elements_move.h"
 #include "state/values/item_digest.h"
 #include "state/values/usage.h"
 
@@ -97,31 +96,6 @@ void kv_drop_content(struct kv *kv)
 bool kv_lazy_free_step(struct kv *kv, size_t nodes)
 {
     return map_lazy_free_step(&kv->store.map, nodes);
-}
-
-bool kv_pack_step(struct kv *kv, struct kv_pack_cursor *cursor)
-{
-    CHECK(!kv->is_suspended);
-    if (cursor->database >= kv->store.map.database_count) {
-        return true;
-    }
-    struct items *items = &kv->store.map.databases[cursor->database].items;
-    items->known.is_found = false;
-    cursor->rank = elements_pack(&items->elements, cursor->rank);
-    if (cursor->rank == UINT64_MAX) {
-        *cursor = (struct kv_pack_cursor){.database = cursor->database + 1};
-    }
-    return false;
-}
-
-bool kv_move_step(struct kv *kv, unsigned *database, struct move_cursor *cursor)
-{
-    CHECK(!kv->is_suspended);
-    if (*database >= kv->store.map.database_count) {
-        return true;
-    }
-    *database += items_move_step(&kv->store.map.databases[*database].items, cursor);
-    return false;
 }
 
 /* ---- entries ---- */

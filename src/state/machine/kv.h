@@ -57,21 +57,6 @@ void kv_drop_content(struct kv *kv);
  */
 bool kv_lazy_free_step(struct kv *kv, size_t nodes);
 
-struct move_cursor;
-
-/* Where kv_pack_step resumes. A zeroed struct starts at the first key. */
-struct kv_pack_cursor {
-    unsigned database;
-    uint64_t rank;
-};
-
-/* Repacks the next keys to save memory (elements_pack). Returns true after the last key. The only
- * visible effect is on kv_memory. Entries may be applied between steps. */
-bool kv_pack_step(struct kv *kv, struct kv_pack_cursor *cursor);
-
-/* The same for the walk of a compaction (state/tree/elements_move.h). `*database` begins at 0. */
-bool kv_move_step(struct kv *kv, unsigned *database, struct move_cursor *cursor);
-
 /*
  * Applies the entry `index`, which must follow the last applied one; the first index is 1.
  * `command` is the entry's payload. It is empty for an entry without a command, which only moves

@@ -1,5 +1,6 @@
 kv_sources = files(
     'breakdown.c',
+    'compaction.c',
     'figures.c',
     'fork.c',
     'fork_result.c',

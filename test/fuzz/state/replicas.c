@@ -5,8 +5,8 @@
 #include "state/commands/check.h"
 #include "state/commands/large/uploads.h"
 #include "state/etcd/calls.h"
+#include "state/machine/compaction.h"
 #include "state/search/index/engine.h"
-#include "state/tree/elements_move.h"
 #include "state/tree/tree_memory.h"
 
 #include <inttypes.h>
@@ -365,8 +365,8 @@ void step_pack(struct run *run)
     struct kv_pack_cursor cursor = {0};
     while (!kv_pack_step(run->follower, &cursor)) {
     }
-    struct move_cursor moved = {0};
-    for (unsigned database = 0; !kv_move_step(run->follower, &database, &moved);) {
+    struct kv_move_cursor moved = {0};
+    while (!kv_move_step(run->follower, &moved)) {
     }
     CHECK(kv_digest(run->leader) == kv_digest(run->follower));
 }

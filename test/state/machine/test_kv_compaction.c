@@ -1,7 +1,7 @@
 /* Compaction reaches the blocks of every kind of value, and changes nothing else. */
 #include "base/slabs.h"
 #include "kv_words.h"
-#include "state/tree/elements_move.h"
+#include "state/machine/compaction.h"
 #include "state/tree/tree_memory.h"
 
 enum { ROUNDS = 3000, VALUE_SIZE = 300, SLACK = 200 * 1024 };
@@ -56,10 +56,10 @@ static void write_sorted_set(struct driver *driver, unsigned round)
 /* Returns the number of steps. `between` writes between them; it may be NULL. */
 static unsigned compact(struct test *test, writer *between)
 {
-    struct move_cursor cursor = {0};
+    struct kv_move_cursor cursor = {0};
     unsigned steps = 0;
     slabs_begin_compaction(&test->slabs, UINT32_MAX);
-    for (unsigned database = 0; !kv_move_step(test->kept.kv, &database, &cursor); steps++) {
+    for (; !kv_move_step(test->kept.kv, &cursor); steps++) {
         if (between != NULL) {
             between(&test->kept, steps);
         }
