@@ -127,9 +127,13 @@ static void open_slab(struct slab *slab)
     list_push(slab->size_class->open.next, &slab->link);
 }
 
+/* The caller has claimed the memory. */
 static struct slab *slab_new(struct slab_class *size_class)
 {
-    struct slab *slab = memory_grow(NULL, slab_size(size_class));
+    struct slab *slab;
+    while ((slab = memory_try_grow(NULL, slab_size(size_class))) == NULL) {
+        memory_find(slab_size(size_class));
+    }
     *slab = (struct slab){.size_class = size_class};
     list_init(&slab->link);
     for (size_t i = size_class->slot_count; i-- > 0;) {
