@@ -161,8 +161,8 @@ static void end_expanding(struct client_connection *connection)
         redis_of(connection)->expanded_size = UINT32_MAX; /* There is no further attempt. */
     }
     memory_end_wait(connection->front->memory);
-    redis_mark_ready(connection);
     node_wake(connection->front->node);
+    redis_end_delay(connection);
 }
 
 /* Only a string tells its size in advance, so each attempt gets half as much again. */
