@@ -98,7 +98,8 @@ enum command_trait {
     APPENDS_ARGUMENTS = 1 << 18, /* It adds its arguments to an end of a list, without lookups. */
     /* It names keys or elements to remove or expire. Pop commands name no element. */
     IS_REMOVAL = 1 << 19,
-    POPS_SCATTERED = 1 << 20, /* With a count, it removes elements from all over a tree. */
+    /* With arguments besides its key, it may remove elements from all over a tree. */
+    REMOVES_SCATTERED = 1 << 20,
 };
 
 typedef void operation_function(struct store *store, const struct command *command,

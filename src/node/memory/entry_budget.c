@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "command/command_row.h"
 #include "node/node.h"
+#include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/internal_call.h"
 
@@ -81,6 +82,15 @@ struct entry_budget entry_budget_for_scripts(const struct kvapp_node *node)
     return budget;
 }
 
+/* Whether a command may keep old values until it ends, for a rollback or for its reply. */
+static bool keeps_old_values(struct slice command)
+{
+    const int64_t number = command_call_number(command);
+    const struct command_row *row = number != 0 ? call_row(number) : NULL;
+    return operation_is_batch(command.data[0]) || operation_has(command.data[0], RUNS_UPLOAD) ||
+           (row != NULL && (row->traits & REMOVES_SCATTERED) != 0);
+}
+
 struct entry_budget entry_budget_for(const struct kvapp_node *node, struct slice command)
 {
     if (node->level.used < LEVEL_BUDGETS || !command_takes_budget(command)) {
@@ -89,7 +99,7 @@ struct entry_budget entry_budget_for(const struct kvapp_node *node, struct slice
     struct entry_budget budget = choose(node);
     if (node->level.used >= LEVEL_WORK) {
         budget.work_max = work_of_time_limit(node->options.command_time_limit_ms);
-        if (operation_is_batch(command.data[0]) || operation_has(command.data[0], RUNS_UPLOAD)) {
+        if (keeps_old_values(command)) {
             budget.scratch = rollback_scratch_of(node);
         }
     }

@@ -11,8 +11,8 @@
 enum {
     LEAF_SIZE = RUN_SIZE_MAX + RUN_SIZE_MAX / 8, /* with its share of the inner nodes */
     FEW_LEAVES = LIMIT(256, 4),                  /* fit into the reserve */
-    HELD_FREE_SIZE = 8 * 1024 * 1024,            /* The reserve for replies covers this much. */
     LEAVES_PER_ARGUMENT = 2,                     /* A sorted set has two trees. */
+    LEAVES_PER_BIT_ARGUMENT = 4,                 /* Four arguments of BITFIELD change one block. */
     LEAVES_PER_FILTER_ITEM = 16,                 /* Each of its bits may be in another one. */
 };
 
@@ -26,9 +26,26 @@ static const struct item *find_large(const struct map *map, const struct command
     return item != NULL && item_has_trees(item) ? item : NULL;
 }
 
-static bool pops_with_count(const struct command *write)
+/* Returns how many leaves a call may change with the elements that it names. */
+static uint64_t named_leaves(const struct item *item, const struct command *call)
 {
-    return write->operation == OPERATION_CALL && command_has_trait(write, POPS_SCATTERED) &&
+    const uint64_t count = reader_count_sized(reader_of(call->arguments));
+    switch (item->type & ITEM_TYPE) {
+    case TYPE_LIST:
+    case TYPE_STREAM:
+        return 0; /* Their new elements are adjacent. */
+    case TYPE_STRING:
+        return count * LEAVES_PER_BIT_ARGUMENT;
+    case TYPE_BLOOM:
+        return count * LEAVES_PER_FILTER_ITEM;
+    default:
+        return count * LEAVES_PER_ARGUMENT;
+    }
+}
+
+static bool removes_scattered(const struct command *write)
+{
+    return write->operation == OPERATION_CALL && command_has_trait(write, REMOVES_SCATTERED) &&
            reader_count_sized(reader_of(write->arguments)) > 1;
 }
 
@@ -36,17 +53,24 @@ uint64_t transaction_copies(const struct map *map, struct slice commands)
 {
     const bool has_savepoint = transaction_needs_savepoint(commands, false);
     uint64_t size = 0;
-    const struct outside_value *last = NULL;
+    const struct outside_value *copied = NULL;
     struct command_iterator all = command_iterator_of_batch(commands);
     for (struct command one; command_next(&all, &one);) {
+        if (has_savepoint ? !operation_is_write(one.operation) : !removes_scattered(&one)) {
+            continue;
+        }
+        size += LEAF_SIZE;
         struct item room;
-        const bool copies =
-            has_savepoint ? operation_is_write(one.operation) : pops_with_count(&one);
-        const struct item *item = copies && map != NULL ? find_large(map, &one, &room) : NULL;
-        size += copies ? LEAF_SIZE : 0;
-        if (item != NULL && item->outside != last) {
+        const struct item *item =
+            one.operation == OPERATION_CALL && map != NULL ? find_large(map, &one, &room) : NULL;
+        if (item == NULL || item->outside == copied) {
+            continue;
+        }
+        if (removes_scattered(&one)) {
             size += item_value_memory(item);
-            last = item->outside;
+            copied = item->outside;
+        } else {
+            size += least(named_leaves(item, &one) * LEAF_SIZE, item_value_memory(item));
         }
     }
     return size;
@@ -65,11 +89,11 @@ static bool claim(struct store *store, uint64_t leaf_count, uint64_t most, struc
 }
 
 /* Whether a streamed reply holds the old value, and the entry may be refused for that. A light
- * transaction has no limits, because it cannot be undone. */
+ * transaction cannot be undone, so it has unlimited work, and is never refused. */
 static bool is_held_by_reply(const struct store *store)
 {
     return store->drain != NULL && store->budget.replies == REPLIES_STREAMED &&
-           store->budget.capacity != 0 && store->work.shared != UINT64_MAX &&
+           store->budget.capacity != 0 && store->work.shared <= store->budget.work_max &&
            !follow_is_source(store);
 }
 
@@ -92,18 +116,13 @@ bool copies_fit(struct store *store, const struct elements *tree, uint64_t count
         return claim(store, count, tree->memory, reply);
     }
     const uint64_t size = is_held_by_reply(store) ? held_copies(tree, count) : 0;
-    return size <= HELD_FREE_SIZE || growth_fits(store, size - HELD_FREE_SIZE, reply);
+    const uint64_t scratch = store->budget.scratch;
+    return size <= scratch || growth_fits(store, size - scratch, reply);
 }
 
 bool call_copies_fit(struct store *store, const struct command *call, struct reply *reply)
 {
     struct item room;
     const struct item *item = find_large(&store->map, call, &room);
-    const unsigned type = item == NULL ? TYPE_LIST : item->type & ITEM_TYPE;
-    if (type == TYPE_LIST || type == TYPE_STREAM) {
-        return true; /* Their new elements are adjacent. */
-    }
-    const uint64_t factor = type == TYPE_BLOOM ? LEAVES_PER_FILTER_ITEM : LEAVES_PER_ARGUMENT;
-    return claim(store, factor * reader_count_sized(reader_of(call->arguments)),
-                 item_value_memory(item), reply);
+    return item == NULL || claim(store, named_leaves(item, call), item_value_memory(item), reply);
 }

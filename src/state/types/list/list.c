@@ -333,7 +333,7 @@ static const struct command_row rows[] = {
      .key_uses = {"RW delete"},
      .elements.first = 3,
      .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = lrem_has_plain_count},
-     .traits = IS_COSTLY | IS_REMOVAL,
+     .traits = IS_COSTLY | IS_REMOVAL | REMOVES_SCATTERED,
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(n)",

@@ -2,6 +2,7 @@
 #include "base/amounts.h"
 #include "base/limits.h"
 #include "state/commands/arguments.h"
+#include "state/commands/executor/copies.h"
 #include "state/types/list/list_commands.h"
 
 #include <stdlib.h>
@@ -308,7 +309,8 @@ void execute_lrem(struct store *store, struct reader *arguments, struct reply *r
             buf_put_u64(&ranks, search.rank);
         }
     }
-    if (count > 0 && reply->status == 0 && spend_work(store, count * WORK_ELEMENT, reply)) {
+    if (count > 0 && reply->status == 0 && spend_work(store, count * WORK_ELEMENT, reply) &&
+        copies_fit(store, &list.elements, count, reply)) {
         note_rehash(store, &search, get_u64(ranks.data));
         remove_found(&list, &search, &ranks, count);
         collection_close(&store->map, &list);

@@ -1,4 +1,5 @@
 /* XGROUP and XACK: groups, their consumers, and acknowledged entries. */
+#include "state/commands/executor/copies.h"
 #include "state/types/stream/stream_commands.h"
 
 /* ---- the arguments of XGROUP ---- */
@@ -191,7 +192,8 @@ void execute_xgroup_delconsumer(struct store *store, struct reader *arguments, s
     }
     if (consumer_find(&target.stream, &target.group, name, &consumer)) {
         count = pending_of(&target.stream, &target.group, consumer.number, STREAM_ID_ZERO).count;
-        if (!spend_work(store, count * WORK_ELEMENT, reply)) {
+        if (!spend_work(store, count * WORK_ELEMENT, reply) ||
+            !copies_fit(store, &target.stream.collection.members, count, reply)) {
             return;
         }
         consumer_remove(&target.stream, &target.group, name, &consumer);

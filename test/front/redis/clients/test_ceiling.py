@@ -46,6 +46,10 @@ def sadd(numbers: Any) -> Request:
     return ("SADD", "jobs", *[key + VALUE[:100] for key in names(numbers)])
 
 
+def rpush(numbers: Any) -> Request:
+    return ("RPUSH", "jobs", *[VALUE if number % 5 else b"done" for number in numbers])
+
+
 def zadd(numbers: Any) -> Request:
     """The order of the scores is unrelated to that of the members."""
     return ("ZADD", "jobs", *[word for number in numbers
@@ -159,6 +163,49 @@ def so_is_one_command_in_them_but_it_works_alone(env: Environment) -> None:
         removed, left = redis.pipeline([("MULTI",), few, ("ZCARD", "jobs"), ("EXEC",)])[-1]
         expect(removed > 0 and removed + left == count, "a small range", removed, left)
         expect(redis.ask(*remove) > count // 3, "the command alone")
+
+
+@case(timeout=120)
+def the_same_goes_for_a_list(env: Environment) -> None:
+    remove = ("LREM", "jobs", 0, "done")
+    with store(env) as (_, redis):
+        count = fill(redis, rpush)
+        expect(is_oom(redis.ask("EVAL", "return redis.call(unpack(ARGV))", 0, *remove)), "script")
+        replies = redis.pipeline([("MULTI",), remove, ("LLEN", "jobs"), ("EXEC",)])
+        expect(is_oom(replies[-1]), "the transaction is refused", replies)
+        expect_equal(redis.ask(*remove), count // 5, "the command alone")
+
+
+@case(timeout=120)
+def a_transaction_takes_a_whole_queue_from_a_full_store(env: Environment) -> None:
+    with store(env) as (_, redis):
+        count = fill(redis, rpush)
+        for last, remove in (count // 2 - 1, ("LTRIM", "jobs", count // 2, -1)), \
+                            (-1, ("DEL", "jobs")):
+            reply = redis.pipeline([("MULTI",), ("LRANGE", "jobs", 0, last), remove, ("EXEC",)])[-1]
+            expect_no_error(reply, remove[0])
+            expect_equal(len(reply[0]), count // 2, "the jobs")
+
+
+@case(timeout=120)
+def under_maxmemory_a_large_pop_uses_the_memory_of_the_machine(env: Environment) -> None:
+    cluster = env.cluster(size=1, binary=release_of(env), arguments=["--memory-max", "64M"])
+    with resp.Connection(cluster.wait_settled().client_address, timeout=60) as redis:
+        count = fill(redis, sadd)
+        expect_equal(len(redis.ask("SPOP", "jobs", count // 5)), count // 5, "the jobs")
+
+
+@case(timeout=120)
+def a_transaction_without_a_savepoint_never_stops_at_a_pop(env: Environment) -> None:
+    cluster = env.cluster(size=1, binary=release_of(env),
+                          arguments=["--memory-max", "64M", "--maxmemory-policy", "volatile-lru"])
+    with resp.Connection(cluster.wait_settled().client_address, timeout=60) as redis:
+        redis.pipeline([sadd(range(first, first + BATCH)) for first in range(0, 200000, BATCH)])
+        redis.pipeline([("SET", number, VALUE * 500, "EX", 1000) for number in range(800)])
+        reply = redis.pipeline([("MULTI",), ("INCR", "before"), ("SPOP", "jobs", 50000),
+                                ("INCR", "after"), ("EXEC",)])[-1]
+        expect_no_error(reply, "the transaction")
+        expect_equal([reply[0], len(reply[1]), reply[2]], [1, 50000, 1], "its replies")
 
 
 def check_large_pop(env: Environment, write: Callable[[range], Request], pop: str,
