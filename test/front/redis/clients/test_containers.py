@@ -329,8 +329,8 @@ def scripts_that_need(megabytes: int) -> list[str]:
 
 
 def hungry_scripts(cache: Cache) -> None:
-    """The smaller ones fit the leader if the clients of a follower have made the cache shrink."""
-    for megabytes, may_fit in (60, len(cache.cluster.servers) > 1), (140, False):
+    """Some of the smaller ones fit once the cache has evicted keys for them."""
+    for megabytes, may_fit in (60, True), (140, False):
         for script in scripts_that_need(megabytes):
             reply = cache.ask("EVAL", script, 0)
             expect(b"memory" in reply if isinstance(reply, resp.Error) else may_fit,
