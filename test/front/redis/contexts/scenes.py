@@ -56,6 +56,16 @@ class Step(NamedTuple):
         return resp.words_of(value if word == b"<reply>" else word for word in self.request)
 
 
+class Actor(resp.Connection):
+    """A follower that lags may tell a tracking client to flush its cache, between any replies."""
+
+    def receive(self, timeout: float | None = None) -> Any:
+        while True:
+            value = super().receive(timeout)
+            if not isinstance(value, resp.Push) or value != [b"invalidate", None]:
+                return value
+
+
 class Stage:
     """A leader and a follower, which play scenes."""
 
@@ -86,8 +96,7 @@ class Stage:
                 names |= {b"hash0", b"hash1"}
             requests += [[b"RESTORE", step.prefix + name, *self.values[name]]
                          for name in sorted(names & self.values.keys())]
-        # The read waits for the follower, where a late FLUSHALL would notify a tracking client.
-        self.send(requests + [[b"DBSIZE"]])
+        self.send(requests)
 
     def read_data(self) -> Data:
         """Reads at the follower, which has only what the leader has logged."""
@@ -106,7 +115,7 @@ class Stage:
     def play(self, scene: list[Step], context: Context) -> list[Any]:
         """Returns the reply of each step."""
         way, place = context.way, (context.server, context.protocol)
-        connection = self.connections.pop(place, None) or resp.Connection(
+        connection = self.connections.pop(place, None) or Actor(
             self.addresses[context.server], TIMEOUT_S, context.protocol)
         if way == ALONE:
             replies = [connection.ask(*step.prepare(connection)) for step in scene]
