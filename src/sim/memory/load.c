@@ -214,6 +214,18 @@ void load_session_deletes(struct load *load, uint64_t count)
     }
 }
 
+void load_jobs(struct load *load, uint64_t count)
+{
+    for (uint64_t some; (some = least(count, SESSIONS_MAX)) > 0; count -= some) {
+        begin_request(load, 2 + 2 * some, "RPUSH");
+        put_word(load, "jobs");
+        for (uint64_t i = 0; i < some; i++) {
+            put_value(load, load->session_size);
+            put_word(load, "cancelled");
+        }
+    }
+}
+
 /* Returns how many sessions to change, so that the leaves which they are in have `size` bytes. */
 static uint64_t scattered_count(const struct load *load, size_t size)
 {

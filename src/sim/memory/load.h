@@ -49,6 +49,9 @@ void load_sessions(struct load *load, uint64_t count);
 /* Deletes `count` random sessions, some of which may be gone already. */
 void load_session_deletes(struct load *load, uint64_t count);
 
+/* Appends `count` values of the sessions' size to the list `jobs`, each followed by "cancelled". */
+void load_jobs(struct load *load, uint64_t count);
+
 /* Stores one value, which is passed as an argument to a script. */
 void load_script_argument(struct load *load, size_t size);
 

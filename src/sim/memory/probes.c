@@ -21,7 +21,7 @@ enum {
     RECOVERY_US = 120 * SECOND_US,
     REPORTED_US = 3 * SECOND_US, /* Then the leader knows the memory of all members. */
     COMPACTED_US = 10 * SECOND_US,
-    CLEANUP_SEEDS = 7, /* One in so many has the probe of a cleanup, which takes longer. */
+    FULL_STORE_SEEDS = 7, /* Two in so many probe a full store, which takes longer. */
     SESSIONS_SIZE = LIMIT(70, 30) * 1024 * 1024, /* twice the reserve */
     SESSION_SIZE = 250,                          /* small enough to be in the leaves */
     FILL_PERCENT = 55, /* More than half, so that a second copy does not fit. */
@@ -195,12 +195,10 @@ static bool is_refused(struct pressure *pressure)
     return client->error[0] != '\0' || simulation_failed(simulation);
 }
 
-/* Deletes drain a full store, although a snapshot shares every leaf that they change. The memory
- * that they free then takes values that fit none of the holes. */
-static void probe_cleanup(struct pressure *pressure)
+/* Fills the store, and starts a snapshot. `put_small` writes the small values. */
+static void fill_and_snapshot(struct pressure *pressure, void (*put_small)(struct load *, uint64_t))
 {
     struct load *load = &pressure->load;
-    struct simulation *simulation = load->simulation;
     load_line(load, "CONFIG SET maxmemory-policy noeviction");
     delete_all(pressure);
     load->session_count = 0;
@@ -209,15 +207,32 @@ static void probe_cleanup(struct pressure *pressure)
     load->value_size = VALUE_SIZE_MAX / 8;
     load->key_count = UINT64_MAX;
     /* Small values take long to simulate, so large ones fill the rest. */
-    load_sessions(load, SESSIONS_SIZE / SESSION_SIZE);
+    put_small(load, SESSIONS_SIZE / SESSION_SIZE);
     (void)is_refused(pressure);
     do {
         load_sets(load, pressure->room / 64);
     } while (!is_refused(pressure));
     settle(pressure);
-    const uint64_t full = state_size(simulation);
     load_line(load, "BGSAVE");
     (void)is_refused(pressure); /* A snapshot may be running already. */
+}
+
+/* One short request copies every leaf of a list. Only the ceiling can slow that down. */
+static void probe_scattered_removal(struct pressure *pressure)
+{
+    fill_and_snapshot(pressure, load_jobs);
+    load_line(&pressure->load, "LREM jobs 0 cancelled");
+    serve(pressure, "LREM during a snapshot");
+}
+
+/* Deletes drain a full store, although a snapshot shares every leaf that they change. The memory
+ * that they free then takes values that fit none of the holes. */
+static void probe_cleanup(struct pressure *pressure)
+{
+    struct load *load = &pressure->load;
+    struct simulation *simulation = load->simulation;
+    fill_and_snapshot(pressure, load_sessions);
+    const uint64_t full = state_size(simulation);
     load_session_deletes(load, load->session_count / 2);
     serve(pressure, "a delete during a snapshot");
     settle(pressure);
@@ -234,8 +249,10 @@ void pressure_probe(struct simulation *simulation)
     }
     settle(pressure);
     pressure->is_cache = kv_policy(simulation->reference_log->reference) != POLICY_NOEVICTION;
-    if (simulation->options->seed % CLEANUP_SEEDS == 0) {
+    if (simulation->options->seed % FULL_STORE_SEEDS == 0) {
         probe_cleanup(pressure);
+    } else if (simulation->options->seed % FULL_STORE_SEEDS == 1) {
+        probe_scattered_removal(pressure);
     } else if (simulation_chance(simulation, 30)) {
         probe_slow_reader(pressure);
     } else {
