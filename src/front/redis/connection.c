@@ -30,6 +30,7 @@
 enum {
     RECEIVED_MAX = 1024 * 1024, /* bytes to receive while a batch is executed */
     IDLE_CAPACITY = 16 * 1024,  /* bytes that the receive buffer of an idle connection may keep */
+    BUSY_INPUT_MAX = 1024,      /* bytes that are decoded although the node is busy */
     RESERVE_FACTOR = 8,         /* see keep_bytes */
     /* Each turn checks the newest waits, and all short ones. The others are checked less often, so
      * that thousands of paused clients do not slow down the rest. */
@@ -198,12 +199,15 @@ void redis_stop(struct kvapp_node *node)
 
 /* ---- received bytes ---- */
 
-/* Backpressure: the client does not read its replies, the node holds too many requests, or memory
- * is critical. */
-static bool must_pause(const struct client_connection *connection)
+/* Backpressure: the client does not read its replies, memory is critical, or the node holds too
+ * many requests. In the last case, a few bytes are still decoded, because PING, INFO or CLIENT KILL
+ * add nothing to the node's load. */
+static bool must_pause(const struct client_connection *connection, size_t input_size)
 {
-    return connection_is_clogged(connection) || node_is_busy(connection->front->node) ||
-           memory_pressure(connection->front->memory) == PRESSURE_CRITICAL;
+    return connection_is_clogged(connection) ||
+           memory_pressure(connection->front->memory) == PRESSURE_CRITICAL ||
+           (node_is_busy(connection->front->node) &&
+            (input_size > BUSY_INPUT_MAX || redis_of(connection)->batch.command_count > 0));
 }
 
 /* A client that does not read its replies costs nothing per turn. */
@@ -226,7 +230,7 @@ static size_t execute_bytes(struct client_connection *connection, struct slice b
     size_t used = 0;
     while (redis->wait == NULL &&
            (!pipeline_batch_is_empty(&redis->batch) || (!redis->is_ending && used < bytes.size))) {
-        if (must_pause(connection)) {
+        if (must_pause(connection, bytes.size - used)) {
             continue_later(connection);
             break;
         }
@@ -234,7 +238,9 @@ static size_t execute_bytes(struct client_connection *connection, struct slice b
         if (pipeline_batch_is_empty(&redis->batch) || redis->wait != NULL) {
             break;
         }
-        redis_submit(connection);
+        if (redis->batch.command_count == 0 || !node_is_busy(connection->front->node)) {
+            redis_submit(connection);
+        }
     }
     return used;
 }
@@ -393,18 +399,19 @@ static bool takes_more(const struct client_connection *connection)
            redis->received.size < (connection->must_log_in ? IDLE_CAPACITY : RECEIVED_MAX);
 }
 
-static int take(struct client_connection *connection, struct slice bytes)
-{
-    take_bytes(connection, bytes);
-    bool continues =
-        !connection->ended && takes_more(connection) && !connection_is_full(connection);
-    return continues ? 0 : FRAME_READER_PAUSE;
-}
-
 static bool is_done(const struct client_connection *connection)
 {
     const struct redis_connection *redis = redis_of(connection);
     return redis->wait == NULL && list_empty(&redis->ready);
+}
+
+/* A busy node does not pause a client whose requests have all been answered. */
+static int take(struct client_connection *connection, struct slice bytes)
+{
+    take_bytes(connection, bytes);
+    const bool is_full =
+        is_done(connection) ? connection_is_clogged(connection) : connection_is_full(connection);
+    return !connection->ended && takes_more(connection) && !is_full ? 0 : FRAME_READER_PAUSE;
 }
 
 /* While a batch is executed, redis_update_size counts the received bytes. */

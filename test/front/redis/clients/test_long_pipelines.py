@@ -3,6 +3,7 @@
 import contextlib
 import os
 import re
+import select
 import socket
 import ssl
 import sys
@@ -109,6 +110,31 @@ def a_client_that_reads_gets_backpressure(env: Environment) -> None:
             received += len(client.socket.recv(64 * 1024))
             time.sleep(0.001)
         expect(buffered(server) < 16 * MIB, "buffered bytes:", buffered(server))
+
+
+@case(timeout=120)
+def a_backlog_of_writes_does_not_hold_up_ping_and_info(env: Environment) -> None:
+    cluster = env.cluster(arguments=["--memory-max", "64M"])
+    leader = cluster.wait_settled()
+    followers = cluster.followers()
+    with contextlib.ExitStack() as stack:
+        operator, small, *writers = [stack.enter_context(connect(leader)) for _ in range(22)]
+        for follower in followers:
+            follower.pause()
+        for writer in writers:  # The node takes 1/80 of its memory.
+            writer.send(resp.encode("SET", "k", bytes(MIB // 10)))
+        wait_until(lambda: re.search(rb" qbuf=\d{5}", operator.ask("CLIENT", "LIST")), 5,
+                   "some writers are held back")
+        small.send(resp.encode("INCR", "n"))
+        for _ in range(3):
+            pong, info = operator.pipeline([("PING",), ("INFO", "raft")])
+            expect(pong == b"PONG" and b"raft_term" in info, "the replies", pong, info)
+        expect_equal(select.select([one.socket for one in (small, *writers)], [], [], 0)[0], [],
+                     "writers that have a reply")
+        for follower in followers:
+            follower.resume()
+        expect_equal(small.receive(), 1, "the small write")
+        expect_equal({writer.receive() for writer in writers}, {b"OK"}, "the large writes")
 
 
 @case(timeout=120)
