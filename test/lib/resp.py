@@ -27,6 +27,11 @@ class Error(bytes):
         return bytes(self).split(b" ", 1)[0].decode()
 
 
+def is_oom(reply: object) -> bool:
+    """EXEC replies with EXECABORT, followed by the cause."""
+    return isinstance(reply, Error) and (reply.code == "OOM" or b"OOM command not allowed" in reply)
+
+
 class Double(bytes):
     """RESP3's ,3.14 as it was written."""
 

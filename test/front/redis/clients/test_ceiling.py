@@ -13,14 +13,17 @@ from typing import Any, Callable, Iterator
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, path) for path in ("..", "../../../lib")]
 
+import native
 import resp
 from cluster import Cluster, Environment
 from control_group import container, containers, set_limit
+from resp import is_oom
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
 MIB = 1024 * 1024
 CONTAINER_MIB = 128
 BATCH = 1000
+BATCH_COUNT_MAX = 16384
 VALUE = b"v" * 200  # small enough to be stored in the leaves
 
 Request = tuple[Any, ...]
@@ -54,11 +57,6 @@ def zadd(numbers: Any) -> Request:
     """The order of the scores is unrelated to that of the members."""
     return ("ZADD", "jobs", *[word for number in numbers
                               for word in (number * 7919 % 10007, name(number) + VALUE[:80])])
-
-
-def is_oom(reply: Any) -> bool:
-    """EXEC replies with EXECABORT, followed by the cause."""
-    return isinstance(reply, resp.Error) and b"OOM command not allowed" in reply
 
 
 def expect_no_error(reply: Any, what: str) -> None:
@@ -174,6 +172,16 @@ def the_same_goes_for_a_list(env: Environment) -> None:
         replies = redis.pipeline([("MULTI",), remove, ("LLEN", "jobs"), ("EXEC",)])
         expect(is_oom(replies[-1]), "the transaction is refused", replies)
         expect_equal(redis.ask(*remove), count // 5, "the command alone")
+
+
+@case(timeout=120)
+def the_largest_batch_of_the_c_library_fits_the_reserve(env: Environment) -> None:
+    with store(env) as (cluster, redis), cluster.client() as client:
+        count = fill(redis, mset)
+        keys = names(random.Random(1).sample(range(count), BATCH_COUNT_MAX))
+        client.call(native.BATCH, commands=[
+            native.command(native.EXPIRE, key=key, expiry=(native.AFTER, 10**9)) for key in keys])
+        expect(all(redis.ask("TTL", key) > 0 for key in keys[::BATCH]), "the keys expire")
 
 
 @case(timeout=120)

@@ -18,6 +18,7 @@ import resp  # pylint: disable=wrong-import-position
 import rpc  # pylint: disable=wrong-import-position
 from cluster import HOST, Cluster, Environment, Server  # pylint: disable=wrong-import-position
 from control_group import containers  # pylint: disable=wrong-import-position
+from resp import is_oom
 from tap import (  # pylint: disable=wrong-import-position
     case, expect, expect_equal, release_of, run, wait_until)
 from tcp_table import bytes_queued_by  # pylint: disable=wrong-import-position
@@ -108,10 +109,6 @@ class Cache:
             return self.ask("SET", "probe", "x") == b"OK" and self.ask("GET", "probe") == b"x"
         except GONE:
             return False
-
-
-def is_oom(reply: Any) -> bool:
-    return isinstance(reply, resp.Error) and reply.code == "OOM"
 
 
 # ---- what clients send ----

@@ -2,7 +2,6 @@
 
 import os
 import sys
-from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, path) for path in ("..", "../../../lib")]
@@ -10,6 +9,7 @@ sys.path[:0] = [os.path.join(HERE, path) for path in ("..", "../../../lib")]
 import resp
 from cluster import Cluster, Environment
 from control_group import Limited, case_under_each_limit, in_containers
+from resp import is_oom
 from tap import case, expect, expect_equal, run, wait_until
 
 MB = 1000 * 1000
@@ -39,10 +39,6 @@ def store(redis: resp.Connection, prefix: str, value_size: int, megabytes: int) 
             break
         keys += batch
     return keys
-
-
-def is_oom(reply: Any) -> bool:
-    return isinstance(reply, resp.Error) and reply.code == "OOM"
 
 
 @case_under_each_limit(timeout=180)
