@@ -164,6 +164,21 @@ def a_network_thread_retries_a_failed_allocation(env):
 
 
 @case(timeout=60)
+def reads_do_not_stop_a_server_whose_ulimit_was_lowered_below_its_use(env):
+    server = env.cluster(size=1, binary=release_of(env)).wait_settled()
+    with resp.Connection(server.client_address, timeout=30) as redis:
+        for first in range(0, 40000, 500):
+            redis.ask("SADD", "set", *["%01000d" % (first + i) for i in range(500)])
+        limit_memory(server, -10 * MIB)
+        for read in ("SORT", "set", "ALPHA"), ("SUNION", "set", "none"):
+            reply = redis.ask(*read)  # The server notices the new limit within a second.
+            expect(resp.is_oom(reply) or len(reply) == 40000, read[0], reply[:200])
+        wait_until(lambda: resp.is_oom(redis.ask("SET", "k", "v")), 10, "writes are refused")
+        expect_equal(len(redis.ask("SMEMBERS", "set")), 40000, "a streamed reply")
+    limit_memory(server, None)
+
+
+@case(timeout=60)
 def clients_of_redis_are_refused_as_by_redis(env):
     """A transaction gets EXECABORT. A script that has freed memory may go on."""
     cluster = env.cluster(arguments=["--memory-max", "1048576"])

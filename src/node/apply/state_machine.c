@@ -34,7 +34,8 @@ static void pause(struct pauser *pauser)
     fiber_pause(machine_of(pauser)->fiber);
 }
 
-/* Deletes must work even if other programs have taken the last free memory. */
+/* An entry that only deletes may go a little below the floor, so that deletes still work after
+ * other programs have taken the free memory. */
 static bool may_overdraw(struct state_machine *machine, size_t size)
 {
     const struct slice command = machine->entry_command;
@@ -169,8 +170,8 @@ static void update_indexes(void *context)
 
 /* ---- beside it ---- */
 
-/* Stops the server if a read needs too much memory: after a restart the read is gone. That would
- * not help with an entry, which would be applied again. */
+/* The last resort if a read has ignored its memory limits, which is a bug. It is treated like a
+ * crash: after a restart the read is gone. An entry would be applied again, so it keeps waiting. */
 static void give_up_read(struct state_machine *machine)
 {
     if (machine->is_query && machine->missing != 0 &&
@@ -185,8 +186,9 @@ static void give_up_read(struct state_machine *machine)
     }
 }
 
-/* A wait at the ceiling is an ordinary pause while there is memory to reclaim. */
-static void judge_wait(struct state_machine *machine)
+/* A wait at the ceiling becomes a shortage once no snapshot is left to release memory, and the
+ * clients that hold some have had time to be closed. */
+static void detect_shortage(struct state_machine *machine)
 {
     const struct kvapp_node *node = node_of(machine);
     const uint64_t now_ms = shared_now_ms(machine->shared);
@@ -201,7 +203,7 @@ static void judge_wait(struct state_machine *machine)
 
 static void note_memory(struct state_machine *machine)
 {
-    judge_wait(machine);
+    detect_shortage(machine);
     if (machine->missing != 0 && machine->missing_since_ms == 0) {
         machine->missing_since_ms = shared_now_ms(machine->shared);
         if (machine->present == STATE_CALL_APPLY) {
@@ -228,16 +230,16 @@ static bool may_end(struct state_machine *machine)
     return !machine->has_returned;
 }
 
-/* Runs the present call until it pauses or ends. `function` is NULL if the call has begun. The call
- * gets no memory while the reserve is not full, because the rest of the server needs the reserve.
- */
+/* Runs the present call until it pauses or ends. `function` is NULL if the call has begun. An entry
+ * gets no memory while the reserve is not full, because the rest of the server needs the reserve. A
+ * read only borrows memory. */
 static bool run(struct state_machine *machine, void (*function)(void *context))
 {
     const int64_t allocations = machine->pauser.allocations;
-    const bool has_reserve = memory_reserve_fill(&machine->reserve);
-    machine->missing = 0;
-    machine->pauser.allocations = has_reserve ? allocations : 0;
     const bool is_entry = !machine->is_query;
+    const bool may_allocate = memory_reserve_fill(&machine->reserve) || !is_entry;
+    machine->missing = 0;
+    machine->pauser.allocations = may_allocate ? allocations : 0;
     if (is_entry) {
         machine->record->running_index = machine->index;
     }
@@ -248,7 +250,7 @@ static bool run(struct state_machine *machine, void (*function)(void *context))
     if (is_entry) {
         machine->record->running_index = 0;
     }
-    machine->pauser.allocations = has_reserve ? machine->pauser.allocations : allocations;
+    machine->pauser.allocations = may_allocate ? machine->pauser.allocations : allocations;
     return has_ended && may_end(machine);
 }
 

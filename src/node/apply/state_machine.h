@@ -54,7 +54,7 @@ struct state_machine {
 
     size_t missing; /* bytes that could not be allocated, 0: there is enough memory */
     uint64_t missing_since_ms;
-    uint64_t reclaim_until_ms; /* Then an entry that still waits at the ceiling lacks memory. */
+    uint64_t reclaim_until_ms; /* when a wait at the ceiling becomes a shortage; 0: not yet set */
     size_t overdraft;          /* bytes that the entry has taken beyond the ceiling */
 
     /* arguments and result of the present call */
@@ -105,7 +105,7 @@ uint64_t state_machine_request_ms(const struct state_machine *machine);
 /* Whether the present call waits for memory (node/memory/ceiling.h). */
 bool state_machine_awaits_memory(const struct state_machine *machine);
 
-/* Whether it does, and nothing is about to release any, so that this server cannot lead. */
+/* Whether the call waits for memory that nothing is about to release. Such a server cannot lead. */
 bool state_machine_lacks_memory(const struct state_machine *machine);
 
 #endif
