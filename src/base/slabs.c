@@ -304,9 +304,9 @@ void slabs_begin_compaction(struct slabs *slabs, uint64_t room)
     slabs->promised = slabs->allocated = slabs->freed = 0;
 }
 
-/* This is decided when compaction meets the first block of a slab, so that it meets all others
- * later. The blocks need the free slots of other slabs, and guests may need new slabs. */
-static void decide(struct slab *slab)
+/* Runs when compaction meets the first block of a slab, so that it meets all others later. The
+ * blocks need the free slots of other slabs, and guests may need new slabs. */
+static void choose_whether_to_empty(struct slab *slab)
 {
     struct slab_class *size_class = slab->size_class;
     struct slabs *slabs = size_class->slabs;
@@ -334,7 +334,7 @@ void *slabs_move(void *block, size_t size)
     }
     struct slabs *slabs = slab->size_class->slabs;
     if (slab->pass != slabs->pass) {
-        decide(slab);
+        choose_whether_to_empty(slab);
     }
     struct slab_class *home = &slabs->classes[class_number(size)];
     if (!slab->is_emptying || (list_empty(&home->open) && slabs->allocated > slabs->room)) {

@@ -45,10 +45,15 @@ uint64_t memory_track_holes(const struct memory_account *memory, struct state_pe
     return memory->holes + holes;
 }
 
+static uint64_t room_above_reserve(const struct memory_account *memory)
+{
+    return minus(memory->free, memory_reserve_of(memory->limit));
+}
+
 /* Returns by how much the process may grow before it reaches the reserve or `maxmemory`. */
 static uint64_t room_left(const struct memory_account *memory)
 {
-    const uint64_t room = minus(memory->free, memory_reserve_of(memory->limit));
+    const uint64_t room = room_above_reserve(memory);
     return memory->max == 0 ? room : least(room, minus(memory->max, memory->system.used));
 }
 
@@ -60,9 +65,9 @@ static bool is_demanded(const struct memory_account *memory)
 {
     const uint64_t holes = heap_holes(memory);
     const uint64_t needed_max = (uint64_t)CACHED_REQUEST_PARTS * STRING_SIZE_MAX;
-    const uint64_t room = minus(memory->free, memory_reserve_of(memory->limit));
     return memory->demand != 0 || memory->wanted != 0 ||
-           (memory->free < needed_max && holes / 3 >= memory->share && holes > room / 2);
+           (memory->free < needed_max && holes / 3 >= memory->share &&
+            holes > room_above_reserve(memory) / 2);
 }
 
 /* New keys can use the holes that deleted ones have left, so those only count if whole pages are
