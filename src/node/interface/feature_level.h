@@ -27,6 +27,7 @@ enum feature_level {
     LEVEL_RENEWALS = 10,     /* Keepalives of etcd's leases need not wait for the log. */
     LEVEL_PROTECTIONS = 10,  /* Servers compare their security options: peers/protections.c. */
     LEVEL_WITNESS = 10,      /* A member may be a witness: node/witness/witness.h. */
+    LEVEL_COMPACTION = 11,   /* A member reports that it is compacting its memory. */
     LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */
     LEVEL_NEWEST = PEER_PROTOCOL_MAX,
 };

@@ -345,6 +345,7 @@ void memory_report_if_due(struct memory_account *memory)
         memory->own.state_max = least(rest, size_for_demand(memory, &system));
         struct peer_memory report = memory->own;
         report.state_max = without_indexes(memory, report.state_max);
+        report.is_compacting = memory->needs_compaction;
         report = with_disk(report, &node->small_disk);
         memory_reports_hear(&memory->members, now_us, node->config.id, &report);
     }

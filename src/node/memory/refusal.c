@@ -110,7 +110,9 @@ void memory_advise(enum memory_consumer consumer, uint64_t bytes, char *text, si
 
 const char *memory_remedy(const struct memory_account *account, const char *usual)
 {
-    return account->needs_compaction && !account->is_cache
+    const bool is_compacting =
+        account->needs_compaction || account->members.nearest.memory.is_compacting;
+    return is_compacting && !account->is_cache
                ? "freed memory is being compacted: try again in a few seconds"
                : usual;
 }

@@ -90,6 +90,8 @@ void memory_reports_send(const struct kvapp_node *node, const struct raft_messag
                 !node->config.is_witness) {
                 memory.system_free = larger(node->memory.free, 1);
             }
+            memory.is_compacting = memory.is_compacting &&
+                                   level_is_spoken_by(&node->shared, message->to, LEVEL_COMPACTION);
             peer_memory_encode(&memory, send_buffer_begin(out));
             send_buffer_end(out);
         }

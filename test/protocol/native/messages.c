@@ -506,6 +506,8 @@ static void any_standing(struct prng *prng, struct message *message)
         message->memory.state_max = any_u64(prng);
         message->memory.disk = (enum peer_disk)prng_between(prng, 0, PEER_DISK_COUNT - 1);
         message->memory.system_free = message->memory.state_max % 2 * message->memory.size;
+        message->memory.is_compacting =
+            message->memory.system_free != 0 && message->memory.available % 2 == 1;
     }
 }
 

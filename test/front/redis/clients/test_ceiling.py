@@ -251,6 +251,25 @@ def until_freed_memory_is_usable_the_error_says_to_wait(env: Environment) -> Non
                 expect(b"being compacted: try again" in reply, "the error", number, reply)
 
 
+@case(timeout=120)
+def also_if_only_a_follower_needs_to_compact(env: Environment) -> None:
+    cluster = env.cluster(binary=release_of(env), start=False)
+    groups = {server.id: env.after_servers.enter_context(container(server, 8 * CONTAINER_MIB))
+              for server in cluster.servers}
+    cluster.start()
+    leader, small = cluster.wait_settled(), cluster.followers()[0]
+    set_limit(groups[small.id], CONTAINER_MIB)
+    invert = ("BITOP", "NOT", "absent", "visitors")
+    with resp.Connection(leader.client_address, timeout=60) as redis, \
+            resp.Connection(small.client_address, timeout=60) as at_small:
+        redis.ask("SETRANGE", "visitors", 30 * MIB, "x")
+        fill(redis, zadd)
+        at_small.ask("CONFIG", "SET", "snapshot-rate", "5M")  # Compaction waits for the snapshot.
+        at_small.pipeline([("ZREMRANGEBYSCORE", "jobs", 0, 6000), ("BGSAVE",)])
+        wait_until(lambda: "being compacted" in str(redis.ask(*invert)), 10, "the advice to wait")
+        wait_until(lambda: not is_oom(redis.ask(*invert)), 30, "the request is served")
+
+
 @case(timeout=240)
 def a_large_result_follows_a_cleanup_also_in_a_replay(env: Environment) -> None:
     with store(env, size=3) as (cluster, redis):
