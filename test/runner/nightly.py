@@ -27,7 +27,8 @@ from scheduler import Job, Result, Scheduler
 LOGS = "build-nightly"
 # Many steps mostly wait.
 STEPS_AT_ONCE = 2
-STEP_TIMEOUT_S = 90 * 60
+# Each case has its own timeout, and the longest is three hours.
+STEP_TIMEOUT_S = 4 * 3600
 UNITS_S = {"": 1, "s": 1, "m": 60, "h": 3600}
 SKIPPED_CASES = re.compile(r"^\d+ passed, \d+ failed, \d+ skipped$", re.MULTILINE)
 
