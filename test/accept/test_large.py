@@ -105,12 +105,12 @@ def write_and_read(env, place):
     expect(writers.longest.value < WAIT_MAX, "the longest wait", writers.longest.value)
 
 
-@case(timeout=120)
+@case(timeout=120, alone=True)
 def a_large_value_at_the_leader_disturbs_nobody(env):
     write_and_read(env, "leader")
 
 
-@case(timeout=120)
+@case(timeout=120, alone=True)
 def a_large_value_at_a_follower_disturbs_nobody(env):
     write_and_read(env, "follower")
 
@@ -138,17 +138,17 @@ def push_and_pop(env: Environment, place: str) -> None:
     expect(writers.longest.value < WAIT_MAX, "the longest wait", writers.longest.value)
 
 
-@case(timeout=120)
+@case(timeout=120, alone=True)
 def a_large_element_at_the_leader_disturbs_nobody(env: Environment) -> None:
     push_and_pop(env, "leader")
 
 
-@case(timeout=120)
+@case(timeout=120, alone=True)
 def a_large_element_at_a_follower_disturbs_nobody(env: Environment) -> None:
     push_and_pop(env, "follower")
 
 
-@case(timeout=120)
+@case(timeout=120, alone=True)
 def appending_to_a_large_value_costs_no_more_than_to_a_small_one(env):
     rounds, count = 5, 100
     server = env.cluster(size=1).wait_leader()

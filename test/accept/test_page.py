@@ -282,7 +282,7 @@ def a_port_that_browsers_refuse_is_refused(env):
 LEADER = "return document.querySelector('#members li.leader h3')?.innerText"
 
 
-@case(timeout=60)
+@case(timeout=60, alone=True)
 def an_election_is_seen_within_a_second(env):
     cluster = env.cluster(size=3)
     leader = cluster.wait_leader()

@@ -48,7 +48,7 @@ def places(cluster):
             ("follower", cluster.followers()[0].client_address))
 
 
-@case(timeout=300)
+@case(timeout=300, alone=True)
 def requests_in_turn_are_about_as_fast_as_sorted_ones(env):
     for place, address in places(env.cluster()):
         with resp.Connection(address, timeout=60) as connection:
@@ -69,7 +69,7 @@ def requests_in_turn_are_about_as_fast_as_sorted_ones(env):
                        for _ in range(ROUNDS)])
 
 
-@case(timeout=600)
+@case(timeout=600, alone=True)
 def lettuce_mixes_them_with_50_threads_on_one_connection(env):
     with open(os.path.join(HERE, "pipelines", "lettuce_threads.java"), encoding="utf-8") as file:
         words = libraries.java(env, file.read(), "io.lettuce:lettuce-core:7.9.0.RELEASE")

@@ -26,7 +26,7 @@ import chart
 from pod_network import Pod, Pods, Writer, container_of, start_network, write_secret
 
 
-@case(timeout=120)
+@case(timeout=120, alone=True)
 def servers_find_each_other_in_any_order_at_new_addresses(env):
     with Pods(env) as pods:
         pods.start_all()

@@ -24,8 +24,6 @@ SEEDS_PER_RUN = 10**6
 # The programs that acceptance tests run, and what a release contains beside the binary.
 ACCEPTANCE_INPUTS = ("test/accept/*/*", "test/accept/*.go", "test/accept/*.yml", "debian/*",
                      "deploy/*", "examples/*", "monitoring/*")
-# These acceptance tests measure latency.
-ACCEPTANCE_ALONE = ("large", "pipelines")
 # The steps that write to one directory or package cache.
 RESOURCES = {
     "build-fuzz": r"fuzz_.*",
@@ -64,13 +62,13 @@ def stem(path: str) -> str:
 
 
 def acceptance_step(script: str) -> Step:
-    """Some tests run the examples of the manual, and name its pages."""
+    """Some tests run the examples of the manual, and name its pages. Some measure latency."""
     modules = with_imports(script)
     pages = ["*" + page for module in modules
              for page in re.findall(r'"([\w/-]+\.md)"', read(module))]
     name = stem(script).removeprefix("test_")
     return Step("accept_" + name, "accept " + os.path.basename(script),
-                [*modules, *pages, *ACCEPTANCE_INPUTS], name in ACCEPTANCE_ALONE)
+                [*modules, *pages, *ACCEPTANCE_INPUTS], "alone=True" in read(script))
 
 
 def steps(seed: int = 1) -> list[Step]:
