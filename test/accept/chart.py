@@ -47,9 +47,13 @@ EVERYTHING = {
 BUCKET = {"enabled": True, "bucket": "s3://backups/kvapp", "secret": "bucket", "region": "eu"}
 
 
+def find_helm() -> str:
+    return shutil.which("helm") or conda.install("helm", "build-helm", "kubernetes-helm=3")
+
+
 def try_helm(*words, values=None, kubeconfig="/nonexistent"):
     """Without a kubeconfig, Helm must only get commands that need no cluster."""
-    program = shutil.which("helm") or conda.install("helm", "build-helm", "kubernetes-helm=3")
+    program = find_helm()
     given = [] if values is None else ["--values", "-"]
     # Helm accepts a missing configuration directory, but not /dev/null.
     variables = environment_of(KUBECONFIG=kubeconfig, XDG_CONFIG_HOME="/nonexistent")

@@ -7,6 +7,7 @@ Everything happens in network namespaces that the test makes for itself.
 """
 # packages: iproute2 openssl util-linux python3-yaml
 
+import contextlib
 import os
 import pathlib
 import shlex
@@ -20,7 +21,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from bucket import Bucket
 from certificates import Authority
 from cluster import die_with_parent, environment_of
-from tap import case, expect, expect_equal, run, wait_until
+from tap import Skip, case, expect, expect_equal, run, wait_until
 
 import chart
 from pod_network import Pod, Pods, Writer, container_of, start_network, write_secret
@@ -236,5 +237,7 @@ def a_backup_from_a_pod_is_restored_as_the_manual_says(env):
 
 
 if __name__ == "__main__":
+    with contextlib.suppress(Skip):
+        chart.find_helm()  # A download needs the real network.
     start_network()
     run()
