@@ -21,7 +21,8 @@ enum {
     RECOVERY_US = 120 * SECOND_US,
     REPORTED_US = 3 * SECOND_US, /* Then the leader knows the memory of all members. */
     COMPACTED_US = 10 * SECOND_US,
-    FULL_STORE_SEEDS = 7, /* Two in so many probe a full store, which takes longer. */
+    FULL_STORE_SEEDS = 7,               /* Two in so many probe a full store, which takes longer. */
+    ALLOWS_LONG_COMMANDS = LIMIT(1, 0), /* Tiny limits refuse an LREM of that length. */
     SESSIONS_SIZE = LIMIT(70, 30) * 1024 * 1024, /* twice the reserve */
     SESSION_SIZE = 250,                          /* small enough to be in the leaves */
     FILL_PERCENT = 55, /* More than half, so that a second copy does not fit. */
@@ -251,7 +252,7 @@ void pressure_probe(struct simulation *simulation)
     pressure->is_cache = kv_policy(simulation->reference_log->reference) != POLICY_NOEVICTION;
     if (simulation->options->seed % FULL_STORE_SEEDS == 0) {
         probe_cleanup(pressure);
-    } else if (simulation->options->seed % FULL_STORE_SEEDS == 1) {
+    } else if (simulation->options->seed % FULL_STORE_SEEDS == 1 && ALLOWS_LONG_COMMANDS) {
         probe_scattered_removal(pressure);
     } else if (simulation_chance(simulation, 30)) {
         probe_slow_reader(pressure);
