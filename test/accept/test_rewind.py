@@ -60,9 +60,8 @@ class Minio(Archive):
                         f"http://{self.address}/vault"], check=True)
 
     def start(self) -> None:
-        self.server = Process(self.env,
-                              [self.minio, "server", "--address", self.address, self.data],
-                              "minio", MINIO_ROOT_USER="tester", MINIO_ROOT_PASSWORD="password",
+        self.server = Process(self.env, ["minio", "server", "--address", self.address, self.data],
+                              self.minio, MINIO_ROOT_USER="tester", MINIO_ROOT_PASSWORD="password",
                               MINIO_UPDATE="off", MINIO_BROWSER="off")
         wait_until(self.is_ready, 60, "the start of MinIO")
 
