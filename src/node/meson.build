@@ -14,6 +14,7 @@ node_lib = static_library(
     'apply/state_digest.c',
     'apply/state_machine.c',
     'health/alarm.c',
+    'health/backup_problems.c',
     'health/health.c',
     'health/index_problems.c',
     'health/latency_monitor.c',
