@@ -62,6 +62,8 @@ struct node_callbacks {
     void (*stage_duties)(struct kvapp_node *node);
     /* Adds up the memory that clients hold on this server. Changes nothing. */
     struct client_totals (*measure_clients)(const struct kvapp_node *node);
+    /* False after a start, until the server has the current users and so can admit any client. */
+    bool (*admits_clients)(const struct kvapp_node *node);
 };
 
 #endif

@@ -201,6 +201,7 @@ static const struct node_callbacks callbacks = {
     .on_forwarded_applied = forward_applied,
     .stage_duties = etcd_duties_stage,
     .measure_clients = measure_clients,
+    .admits_clients = login_has_current_users,
 };
 
 static void init_node(struct kvapp_node *node, const struct node_config *config,

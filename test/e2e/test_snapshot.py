@@ -3,6 +3,8 @@ Snapshots and the trimming of the log, on real servers: killed while they take, 
 restore one, nothing that was acknowledged is lost.
 """
 
+import contextlib
+import http.client
 import os
 import random
 import re
@@ -228,6 +230,13 @@ def a_follower_far_behind_lets_nobody_in_by_old_users(env):
     answer = resp.ask(follower.client_address, "GET", "k")
     expect(isinstance(answer, resp.Error) and b"has not caught up with the leader" in answer,
            "why it refuses", answer)
+    for query in "", "?routing":
+        with contextlib.closing(http.client.HTTPConnection(follower.http_address)) as connection:
+            connection.request("GET", "/health/ready" + query)
+            response = connection.getresponse()
+            text = response.read()
+        expect(response.status == 503 and b"has not caught up since its start" in text,
+               "it is not ready", response.status, text)
 
 
 @case(timeout=100)

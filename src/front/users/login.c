@@ -50,6 +50,11 @@ bool login_is_certain(const struct client_connection *connection)
            (connection->has_logged_in || login_accounts(connection)->is_certain);
 }
 
+bool login_has_current_users(const struct kvapp_node *node)
+{
+    return front_of(node)->users->accounts.is_certain;
+}
+
 const char *login_why_not_ready(const struct front *front)
 {
     if (view_leader(front->node) != 0) {

@@ -61,6 +61,8 @@ bool login_knows_users(const struct client_connection *connection);
  * have stale users. */
 bool login_is_certain(const struct client_connection *connection);
 
+bool login_has_current_users(const struct kvapp_node *node);
+
 /* Whether the server has waited so long for the current users that clients should stop waiting. The
  * leader may never reply, for example if the cluster refuses a server whose disk was wiped. */
 bool login_discovery_is_late(const struct front *front);

@@ -212,6 +212,18 @@ static void check_leader(const struct kvapp_node *node, struct health *health)
     }
 }
 
+/* After a power failure, for example, a leader may be elected long before the log is replayed. */
+static void check_start(const struct kvapp_node *node, struct health *health)
+{
+    if (reaches_leader(node) && !node->config.is_witness &&
+        !node->shared.callbacks->admits_clients(node)) {
+        health_add(health, HEALTH_STARTING, node->config.id,
+                   "node %" PRIu64 " has not caught up since its start: it has applied %" PRIu64
+                   " of %" PRIu64 " log entries",
+                   node->config.id, kvapp_node_applied_index(node), node->core.commit_index);
+    }
+}
+
 static void check_memory(const struct kvapp_node *node, struct health *health)
 {
     char text[HEALTH_SENTENCE_SIZE];
@@ -382,6 +394,8 @@ static void check_serving(struct kvapp_node *node, struct health *health)
     check_leader(node, health);
     if (node_member(&node->core, node->config.id) == NULL) {
         add_no_member(node, health);
+    } else {
+        check_start(node, health);
     }
     if (raft_is_repairing(node->core.raft)) {
         health_add(health, HEALTH_REPAIRING, node->config.id,
@@ -511,7 +525,7 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
     health->serves_reads = node->shared.state == NODE_SERVING && !node->config.is_witness &&
                            (reaches_leader(node) || MUTATION(ready_without_leader)) &&
                            !health->has[HEALTH_NO_MEMBER] && !health->has[HEALTH_HELD] &&
-                           !health->has[HEALTH_DIVERGED] &&
+                           !health->has[HEALTH_DIVERGED] && !health->has[HEALTH_STARTING] &&
                            !state_machine_lacks_memory(&node->machine);
     health->takes_clients = health->serves_reads && !other_cluster_refuses_writes(node);
     health->serves_writes = health->takes_clients && !health->has[HEALTH_MEMORY_FULL] &&
