@@ -323,6 +323,7 @@ void redis_resume(struct kvapp_node *node)
     struct front *front = front_of(node);
     FEATURES_CALL(step, front)
     front->redis->gather_ms = 0;
+    front->redis->local_bytes = 0;
     end_waits(front->redis, front_now_ms(front));
     struct list resumed;
     list_init(&resumed);
@@ -334,6 +335,9 @@ void redis_resume(struct kvapp_node *node)
         if (connection->ended || redis_of(connection)->is_ending) {
             connection_end(connection);
         }
+    }
+    if (front->redis->local_bytes > LOCAL_BYTES_PER_TURN && !list_empty(&front->redis->ready)) {
+        list_push(&front->redis->ready, list_pop(&front->redis->ready)); /* Clients take turns. */
     }
 }
 

@@ -172,6 +172,10 @@ struct config_write {
     char password[1 + PASSWORD_HASH_SIZE + 1];
 };
 
+/* Administrative commands such as COMMAND DOCS or CLIENT LIST cannot pause, and take about as long
+ * as their replies are. After so many bytes, further ones wait for the next turn. */
+enum { LOCAL_BYTES_PER_TURN = LIMIT(256 * 1024, 1024) };
+
 /* What all Redis connections of a server share: front->redis. */
 struct redis_server {
     struct list waiting;   /* struct redis_connection, the longest wait first */
@@ -180,7 +184,8 @@ struct redis_server {
     struct list ready;     /* struct redis_connection, with received bytes to process */
     struct list clogged;   /* the same, but their clients must first read replies */
     struct redis_index index;
-    struct buf text; /* scratch space: a reply that needs nothing from the store */
+    struct buf text;    /* scratch space: a reply that needs nothing from the store */
+    size_t local_bytes; /* of such replies in this turn */
     uint64_t request_count;
     struct command_stats_table command_stats;
     struct server_stats stats;

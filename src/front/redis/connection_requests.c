@@ -214,10 +214,23 @@ static bool is_http(struct slice argument)
     return redis_argument_is(argument, "post") || redis_argument_is(argument, "host:");
 }
 
-/* Whether the request has to wait for those before it, or for this server's keys while a command
- * that takes long is changing them. */
+static bool runs_administrative(const struct redis_connection *redis, const struct command_row *row)
+{
+    return redis->mode == REDIS_MODE_MULTI
+               ? redis_id(row) == REDIS_EXEC && redis->transaction.admin_count > 0
+               : redis_is_administrative(row);
+}
+
+/* Whether the request has to wait for those before it, for a turn that has time for it, or for this
+ * server's keys while a command that takes long is changing them. */
 static bool must_wait(struct client_connection *connection, const struct command_row *row)
 {
+    if (connection->front->redis->local_bytes > LOCAL_BYTES_PER_TURN &&
+        runs_administrative(redis_of(connection), row)) {
+        redis_mark_ready(connection);
+        node_wake(connection->front->node);
+        return true;
+    }
     if ((row->flags & ROW_HAS_CURSOR) != 0 && kv_is_suspended(view_keys(connection->front->node))) {
         redis_mark_ready(connection); /* for the next turn */
         return true;

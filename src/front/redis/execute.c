@@ -2,6 +2,7 @@
  * commands. */
 #include "front/redis/execute.h"
 
+#include "base/amounts.h"
 #include "front/front.h"
 #include "front/redis/members.h"
 
@@ -57,6 +58,7 @@ void redis_execute(struct client_connection *connection, const struct command_ro
         return;
     }
     const struct raw_request words = redis_words(row, request);
+    const size_t size_before = writer->out->size;
     subject_set_words(&words);
     if (row->redis->execute != NULL) {
         const struct handler_call call = {
@@ -68,6 +70,7 @@ void redis_execute(struct client_connection *connection, const struct command_ro
         row->redis->describe(redis_index_of(connection->front), request, writer);
     }
     subject_set_words(NULL);
+    connection->front->redis->local_bytes += minus(writer->out->size, size_before);
 }
 
 void cmd_ok(const struct handler_call *call)

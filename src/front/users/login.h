@@ -61,6 +61,7 @@ bool login_knows_users(const struct client_connection *connection);
  * have stale users. */
 bool login_is_certain(const struct client_connection *connection);
 
+/* See `admits_clients` in node/callbacks.h. */
 bool login_has_current_users(const struct kvapp_node *node);
 
 /* Whether the server has waited so long for the current users that clients should stop waiting. The

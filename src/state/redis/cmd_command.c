@@ -60,6 +60,9 @@ static bool is_subcommand(const struct command_row *row)
 
 static bool is_subcommand_of(const struct command_row *row, const struct command_row *container)
 {
+    if (row->name[0] != container->name[0]) {
+        return false; /* COMMAND compares all pairs of rows. */
+    }
     size_t size = strlen(container->name);
     return strncmp(row->name, container->name, size) == 0 && row->name[size] == '|';
 }

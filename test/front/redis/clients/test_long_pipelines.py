@@ -138,6 +138,23 @@ def a_backlog_of_writes_does_not_hold_up_ping_and_info(env: Environment) -> None
 
 
 @case(timeout=120)
+def administrative_commands_of_many_clients_do_not_block_the_server(env: Environment) -> None:
+    server = env.cluster(size=1, binary=release_of(env)).wait_settled()
+    alone, queued = b"COMMAND DOCS\r\n", b"MULTI\r\nCOMMAND DOCS\r\nEXEC\r\n"
+    with contextlib.ExitStack() as stack:
+        probe, *others = [stack.enter_context(connect(server)) for _ in range(201)]
+        server.pause()  # All requests arrive together.
+        for number, client in enumerate(others):
+            client.send((alone if number % 2 else queued) + b"SUBSCRIBE done\r\n")
+        probe.send(b"KEYS none\r\n" * 5 + b"PUBSUB NUMSUB done\r\n")  # Each KEYS takes a turn.
+        server.resume()
+        done = [probe.receive() for _ in range(6)][-1][1]
+        expect(done < len(others) // 2, "the probe does not wait for most others", done)
+        wait_until(lambda: probe.ask("PUBSUB", "NUMSUB", "done")[1] == len(others), 60,
+                   "every client is served")
+
+
+@case(timeout=120)
 def a_pipeline_that_exceeds_memory_is_disconnected_with_a_warning(env: Environment) -> None:
     server = env.cluster(size=1, arguments=["--memory-max", "128M"],
                          binary=release_of(env)).wait_settled()
