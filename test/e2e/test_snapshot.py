@@ -239,6 +239,20 @@ def a_follower_far_behind_lets_nobody_in_by_old_users(env):
                "it is not ready", response.status, text)
 
 
+@case(timeout=60)
+def a_snapshot_that_is_due_waits_for_the_end_of_the_replay(env):
+    cluster = env.cluster(size=1)
+    server = cluster.wait_settled()
+    with resp.Connection(server.client_address) as client:
+        for number in range(2 * ENTRIES):
+            client.ask("SET", number, bytes(100_000))
+    last_index = server.status().last_index
+    server.kill()
+    server.start("--snapshot-entries", str(ENTRIES // 2))
+    wait_until(lambda: taken(server), 30, "a snapshot")
+    expect(entries_between(server)[0] >= last_index, "its entry", entries_between(server))
+
+
 @case(timeout=100)
 def twenty_kills_while_a_snapshot_is_received_lose_nothing(env):
     cluster, follower, written = one_behind(env, "--snapshot-rate", "1M")

@@ -87,8 +87,13 @@ static bool is_due(const struct kvapp_node *node)
         storage_compact_frees(node->core.storage, applied)) {
         return true;
     }
-    return node->snapshot.wanted > newest || applied - newest >= node->options.snapshot_entries ||
-           log_is_long(node);
+    if (node->snapshot.wanted > newest) {
+        return true;
+    }
+    /* In a full store, a snapshot would hold up the replay of deletes until it is written. */
+    const bool is_replaying = applied < least(node->apply.recovered_index, node->core.commit_index);
+    return !is_replaying &&
+           (applied - newest >= node->options.snapshot_entries || log_is_long(node));
 }
 
 uint64_t snapshot_ask(struct kvapp_node *node)
