@@ -580,6 +580,9 @@ static void peer_text(const struct message *message, struct buf *out)
         if (message->memory.system_free != 0) {
             NUMBER(&message->memory, system_free);
         }
+        if (message->memory.is_compacting) {
+            NUMBER(&message->memory, is_compacting);
+        }
         return;
     case MESSAGE_SUBSCRIPTIONS:
         subscriptions_text(&message->subscriptions, out);
