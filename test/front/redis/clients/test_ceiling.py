@@ -176,11 +176,13 @@ def the_same_goes_for_a_list(env: Environment) -> None:
 
 @case(timeout=120)
 def the_largest_batch_of_the_c_library_fits_the_reserve(env: Environment) -> None:
-    with store(env) as (cluster, redis), cluster.client() as client:
+    with store(env) as (cluster, redis):
         count = fill(redis, mset)
         keys = names(random.Random(1).sample(range(count), BATCH_COUNT_MAX))
-        client.call(native.BATCH, commands=[
-            native.command(native.EXPIRE, key=key, expiry=(native.AFTER, 10**9)) for key in keys])
+        with cluster.client() as client:
+            client.call(native.BATCH, commands=[
+                native.command(native.EXPIRE, key=key, expiry=(native.AFTER, 10**9))
+                for key in keys])
         expect(all(redis.ask("TTL", key) > 0 for key in keys[::BATCH]), "the keys expire")
 
 
