@@ -201,6 +201,8 @@ static void on_stored(struct storage_snapshot_write *taking, int err, const char
         failed(node, err, sentence);
     } else if (snapshot->state == SNAPSHOT_COMMITTING) {
         snapshot->state = SNAPSHOT_TAKEN;
+    } else if (node->memory.wanted != 0 || node->memory.needs_compaction) {
+        snapshot->state = SNAPSHOT_WRITING; /* No pause: entries wait for the snapshot's end. */
     } else {
         snapshot->state = SNAPSHOT_PAUSING;
         io_timer_set(node->io, &snapshot->pause, io_now_us(node->io) + PAUSE_US);
