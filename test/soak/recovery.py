@@ -1,5 +1,6 @@
 """Promise 6: when the trouble ends, the cluster recovers without an operator."""
 
+import contextlib
 import os
 from collections.abc import Callable
 
@@ -14,17 +15,27 @@ PATIENCE_S_MAX = 300  # even if the members are busy
 VALUE_SIZE = 50_000
 
 
+def unfinished_snapshot_bytes(site: Deployment) -> int:
+    total = 0
+    for member in site.members:
+        with contextlib.suppress(OSError):
+            total += os.path.getsize(os.path.join(member.data, "snapshot.tmp"))
+    return total
+
+
 def await_recovery(site: Deployment, obstacle: Callable[[], str]) -> None:
     """
     Polls until `obstacle` returns an empty string, or else ends the round. Time counts only while
-    all members are idle, and no action impairs any of them.
+    all members are idle, no snapshot grows, and no action impairs any member.
     """
     timeline = site.timeline
     start, waited_s = timeline.now(), 0.0
     meter, polled = Meter(site.members), start
     while text := obstacle():
+        written = unfinished_snapshot_bytes(site)
         site.pause(POLL_S)
-        if meter.tick().is_idle and not site.impaired:
+        is_idle = meter.tick().is_idle and unfinished_snapshot_bytes(site) <= written
+        if is_idle and not site.impaired:
             waited_s += min(timeline.now() - polled, 4 * POLL_S)
         polled = timeline.now()
         if waited_s > PATIENCE_S or timeline.now() > start + PATIENCE_S_MAX:
