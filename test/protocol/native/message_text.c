@@ -537,6 +537,23 @@ static void question_text(const struct read_index_request *question, struct buf 
     }
 }
 
+static void memory_text(const struct peer_memory *memory, struct buf *out)
+{
+    NUMBER(memory, kind);
+    NUMBER(memory, size);
+    NUMBER(memory, available);
+    NUMBER(memory, state_max);
+    if (memory->disk != 0 || memory->system_free != 0) {
+        NUMBER(memory, disk);
+    }
+    if (memory->system_free != 0) {
+        NUMBER(memory, system_free);
+    }
+    if (memory->is_compacting) {
+        NUMBER(memory, is_compacting);
+    }
+}
+
 static void peer_text(const struct message *message, struct buf *out)
 {
     switch (message->kind) {
@@ -570,19 +587,7 @@ static void peer_text(const struct message *message, struct buf *out)
         NUMBER(message, wall_ms);
         return;
     case MESSAGE_MEMORY:
-        NUMBER(&message->memory, kind);
-        NUMBER(&message->memory, size);
-        NUMBER(&message->memory, available);
-        NUMBER(&message->memory, state_max);
-        if (message->memory.disk != 0 || message->memory.system_free != 0) {
-            NUMBER(&message->memory, disk);
-        }
-        if (message->memory.system_free != 0) {
-            NUMBER(&message->memory, system_free);
-        }
-        if (message->memory.is_compacting) {
-            NUMBER(&message->memory, is_compacting);
-        }
+        memory_text(&message->memory, out);
         return;
     case MESSAGE_SUBSCRIPTIONS:
         subscriptions_text(&message->subscriptions, out);
