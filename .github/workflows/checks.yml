@@ -47,5 +47,6 @@ jobs:
       GIT_COMMITTER_EMAIL: rotation@localhost
     steps:
       - *checkout
-      # A job may take six hours, and the last step may run for 90 minutes.
-      - run: ./dev nightly 4h --push
+      # A job may take six hours, and a step that hangs is stopped only after four. On SIGTERM, the
+      # rotation still pushes the results of the finished steps.
+      - run: timeout 340m ./dev nightly 4h --push

@@ -304,8 +304,9 @@ void slabs_begin_compaction(struct slabs *slabs, uint64_t room)
     slabs->promised = slabs->allocated = slabs->freed = 0;
 }
 
-/* Runs when compaction meets the first block of a slab, so that it meets all others later. The
- * blocks need the free slots of other slabs, and guests may need new slabs. */
+/* Decides once per pass, at the first block that compaction meets in the slab, so that either all
+ * of its blocks move or none. A slab is emptied only if it has holes and the pass has room for the
+ * blocks that do not fit the free slots of other slabs. */
 static void choose_whether_to_empty(struct slab *slab)
 {
     struct slab_class *size_class = slab->size_class;

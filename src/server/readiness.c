@@ -29,7 +29,7 @@ static enum readiness_state find_state(struct kvapp_node *node)
     if (node->config.is_witness) {
         return health_is_caught_up(node) ? READINESS_READY : READINESS_CATCHING_UP;
     }
-    if (!node->front->users->discovery.is_done || !replay_is_done(&node->replay) ||
+    if (!login_has_current_users(node) || !replay_is_done(&node->replay) ||
         node->level.used < level_of(newest_members(node))) {
         return READINESS_CATCHING_UP;
     }

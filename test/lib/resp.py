@@ -28,8 +28,7 @@ class Error(bytes):
 
 
 def is_oom(reply: object) -> bool:
-    """EXEC replies with EXECABORT, followed by the cause."""
-    return isinstance(reply, Error) and (reply.code == "OOM" or b"OOM command not allowed" in reply)
+    return isinstance(reply, Error) and reply.code == "OOM"
 
 
 class Double(bytes):

@@ -172,8 +172,9 @@ struct config_write {
     char password[1 + PASSWORD_HASH_SIZE + 1];
 };
 
-/* Administrative commands such as COMMAND DOCS or CLIENT LIST cannot pause, and take about as long
- * as their replies are. After so many bytes, further ones wait for the next turn. */
+/* Administrative commands such as COMMAND DOCS or CLIENT LIST cannot pause, and their time grows
+ * with the size of their replies. Once a turn has produced this many bytes of such replies, the
+ * remaining commands wait for the next turn. */
 enum { LOCAL_BYTES_PER_TURN = LIMIT(256 * 1024, 1024) };
 
 /* What all Redis connections of a server share: front->redis. */
@@ -185,7 +186,7 @@ struct redis_server {
     struct list clogged;   /* the same, but their clients must first read replies */
     struct redis_index index;
     struct buf text;    /* scratch space: a reply that needs nothing from the store */
-    size_t local_bytes; /* of such replies in this turn */
+    size_t local_bytes; /* written to `text` in this turn */
     uint64_t request_count;
     struct command_stats_table command_stats;
     struct server_stats stats;

@@ -231,8 +231,8 @@ static bool may_end(struct state_machine *machine)
 }
 
 /* Runs the present call until it pauses or ends. `function` is NULL if the call has begun. An entry
- * gets no memory while the reserve is not full, because the rest of the server needs the reserve. A
- * read only borrows memory. */
+ * gets no memory while the reserve is not full, because the rest of the server needs the reserve.
+ * Reads and index updates may allocate even then, since they have limits of their own. */
 static bool run(struct state_machine *machine, void (*function)(void *context))
 {
     const int64_t allocations = machine->pauser.allocations;

@@ -90,9 +90,9 @@ static bool is_due(const struct kvapp_node *node)
     if (node->snapshot.wanted > newest) {
         return true;
     }
-    /* In a full store, a snapshot would hold up the replay of deletes until it is written. */
-    const bool is_replaying = applied < least(node->apply.recovered_index, node->core.commit_index);
-    return !is_replaying &&
+    /* The entries from before the restart come first. In a full store, their deletes would have to
+     * wait until the snapshot is written. */
+    return applied >= least(node->apply.recovered_index, node->core.commit_index) &&
            (applied - newest >= node->options.snapshot_entries || log_is_long(node));
 }
 

@@ -60,9 +60,6 @@ static bool is_subcommand(const struct command_row *row)
 
 static bool is_subcommand_of(const struct command_row *row, const struct command_row *container)
 {
-    if (row->name[0] != container->name[0]) {
-        return false; /* COMMAND compares all pairs of rows. */
-    }
     size_t size = strlen(container->name);
     return strncmp(row->name, container->name, size) == 0 && row->name[size] == '|';
 }
@@ -81,6 +78,9 @@ static int compare_names(const void *left, const void *right)
 static size_t subcommands_of(const struct redis_index *index, const struct command_row *container,
                              const struct command_row **subcommands)
 {
+    if ((container->flags & ROW_CONTAINER) == 0) {
+        return 0;
+    }
     size_t count = 0;
     const struct command_row *row;
     for (size_t i = 0; (row = redis_row(index, i)) != NULL; i++) {

@@ -17,7 +17,6 @@ import native
 import resp
 from cluster import Cluster, Environment
 from control_group import container, containers, set_limit
-from resp import is_oom
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
 MIB = 1024 * 1024
@@ -27,6 +26,11 @@ BATCH_COUNT_MAX = 16384
 VALUE = b"v" * 200  # small enough to be stored in the leaves
 
 Request = tuple[Any, ...]
+
+
+def is_refused(reply: object) -> bool:
+    """EXEC replies with EXECABORT, followed by the cause."""
+    return isinstance(reply, resp.Error) and b"OOM command not allowed" in reply
 
 
 def name(number: int) -> bytes:
@@ -67,7 +71,7 @@ def fill(redis: resp.Connection, write: Callable[[range], Request]) -> int:
     """Returns how many elements fit, also after a snapshot has released its copies."""
     count = 0
     for _ in range(3):
-        while not is_oom(redis.ask(*write(range(count, count + BATCH)))):
+        while not is_refused(redis.ask(*write(range(count, count + BATCH)))):
             count += BATCH
         redis.ask("SAVE")
     return count
@@ -139,10 +143,10 @@ def a_script_or_transaction_that_copies_too_much_is_refused(env: Environment) ->
     heavy = [("MULTI",), ("LREM", "none", 0, "x")]  # Only light deletes need no savepoint.
     with store(env) as (_, redis):
         count = fill(redis, mset)
-        expect(is_oom(redis.ask("EVAL", script, 0, count)), "the script is refused")
+        expect(is_refused(redis.ask("EVAL", script, 0, count)), "the script is refused")
         touches = [("PEXPIRE", key, 10**9) for key in names(range(0, count, 8))]
         replies = redis.pipeline([*heavy, *touches, ("EXEC",)])
-        expect(is_oom(replies[-1]), "the transaction is refused", str(replies[-1])[:200])
+        expect(is_refused(replies[-1]), "the transaction is refused", str(replies[-1])[:200])
         expect_equal(redis.pipeline([("DBSIZE",), ("TTL", name(0))]), [count, -1], "no effect")
         expect_equal(redis.ask("EVAL", script, 0, 8000), None, "a smaller script")
         replies = redis.pipeline([*heavy, *touches[-2000:], ("EXEC",)])
@@ -154,9 +158,10 @@ def so_is_one_command_in_them_but_it_works_alone(env: Environment) -> None:
     remove = ("ZREMRANGEBYSCORE", "jobs", 0, 5000)
     with store(env) as (_, redis):
         count = fill(redis, zadd)
-        expect(is_oom(redis.ask("EVAL", "return redis.call(unpack(ARGV))", 0, *remove)), "script")
+        reply = redis.ask("EVAL", "return redis.call(unpack(ARGV))", 0, *remove)
+        expect(is_refused(reply), "the script is refused", reply)
         replies = redis.pipeline([("MULTI",), remove, ("ZCARD", "jobs"), ("EXEC",)])
-        expect(is_oom(replies[-1]), "the transaction is refused", replies)
+        expect(is_refused(replies[-1]), "the transaction is refused", replies)
         few = ("ZREMRANGEBYSCORE", "jobs", 0, 20)
         removed, left = redis.pipeline([("MULTI",), few, ("ZCARD", "jobs"), ("EXEC",)])[-1]
         expect(removed > 0 and removed + left == count, "a small range", removed, left)
@@ -168,9 +173,10 @@ def the_same_goes_for_a_list(env: Environment) -> None:
     remove = ("LREM", "jobs", 0, "done")
     with store(env) as (_, redis):
         count = fill(redis, rpush)
-        expect(is_oom(redis.ask("EVAL", "return redis.call(unpack(ARGV))", 0, *remove)), "script")
+        reply = redis.ask("EVAL", "return redis.call(unpack(ARGV))", 0, *remove)
+        expect(is_refused(reply), "the script is refused", reply)
         replies = redis.pipeline([("MULTI",), remove, ("LLEN", "jobs"), ("EXEC",)])
-        expect(is_oom(replies[-1]), "the transaction is refused", replies)
+        expect(is_refused(replies[-1]), "the transaction is refused", replies)
         expect_equal(redis.ask(*remove), count // 5, "the command alone")
 
 
@@ -224,9 +230,9 @@ def check_large_pop(env: Environment, write: Callable[[range], Request], pop: st
     with store(env) as (_, redis):
         count = fill(redis, write)
         many = (pop, "jobs", count // 4)
-        expect(is_oom(redis.ask(*many)), "the pop is refused")
+        expect(is_refused(redis.ask(*many)), "the pop is refused")
         replies = redis.pipeline([("MULTI",), many, (size, "jobs"), ("EXEC",)])
-        expect(is_oom(replies[-1]), "the transaction is refused", str(replies[-1])[:200])
+        expect(is_refused(replies[-1]), "the transaction is refused", str(replies[-1])[:200])
         expect_equal(redis.ask(size, "jobs"), count, "no effect")
         while redis.ask(size, "jobs") > count // 3:
             expect_no_error(redis.ask(pop, "jobs", 5000), "a smaller pop")
@@ -249,7 +255,7 @@ def until_freed_memory_is_usable_the_error_says_to_wait(env: Environment) -> Non
         count = fill(redis, mset)
         redis.pipeline([("DEL", *names(some)) for some in scattered(count, count // 2)])
         for number in range(count // 2 * len(VALUE) * 3 // 4 // 500000):
-            while is_oom(reply := redis.ask("SET", number, b"r" * 500000)):
+            while is_refused(reply := redis.ask("SET", number, b"r" * 500000)):
                 expect(b"being compacted: try again" in reply, "the error", number, reply)
 
 
@@ -266,10 +272,10 @@ def also_if_only_a_follower_needs_to_compact(env: Environment) -> None:
             resp.Connection(small.client_address, timeout=60) as at_small:
         redis.ask("SETRANGE", "visitors", 30 * MIB, "x")
         fill(redis, zadd)
-        at_small.ask("CONFIG", "SET", "snapshot-rate", "5M")  # Compaction waits for the snapshot.
+        # Compaction waits for the snapshot.
         at_small.pipeline([("ZREMRANGEBYSCORE", "jobs", 0, 6000), ("BGSAVE",)])
         wait_until(lambda: "being compacted" in str(redis.ask(*invert)), 10, "the advice to wait")
-        wait_until(lambda: not is_oom(redis.ask(*invert)), 30, "the request is served")
+        wait_until(lambda: not is_refused(redis.ask(*invert)), 30, "the request is served")
 
 
 @case(timeout=240)
@@ -282,8 +288,8 @@ def a_large_result_follows_a_cleanup_also_in_a_replay(env: Environment) -> None:
 
         def is_served() -> bool:
             reply = redis.ask("BITOP", "NOT", "absent", "visitors")
-            expect(reply == 25 * MIB or is_oom(reply), "the reply", reply)
-            return not is_oom(reply)
+            expect(reply == 25 * MIB or is_refused(reply), "the reply", reply)
+            return not is_refused(reply)
 
         wait_until(is_served, 20, "the freed memory takes the result")
         cluster.wait_equal()
