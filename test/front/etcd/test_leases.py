@@ -304,6 +304,25 @@ def a_lease_survives_a_slow_hand_over_by_a_witness(env: Environment) -> None:
     wait_until(lambda: not exists(client, b"held"), WAIT_S, "the lease ends")
 
 
+@case(timeout=120)
+def an_outage_resets_leases_although_no_follower_could_campaign(env: Environment) -> None:
+    cluster = etcd.cluster(env, start=False)
+    with own_volumes(cluster):
+        leader = cluster.start().wait_settled()
+        first, second = cluster.followers()
+        lease = lease_with_key(Client(leader), b"held", 2 * TTL)
+        # The leader steps down, but its followers keep its id until their writes have ended.
+        with frozen(leader), resp.Connection(leader.client_address) as writer:
+            with frozen(first), frozen(second):
+                writer.send(resp.encode("SET", "unfinished", ""))
+                time.sleep(2 * TTL)
+            client = Client(first)
+            time.sleep(2)
+            left_s = client.call("Lease/LeaseTimeToLive", {1: lease}).number(3)
+        expect(0 < left_s <= 2 * TTL and exists(client, b"held"), "the TTL starts over", left_s)
+        wait_until(lambda: not exists(client, b"held"), WAIT_S, "the lease ends")
+
+
 # ---- a holder that has died ----
 
 @case(timeout=90)
