@@ -105,7 +105,7 @@ unit_tests = {
         'tests': [
             'fiber', 'io_connect', 'io_file', 'io_memory', 'io_resolver', 'io_sim_dial',
             'io_sim_disk', 'io_sim_network', 'io_sim_world', 'io_stream', 'io_stress', 'io_threads',
-            'io_tls', 'io_turn', 'io_worker', 'uring_direct',
+            'io_tls', 'io_turn', 'io_worker', 'task', 'uring_direct',
         ],
         'dependencies': [io, io_sim, openssl, threads],
         'helpers': [io_scenes, certificates],

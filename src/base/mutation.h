@@ -85,6 +85,8 @@ enum mutation {
     MUTATION_refuse_for_minority = 71,    /* refuse writes while any member's disk is full */
     MUTATION_skip_index_rebuild = 72,     /* a restarted server does not rebuild its indexes */
     MUTATION_no_ceiling = 73,             /* entries allocate without regard to the free memory */
+    MUTATION_ignore_cancellation = 74,    /* a cancelled task continues its work */
+    MUTATION_log_waits_for_task = 75,     /* a script waits for a search, and holds up the log */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

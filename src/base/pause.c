@@ -10,7 +10,8 @@ void pause_begin(struct pauser *pauser)
     pausing = (struct pausing){.budget = pauser->budget,
                                .allocations = pauser->allocations,
                                .pauser = pauser,
-                               .subject = pauser->subject};
+                               .subject = pauser->subject,
+                               .is_cancelled = pauser->is_cancelled};
 }
 
 void pause_end(void)

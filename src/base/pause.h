@@ -40,12 +40,16 @@ struct pauser {
     /* An allocation of `size` bytes has failed, and is tried again when this function returns.
      * NULL: the work cannot wait. */
     void (*wait_for_memory)(struct pauser *pauser, size_t size);
+    /* Pauses because the work of `other` has something that this work needs. Returns false if this
+     * work is cancelled. Only tasks (io/task.h) have this function. */
+    bool (*wait_for)(struct pauser *pauser, const struct pauser *other);
     int64_t budget; /* units of work until the next pause, of about a nanosecond each */
     /* How many allocations may still succeed. A server allows none while its reserve of memory is
      * not full; the simulator chooses any number. */
     int64_t allocations;
     struct subject subject;    /* while the work is paused */
     volatile uint64_t busy_ms; /* how long the work has run, if a watchdog counts that */
+    bool is_cancelled;
 };
 
 /* The thread's current work. It is thread-local rather than a parameter, because every function
@@ -55,6 +59,7 @@ struct pausing {
     int64_t allocations;
     struct pauser *pauser; /* NULL: the work does not pause */
     struct subject subject;
+    bool is_cancelled; /* Nobody will use the result, so the work should end as soon as it can. */
 };
 
 /* With the initial-exec model, the shared library accesses this variable without a function

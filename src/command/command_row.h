@@ -100,6 +100,9 @@ enum command_trait {
     IS_REMOVAL = 1 << 19,
     /* With arguments besides its key, it may remove elements from all over a tree. */
     REMOVES_SCATTERED = 1 << 20,
+    /* With READS_INDEX: it needs only the definition of the index, and changes a cursor. */
+    READS_CURSOR = 1 << 21,
+    TAKES_PARTIAL_INDEX = 1 << 22, /* With READS_INDEX: it also works while the index is built. */
 };
 
 typedef void operation_function(struct store *store, const struct command *command,

@@ -68,6 +68,7 @@ struct front {
 
     /* The process, which src/server lends to the fronts. */
     struct io *io;
+    struct scheduler *scheduler;
     const struct node_config *config;
     const struct kvapp_node_options *options;
     const struct trace *trace;

@@ -3,6 +3,7 @@ io_lib = static_library(
     'address.c',
     'dial.c',
     'fiber.c',
+    'task.c',
     'io.c',
     'libuv.c',
     'libuv_listen.c',

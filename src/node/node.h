@@ -39,6 +39,7 @@
 #include "node/memory/small_disk.h"
 #include "node/quarantine/quarantine.h"
 #include "node/reads/reads.h"
+#include "node/scripts/script_runner.h"
 #include "node/shared.h"
 #include "node/snapshots/compaction.h"
 #include "node/snapshots/retention.h"

@@ -4,6 +4,7 @@
 
 #include "base/trace.h"
 #include "io/io.h"
+#include "io/task.h"
 #include "node/callbacks.h"
 #include "node/config.h"
 
@@ -14,6 +15,7 @@ struct shared {
     const struct trace *trace;
     const struct node_callbacks *callbacks;
     struct peers *peers; /* the connections to other servers */
+    struct scheduler scheduler;
     enum node_state state;
     size_t waiting_bytes; /* request_cost of all requests that are not finished */
     bool more_work;       /* Another turn must follow immediately. */

@@ -32,8 +32,7 @@ void forward_keep_alive(struct kvapp_node *node)
     peers->forwards.keepalive_ms = now_ms + INTERVAL_MS;
     for (size_t i = 0; i < peers->outbound_count; i++) {
         struct outbound *outbound = &peers->outbounds[i];
-        const bool is_delayed =
-            node->proposer.is_script_running || outbound->large_responses.size > 0;
+        const bool is_delayed = script_runner_is_busy(node) || outbound->large_responses.size > 0;
         if (is_delayed && outbound->id != 0 && outbound->state == OUTBOUND_UP &&
             outbound->level >= LEVEL_WORK) {
             const struct forward_response keepalive = {.tag = 0};

@@ -227,6 +227,7 @@ static void init_node(struct kvapp_node *node, const struct node_config *config,
     node->membership.own_index = PEER_NO_MEMBERSHIP;
     memory_init(&node->memory, node);
     list_init(&node->callers);
+    scheduler_init(&node->shared.scheduler);
     log_init(&node->log, write_line, node);
     reads_init(&node->reads);
     waits_init(&node->waits, node);
@@ -259,6 +260,7 @@ static void init_rooms(struct kvapp_node *node)
     node->front = front_new(&(struct front){.node = node,
                                             .statistics = &statistics_table,
                                             .io = node->io,
+                                            .scheduler = &node->shared.scheduler,
                                             .config = &node->config,
                                             .options = &node->options,
                                             .trace = &node->trace,
@@ -275,8 +277,8 @@ static void init_rooms(struct kvapp_node *node)
     redis_server_init(node->front);
     etcd_front_init(node->front);
     indexer_init(node, node->server->owns_io ? io_random(node->io) : io_wall_ms(node->io));
-    script_runner_start(node, script_host_of(node->front),
-                        node->server->owns_io ? io_busy_us : NULL);
+    script_runner_init(node, script_host_of(node->front),
+                       node->server->owns_io ? io_busy_us : NULL);
     node->user_changes.checked = &node->front->users->accounts.digest;
     observers_add_all(node);
     node->peers->events = &pubsub_peer_events;
@@ -299,7 +301,7 @@ static void free_parts(struct kvapp_node *node)
     log_done(&node->log);
     if (node->peers != NULL) {
         etcd_front_done(node->front);
-        script_runner_stop(node);
+        script_runner_done(node);
         linker_done(node);
         indexer_done(node);
         redis_server_done(node->front);

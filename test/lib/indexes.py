@@ -1,5 +1,6 @@
 """Sends search commands that are written as lines, and checks their replies."""
 
+import select
 import shlex
 from typing import Any
 
@@ -14,6 +15,10 @@ DROPINDEX_NUMBER, SEARCH_NUMBER = 4614, 4700
 def send(client: resp.Connection, *lines: str) -> list[Any]:
     """Sends a pipeline."""
     return client.pipeline([shlex.split(line) for line in lines])
+
+
+def is_waiting(client: resp.Connection) -> bool:
+    return not select.select([client.socket], [], [], 0.001)[0]
 
 
 def succeed(client: resp.Connection, *lines: str) -> None:

@@ -508,7 +508,7 @@ static void a_leader_without_memory_transfers_leadership_and_applies_later(void 
     struct buf bytes = {0};
     begin(&scene);
     struct server *full = leader_of(&scene);
-    full->node->machine.pauser.allocations = 0;
+    full->node->machine.task.pauser.allocations = 0;
     scene.put_status = 1;
     encode_put("new", &bytes);
     assert_int_equal(kvapp_node_propose(full->node, bytes.data, bytes.size, &proposal), 0);
@@ -523,7 +523,7 @@ static void a_leader_without_memory_transfers_leadership_and_applies_later(void 
     assert_false(health.serves_reads);
     assert_int_equal(health.findings[0].problem, HEALTH_MEMORY_FULL);
 
-    full->node->machine.pauser.allocations = INT64_MAX;
+    full->node->machine.task.pauser.allocations = INT64_MAX;
     sim_host_wake(full->host);
     assert_true(run_until(&scene, all_have_applied_all));
     assert_false(state_machine_lacks_memory(&full->node->machine));

@@ -218,12 +218,9 @@ static int prepare_search(const struct client_connection *connection, const stru
     struct command_iterator commands = command_iterator_of_encoded(bytes);
     uint32_t traits = 0;
     size_t count = 0;
-    bool has_cursor = false;
     for (struct slice one; command_next_encoded(&commands, &one); count++) {
         if (command_is_call(one.data[0])) {
-            const struct command_row *row = call_row(command_call_number(one));
-            traits |= row->traits;
-            has_cursor |= (row->traits & READS_INDEX) != 0 && (row->flags & ROW_NO_MULTI) != 0;
+            traits |= call_row(command_call_number(one))->traits;
         }
     }
     if ((traits & READS_INDEX) != 0 && operation_is_write(command->operation)) {
@@ -233,7 +230,7 @@ static int prepare_search(const struct client_connection *connection, const stru
         return KV_ERR_INVALID;
     }
     /* A batch of reads may be executed again, which would skip rows of a cursor. */
-    if (has_cursor && count > 1) {
+    if ((traits & READS_CURSOR) != 0 && count > 1) {
         (void)snprintf(error, ERROR_SIZE, "a batch cannot use a cursor: send FT.CURSOR separately");
         return KV_ERR_INVALID;
     }

@@ -207,7 +207,6 @@ struct redis_server {
     struct monitors *monitors;
     struct large_replies *large_replies;
     struct list reply_streams; /* large/reply_stream.h */
-    size_t begun_stream_count; /* those that have a fiber */
     size_t frozen_reply_count; /* replies of both kinds, which keep frozen trees */
     struct tracking tracking;
     struct kept_parameters kept;

@@ -6,7 +6,7 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
-#include "io/fiber.h"
+#include "io/task.h"
 #include "state/commands/call.h"
 #include "state/commands/functions.h"
 #include "state/scripts/library.h"
@@ -49,8 +49,7 @@ struct job_runner {
     struct list jobs;
     struct request_job *running; /* the first job, or NULL */
     struct lua_interpreter interpreter;
-    struct fiber *fiber;
-    struct pauser pauser;
+    struct task task;
     uint64_t library; /* interpreter.load_count at the last pause */
     uint64_t used_us; /* CPU time of that library, or of the script */
 };
@@ -169,18 +168,18 @@ size_t request_job_memory(const struct request_job *job)
                              job->result.size + job->notes.size + job->text_room.capacity;
 }
 
-/* ---- on the fiber ---- */
+/* ---- within the task ---- */
 
-static void on_pause(struct pauser *pauser)
+static void on_pause_point(struct task *task)
 {
-    struct job_runner *runner = CONTAINER_OF(pauser, struct job_runner, pauser);
+    struct job_runner *runner = CONTAINER_OF(task, struct job_runner, task);
     if (runner->library != runner->interpreter.load_count) {
         runner->library = runner->interpreter.load_count;
         runner->used_us = 0;
     }
     runner->interpreter.stops_loading |= runner->used_us > LUA_US_MAX;
-    pauser->busy_ms = 0; /* That limit replaces the watchdog's. */
-    fiber_pause(runner->fiber);
+    task_pause(task);
+    runner->interpreter.stops_loading |= pausing.is_cancelled;
 }
 
 static void load_libraries(struct job_runner *runner, const struct resp_request *request,
@@ -211,9 +210,9 @@ static void translate(struct request_job *job, const struct resp_request *reques
     }
 }
 
-static void run_job(void *context)
+static void run_job(struct task *task)
 {
-    struct job_runner *runner = context;
+    struct job_runner *runner = CONTAINER_OF(task, struct job_runner, task);
     struct request_job *job = runner->running;
     const struct resp_writer writer = {.out = &job->error, .version = job->version};
     struct resp_request request;
@@ -249,7 +248,6 @@ static void begin_job(struct job_runner *runner)
     buf_move(&job->received, &redis->received);
     resp_decoder_shrink(&redis->decoder);
     runner->running = job;
-    runner->pauser = (struct pauser){.pause = on_pause, .allocations = INT64_MAX};
     runner->used_us = 0;
 }
 
@@ -275,19 +273,14 @@ static void step(struct front *front)
     if (list_empty(&runner->jobs)) {
         return;
     }
-    const bool is_new = runner->running == NULL;
-    if (is_new) {
+    if (runner->running == NULL) {
         begin_job(runner);
     }
     uint64_t (*const busy_us)(void) = front->redis->busy_us;
     const uint64_t began_us = busy_us == NULL ? 0 : busy_us();
-    runner->pauser.budget = TURN_BUDGET;
-    pause_begin(&runner->pauser);
-    const bool has_ended =
-        is_new ? fiber_start(runner->fiber, run_job, runner) : fiber_resume(runner->fiber);
-    pause_end();
+    const bool has_ended = task_run(&runner->task, TURN_BUDGET);
     /* The simulator has no CPU time, so it uses the estimate of the pause points. */
-    runner->used_us += busy_us == NULL ? (uint64_t)(TURN_BUDGET - runner->pauser.budget) / 1000
+    runner->used_us += busy_us == NULL ? (uint64_t)(TURN_BUDGET - runner->task.pauser.budget) / 1000
                                        : busy_us() - began_us;
     if (has_ended) {
         end_job(runner);
@@ -305,7 +298,7 @@ void request_job_drop(struct client_connection *connection)
     redis_of(connection)->job = NULL;
     if (job == runner->running) {
         job->connection = NULL;
-        runner->interpreter.stops_loading = true;
+        task_cancel(&runner->task);
     } else {
         free_job(job);
     }
@@ -323,9 +316,13 @@ static void taken(const struct handler_call *call)
 
 static void init(struct front *front)
 {
+    static const struct task_kind kind = {.name = "a request job",
+                                          .has_own_time_limit = true,
+                                          .run = run_job,
+                                          .on_pause_point = on_pause_point};
     struct job_runner *runner = memory_new(1, sizeof *runner);
     list_init(&runner->jobs);
-    runner->fiber = fiber_new();
+    task_init(&runner->task, front->scheduler, &kind);
     lua_interpreter_reserve(&runner->interpreter, (struct lua_limit){limit_lua, front->memory});
     front->redis->job_runner = runner;
 }
@@ -335,7 +332,7 @@ static void done(struct front *front)
     while (front->redis->job_runner->running != NULL) {
         step(front);
     }
-    fiber_free(front->redis->job_runner->fiber);
+    task_done(&front->redis->job_runner->task);
     lua_interpreter_done(&front->redis->job_runner->interpreter);
     free(front->redis->job_runner);
 }

@@ -1,5 +1,5 @@
 /*
- * Prepares a request on a fiber if that could block the server. A job does one of these:
+ * Prepares a request in a task if that could block the server. A job does one of these:
  *
  * - runs the libraries of FUNCTION LOAD and RESTORE;
  * - compiles a long script that is not in the cache;

@@ -1,6 +1,5 @@
 #include "node/apply/state_machine.h"
 
-#include "io/fiber.h"
 #include "node/memory/ceiling.h"
 #include "node/node.h"
 #include "state/commands/executor/executor.h"
@@ -21,17 +20,12 @@ enum {
 
 static struct state_machine *machine_of(struct pauser *pauser)
 {
-    return CONTAINER_OF(pauser, struct state_machine, pauser);
+    return CONTAINER_OF(pauser, struct state_machine, task.pauser);
 }
 
 static struct kvapp_node *node_of(const struct state_machine *machine)
 {
     return CONTAINER_OF(machine, struct kvapp_node, machine);
-}
-
-static void pause(struct pauser *pauser)
-{
-    fiber_pause(machine_of(pauser)->fiber);
 }
 
 /* An entry that only deletes may go a little below the floor, so that deletes still work after
@@ -59,7 +53,7 @@ static bool claim_memory(struct pauser *pauser, size_t size)
     }
     memory->wanted = size;
     memory->read_us = 0;
-    fiber_pause(machine->fiber);
+    task_pause(&machine->task);
     memory->wanted = 0;
     return false;
 }
@@ -83,37 +77,44 @@ static void wait_for_memory(struct pauser *pauser, size_t size)
     if (!use_reserve(machine, size)) {
         memory_reserve_done(&machine->reserve); /* Background threads may need that memory. */
         machine->missing = size;
-        fiber_pause(machine->fiber);
+        task_pause(&machine->task);
     }
+}
+
+static void call_function(struct task *task)
+{
+    struct state_machine *machine = CONTAINER_OF(task, struct state_machine, task);
+    machine->function(machine);
 }
 
 void state_machine_init(struct state_machine *machine, struct shared *shared)
 {
-    *machine = (struct state_machine){
-        .shared = shared,
-        .pauser = {.pause = pause,
-                   .claim_memory = claim_memory,
-                   .wait_for_memory = wait_for_memory,
-                   .allocations = INT64_MAX},
-        .turn_budget = TURN_BUDGET,
-        .fiber = fiber_new(),
-    };
+    static const struct task_kind kind = {
+        .name = "the state machine", .holds_log = true, .run = call_function};
+    *machine = (struct state_machine){.shared = shared, .turn_budget = TURN_BUDGET};
+    task_init(&machine->task, &shared->scheduler, &kind);
+    machine->task.pauser.claim_memory = claim_memory;
+    machine->task.pauser.wait_for_memory = wait_for_memory;
     loans_init(&machine->loans);
     (void)memory_reserve_fill(&machine->reserve);
 }
 
 void state_machine_done(struct state_machine *machine)
 {
-    fiber_free(machine->fiber);
+    task_done(&machine->task);
     loans_done(&machine->loans);
     memory_reserve_done(&machine->reserve);
 }
 
-void state_machine_begin_turn(struct state_machine *machine)
+int64_t state_machine_slice(const struct state_machine *machine)
 {
     /* In the timing modes for demonstrations, a turn comes only once a period. */
-    machine->pauser.budget =
-        machine->shared->config->timing.paced ? INT64_MAX : machine->turn_budget;
+    return machine->shared->config->timing.paced ? INT64_MAX : machine->turn_budget;
+}
+
+void state_machine_begin_turn(struct state_machine *machine)
+{
+    machine->task.pauser.budget = state_machine_slice(machine);
     machine->has_figures = false;
     const uint64_t passed_ms = shared_now_ms(machine->shared) - machine->turn_ms;
     const bool was_frozen = machine->turn_ms != 0 &&
@@ -138,11 +139,10 @@ void state_machine_begin_turn(struct state_machine *machine)
     }
 }
 
-/* ---- on the fiber ---- */
+/* ---- within the task ---- */
 
-static void apply(void *context)
+static void apply(struct state_machine *machine)
 {
-    struct state_machine *machine = context;
     if (machine->trap != NULL) {
         machine->trap(machine, machine->trap_context);
     }
@@ -154,21 +154,19 @@ static void apply(void *context)
     }
 }
 
-static void query(void *context)
+static void query(struct state_machine *machine)
 {
-    struct state_machine *machine = context;
     kv_limit_time(machine->kv, machine->shared->options->command_time_limit_ms);
     kv_query_lending(machine->kv, &machine->command, machine->reply_size_max, machine->may_lend,
                      &machine->reply);
 }
 
-static void update_indexes(void *context)
+static void update_indexes(struct state_machine *machine)
 {
-    struct state_machine *machine = context;
     engine_step(machine->search, kv_store(machine->kv));
 }
 
-/* ---- beside it ---- */
+/* ---- outside the task ---- */
 
 /* The last resort if a read has ignored its memory limits, which is a bug. It is treated like a
  * crash: after a restart the read is gone. An entry would be applied again, so it keeps waiting. */
@@ -230,36 +228,34 @@ static bool may_end(struct state_machine *machine)
     return !machine->has_returned;
 }
 
-/* Runs the present call until it pauses or ends. `function` is NULL if the call has begun. An entry
- * gets no memory while the reserve is not full, because the rest of the server needs the reserve.
- * Reads and index updates may allocate even then, since they have limits of their own. */
-static bool run(struct state_machine *machine, void (*function)(void *context))
+/* Runs the present call until it pauses or ends. An entry gets no memory while the reserve is not
+ * full, because the rest of the server needs the reserve. Reads and index updates may allocate even
+ * then, since they have limits of their own. */
+static bool run(struct state_machine *machine)
 {
-    const int64_t allocations = machine->pauser.allocations;
+    const int64_t allocations = machine->task.pauser.allocations;
     const bool is_entry = !machine->is_query;
     const bool may_allocate = memory_reserve_fill(&machine->reserve) || !is_entry;
     machine->missing = 0;
-    machine->pauser.allocations = may_allocate ? allocations : 0;
+    machine->task.pauser.allocations = may_allocate ? allocations : 0;
     if (is_entry) {
         machine->record->running_index = machine->index;
     }
-    pause_begin(&machine->pauser);
-    const bool has_ended = function == NULL ? fiber_resume(machine->fiber)
-                                            : fiber_start(machine->fiber, function, machine);
-    pause_end();
+    const bool has_ended = task_run(&machine->task, machine->task.pauser.budget);
     if (is_entry) {
         machine->record->running_index = 0;
     }
-    machine->pauser.allocations = may_allocate ? machine->pauser.allocations : allocations;
+    machine->task.pauser.allocations =
+        may_allocate ? machine->task.pauser.allocations : allocations;
     return has_ended && may_end(machine);
 }
 
 static bool start(struct state_machine *machine, enum state_call call,
-                  void (*function)(void *context), struct reply *ret_reply)
+                  void (*function)(struct state_machine *machine), struct reply *ret_reply)
 {
     CHECK(machine->present == STATE_CALL_NONE);
     machine->is_query = call != STATE_CALL_APPLY;
-    machine->pauser.busy_ms = 0;
+    machine->function = function;
     machine->loans.first_number = machine->loans.next_number;
     struct store *store = kv_store(machine->kv);
     store->loans = &machine->loans;
@@ -270,7 +266,7 @@ static bool start(struct state_machine *machine, enum state_call call,
         kv_keep_figures(machine->kv);
         machine->has_figures = true;
     }
-    if (run(machine, function)) {
+    if (run(machine)) {
         *ret_reply = machine->reply;
         return true;
     }
@@ -304,11 +300,12 @@ bool state_machine_query(struct state_machine *machine, const struct command *co
 bool state_machine_index(struct state_machine *machine)
 {
     struct reply unused;
-    const int64_t budget = machine->pauser.budget;
-    machine->pauser.budget = budget > 2 * machine->turn_budget ? budget : 2 * machine->turn_budget;
+    const int64_t budget = machine->task.pauser.budget;
+    machine->task.pauser.budget =
+        budget > 2 * machine->turn_budget ? budget : 2 * machine->turn_budget;
     machine->command = (struct command){.operation = OPERATION_PURGE}; /* no read to blame */
     const bool has_ended = start(machine, STATE_CALL_INDEX, update_indexes, &unused);
-    machine->pauser.budget = budget;
+    machine->task.pauser.budget = budget;
     return has_ended;
 }
 
@@ -316,7 +313,7 @@ bool state_machine_go_on(struct state_machine *machine, struct reply *ret_reply)
 {
     CHECK(machine->present != STATE_CALL_NONE);
     kv_suspend(machine->kv, false);
-    const bool has_ended = machine->has_returned ? may_end(machine) : run(machine, NULL);
+    const bool has_ended = machine->has_returned ? may_end(machine) : run(machine);
     kv_suspend(machine->kv, !has_ended);
     note_memory(machine);
     give_up_read(machine);
@@ -336,8 +333,8 @@ void state_machine_end(struct state_machine *machine)
     if (machine->present == STATE_CALL_NONE) {
         return;
     }
-    machine->pauser.allocations = INT64_MAX;
-    machine->pauser.budget = LAST_BUDGET;
+    machine->task.pauser.allocations = INT64_MAX;
+    machine->task.pauser.budget = LAST_BUDGET;
     (void)state_machine_go_on(machine, &unused);
 }
 

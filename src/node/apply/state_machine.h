@@ -1,5 +1,5 @@
 /*
- * Calls into the state machine. Each runs on a separate stack, so that it can pause midway:
+ * Calls into the state machine. Each runs as a task, so that it can pause midway:
  *
  *     this turn    state_machine_apply, state_machine_query ──► ended: true
  *                       │ paused: the turn has done enough, or no memory is left
@@ -15,12 +15,11 @@
 #define NODE_APPLY_STATE_MACHINE_H
 
 #include "base/memory.h"
-#include "base/pause.h"
 #include "command/command.h"
+#include "io/task.h"
 #include "state/commands/large/loans.h"
 
 struct crash_record;
-struct fiber;
 struct search_engine;
 struct shared;
 
@@ -35,13 +34,12 @@ struct state_machine {
     struct shared *shared;
     struct kv *kv; /* NULL until recovered */
     struct search_engine *search;
-    struct pauser pauser;
+    struct task task;
     struct crash_record *record; /* says which entry is executing, and which one has finished */
-    /* Runs on the fiber before each entry, so that the simulator can inject a crash; or NULL. */
+    /* Runs in the task before each entry, so that the simulator can inject a crash; or NULL. */
     void (*trap)(struct state_machine *machine, void *context);
     void *trap_context;
     int64_t turn_budget; /* the work of one turn, in units of pause_point */
-    struct fiber *fiber;
     struct memory_reserve reserve;
     struct loans loans;
     uint64_t lent_index;     /* the last entry of a script whose reply has loans here */
@@ -58,6 +56,7 @@ struct state_machine {
     size_t overdraft;          /* bytes that the entry has taken beyond the ceiling */
 
     /* arguments and result of the present call */
+    void (*function)(struct state_machine *machine);
     uint64_t index;
     uint64_t time_ms;
     struct slice entry_command;
@@ -79,8 +78,11 @@ void state_machine_begin_turn(struct state_machine *machine);
 /* Whether this turn's work budget is used up. */
 static inline bool state_machine_has_worked_enough(const struct state_machine *machine)
 {
-    return machine->pauser.budget <= 0;
+    return machine->task.pauser.budget <= 0;
 }
+
+/* Returns the work that a task may do in one turn. */
+int64_t state_machine_slice(const struct state_machine *machine);
 
 /*
  * These run kv_apply and kv_query. They return true with the reply when the call has ended. If they

@@ -44,29 +44,12 @@ bool view_indexes_are_current(const struct kvapp_node *node)
            map_items_digest(view_map(node), INDEXES_DATABASE);
 }
 
-static uint64_t count_waiting(const struct waiting_searches *searches)
-{
-    struct request request;
-    struct slice command;
-    uint64_t count = 0;
-    struct reader parked = reader_of(buf_slice(&searches->parked));
-    while (request_next(&parked, &request, &command)) {
-        count++;
-    }
-    struct request_queue slow = searches->slow; /* Taking a request changes only this copy. */
-    while (request_queue_peek(&slow, &request, &command)) {
-        request_queue_take(&slow);
-        count++;
-    }
-    return count;
-}
-
 struct search_view view_search(const struct kvapp_node *node)
 {
     const struct search_engine *engine = node->machine.search;
     struct search_view all = {
         .counts = {.failures = engine->past_failures, .percent = 100},
-        .waiting_searches = count_waiting(&node->indexer->searches),
+        .waiting_searches = searches_queued(&node->indexer->searches),
         .cursors = cursors_count(engine->cursors, slice_of(NULL, 0)),
         .cursor_memory = cursors_memory(engine->cursors),
     };

@@ -29,9 +29,9 @@ struct script_host {
 };
 
 /* For src/server. `busy_us` is as in struct lua_interpreter. */
-void script_runner_start(struct kvapp_node *node, struct script_host host,
-                         uint64_t (*busy_us)(void));
-void script_runner_stop(struct kvapp_node *node);
+void script_runner_init(struct kvapp_node *node, struct script_host host,
+                        uint64_t (*busy_us)(void));
+void script_runner_done(struct kvapp_node *node);
 
 /* Appends the running function's details for FUNCTION STATS, or null. */
 void script_runner_describe(const struct kvapp_node *node, const struct resp_writer *writer);

@@ -49,14 +49,14 @@ static struct evidence evidence_of(const struct subject *subject,
 
 struct evidence watchdog_paused_evidence(const struct kvapp_node *node)
 {
-    return evidence_of(&node->machine.pauser.subject, &node->machine);
+    return evidence_of(&node->machine.task.pauser.subject, &node->machine);
 }
 
 /* ---- in signal handlers ---- */
 
 static bool is_in_machine(const struct kvapp_node *node)
 {
-    return pausing.pauser == &node->machine.pauser;
+    return pausing.pauser == &node->machine.task.pauser;
 }
 
 static bool is_executing(const struct kvapp_node *node)

@@ -91,6 +91,9 @@ bool reads_reply_go_on(struct kvapp_node *node);
 /* Serves the reads in `records`, and takes ownership of the buffer. Call it only after
  * reads_reply_go_on has returned true. Returns false if one of them takes longer than this turn. */
 bool reads_reply(struct kvapp_node *node, struct buf *records);
+/* Replies to a read whose state was known to be current at `fresh_ms`. */
+void reads_finish(struct kvapp_node *node, const struct request *request, struct reply reply,
+                  uint64_t fresh_ms);
 void reads_fail(struct kvapp_node *node);
 /* Fails all reads at shutdown, even confirmed ones. */
 void reads_stop(struct kvapp_node *node);

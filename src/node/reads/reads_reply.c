@@ -6,17 +6,10 @@
 #include "node/node.h"
 
 #include "base/amounts.h"
-#include "node/search/waiting_searches.h"
+#include "node/search/searches.h"
 #include "state/commands/call.h"
 #include "state/commands/internal_call.h"
-#include "state/commands/store.h"
-
-static uint64_t age_ms(struct kvapp_node *node)
-{
-    node->reads.stale_served = true;
-    return node->reads.fresh_ms == UINT64_MAX ? UINT64_MAX
-                                              : shared_now_ms(&node->shared) - node->reads.fresh_ms;
-}
+#include "state/search/index/hold.h"
 
 /* Fails a stale read while the state is being loaded or replayed. Other reads have waited. */
 static bool can_answer(const struct kvapp_node *node, const struct request *request)
@@ -32,19 +25,27 @@ static bool can_answer(const struct kvapp_node *node, const struct request *requ
     return true;
 }
 
-static void answer(struct kvapp_node *node, const struct request *request, struct reply reply)
+void reads_finish(struct kvapp_node *node, const struct request *request, struct reply reply,
+                  uint64_t fresh_ms)
 {
     struct result result = {.reply = reply};
-    apply_count_keys(node, true);
-    uint8_t stat[KEY_STAT_SIZE];
-    if (operation_returns_stat(node->machine.command.operation) && result.reply.status == 0) {
-        result.reply.data = key_stat_later(result.reply.data, cluster_clock_now_ms(node), stat);
-    }
     if (reads_kind(node, request->reads) == READ_STALE) {
+        node->reads.stale_served = true;
         result.is_stale = true;
-        result.age_ms = age_ms(node);
+        result.age_ms =
+            fresh_ms == UINT64_MAX ? UINT64_MAX : shared_now_ms(&node->shared) - fresh_ms;
     }
     request_finish(request, &result);
+}
+
+static void answer(struct kvapp_node *node, const struct request *request, struct reply reply)
+{
+    apply_count_keys(node, true);
+    uint8_t stat[KEY_STAT_SIZE];
+    if (operation_returns_stat(node->machine.command.operation) && reply.status == 0) {
+        reply.data = key_stat_later(reply.data, cluster_clock_now_ms(node), stat);
+    }
+    reads_finish(node, request, reply, node->reads.fresh_ms);
 }
 
 static size_t reply_size_max(const struct request *request, const struct command *command)
@@ -54,11 +55,9 @@ static size_t reply_size_max(const struct request *request, const struct command
     return is_large ? LOCAL_REPLY_SIZE_MAX : REPLY_SIZE_MAX;
 }
 
-static bool is_search(const struct command *command)
+static bool reads_cursor(const struct command *command)
 {
-    const struct command_row *row =
-        command->operation == OPERATION_READ_CALL ? call_row(command->number) : NULL;
-    return row != NULL && (row->traits & READS_INDEX) != 0;
+    return command->operation == OPERATION_READ_CALL && command_has_trait(command, READS_CURSOR);
 }
 
 /* Fails a read that must not begin. In a dispute, the server's own reads continue, because
@@ -73,43 +72,30 @@ static bool rejects(struct kvapp_node *node, const struct request *request, stru
 }
 
 /* Returns false if the read has paused. */
-static bool execute(struct kvapp_node *node, const struct request *request, struct slice bytes,
-                    struct reply *ret_reply)
+static bool execute(struct kvapp_node *node, const struct request *request,
+                    const struct command *command, struct reply *ret_reply)
 {
     struct state_machine *machine = &node->machine;
-    if (machine->present == STATE_CALL_QUERY) {
-        return state_machine_go_on(machine, ret_reply);
-    }
-    struct command command;
-    CHECK(command_decode(bytes, &command) == 0);
     node->reads.room = memory_reply_room(&node->memory);
     /* Scratch memory is freed before the reply is copied. etcd's replies may become JSON, which
      * makes them a third larger. */
     kv_limit_scratch(machine->kv, (REPLY_COPIES - 1) * node->reads.room);
-    const size_t room = command_is_internal(&command) && node->reads.room > 2 * REPLY_ROOM_MIN
+    const size_t room = command_is_internal(command) && node->reads.room > 2 * REPLY_ROOM_MIN
                             ? node->reads.room / 4 * 3
                             : node->reads.room;
     /* A stream needs buffers too, so under memory pressure the read waits instead. A stream
-     * executes its read again later, when an index would have moved on. */
-    if (request->takes_stream && room >= REPLY_ROOM_MIN && !is_search(&command)) {
+     * executes its read again later, when a cursor would have moved on. */
+    if (request->takes_stream && room >= REPLY_ROOM_MIN && !reads_cursor(command)) {
         kv_stream_reply(machine->kv);
     }
-    return state_machine_query(machine, &command, least(room, reply_size_max(request, &command)),
+    return state_machine_query(machine, command, least(room, reply_size_max(request, command)),
                                request->takes_loans, ret_reply);
 }
 
-/* Answers an executed read, unless it must wait for an index, or for memory for its reply. */
+/* Answers an executed read, unless it must wait for memory for its reply. */
 static void end_read(struct kvapp_node *node, const struct request *request, struct slice bytes,
                      struct reply reply)
 {
-    struct store *store = kv_store(node->machine.kv);
-    if (store->awaits_index) {
-        store->awaits_index = false;
-        state_machine_end_loans(&node->machine);
-        if (waiting_searches_add(node, request, bytes)) {
-            return;
-        }
-    }
     const size_t room = node->machine.reply_size_max;
     if (room >= reply_size_max(request, &node->machine.command)) {
         answer(node, request, reply);
@@ -123,6 +109,28 @@ static void end_read(struct kvapp_node *node, const struct request *request, str
         answer(node, request, reply);
         memory_release_reply(node);
     }
+}
+
+/* Returns false if the read needs another turn. */
+static bool serve(struct kvapp_node *node, const struct request *request, struct slice bytes)
+{
+    struct reply reply;
+    if (node->machine.present == STATE_CALL_QUERY) {
+        if (!state_machine_go_on(&node->machine, &reply)) {
+            return false;
+        }
+    } else {
+        struct command command;
+        CHECK(command_decode(bytes, &command) == 0);
+        if (hold_is_needed(&command)) {
+            return searches_take(node, request, bytes, &command);
+        }
+        if (!execute(node, request, &command, &reply)) {
+            return false;
+        }
+    }
+    end_read(node, request, bytes, reply);
+    return true;
 }
 
 static bool takes_replies(const struct caller *caller)
@@ -164,11 +172,9 @@ bool reads_reply_go_on(struct kvapp_node *node)
         if (!has_begun && (caller->held.size > 0 || !takes_replies(caller))) {
             request = request_park(&request);
             request_append(&caller->held, &request, command);
-        } else if (can_answer(node, &request) && (has_begun || !rejects(node, &request, command))) {
-            if (!execute(node, &request, command, &reply)) {
-                return false;
-            }
-            end_read(node, &request, command, reply);
+        } else if (can_answer(node, &request) && (has_begun || !rejects(node, &request, command)) &&
+                   !serve(node, &request, command)) {
+            return false;
         }
         reads->answered = reads->answering.size - reader.left;
     }

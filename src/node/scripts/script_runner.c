@@ -20,18 +20,14 @@
  * Many short scripts pause between two requests instead, and continue in the next turn, while the
  * entries so far are replicated. So each write batch has a result to adopt (script_results.h).
  */
-#include "node/memory/ceiling.h"
-#include "node/memory/entry_budget.h"
-#include "node/node.h"
+#include "node/scripts/script_runner.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"
-#include "base/pause.h"
-#include "io/fiber.h"
-#include "node/interface/script_host.h"
+#include "node/memory/entry_budget.h"
+#include "node/node.h"
+#include "node/scripts/runner.h"
 #include "node/scripts/script_checks.h"
-#include "node/scripts/script_results.h"
-#include "node/scripts/unlogged_messages.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
 #include "state/search/index/engine.h"
@@ -42,121 +38,8 @@ enum {
     BATCH_STEPS_MAX = 500 * 1000, /* after that, the next scripts are for the next write batch */
     RESULT_STEPS = 100 * 1000,    /* after that, the entries so far are proposed */
     KEPT_SIZE = 64 * 1024,        /* bytes that empty buffers may keep */
-    JOIN_ROOM = 128 * 1024,       /* bytes of the log for the entry after the last part */
-    WORK_MARGIN = 4,     /* by which the estimate for a command may exceed the time limit */
-    PARTS_PER_BATCH = 2, /* of a script's changes */
+    WORK_MARGIN = 4, /* by which the estimate for a command may exceed the time limit */
 };
-
-struct script_runner {
-    struct kvapp_node *node;
-    struct script_host host;
-    struct lua_interpreter interpreter;
-    struct unlogged_messages unlogged;
-    struct fiber *fiber;  /* runs the scripts of a batch */
-    struct pauser pauser; /* lets a single command of a script pause */
-    bool is_running;      /* A script has paused. */
-    bool is_between;      /* It has paused between two requests, and needs no entry applied. */
-    bool may_pause;       /* The script is still queued, so the next batch continues it. */
-    bool is_sending;      /* It waits until the client's server has the reply. */
-    struct script_state state;
-    struct loans loans;  /* in the reply to the running request */
-    struct slice script; /* the script that runs; invalid once it has ended or failed */
-    struct buf copy;     /* holds `script`, unless the caller keeps its bytes */
-    struct buf entries;  /* the commands that it logs, each with its size */
-    uint64_t next_index; /* of the next entry */
-    size_t answers_size; /* of the batch; the answers wait until their entries are applied */
-    uint64_t end_index;  /* the first index for which there is no room */
-    struct prng seeds;   /* for the scripts of a batch, since io_random is a system call */
-    struct fork_memory memory;
-    struct script_results results;
-    uint64_t first_index;  /* of the fork's first entry */
-    uint64_t result_index; /* of the first entry that has no result yet */
-    size_t checked_size;   /* bytes of the fork's written keys that is_waited has seen */
-};
-
-/* Stages the entries of a script. Its request ends with the last one. */
-static void stage(struct script_runner *runner, struct request request)
-{
-    struct kvapp_node *node = runner->node;
-    struct caller *caller = request.caller;
-    if (runner->entries.size == 0) {
-        buf_put_sized(&runner->entries, command_encoded_purge());
-        if (runner->state.messages.size == 0) {
-            request.tag = 0; /* If the leader dies, it can run again, so the log needs no answer. */
-        }
-    }
-    unlogged_messages_take(&runner->unlogged, &runner->state.messages, &request);
-    const struct slice messages = buf_slice(&runner->state.messages);
-    struct reader entries = reader_of(buf_slice(&runner->entries));
-    while (entries.left > 0) {
-        const struct slice command = reader_sized(&entries);
-        propose_stage(node, runner->next_index, runner->state.now_ms, command,
-                      entries.left > 0 ? slice_of(NULL, 0) : messages,
-                      entries.left > 0 ? NULL : &request);
-        caller->write_index = runner->next_index;
-        runner->next_index++;
-    }
-    if (!list_empty(&runner->loans.lent)) {
-        loans_hand_over(&runner->loans);
-        node->machine.lent_index = runner->next_index - 1;
-    }
-}
-
-/* Lets the next write batch begin. Returns false if the script was cancelled meanwhile. */
-static bool pause_logging(struct script_runner *runner)
-{
-    if (!runner->state.is_cancelled) {
-        fiber_pause(runner->fiber);
-    }
-    return !runner->state.is_cancelled;
-}
-
-/* Logs the upload with the script's changes, if there is one. A write batch gets only a few parts,
- * so that heartbeats pass. Returns false if the script was cancelled, or a disk is full. */
-static bool log_upload(struct script_runner *runner)
-{
-    struct kvapp_node *node = runner->node;
-    struct reader bytes = reader_of(buf_slice(&runner->state.upload_bytes));
-    struct buf encoded = {0};
-    bool goes_on = true;
-    for (size_t count = 1; goes_on && bytes.left > 0; count++) {
-        const size_t offset = runner->state.upload.size - bytes.left;
-        const size_t size = bytes.left < VALUE_SIZE_MAX ? bytes.left : VALUE_SIZE_MAX;
-        const bool has_room = disk_full_has_room(&node->disk_full, size + JOIN_ROOM);
-        if (has_room) {
-            const struct command part =
-                upload_part(&runner->state.upload, offset, reader_bytes(&bytes, size));
-            buf_clear(&encoded);
-            command_encode(&part, &encoded);
-            propose_stage(node, runner->next_index++, runner->state.now_ms, buf_slice(&encoded),
-                          slice_of(NULL, 0), NULL);
-        }
-        if (!has_room || count % PARTS_PER_BATCH == 0 || bytes.left == 0) {
-            goes_on = pause_logging(runner) && !node->disk_full.is_full &&
-                      node->disk_full.quorum == PEER_DISK_HAS_SPACE;
-        }
-    }
-    buf_done(&encoded);
-    return goes_on;
-}
-
-/* Lets the client's server have the reply before the effects are logged. Returns as send_ahead
- * does, but never AHEAD_PENDING. */
-static int send_reply(struct script_runner *runner, const struct request *request)
-{
-    struct kvapp_node *node = runner->node;
-    if (request->tag == 0 || (runner->entries.size == 0 && runner->state.messages.size == 0)) {
-        return AHEAD_UNNEEDED;
-    }
-    int status = node->shared.callbacks->send_ahead(node, request, &runner->loans);
-    while (status == AHEAD_PENDING) {
-        runner->is_sending = true;
-        status = node->shared.callbacks->send_ahead(node, pause_logging(runner) ? request : NULL,
-                                                    &runner->loans);
-    }
-    runner->is_sending = false;
-    return status;
-}
 
 /* Sets runner->script to the first script of the queue, or to the request in its upload. Fails the
  * request and returns false if the upload is gone. */
@@ -164,9 +47,12 @@ static bool read_script(struct script_runner *runner, const struct request *requ
                         struct slice queued)
 {
     buf_clear(&runner->copy);
+    runner->borrows_script = false;
     if (queued.data[0] != SCRIPT_UPLOADED) {
+        /* During a pause, the queue's buffer may move, or the request may fail. */
+        runner->borrows_script = request->caller->keeps_writes && queued.size > KEPT_SIZE;
         runner->script = queued;
-        if (!request->caller->keeps_writes) { /* The queue's buffer may move during a pause. */
+        if (!runner->borrows_script) {
             buf_append_slice(&runner->copy, queued);
             runner->script = buf_slice(&runner->copy);
         }
@@ -183,7 +69,7 @@ static bool read_script(struct script_runner *runner, const struct request *requ
         script_request_check(runner->script) == 0) {
         return true;
     }
-    if (!runner->state.is_cancelled) {
+    if (!task_is_cancelled(&runner->task)) {
         request_queue_take(&runner->node->proposer.scripts);
         request_fail(request, KV_ERR_UPLOAD_GONE, NULL);
     }
@@ -277,19 +163,19 @@ static bool run(struct script_runner *runner, struct request request)
         memory_refresh(&node->memory);
     }
     const bool is_first = kv_applied_index(runner->state.kv) == runner->first_index;
-    const bool must_wait = runner->state.is_cancelled || kv_fork_lacks_changes(runner->state.kv) ||
-                           (refusal != NULL && !is_first) ||
-                           script_needs_level(node, buf_slice(entries));
+    const bool must_wait =
+        task_is_cancelled(&runner->task) || kv_fork_lacks_changes(runner->state.kv) ||
+        (refusal != NULL && !is_first) || script_needs_level(node, buf_slice(entries));
     const int delivery =
-        must_wait || refusal != NULL ? AHEAD_UNNEEDED : send_reply(runner, &request);
-    const bool has_parts = !must_wait && delivery >= 0 && log_upload(runner);
-    if (delivery < 0 || (delivery == 0 && runner->state.is_cancelled)) {
+        must_wait || refusal != NULL ? AHEAD_UNNEEDED : script_send_reply(runner, &request);
+    const bool has_parts = !must_wait && delivery >= 0 && script_log_upload(runner);
+    if (delivery < 0 || (delivery == 0 && task_is_cancelled(&runner->task))) {
         request_queue_take(&node->proposer.scripts);
         runner->host.on_end(node->front, &runner->state.calls, false);
         script_fail_undelivered(&request, delivery == KV_ERR_FULL);
         return false;
     }
-    if (must_wait || runner->state.is_cancelled) {
+    if (must_wait || task_is_cancelled(&runner->task)) {
         /* It stays in the queue. */
         runner->host.on_end(node->front, &runner->state.calls, false);
         buf_done(request.prepared);
@@ -312,7 +198,7 @@ static bool run(struct script_runner *runner, struct request request)
         return false; /* The state has changes that will not be logged. */
     }
     runner->answers_size += request.prepared->size;
-    stage(runner, request);
+    script_stage(runner, request);
     return is_usable && end_entry(runner);
 }
 
@@ -329,9 +215,9 @@ static void keep_result(struct script_runner *runner)
     }
 }
 
-static void run_all(void *context)
+static void run_all(struct task *task)
 {
-    struct script_runner *runner = context;
+    struct script_runner *runner = CONTAINER_OF(task, struct script_runner, task);
     struct request request;
     struct slice script;
     bool is_usable = true;
@@ -349,11 +235,12 @@ static void run_all(void *context)
             runner->is_between = false;
             state->time.paused_us = 0;
             proposed_steps = state->steps;
-            is_usable = !state->is_cancelled;
+            is_usable = !task_is_cancelled(task);
             continue;
         }
         state->time.paused_steps = state->steps;
-        is_usable = read_script(runner, &request, script) && run(runner, request);
+        is_usable = read_script(runner, &request, script) && !task_is_cancelled(task) &&
+                    run(runner, request);
     }
     if (is_usable) {
         keep_result(runner);
@@ -369,14 +256,15 @@ static void run_all(void *context)
 static void pause(struct script_state *state)
 {
     struct script_runner *runner = CONTAINER_OF(state, struct script_runner, state);
-    runner->pauser.busy_ms = 0; /* The watchdog limits single commands; SCRIPT KILL ends scripts. */
-    fiber_pause(runner->fiber);
+    runner->task.pauser.busy_ms = 0; /* The watchdog limits only single commands. */
+    task_pause(&runner->task);
 }
 
-/* Refusing or answering a request also runs on the fiber, and may pass a pause point. */
-static void pause_command(struct pauser *pauser)
+/* Refusing or answering a request also runs in the task, and may pass a pause point. */
+static void pause_command(struct task *task)
 {
-    struct script_runner *runner = CONTAINER_OF(pauser, struct script_runner, pauser);
+    struct script_runner *runner = CONTAINER_OF(task, struct script_runner, task);
+    struct pauser *pauser = &task->pauser;
     if (runner->may_pause) {
         script_time_suspend(&runner->state);
         const struct script_time *time = &runner->state.time;
@@ -384,7 +272,7 @@ static void pause_command(struct pauser *pauser)
             /* The watchdog must not abort a command that the time limit allows. */
             pauser->busy_ms = least(pauser->busy_ms, runner->node->options.watchdog_ms / 2);
         }
-        fiber_pause(runner->fiber);
+        task_pause(task);
         script_time_resume(&runner->state);
     }
 }
@@ -392,11 +280,11 @@ static void pause_command(struct pauser *pauser)
 /* Only the fork's commands may pause here, because other allocations belong to the whole server. */
 static bool claim_memory(struct pauser *pauser, size_t size)
 {
-    struct script_runner *runner = CONTAINER_OF(pauser, struct script_runner, pauser);
+    struct script_runner *runner = CONTAINER_OF(pauser, struct script_runner, task.pauser);
     struct memory_account *memory = &runner->node->memory;
-    if (runner->state.is_executing && !runner->state.is_cancelled) {
+    if (runner->state.is_executing && !task_is_cancelled(&runner->task)) {
         if (runner->may_pause && memory_awaits_snapshot(memory, size)) {
-            pause_command(pauser);
+            pause_command(&runner->task);
             return false;
         }
         memory_check_fork(memory, &runner->memory, runner->state.kv, size);
@@ -404,21 +292,13 @@ static bool claim_memory(struct pauser *pauser, size_t size)
     return true;
 }
 
-/* Lets the scripts run until they pause or end. `budget` is the work that commands may do. Returns
- * true at the end. */
-static bool continue_scripts(struct script_runner *runner, int64_t budget)
+/* Gives the scripts a slice. A cancelled script no longer holds up the log. */
+static void run_slice(struct script_runner *runner)
 {
-    if (!runner->is_running) {
-        runner->pauser = (struct pauser){
-            .pause = pause_command, .claim_memory = claim_memory, .allocations = INT64_MAX};
-    }
-    runner->pauser.budget = budget;
-    runner->state.time.limit_ms = runner->node->options.script_time_limit_ms;
-    pause_begin(&runner->pauser);
-    const bool has_ended = runner->is_running ? fiber_resume(runner->fiber)
-                                              : fiber_start(runner->fiber, run_all, runner);
-    pause_end();
-    return has_ended;
+    struct kvapp_node *node = runner->node;
+    runner->state.time.limit_ms = node->options.script_time_limit_ms;
+    const bool has_ended = task_run(&runner->task, state_machine_slice(&node->machine));
+    node->proposer.is_script_running = !has_ended && !task_is_cancelled(&runner->task);
 }
 
 static struct kvapp_node *node_of(const struct script_state *state)
@@ -449,12 +329,6 @@ static bool is_waited(struct script_state *state)
     runner->checked_size = keys->size;
     return from < keys->size && script_results_are_waited_for(
                                     runner->node, slice_of(keys->data + from, keys->size - from));
-}
-
-/* In the timing modes for demonstrations, a turn comes only once a period. */
-static int64_t budget_of(const struct kvapp_node *node)
-{
-    return node->config.timing.paced ? INT64_MAX : node->machine.turn_budget;
 }
 
 /* Begins a batch of scripts. */
@@ -489,7 +363,12 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     state->clock_us = clock_us;
     state->on_call = on_call;
     state->pause = node->config.timing.paced ? NULL : pause;
-    runner->is_running = !continue_scripts(runner, budget_of(node));
+    runner->awaits_retry = false;
+}
+
+static bool is_ending(const struct script_runner *runner)
+{
+    return runner->task.is_running && task_is_cancelled(&runner->task);
 }
 
 uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t time_ms,
@@ -501,45 +380,81 @@ uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t t
          (memory_awaits_release(&node->memory) || memory_holds_writes(&node->memory)))) {
         return 0;
     }
-    if (runner->is_running && first != runner->next_index) {
+    if (node->proposer.is_script_running && first != runner->next_index) {
         script_runner_cancel(node);
+    }
+    if (is_ending(runner)) {
+        return 0;
     }
     runner->next_index = first;
     runner->end_index = first + room;
-    if (runner->is_running) {
-        runner->is_running = !continue_scripts(runner, budget_of(node));
-    } else {
+    if (!runner->task.is_running) {
         begin(runner, time_ms);
+    }
+    run_slice(runner);
+    if (task_is_cancelled(&runner->task)) {
+        deferred_scripts_add(runner);
     }
     const uint64_t count = runner->next_index - first;
     /* No entry will wake the node for a script that goes on, or for those after a rejected one. */
-    node->shared.more_work |= !runner->is_sending && (runner->is_running || count == 0);
-    node->proposer.is_script_running = runner->is_running;
+    node->shared.more_work |= !runner->is_sending && (runner->task.is_running || count == 0);
     request_queue_tidy(&node->proposer.scripts);
     return count;
 }
 
 struct script_state *script_runner_paused(const struct kvapp_node *node)
 {
-    return node->scripts->is_running ? &node->scripts->state : NULL;
+    return node->proposer.is_script_running ? &node->scripts->state : NULL;
 }
 
 void script_runner_cancel(struct kvapp_node *node)
 {
     struct script_runner *runner = node->scripts;
-    if (runner->is_running) {
-        runner->state.is_cancelled = true;
-        /* A cancelled script does not pause again. */
-        CHECK(continue_scripts(runner, INT64_MAX));
-        runner->is_running = false;
-        node->proposer.is_script_running = false;
+    if (node->proposer.is_script_running) {
+        task_cancel(&runner->task);
+        run_slice(runner);
+        deferred_scripts_add(runner);
+    }
+    if (!runner->task.is_running) {
+        deferred_scripts_return(runner);
     }
     script_results_clear(&runner->results);
 }
 
+void script_runner_step(struct kvapp_node *node)
+{
+    struct script_runner *runner = node->scripts;
+    if (is_ending(runner)) {
+        run_slice(runner);
+        node->shared.more_work = true;
+    }
+    if (!runner->task.is_running) {
+        deferred_scripts_step(runner);
+    }
+}
+
+bool script_runner_is_busy(const struct kvapp_node *node)
+{
+    return node->scripts->task.is_running || node->scripts->deferred.size > 0;
+}
+
+bool script_runner_is_drained(const struct kvapp_node *node)
+{
+    return !script_runner_is_busy(node);
+}
+
+void script_runner_stop(struct kvapp_node *node)
+{
+    script_runner_cancel(node);
+    while (is_ending(node->scripts)) {
+        run_slice(node->scripts);
+    }
+    deferred_scripts_return(node->scripts);
+}
+
 bool script_runner_shares_state(const struct kvapp_node *node)
 {
-    return node->scripts->is_running || node->scripts->results.queue.size > 0;
+    return node->scripts->task.is_running || node->scripts->results.queue.size > 0;
 }
 
 bool script_runner_may_continue(const struct kvapp_node *node)
@@ -553,26 +468,28 @@ struct script_results *script_runner_results(struct kvapp_node *node)
     return &node->scripts->results;
 }
 
-void script_runner_start(struct kvapp_node *node, struct script_host host,
-                         uint64_t (*busy_us)(void))
+void script_runner_init(struct kvapp_node *node, struct script_host host, uint64_t (*busy_us)(void))
 {
+    static const struct task_kind kind = {
+        .name = "a script", .holds_log = true, .run = run_all, .on_pause_point = pause_command};
     struct script_runner *runner = memory_new(1, sizeof *runner);
     node->scripts = runner;
     runner->node = node;
     runner->host = host;
     loans_init_for(&runner->loans, &node->machine.loans);
-    runner->fiber = fiber_new();
+    task_init(&runner->task, &node->shared.scheduler, &kind);
+    runner->task.pauser.claim_memory = claim_memory;
     unlogged_messages_init(&runner->unlogged, node, host.on_unlogged_messages);
     runner->interpreter.busy_us = busy_us;
     lua_interpreter_reserve(&runner->interpreter, (struct lua_limit){limit_lua, runner});
 }
 
-void script_runner_stop(struct kvapp_node *node)
+void script_runner_done(struct kvapp_node *node)
 {
     struct script_runner *runner = node->scripts;
-    script_runner_cancel(node);
+    script_runner_stop(node);
     loans_done(&runner->loans);
-    fiber_free(runner->fiber);
+    task_done(&runner->task);
     unlogged_messages_done(&runner->unlogged);
     lua_interpreter_done(&runner->interpreter);
     buf_done(&runner->copy);

@@ -14,8 +14,6 @@
 
 enum {
     BACKLOG_MIN = LIMIT(4 * 1024, 64),
-    BACKLOG_MAX = LIMIT(64 * 1024 * 1024, 1024), /* while a slow search has the engine */
-    BLOCKING_TURNS = 6,                          /* for which a search may block other commands */
     CURSOR_SHARES = 4,
     ROOM_WAIT_MS = 10 * 1000,
     RETRY_MS = 1000,
@@ -42,12 +40,11 @@ void indexer_init(struct kvapp_node *node, uint64_t seed)
     node->machine.search->is_suspect = is_suspect;
     node->machine.search->reply_room = reply_room;
     node->machine.search->context = node;
-    waiting_searches_init(&node->indexer->searches);
 }
 
 void indexer_done(struct kvapp_node *node)
 {
-    waiting_searches_done(&node->indexer->searches);
+    searches_done(&node->indexer->searches);
     if (!node->machine.search->is_busy) { /* Otherwise a paused call was abandoned. */
         engine_free(node->machine.search);
     }
@@ -100,7 +97,6 @@ static void set_limits(struct kvapp_node *node)
         indexer->short_since_ms == 0 ||
         now_ms < indexer->short_since_ms + (may_get_room ? ROOM_WAIT_MS : RETRY_MS);
     engine->step_work = (uint64_t)node->machine.turn_budget;
-    engine->blocking_work = BLOCKING_TURNS * engine->step_work;
 }
 
 /* ---- the log ---- */
@@ -155,20 +151,25 @@ bool indexer_delays_apply(const struct kvapp_node *node)
     const struct search_engine *engine = node->machine.search;
     const struct map *map = kv_map_unchecked(node->machine.kv);
     /* A script that has the engine waits for entries to be applied. */
-    const bool has_script = engine->is_busy && !node->indexer->searches.is_running;
-    return map->dirty.is_noted && !has_script &&
-           engine_backlog(engine, map) > BACKLOG_MIN + node->indexer->backlog_max;
+    if (!map->dirty.is_noted || engine->is_busy) {
+        return false;
+    }
+    /* A search needs a moment without any backlog. */
+    const size_t slack = node->indexer->searches.await_backlog ? 0 : BACKLOG_MIN;
+    return engine_backlog(engine, map) > slack + node->indexer->backlog_max;
 }
 
-/* While a backlog from a slow search is read, entries may add half as many keys as it loses. */
+/* A thaw adds the deferred keys to the backlog. While those are read, entries may add half as many
+ * keys as the backlog loses. */
 static void run_slice(struct kvapp_node *node, const struct map *map)
 {
     struct indexer *indexer = node->indexer;
     const struct search_engine *engine = node->machine.search;
     const size_t before = engine_backlog(engine, map);
     (void)state_machine_index(&node->machine);
-    const size_t done = minus(before, engine_backlog(engine, map));
-    indexer->backlog_max = minus(least(indexer->backlog_max, before), done / 2);
+    const size_t after = engine_backlog(engine, map);
+    indexer->backlog_max =
+        after > before ? after : minus(least(indexer->backlog_max, before), (before - after) / 2);
     node->shared.more_work |= engine->is_busy || engine_has_work(engine, map) ||
                               kv_applied_index(node->machine.kv) < node->core.commit_index;
 }
@@ -189,7 +190,7 @@ static void use_free_engine(struct kvapp_node *node, const struct map *map)
     }
     /* Indexing the final state is faster than following the replay of the log. */
     if ((map->dirty.is_noted || (replay_is_done(&node->replay) && !MUTATION(skip_index_rebuild))) &&
-        engine_has_work(engine, map)) {
+        (engine_has_work(engine, map) || node->indexer->searches.await_backlog)) {
         run_slice(node, map);
     }
 }
@@ -201,7 +202,7 @@ void indexer_step(struct kvapp_node *node)
     const struct map *map = kv_map_unchecked(node->machine.kv);
     /* A busy engine may be building the first index, which so far only a script's fork has. */
     if (map->database_count <= INDEXES_DATABASE && indexer->memory == 0 && !engine->is_busy &&
-        list_empty(&engine->dropped) && waiting_searches_none(node)) {
+        list_empty(&engine->dropped) && searches_none(node) && indexer->searches.budget >= 0) {
         return;
     }
     set_limits(node);
@@ -212,8 +213,5 @@ void indexer_step(struct kvapp_node *node)
     } else if (node->machine.present == STATE_CALL_NONE && !engine->is_busy) {
         use_free_engine(node, map);
     }
-    waiting_searches_step(node);
-    if (indexer->searches.is_running) {
-        indexer->backlog_max = memory_share(&node->memory, BACKLOG_MAX);
-    }
+    searches_step(node);
 }

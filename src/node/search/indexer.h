@@ -5,14 +5,14 @@
 #ifndef NODE_SEARCH_INDEXER_H
 #define NODE_SEARCH_INDEXER_H
 
-#include "node/search/waiting_searches.h"
+#include "node/search/searches.h"
 
 /* A scan may exceed the capacity by this many shares of memory (memory_share), so that the indexes
  * of a full store still fit after a restart. */
 enum { SCAN_SHARES = 4 };
 
 struct indexer {
-    struct waiting_searches searches;
+    struct searches searches;
     size_t backlog_max; /* With more dirty keys than this, no entry is applied. */
     uint64_t memory;    /* of all indexes, as the memory account knows it */
     uint64_t provisional_memory;

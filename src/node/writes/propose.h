@@ -6,7 +6,6 @@
 #include "node/writes/write_delay.h"
 
 struct kvapp_node;
-struct script_state;
 
 struct proposer {
     /* writes that are not proposed yet, and reads that have to see them */
@@ -53,29 +52,5 @@ bool propose_is_drained(const struct kvapp_node *node);
 
 /* Ends all queued, pending and orphaned writes at shutdown. */
 void propose_stop(struct kvapp_node *node);
-
-/* ---- script_runner.c ---- */
-
-/* Runs queued scripts, and stages at most `room` entries for them, starting at index `first`. The
- * whole log must be applied. Returns the number of entries. A long script continues in the next
- * call. */
-uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t time_ms,
-                             uint64_t room);
-
-/* Whether script_runner_batch may continue although entries are not applied yet: it has paused
- * between two requests, and its fork has the effects of the whole log. */
-bool script_runner_may_continue(const struct kvapp_node *node);
-
-/* Returns the state of the script that has paused, or NULL. */
-struct script_state *script_runner_paused(const struct kvapp_node *node);
-
-/* Whether a fork, or a result that waits for its entries, shares the nodes of the state. */
-bool script_runner_shares_state(const struct kvapp_node *node);
-
-/* If the request is a SCRIPT KILL, ends the running script, replies, and returns true. */
-bool script_runner_kill(const struct request *request, struct slice command);
-
-/* Stops a script that has paused, which stays in the queue, and drops the results of scripts. */
-void script_runner_cancel(struct kvapp_node *node);
 
 #endif

@@ -522,6 +522,24 @@ static void count_transfer(struct simulation *simulation, struct server *server)
     }
 }
 
+/* The two rules of io/task.h. No simulated value is too large for the last slice of a task. */
+static void check_tasks(struct simulation *simulation, const struct server *server)
+{
+    const struct list *tasks = &server->node->shared.scheduler.tasks;
+    for (const struct list *at = tasks->next; at != tasks; at = at->next) {
+        const struct task *task = CONTAINER_OF(at, struct task, link);
+        if (task->is_overdue) {
+            simulation_fail(simulation, "tasks",
+                            "on %s, %s outlasts the slice after its cancellation", server->name,
+                            task->kind->name);
+        } else if (task->awaited != NULL && task->kind->holds_log &&
+                   !task->awaited->kind->holds_log) {
+            simulation_fail(simulation, "tasks", "on %s, %s holds up the log while it waits for %s",
+                            server->name, task->kind->name, task->awaited->kind->name);
+        }
+    }
+}
+
 void server_checks_after_turn(struct simulation *simulation, struct server *server)
 {
     struct kvapp_node *node = server->node;
@@ -536,6 +554,7 @@ void server_checks_after_turn(struct simulation *simulation, struct server *serv
         check_role(simulation, server);
         durability_after_turn(simulation, server);
         check_lease(simulation, server);
+        check_tasks(simulation, server);
     }
     if (!simulation_failed(simulation)) {
         check_commit(simulation, server);

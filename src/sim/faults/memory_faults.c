@@ -139,9 +139,9 @@ static void set_limits(const struct memory_faults *faults, const struct server *
     struct state_machine *calls = &server->node->machine;
     const int64_t most = faults->victim == server ? faults->allocations : INT64_MAX;
     calls->turn_budget = faults->turn_budget;
-    calls->pauser.claim_memory = NULL; /* The server sees only the memory of its state. */
-    if (most == INT64_MAX || calls->pauser.allocations > most) {
-        calls->pauser.allocations = most;
+    calls->task.pauser.claim_memory = NULL; /* The server sees only the memory of its state. */
+    if (most == INT64_MAX || calls->task.pauser.allocations > most) {
+        calls->task.pauser.allocations = most;
     }
 }
 

@@ -1,7 +1,7 @@
 #include "sim/scenarios/crash_faults.h"
 
 #include "base/memory.h"
-#include "io/fiber.h"
+#include "io/task.h"
 #include "node/quarantine/voiding.h"
 #include "sim/checks/liveness.h"
 #include "sim/checks/reference_log.h"
@@ -138,7 +138,7 @@ static void trap(struct state_machine *machine, void *context)
         /* The process dies at the end of this turn, which may resume the entry before that. Once
          * the process is dead, the entry must finish, or its state would leak. */
         while (!server->muted) {
-            fiber_pause(machine->fiber);
+            task_pause(&machine->task);
         }
     }
 }

@@ -177,7 +177,8 @@ bool return_previous_value(struct store *store, const struct command *command,
 
 bool spend_work(struct store *store, uint64_t work, struct reply *reply)
 {
-    if (!work_budget_spend(&store->work, work)) {
+    if ((pausing.is_cancelled && !store->work.must_finish) ||
+        !work_budget_spend(&store->work, work)) {
         *reply = (struct reply){.status = KV_ERR_TOO_MUCH_WORK};
         return false;
     }

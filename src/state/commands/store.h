@@ -16,6 +16,7 @@ struct command_row;
 struct drain;
 struct effects;
 struct held_value;
+struct index_hold;
 struct loans;
 struct search_engine;
 
@@ -60,7 +61,7 @@ struct store {
     struct effects *effects;      /* for replicas; NULL: there are none */
     struct following following;
     struct search_engine *search; /* of this server; NULL in a log entry, and in tools */
-    bool awaits_index;            /* A search has failed only because its index is not ready. */
+    struct index_hold *hold;      /* of a fork that serves one read: search/index/hold.h */
     struct slice user;            /* the caller's key rules, with USES_USER: catalog_may_read */
     struct buf count_cache;       /* recent results of PFCOUNT; not part of the state */
 };

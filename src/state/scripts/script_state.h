@@ -69,8 +69,6 @@ struct script_state {
     bool peers_take_parts;  /* The other servers can receive a message of any size. */
     /* The state has changes that are not logged, so no other script may use it. */
     bool is_spent;
-    /* Set during a pause to end the script. Its result is not used. */
-    bool is_cancelled;
     bool has_ended; /* Only its changes remain to be logged, so it cannot be killed. */
     enum script_stop stop;
     struct buf limit_text;

@@ -1,6 +1,7 @@
 #include "state/scripts/script_time.h"
 
 #include "base/amounts.h"
+#include "base/pause.h"
 #include "state/scripts/script_state.h"
 
 enum {
@@ -56,7 +57,7 @@ static bool is_pause_due(struct script_state *state, uint64_t steps)
 bool script_time_check(struct script_state *state, uint64_t steps)
 {
     struct script_time *time = &state->time;
-    if (!state->is_cancelled && state->stop == STOP_NONE && is_pause_due(state, steps)) {
+    if (!pausing.is_cancelled && state->stop == STOP_NONE && is_pause_due(state, steps)) {
         script_time_suspend(state);
         if (state->pause != NULL) {
             state->pause(state);
@@ -69,5 +70,5 @@ bool script_time_check(struct script_state *state, uint64_t steps)
         (time->limit_ms != 0 && time->used_us / 1000 >= time->limit_ms)) {
         script_state_stop(state, STOP_TIME);
     }
-    return !state->is_cancelled && state->stop == STOP_NONE;
+    return !pausing.is_cancelled && state->stop == STOP_NONE;
 }

@@ -170,7 +170,8 @@ bool analyzer_is_stop_word(const struct analyzer *analyzer, struct slice word)
     return node != NULL;
 }
 
-struct slice analyzer_stem(struct analyzer *analyzer, unsigned language, struct slice word)
+struct slice analyzer_stem(struct analyzer *analyzer, unsigned language, struct slice word,
+                           uint8_t room[STEM_SIZE_MAX])
 {
     if (word.size == 0 || word.size > STEMMED_SIZE_MAX || !utf8_is_valid(word)) {
         return word;
@@ -185,7 +186,8 @@ struct slice analyzer_stem(struct analyzer *analyzer, unsigned language, struct 
             *stemmer == NULL ? NULL : sb_stemmer_stem(*stemmer, word.data, (int)word.size);
         if (stem != NULL) {
             const size_t size = (size_t)sb_stemmer_length(*stemmer);
-            return size == 0 ? word : slice_of(stem, size);
+            return size == 0 || size > STEM_SIZE_MAX ? word
+                                                     : slice_of(memcpy(room, stem, size), size);
         }
         memory_find(STEMMED_SIZE_MAX);
     }

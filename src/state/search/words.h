@@ -11,6 +11,7 @@ struct schema;
 enum {
     LANGUAGE_DEFAULT = 0, /* English */
     STEMMED_SIZE_MIN = 4, /* Shorter words of a document are not stemmed. */
+    STEM_SIZE_MAX = 1024,
 };
 
 /* Looks a language up in a fixed table, ignoring case. A log entry may use these two. */
@@ -37,7 +38,9 @@ void analyzer_free(struct analyzer *analyzer);
 
 bool analyzer_is_stop_word(const struct analyzer *analyzer, struct slice word);
 
-/* Returns the stem of a lowercase word, which may equal the word. Valid until the next call. */
-struct slice analyzer_stem(struct analyzer *analyzer, unsigned language, struct slice word);
+/* Returns the stem of a lowercase word, which is in `room` or is the word itself. Tasks share an
+ * analyzer, so its own buffer would not survive a pause. */
+struct slice analyzer_stem(struct analyzer *analyzer, unsigned language, struct slice word,
+                           uint8_t room[STEM_SIZE_MAX]);
 
 #endif

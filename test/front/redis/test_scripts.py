@@ -1,5 +1,6 @@
 """Scripts on any of three servers: they are atomic, and every client gets its reply."""
 
+import concurrent.futures
 import os
 import select
 import sys
@@ -8,7 +9,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import resp
 from cluster import Environment
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 GET = "return redis.call('GET', KEYS[1])"
 SHORT_LIMIT = ["--script-time-limit", "500"]
@@ -103,6 +104,34 @@ def a_script_waits_for_a_new_leader(env):
         else:
             expect(done < answer <= asked, "the sum", answer, asked)
             done += 1
+
+
+@case(timeout=120)
+def a_cancelled_command_that_cannot_stop_does_not_block_its_server(env: Environment) -> None:
+    cluster = env.cluster(binary=release_of(env), arguments=["--script-time-limit", "60000"])
+    leader, (successor, _) = cluster.wait_settled(), cluster.followers()
+    size, step = 10**6, 10**5
+    # Once SORT has read its elements, it cannot stop before it has sorted them.
+    script = ("EVAL", "redis.call('SORT', 'list', 'ALPHA', 'LIMIT', %d, 1) " % (size - 1)
+              + "return redis.call('INCR', 'runs')", 0)
+    with resp.Connection(leader.client_address, 90) as writer, \
+            resp.Connection(leader.client_address, 90) as prober, \
+            concurrent.futures.ThreadPoolExecutor() as pool:
+        for first in range(0, size, step):
+            writer.ask("RPUSH", "list", *(n * 7919 % size for n in range(first, first + step)))
+        before_s = leader.cpu_seconds()
+        writer.ask(*script)
+        script_s = leader.cpu_seconds() - before_s
+        writer.send(resp.encode(*script))
+        wait_until(lambda: leader.cpu_seconds() > before_s + 1.4 * script_s, 30, "it sorts again")
+        pool.submit(env.client, cluster, "leader", "transfer", str(successor.id))
+        reply, longest_s = pool.submit(writer.receive), 0.0
+        while not reply.done():
+            before_s = leader.cpu_seconds()
+            prober.ask("PING")
+            longest_s = max(longest_s, leader.cpu_seconds() - before_s)
+        expect_equal(reply.result(), 2, "the script has one effect")
+        expect(longest_s < script_s / 4, "CPU time while a PING waited", longest_s, script_s)
 
 
 @case(timeout=60)

@@ -62,12 +62,14 @@ static void every_language_has_a_stemmer(void **state)
     (void)state;
     struct analyzer *analyzer = analyzer_new(&(struct schema){0});
     unsigned last = 0;
+    uint8_t room[STEM_SIZE_MAX];
     assert_true(language_parse(slice_of_string("Yiddish"), &last));
     for (unsigned i = 0; i <= last; i++) {
-        assert_true(slice_is_word(analyzer_stem(analyzer, i, slice_of_string("1234")), "1234"));
+        assert_true(
+            slice_is_word(analyzer_stem(analyzer, i, slice_of_string("1234"), room), "1234"));
     }
-    assert_true(slice_is_word(analyzer_stem(analyzer, LANGUAGE_DEFAULT, slice_of_string("hopping")),
-                              "hop"));
+    assert_true(slice_is_word(
+        analyzer_stem(analyzer, LANGUAGE_DEFAULT, slice_of_string("hopping"), room), "hop"));
     analyzer_free(analyzer);
 }
 

@@ -1,10 +1,10 @@
 #include "front/redis/large/reply_stream.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
-#include "base/pause.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
-#include "io/fiber.h"
+#include "io/task.h"
 #include "state/commands/executor/continuation.h"
 
 #include <stdlib.h>
@@ -12,7 +12,6 @@
 enum {
     TURN_BUDGET = LIMIT(1000 * 1000, 20 * 1000), /* of all streams: a millisecond or two */
     UNSENT_SIZE_MAX = LIMIT(256 * 1024, 4096),   /* for each client */
-    STACK_SIZE = 512 * 1024,
 };
 
 struct reply_stream {
@@ -25,11 +24,10 @@ struct reply_stream {
     size_t at;       /* where the stream belongs in the connection's send buffer */
     uint64_t now_ms; /* cluster time when the request was executed */
 
-    struct fiber *fiber; /* NULL: not started */
-    struct pauser pauser;
+    struct task task; /* gets its stack when the stream starts */
     struct reply_outlet outlet;
     struct buf out;
-    bool is_computing; /* The fiber has paused in the middle of a chunk. */
+    bool is_computing; /* The task has paused in the middle of a chunk. */
     bool uses_keys;    /* It reads this server's keys, which may change in a pause. */
 };
 
@@ -48,10 +46,9 @@ struct reply_stream *reply_stream_new(struct client_connection *connection,
 static void free_stream(struct front *front, struct reply_stream *stream)
 {
     front->redis->frozen_reply_count--;
-    front->redis->begun_stream_count -= stream->fiber != NULL;
     list_remove(&stream->link);
     continuation_free(stream->continuation, &front->loans->garbage);
-    fiber_free(stream->fiber);
+    task_done(&stream->task);
     buf_done(&stream->requests);
     buf_done(&stream->out);
     free(stream);
@@ -92,19 +89,19 @@ size_t reply_stream_memory(const struct reply_stream *stream)
         return 0;
     }
     /* Many streams may start in one turn, before any of them has filled its send buffers. */
-    const size_t expected = stream->fiber == NULL ? 2 * UNSENT_SIZE_MAX : 0;
+    const size_t expected = !stream->task.is_running ? 2 * UNSENT_SIZE_MAX : 0;
     return expected + stream->requests.capacity + stream->out.capacity +
            continuation_memory(stream->continuation);
 }
 
-/* ---- on the fiber ---- */
+/* ---- within the task ---- */
 
-static void on_pause(struct pauser *pauser)
+static void on_pause_point(struct task *task)
 {
-    struct reply_stream *stream = CONTAINER_OF(pauser, struct reply_stream, pauser);
+    struct reply_stream *stream = CONTAINER_OF(task, struct reply_stream, task);
     if (!stream->uses_keys) {
         stream->is_computing = true;
-        fiber_pause(stream->fiber);
+        task_pause(task);
     }
 }
 
@@ -112,13 +109,12 @@ static bool on_flush(struct reply_outlet *outlet)
 {
     struct reply_stream *stream = CONTAINER_OF(outlet, struct reply_stream, outlet);
     stream->uses_keys = false;
-    fiber_pause(stream->fiber);
-    return stream->connection != NULL;
+    return task_wait(&stream->task);
 }
 
-static void render_all(void *context)
+static void render_all(struct task *task)
 {
-    struct reply_stream *stream = context;
+    struct reply_stream *stream = CONTAINER_OF(task, struct reply_stream, task);
     struct store_replies replies = {.continuation = stream->continuation,
                                     .next = continuation_next};
     struct reader requests = reader_of(buf_slice(&stream->requests));
@@ -148,14 +144,18 @@ static void render_all(void *context)
     }
 }
 
-/* ---- outside the fiber ---- */
+static const struct task_kind stream_kind = {.name = "a reply stream",
+                                             .stack_size = 512 * 1024,
+                                             .run = render_all,
+                                             .on_pause_point = on_pause_point};
 
-/* The fiber still has to return, so that its command frees what it has allocated. */
+/* ---- outside the task ---- */
+
 static void cancel(struct client_connection *connection)
 {
     struct reply_stream *stream = redis_of(connection)->reply_stream;
     if (stream != NULL) {
-        continuation_cancel(stream->continuation);
+        task_cancel(&stream->task);
         stream->connection = NULL;
         redis_of(connection)->reply_stream = NULL;
         node_wake(connection->front->node);
@@ -171,7 +171,8 @@ static void send_output(struct reply_stream *stream)
         connection_mark_dirty(connection);
     }
     buf_clear(&stream->out);
-    stream->pauser.busy_ms = 0; /* For the watchdog, a command that makes progress is not stuck. */
+    stream->task.pauser.busy_ms =
+        0; /* For the watchdog, a command that makes progress is not stuck. */
 }
 
 static void finish(struct front *front, struct reply_stream *stream)
@@ -196,11 +197,8 @@ static void finish(struct front *front, struct reply_stream *stream)
 /* Runs a stream until it has a chunk, has used up the budget, or ends. */
 static void run(struct front *front, struct reply_stream *stream, int64_t *budget)
 {
-    const bool is_new = stream->fiber == NULL;
-    if (is_new) {
-        front->redis->begun_stream_count++;
-        stream->fiber = fiber_new_sized(STACK_SIZE);
-        stream->pauser = (struct pauser){.pause = on_pause, .allocations = INT64_MAX};
+    if (!stream->task.is_running) {
+        task_init(&stream->task, front->scheduler, &stream_kind);
         stream->outlet.flush = on_flush;
     }
     if (stream->connection != NULL) {
@@ -211,13 +209,9 @@ static void run(struct front *front, struct reply_stream *stream, int64_t *budge
         continuation_limit_scratch(stream->continuation,
                                    (REPLY_COPIES - 1) * memory_reply_room(front->memory));
     }
-    stream->pauser.budget = *budget;
     stream->is_computing = false;
-    pause_begin(&stream->pauser);
-    const bool has_ended =
-        is_new ? fiber_start(stream->fiber, render_all, stream) : fiber_resume(stream->fiber);
-    pause_end();
-    *budget = stream->pauser.budget - (int64_t)stream->out.size / PAUSE_COPIED_BYTES;
+    const bool has_ended = task_run(&stream->task, *budget);
+    *budget = stream->task.pauser.budget - (int64_t)stream->out.size / PAUSE_COPIED_BYTES;
     if (!stream->is_computing) {
         send_output(stream);
         list_remove(&stream->link);
@@ -228,11 +222,10 @@ static void run(struct front *front, struct reply_stream *stream, int64_t *budge
     }
 }
 
-/* Under `ulimit`, each stack counts with its whole size. One stream may always run. */
 static bool may_begin(struct front *front)
 {
-    return front->redis->begun_stream_count == 0 ||
-           memory_request_room(front->memory) >= STACK_SIZE + 2 * UNSENT_SIZE_MAX;
+    return scheduler_admits(front->scheduler, &stream_kind,
+                            minus(memory_request_room(front->memory), 2 * UNSENT_SIZE_MAX));
 }
 
 static bool can_run(struct reply_stream *stream)
@@ -244,7 +237,7 @@ static bool can_run(struct reply_stream *stream)
     if (stream->connection == NULL) {
         return true;
     }
-    if (stream->fiber == NULL) {
+    if (!stream->task.is_running) {
         return may_begin(connection->front);
     }
     struct memory_account *memory = connection->front->memory;

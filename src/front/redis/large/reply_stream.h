@@ -1,6 +1,6 @@
 /*
  * Sends the replies of a continuation (state/commands/executor/continuation.h). They are rendered
- * on a fiber, which pauses whenever the client has enough to read or the turn has done enough work.
+ * by a task, which pauses whenever the client has enough to read or the turn has done enough work.
  * The connection executes no further request until the stream has ended.
  *
  *     reply_stream_new ──► for each request: reply_stream_add ──► reply_stream_start

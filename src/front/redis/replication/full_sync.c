@@ -1,10 +1,9 @@
 #include "front/redis/replication/full_sync.h"
 
 #include "base/memory.h"
-#include "base/pause.h"
 #include "front/front.h"
 #include "front/redis/replication/stream.h"
-#include "io/fiber.h"
+#include "io/task.h"
 #include "state/commands/dump/dump.h"
 #include "state/commands/dump/dump_file.h"
 
@@ -14,7 +13,6 @@
 
 enum {
     STEP_BUDGET = 1000 * 1000, /* in units of pause_point */
-    STACK_SIZE = 512 * 1024,
     FREE_NODES = 256,
     VALUE_COPIES = 3, /* of a list or stream while it is serialized, at worst */
 };
@@ -24,41 +22,34 @@ struct full_sync {
     struct kv *frozen;
     struct dump_file file;
     char mark[SOURCE_ID_SIZE + 1]; /* empty: the size precedes the file */
-    struct fiber *fiber;
-    struct pauser pauser;
-    struct slice pending; /* what the fiber has paused for */
-    bool has_started;
+    struct task task;
+    struct slice pending; /* what the task has paused for */
     bool has_yielded;
-    bool is_stopped;
     enum copy_result result;
 };
 
-/* ---- on the fiber ---- */
-
-static void on_budget_spent(struct pauser *pauser)
-{
-    fiber_pause(CONTAINER_OF(pauser, struct full_sync, pauser)->fiber);
-}
+/* ---- within the task ---- */
 
 static bool yield_bytes(struct dump_file *file, struct slice bytes)
 {
     struct full_sync *copy = CONTAINER_OF(file, struct full_sync, file);
     copy->pending = bytes;
     copy->has_yielded = true;
-    fiber_pause(copy->fiber);
-    return !copy->is_stopped;
+    return task_wait(&copy->task);
 }
 
 static bool discard_bytes(struct dump_file *file, struct slice bytes)
 {
+    (void)file;
     (void)bytes;
-    return !CONTAINER_OF(file, struct full_sync, file)->is_stopped;
+    return !pausing.is_cancelled;
 }
 
 static bool admits(struct dump_file *file, uint64_t weight)
 {
     const struct full_sync *copy = CONTAINER_OF(file, struct full_sync, file);
-    return !copy->is_stopped && weight <= memory_request_room(copy->front->memory) / VALUE_COPIES;
+    return !pausing.is_cancelled &&
+           weight <= memory_request_room(copy->front->memory) / VALUE_COPIES;
 }
 
 static bool write_with_size(struct full_sync *copy)
@@ -86,17 +77,19 @@ static bool write_with_mark(struct full_sync *copy)
     return true;
 }
 
-static void write_file(void *context)
+static void write_file(struct task *task)
 {
-    struct full_sync *copy = context;
+    struct full_sync *copy = CONTAINER_OF(task, struct full_sync, task);
     const bool is_written = copy->mark[0] == '\0' ? write_with_size(copy) : write_with_mark(copy);
     copy->result = is_written ? COPY_COMPLETE : COPY_LACKS_MEMORY;
 }
 
-/* ---- on the main stack ---- */
+/* ---- outside the task ---- */
 
 struct full_sync *full_sync_new(struct front *front, const struct copy_options *options)
 {
+    static const struct task_kind kind = {
+        .name = "a full sync", .stack_size = 512 * 1024, .run = write_file};
     struct full_sync *copy = memory_new(1, sizeof *copy);
     copy->front = front;
     copy->frozen = kv_fork(view_keys(front->node));
@@ -118,23 +111,15 @@ struct full_sync *full_sync_new(struct front *front, const struct copy_options *
     if (options->takes_eof_mark) {
         replication_id_choose(front, copy->mark);
     }
-    copy->fiber = fiber_new_sized(STACK_SIZE);
-    copy->pauser = (struct pauser){.pause = on_budget_spent, .allocations = INT64_MAX};
+    task_init(&copy->task, front->scheduler, &kind);
     return copy;
 }
 
 enum copy_result full_sync_next(struct full_sync *copy, struct slice *ret_bytes)
 {
     copy->pending = slice_of(NULL, 0);
-    copy->pauser.budget = STEP_BUDGET;
-    pause_begin(&copy->pauser);
-    if (copy->has_started) {
-        (void)fiber_resume(copy->fiber);
-    } else {
-        copy->has_started = true;
-        (void)fiber_start(copy->fiber, write_file, copy);
-    }
-    pause_end();
+    CHECK(copy->result == COPY_CONTINUES);
+    (void)task_run(&copy->task, STEP_BUDGET);
     *ret_bytes = copy->pending;
     return copy->result;
 }
@@ -146,16 +131,15 @@ bool full_sync_is_silent(const struct full_sync *copy)
 
 bool full_sync_free_step(struct full_sync *copy)
 {
-    copy->is_stopped = true;
-    if (copy->has_started && copy->result == COPY_CONTINUES) {
-        struct slice unused;
-        (void)full_sync_next(copy, &unused); /* The fiber must return, to free its buffers. */
+    if (copy->task.is_running) {
+        task_cancel(&copy->task);
+        (void)task_run(&copy->task, STEP_BUDGET);
         return false;
     }
     if (!kv_free_step(copy->frozen, FREE_NODES)) {
         return false;
     }
-    fiber_free(copy->fiber);
+    task_done(&copy->task);
     free(copy);
     return true;
 }

@@ -142,7 +142,8 @@ static void produce(struct store *view, const struct command *command, struct dr
 
 static bool on_measured_chunk(struct drain *drain)
 {
-    return !CONTAINER_OF(drain, struct continuation, measured)->is_cancelled;
+    (void)drain;
+    return !pausing.is_cancelled;
 }
 
 /* Produces the running command's reply in another view, to find the lengths of its arrays. */
@@ -166,10 +167,10 @@ static bool on_chunk(struct drain *drain)
         measure(continuation);
     }
     drain_fill_counts(store, &continuation->measured);
-    if (!continuation->is_cancelled && continuation->sink != NULL) {
+    if (!pausing.is_cancelled && continuation->sink != NULL) {
         continuation->sink->put_values(continuation->sink, buf_slice(&store->page));
     }
-    return !continuation->is_cancelled;
+    return !pausing.is_cancelled;
 }
 
 static struct reply next_of_commands(struct continuation *continuation)
@@ -245,7 +246,7 @@ static bool advance(struct continuation *continuation)
 
 struct reply continuation_next(struct continuation *continuation, const struct value_sink *sink)
 {
-    if (continuation->is_cancelled) {
+    if (pausing.is_cancelled) {
         return (struct reply){.status = KV_ERR_CONNECTION};
     }
     if (!advance(continuation)) {
@@ -273,11 +274,6 @@ bool continuation_holds_database(const struct continuation *continuation)
 void continuation_limit_scratch(struct continuation *continuation, size_t size)
 {
     continuation->store->scratch_max = continuation->is_logged ? 0 : size;
-}
-
-void continuation_cancel(struct continuation *continuation)
-{
-    continuation->is_cancelled = true;
 }
 
 size_t continuation_memory(const struct continuation *continuation)

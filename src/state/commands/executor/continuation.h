@@ -80,9 +80,6 @@ bool continuation_holds_database(const struct continuation *continuation);
  * the entry has already taken effect. */
 void continuation_limit_scratch(struct continuation *continuation, size_t size);
 
-/* Makes the running command stop soon, and all later ones fail. */
-void continuation_cancel(struct continuation *continuation);
-
 /* Returns the size of its buffers. */
 size_t continuation_memory(const struct continuation *continuation);
 

@@ -34,7 +34,6 @@ struct continuation {
     struct store *store; /* has the values of the first part */
     struct store *whole; /* only for mutation tests */
     bool is_logged;
-    bool is_cancelled;
     uint64_t work_max; /* of each command, until it produces its first chunk */
 
     /* Of the first part: */

@@ -48,8 +48,9 @@ static inline uint64_t work_of_time_limit(uint32_t limit_ms)
 struct work_budget {
     uint64_t own;
     uint64_t shared;
-    uint64_t spent; /* work that was spent from `own` and `shared` together */
-    uint64_t noted; /* note_work */
+    uint64_t spent;   /* work that was spent from `own` and `shared` together */
+    uint64_t noted;   /* note_work */
+    bool must_finish; /* Cancelling the task does not stop this work. */
 };
 
 /* Spends work from the budget. Returns false, and spends nothing, if the budget is too small. */

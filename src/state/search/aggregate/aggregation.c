@@ -168,9 +168,11 @@ static void run(struct aggregation *aggregation, const struct aggregate_plan *pl
     aggregation->total = search->total;
     aggregation->is_unordered = nearest == NULL;
     for (size_t hit = 0; continues && hit < search->hit_count; hit++) {
+        search_next_hit(search, hit);
         aggregation->hit = hit;
         continues = pass_row(aggregation, aggregation->steps);
     }
+    search_end_hits(search);
     aggregation->is_unordered = false;
     for (struct row_step *step = aggregation->steps; step != NULL; step = step->next) {
         continues = step->on_yield != NULL && !aggregation_has_failed(aggregation);

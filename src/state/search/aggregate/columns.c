@@ -136,6 +136,7 @@ static bool add_stored(struct aggregation *aggregation, struct slice path, struc
     } else if (loader->property.kind == PROPERTY_NUMBER &&
                (loader->field->flags & FIELD_NOINDEX) == 0) {
         loader->step.on_row = on_indexed_number;
+        search_want_numbers(aggregation->search, loader->field);
     }
     return true;
 }

@@ -11,7 +11,7 @@
 enum { FIRST_MEMORY_MAX = 1024 * 1024 }; /* until the first step */
 
 struct cursors {
-    struct cursor *open;
+    struct cursor **open;
     size_t count;
     size_t capacity;
     struct prng ids;
@@ -29,7 +29,7 @@ struct cursors *cursors_new(uint64_t seed)
 void cursors_free(struct cursors *cursors)
 {
     while (cursors->count > 0) {
-        cursors_close(cursors, &cursors->open[0]);
+        cursors_close(cursors, cursors->open[0]);
     }
     free(cursors->open);
     free(cursors);
@@ -39,7 +39,7 @@ void cursors_step(struct cursors *cursors, uint64_t now_ms, uint64_t memory_max)
 {
     cursors->memory_max = memory_max;
     for (size_t i = cursors->count; i-- > 0;) {
-        struct cursor *cursor = &cursors->open[i];
+        struct cursor *cursor = cursors->open[i];
         if (cursor->used_ms == 0) {
             cursor->used_ms = now_ms;
         } else if (minus(now_ms, cursor->used_ms) > cursor->idle_ms_max) {
@@ -52,7 +52,7 @@ uint64_t cursors_memory(const struct cursors *cursors)
 {
     uint64_t memory = 0;
     for (size_t i = 0; i < cursors->count; i++) {
-        const struct cursor *cursor = &cursors->open[i];
+        const struct cursor *cursor = cursors->open[i];
         memory += sizeof *cursor + cursor->index_name.capacity + cursor->rows.memory;
     }
     return memory;
@@ -63,7 +63,7 @@ size_t cursors_count(const struct cursors *cursors, struct slice index_name)
     size_t count = 0;
     for (size_t i = 0; i < cursors->count; i++) {
         count += index_name.size == 0 ||
-                 slice_equal(buf_slice(&cursors->open[i].index_name), index_name);
+                 slice_equal(buf_slice(&cursors->open[i]->index_name), index_name);
     }
     return count;
 }
@@ -71,8 +71,8 @@ size_t cursors_count(const struct cursors *cursors, struct slice index_name)
 static struct cursor *find(const struct cursors *cursors, uint64_t id)
 {
     for (size_t i = 0; i < cursors->count; i++) {
-        if (cursors->open[i].id == id) {
-            return &cursors->open[i];
+        if (cursors->open[i]->id == id) {
+            return cursors->open[i];
         }
     }
     return NULL;
@@ -97,16 +97,17 @@ struct cursor *cursors_open(struct cursors *cursors, struct slice index_name,
             number_describe_size(cursors->memory_max, size));
         return NULL;
     }
-    struct cursor cursor = {.rows = *rows};
+    struct cursor *cursor = memory_new(1, sizeof *cursor);
+    buf_append_slice(&cursor->index_name, index_name);
+    cursors->open = memory_make_room(cursors->open, cursors->count, &cursors->capacity,
+                                     sizeof(struct cursor *));
     do { /* Some clients store the id in 32 bits. */
-        cursor.id = prng_between(&cursors->ids, 1, INT32_MAX);
-    } while (find(cursors, cursor.id) != NULL);
-    buf_append_slice(&cursor.index_name, index_name);
-    cursors->open =
-        memory_make_room(cursors->open, cursors->count, &cursors->capacity, sizeof cursor);
-    cursors->open[cursors->count] = cursor;
+        cursor->id = prng_between(&cursors->ids, 1, INT32_MAX);
+    } while (find(cursors, cursor->id) != NULL);
+    cursor->rows = *rows;
     *rows = (struct row_queue){0};
-    return &cursors->open[cursors->count++];
+    cursors->open[cursors->count++] = cursor;
+    return cursor;
 }
 
 struct cursor *cursors_use(struct cursors *cursors, struct slice index_name, uint64_t id)
@@ -121,7 +122,12 @@ struct cursor *cursors_use(struct cursors *cursors, struct slice index_name, uin
 
 void cursors_close(struct cursors *cursors, struct cursor *cursor)
 {
+    size_t position = 0;
+    while (cursors->open[position] != cursor) {
+        position++;
+    }
+    cursors->open[position] = cursors->open[--cursors->count];
     buf_done(&cursor->index_name);
     row_queue_done(&cursor->rows);
-    *cursor = cursors->open[--cursors->count];
+    free(cursor);
 }

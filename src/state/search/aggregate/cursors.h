@@ -11,8 +11,8 @@ struct cursors;
 struct cursors *cursors_new(uint64_t seed);
 void cursors_free(struct cursors *cursors);
 
-/* Sets the time and the memory limit of all cursors, and closes the idle ones. It is not called
- * between search_begin and search_done. */
+/* Sets the time and the memory limit of all cursors, and closes the idle ones. Do not call it while
+ * FT.CURSOR is paused. */
 void cursors_step(struct cursors *cursors, uint64_t now_ms, uint64_t memory_max);
 
 uint64_t cursors_memory(const struct cursors *cursors);
@@ -32,8 +32,7 @@ struct cursor {
     struct row_queue rows;
 };
 
-/* Takes the rows, and sets the id and the name. Returns NULL with an error if they do not fit.
- * Pointers to cursors are valid until a cursor is opened or closed. */
+/* Takes the rows, and sets the id and the name. Returns NULL with an error if they do not fit. */
 struct cursor *cursors_open(struct cursors *cursors, struct slice index_name,
                             struct row_queue *rows, struct search_error *error);
 

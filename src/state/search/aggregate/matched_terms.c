@@ -56,6 +56,7 @@ static bool scan_value(struct finder *finder, const struct term_pattern *pattern
     struct search *search = finder->aggregation->search;
     const bool is_stemmed = pattern->stem.size > 0 && (field->flags & FIELD_NOSTEM) == 0;
     struct slice original;
+    uint8_t room[STEM_SIZE_MAX];
     while (field->type == FIELD_TAG ? next_tag(field, &text, &finder->word)
                                     : words_next(&text, &finder->word, &original)) {
         const struct slice word = buf_slice(&finder->word);
@@ -64,7 +65,7 @@ static bool scan_value(struct finder *finder, const struct term_pattern *pattern
             term_pattern_matches(pattern, word, &work) ||
             (is_stemmed &&
              slice_equal(pattern->stem,
-                         analyzer_stem(search->analyzer, finder->extraction.language, word)));
+                         analyzer_stem(search->analyzer, finder->extraction.language, word, room)));
         if (!search_spend(search, work) || (matches && !add_word(finder))) {
             return false;
         }

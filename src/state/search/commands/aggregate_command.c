@@ -212,7 +212,7 @@ static void execute_cursor(struct store *store, struct reader *arguments, struct
         return;
     }
     struct search search = {0};
-    if (search_begin_incomplete(&search, store, reader_sized(arguments), reply)) {
+    if (search_begin_without_index(&search, store, reader_sized(arguments), reply)) {
         (void)use_cursor(&search, slice_is_word(action, "read"), arguments);
     }
     search_done(&search);
@@ -241,7 +241,7 @@ static const struct command_row rows[] = {
      .level = LEVEL_SEARCH,
      .arity = -4,
      .flags = ROW_READS | ROW_NOSCRIPT | ROW_NO_MULTI,
-     .traits = READS_INDEX | USES_USER | USES_PROTOCOL,
+     .traits = READS_INDEX | READS_CURSOR | USES_USER | USES_PROTOCOL,
      .group = "search",
      .since = "8.0.0",
      .complexity = "O(n) for n rows",

@@ -64,7 +64,7 @@ static bool use_schema(struct change *change, struct schema *schema, unsigned us
 {
     schema_free(change->schema);
     change->schema = schema;
-    return schema != NULL && catalog_may_use(change->store, schema, use, &change->error);
+    return schema != NULL && catalog_may_use(change->store->user, schema, use, &change->error);
 }
 
 static bool open_index(struct change *change, struct slice name, unsigned use)

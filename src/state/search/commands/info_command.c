@@ -11,7 +11,7 @@ enum { TAG_WORK = 1000 };
 static void execute_info(struct store *store, struct reader *arguments, struct reply *reply)
 {
     struct search search;
-    if (search_begin_incomplete(&search, store, reader_sized(arguments), reply)) {
+    if (search_begin(&search, store, reader_sized(arguments), reply)) {
         index_info_put(store, search.index);
     }
     search_done(&search);
@@ -66,7 +66,7 @@ static const struct command_row rows[] = {
      .level = LEVEL_SEARCH,
      .arity = 2,
      .flags = ROW_READS,
-     .traits = READS_INDEX | USES_USER | USES_PROTOCOL,
+     .traits = READS_INDEX | TAKES_PARTIAL_INDEX | USES_USER | USES_PROTOCOL,
      .group = "search",
      .since = "8.0.0",
      .complexity = "O(N) for N fields",

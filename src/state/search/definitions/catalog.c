@@ -68,20 +68,28 @@ bool catalog_require(const struct map *map, struct slice name, struct search_err
                        (int)least(name.size, QUOTED_SIZE_MAX), (const char *)name.data);
 }
 
-bool catalog_may_use(const struct store *store, const struct schema *schema, unsigned use,
+bool catalog_may_use(struct slice user, const struct schema *schema, unsigned use,
                      struct search_error *error)
 {
-    return key_rules_cover(store->user, schema->prefixes, schema->prefix_count, use) ||
+    return key_rules_cover(user, schema->prefixes, schema->prefix_count, use) ||
            search_fail(error,
                        "NOPERM User does not have the required permissions to query the index: it "
                        "must be allowed to %s all keys with the index's prefixes",
                        use == KEY_READ ? "read" : "read and write");
 }
 
-bool catalog_may_read(const struct store *store, const struct schema *schema,
-                      struct search_error *error)
+bool catalog_may_read(struct slice user, const struct schema *schema, struct search_error *error)
 {
-    return catalog_may_use(store, schema, KEY_READ, error);
+    return catalog_may_use(user, schema, KEY_READ, error);
+}
+
+bool catalog_may_read_entry(struct slice user, const struct catalog_entry *entry,
+                            struct search_error *error)
+{
+    struct schema *schema = schema_new(entry->definition, error);
+    const bool may_read = catalog_may_read(user, schema, error);
+    schema_free(schema);
+    return may_read;
 }
 
 void catalog_put(struct map *map, enum catalog_kind kind, struct slice name, struct slice value)

@@ -33,12 +33,13 @@ bool catalog_next(const struct map *map, struct catalog_entry *entry);
 bool catalog_require(const struct map *map, struct slice name, struct search_error *error,
                      struct catalog_entry *ret_entry);
 
-/* Whether the user of the running command may read every key that the index can cover. */
-bool catalog_may_read(const struct store *store, const struct schema *schema,
-                      struct search_error *error);
+/* Whether a user with these key rules may read every key that the index can cover. */
+bool catalog_may_read(struct slice user, const struct schema *schema, struct search_error *error);
+bool catalog_may_read_entry(struct slice user, const struct catalog_entry *entry,
+                            struct search_error *error);
 
 /* The same for any bits of enum key_permission. */
-bool catalog_may_use(const struct store *store, const struct schema *schema, unsigned use,
+bool catalog_may_use(struct slice user, const struct schema *schema, unsigned use,
                      struct search_error *error);
 
 /* As catalog_find and catalog_next, but only for indexes or only for aliases. */

@@ -1,5 +1,6 @@
 search_sources += files(
     'distances.c',
+    'hits.c',
     'id_list.c',
     'plan.c',
     'proximity.c',

@@ -1,6 +1,7 @@
 /*
  * One command's use of an index. From search_begin to search_done, the index describes exactly the
- * command's store, and neither of them changes, even if the command pauses.
+ * command's store, and neither of them changes, even if the command pauses. Only search_next_hit
+ * and search_end_hits may let the index move on (index/hold.h).
  *
  *     search_begin ─► search_parse ─► search_match ─► [search_sort] ─► read hits ─► search_done
  *
@@ -48,7 +49,11 @@ struct search {
     double *scores;              /* of each match; NULL: all are 0 */
     struct distances *distances; /* for each of query->vectors */
     size_t query_vector_count;
-    uint32_t *order; /* after search_sort, the position of each hit in `matches` */
+    uint32_t *order;           /* after search_sort, the position of each hit in `matches` */
+    struct schema *own_schema; /* without an index */
+    bool may_thaw;
+    bool *wanted_numbers;      /* for each field; NULL: none */
+    struct hit_copies *copies; /* NULL: the hits are read from the index */
     uint64_t scratch_size;
     uint64_t work_before; /* store->work.spent at the start */
     uint64_t work_max;
@@ -59,9 +64,9 @@ struct search {
 bool search_begin(struct search *search, struct store *store, struct slice name,
                   struct reply *reply);
 
-/* The same for a command that also works while the index is incomplete. It cannot match. */
-bool search_begin_incomplete(struct search *search, struct store *store, struct slice name,
-                             struct reply *reply);
+/* The same for a command that needs only the name and the schema. */
+bool search_begin_without_index(struct search *search, struct store *store, struct slice name,
+                                struct reply *reply);
 
 /* Call it even if search_begin has failed. If `error` is set, it replaces the reply. */
 void search_done(struct search *search);
@@ -91,6 +96,14 @@ struct hit_order {
 /* Sorts the hits, and keeps the first `count`. */
 bool search_sort(struct search *search, const struct hit_order *order, uint64_t count);
 
+/* ---- hits.c ---- */
+
+/* Call it before reading each hit. Earlier hits and their keys become invalid. */
+void search_next_hit(struct search *search, size_t hit);
+
+/* Call it after the last hit if much work is left. */
+void search_end_hits(struct search *search);
+
 struct slice search_hit_key(const struct search *search, size_t hit);
 double search_hit_score(const struct search *search, size_t hit);
 
@@ -98,7 +111,9 @@ double search_hit_score(const struct search *search, size_t hit);
 bool search_hit_distance(const struct search *search, size_t hit,
                          const struct vector_clause *vector, double *ret_distance);
 
-/* Returns the first value of a NUMERIC field without opening the key, or NaN if there is none. */
+/* Returns the first value of a NUMERIC field without opening the key, or NaN if there is none. Name
+ * the field with search_want_numbers before the first hit. */
+void search_want_numbers(struct search *search, const struct schema_field *field);
 double search_hit_number(const struct search *search, size_t hit, const struct schema_field *field);
 
 /* Opens the hit's key in `source`. */

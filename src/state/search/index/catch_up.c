@@ -8,6 +8,8 @@
 #include "base/amounts.h"
 #include "base/mutation.h"
 #include "base/number.h"
+#include "command/command_row.h"
+#include "state/search/index/hold.h"
 #include "state/search/index/record.h"
 #include "state/search/vector/vector_index.h"
 
@@ -18,6 +20,8 @@ enum {
     KEPT_SIZE = 16 * 1024, /* of an empty buffer */
     /* An index may always take this much, because dropping it would gain nothing. */
     FREE_MEMORY = 64 * 1024,
+    /* With more deferred keys, the next search would wait noticeably for the index to catch up. */
+    DEFERRED_SIZE = LIMIT(4 * 1024, 64),
 };
 
 /* About 10 s for the paths and the FILTER of one key, and 1 s for a scan that delays a script. */
@@ -51,6 +55,7 @@ static void begin(struct catch_up *run, struct search_engine *engine, struct sto
                              .scratch_max = store->scratch_max};
     source_init(&run->source, store, &run->reply);
     store->room = REPLY_SIZE_MAX;
+    store->work.must_finish = true; /* A key that was read in part would count as invalid. */
 }
 
 static void end(struct catch_up *run)
@@ -72,7 +77,7 @@ static void allow_work(struct catch_up *run, uint64_t work)
 
 static bool may_continue(const struct catch_up *run)
 {
-    return run->store->work.spent < run->work_end;
+    return run->store->work.spent < run->work_end && !pausing.is_cancelled;
 }
 
 static struct search_index *update_within_room(struct catch_up *run, struct search_index *index,
@@ -146,6 +151,11 @@ static void move_to_backlog(struct search_engine *engine, struct buf *keys)
 static void collect_dirty_keys(struct search_engine *engine, struct store *store)
 {
     struct buf *keys = &store->map.dirty.keys;
+    ENGINE_FOR_EACH (index, &engine->indexes) {
+        if (index->deferred.size > 0 && index->freeze_count == 0) {
+            move_to_backlog(engine, &index->deferred);
+        }
+    }
     if (!is_fork(store) || keys->size == 0 || engine->fork_read == 0) {
         move_to_backlog(engine, &engine->borrowed);
         engine->fork_read = 0;
@@ -168,6 +178,12 @@ static bool has_expired_on_fork(const struct store *store, struct slice key)
     return item != NULL && map_is_past(&store->map, item_earliest(item));
 }
 
+static void defer(struct search_index *index, struct slice key)
+{
+    index->is_wanted |= index->deferred.size > DEFERRED_SIZE;
+    buf_put_sized(&index->deferred, key);
+}
+
 static void read_backlog(struct catch_up *run)
 {
     struct search_engine *engine = run->engine;
@@ -180,7 +196,12 @@ static void read_backlog(struct catch_up *run)
         uint64_t work = PREFIX_WORK;
         ENGINE_FOR_EACH (index, &engine->indexes) {
             work += PREFIX_WORK * index->schema->prefix_count;
-            if (!is_skipped && !index_has_failed(index) && schema_has_prefix(index->schema, key)) {
+            if (is_skipped || index_has_failed(index) || !schema_has_prefix(index->schema, key)) {
+                continue;
+            }
+            if (index->freeze_count > 0) {
+                defer(index, key);
+            } else {
                 index = update(run, index, key);
             }
         }
@@ -201,20 +222,12 @@ static void read_backlog(struct catch_up *run)
 
 /* ---- expiries and scans ---- */
 
-/* Returns a record whose key or field has expired since it was read, or NULL. */
-static const struct key_record *first_expired(const struct search_index *index,
-                                              const struct map *map)
-{
-    const uint64_t *first = sorted_list_at(&index->expiries, (struct sorted_place){0});
-    return first != NULL && map_is_past(map, first[0]) ? record_at(index, (uint32_t)first[1])
-                                                       : NULL;
-}
-
 static struct search_index *read_expired(struct catch_up *run, struct search_index *index)
 {
     struct buf key = {0};
     for (const struct key_record *record;
-         may_continue(run) && (record = first_expired(index, &run->store->map)) != NULL;) {
+         may_continue(run) && index->freeze_count == 0 &&
+         (record = index_first_expired(index, &run->store->map)) != NULL;) {
         buf_clear(&key);
         buf_append_slice(&key, record_key(record));
         note_borrowed(run, buf_slice(&key));
@@ -247,7 +260,8 @@ static bool lacks_room(const struct search_engine *engine, const struct search_i
 static bool may_scan(const struct search_engine *engine, const struct search_index *index)
 {
     const bool expects_room = engine->expects_room || !list_empty(&engine->dropped);
-    return index->state == INDEX_SCANNING && !(expects_room && lacks_room(engine, index));
+    return index->state == INDEX_SCANNING && index->freeze_count == 0 &&
+           !(expects_room && lacks_room(engine, index));
 }
 
 static void end_prefix(struct search_engine *engine, struct search_index *index)
@@ -315,7 +329,7 @@ static struct search_index *scan_keys(struct catch_up *run, struct search_index 
 static bool has_work(const struct search_engine *engine, const struct search_index *index,
                      const struct map *map)
 {
-    return may_scan(engine, index) || first_expired(index, map) != NULL;
+    return may_scan(engine, index) || (index->freeze_count == 0 && index_is_behind(index, map));
 }
 
 bool engine_has_work(const struct search_engine *engine, const struct map *map)
@@ -354,18 +368,7 @@ void engine_step(struct search_engine *engine, struct store *store)
     engine->is_busy = false;
 }
 
-/* ---- for a search ---- */
-
-static struct search_index *find(const struct search_engine *engine,
-                                 const struct catalog_entry *entry)
-{
-    ENGINE_FOR_EACH (index, &engine->indexes) {
-        if (slice_equal(index->name, entry->name)) {
-            return slice_equal(index->schema->definition, entry->definition) ? index : NULL;
-        }
-    }
-    return NULL;
-}
+/* ---- for a script ---- */
 
 /* Whether the dirty keys explain all differences between the indexes and a fork. */
 static bool can_follow(const struct search_engine *engine, const struct store *fork)
@@ -378,7 +381,7 @@ static bool can_follow(const struct search_engine *engine, const struct store *f
 static bool is_current(const struct store *store, const struct search_index *index)
 {
     return index->state == INDEX_READY && (index->is_private || store->search->backlog.size == 0) &&
-           first_expired(index, &store->map) == NULL;
+           !index_is_behind(index, &store->map);
 }
 
 /* A script cannot wait for a scan, so it does the rest itself, unless that would take too long. */
@@ -417,7 +420,7 @@ static struct search_index *catch_up(struct store *store, const struct catalog_e
     if (!is_fork(store) && engine_is_outdated(engine, &store->map)) {
         engine_open_indexes(engine, &store->map);
     }
-    struct search_index *index = find(engine, entry);
+    struct search_index *index = engine_find(engine, entry);
     if (index == NULL || (is_fork(store) && !can_follow(engine, store))) {
         return build_private(store, entry);
     }
@@ -425,9 +428,9 @@ static struct search_index *catch_up(struct store *store, const struct catalog_e
     if (!is_current(store, index)) {
         struct catch_up run;
         begin(&run, engine, store);
-        allow_work(&run, is_fork(store) ? UINT64_MAX / 4 : engine->step_work);
+        allow_work(&run, UINT64_MAX / 4);
         read_backlog(&run);
-        index = scan_for_search(&run, read_expired(&run, find(engine, entry)));
+        index = scan_for_search(&run, read_expired(&run, engine_find(engine, entry)));
         end(&run);
     }
     return index;
@@ -443,8 +446,7 @@ static void lower_limits(struct store *fork)
     fork->scratch_max = least(fork->scratch_max, 2 * room);
 }
 
-static void explain_delay(struct store *store, const struct search_index *index,
-                          struct search_error *error)
+static void explain_state(const struct search_index *index, struct search_error *error)
 {
     char size[SIZE_TEXT];
     if (index->state == INDEX_QUARANTINED) {
@@ -462,44 +464,64 @@ static void explain_delay(struct store *store, const struct search_index *index,
                          number_describe_size(index->memory_wanted, size));
         return;
     }
-    store->awaits_index = true;
     search_error_set(error, "TRYAGAIN the index is still being built (%d%% of the keys are done)",
                      (int)least(100 * index->scan.done / larger(index->scan.total, 1), 99));
 }
 
-struct search_index *engine_acquire(struct store *store, const struct catalog_entry *entry,
-                                    bool must_be_current, struct search_error *error)
+/* Makes the engine busy, and catches up. Returns NULL if the task is cancelled, which it is if it
+ * holds up the log and a search has frozen the index. */
+static struct search_index *acquire_alone(struct store *store, const struct catalog_entry *entry)
 {
     struct search_engine *engine = store->search;
-    /* The node cannot park a script, so it waits here, unless it must finish without a pause. */
-    while (engine->is_busy && is_fork(store) && pausing.budget < INT64_MAX / 2) {
-        pause_now();
-    }
-    if (engine->is_busy) {
-        store->awaits_index = true;
-        search_error_set(error, "TRYAGAIN this server is busy with other searches");
-        return NULL;
-    }
+    CHECK(!engine->is_busy);
     engine->is_busy = true;
     struct search_index *index = catch_up(store, entry);
-    /* A ready index has only a backlog, and a fork can read that without blocking anyone. */
-    engine->is_slow = index->state == INDEX_READY && !is_current(store, index);
-    if (engine->is_slow || (must_be_current && index->state != INDEX_READY)) {
-        explain_delay(store, index, error);
-        engine_release(engine, index);
+    while (!pausing.is_cancelled && !index->is_private && !index_has_failed(index) &&
+           (index->state == INDEX_READY ? !is_current(store, index) : index->freeze_count > 0)) {
+        const struct index_hold *hold = hold_on_index(engine, index);
+        if (hold != NULL) {
+            index->is_wanted = true;
+            index->is_reserved = true;
+            (void)pausing.pauser->wait_for(pausing.pauser, hold->pauser);
+        }
+        index = pausing.is_cancelled ? index : catch_up(store, entry);
+    }
+    if (pausing.is_cancelled) {
+        engine_release(store, index);
         return NULL;
     }
     if (is_fork(store) && engine->reply_room != NULL) {
         lower_limits(store);
     }
+    return index;
+}
+
+struct search_index *engine_acquire(struct store *store, const struct catalog_entry *entry,
+                                    struct search_error *error)
+{
+    struct search_index *index = store->hold != NULL    ? hold_find(store->hold, entry)
+                                 : pausing.is_cancelled ? NULL
+                                                        : acquire_alone(store, entry);
+    if (index == NULL) {
+        search_error_set(error, "TRYAGAIN this server is busy with other searches");
+        return NULL;
+    }
+    if (index->state != INDEX_READY && (store->row->traits & TAKES_PARTIAL_INDEX) == 0) {
+        explain_state(index, error);
+        engine_release(store, index);
+        return NULL;
+    }
     index->uses++;
     return index;
 }
 
-void engine_release(struct search_engine *engine, struct search_index *index)
+void engine_release(struct store *store, struct search_index *index)
 {
     if (index->is_private) {
-        engine_drop(engine, index);
+        engine_drop(store->search, index);
     }
-    engine->is_busy = false;
+    if (store->hold == NULL) {
+        store->search->is_busy = false;
+        store->search->has_news = true;
+    }
 }

@@ -19,12 +19,12 @@ struct search_engine *engine_new(uint64_t seed)
         .room = INT64_MAX / 4,
         .scan_room = INT64_MAX / 4,
         .step_work = UINT64_MAX / 4,
-        .blocking_work = UINT64_MAX / 4,
     };
     engine->vectors = vector_pool_new();
     engine->cursors = cursors_new(hash_bytes(&seed, sizeof seed) >> 24);
     list_init(&engine->indexes);
     list_init(&engine->dropped);
+    list_init(&engine->holds);
     return engine;
 }
 
@@ -46,10 +46,24 @@ void engine_serve_fork(struct search_engine *engine, struct store *fork, struct 
     engine->fork_read = 0;
 }
 
+struct search_index *engine_find(const struct search_engine *engine,
+                                 const struct catalog_entry *entry)
+{
+    ENGINE_FOR_EACH (index, &engine->indexes) {
+        if (slice_equal(index->name, entry->name)) {
+            return slice_equal(index->schema->definition, entry->definition) ? index : NULL;
+        }
+    }
+    return NULL;
+}
+
 void engine_drop(struct search_engine *engine, struct search_index *index)
 {
     engine->past_failures += index->is_private ? 0 : index->failures.count;
-    index_drop(index);
+    index->is_dropped = true;
+    if (index->freeze_count == 0) {
+        index_drop(index); /* Otherwise hold_thaw does. */
+    }
     list_remove(&index->link);
     list_push(&engine->dropped, &index->link);
     engine->has_news = true;
@@ -66,14 +80,42 @@ void engine_drop_all(struct search_engine *engine)
     buf_done(&engine->borrowed);
 }
 
+static struct search_index *first_unheld(const struct list *indexes)
+{
+    ENGINE_FOR_EACH (index, indexes) {
+        if (index->hold_count == 0) {
+            return index;
+        }
+    }
+    return NULL;
+}
+
 bool engine_free_step(struct search_engine *engine)
 {
-    struct search_index *index = engine_index_after(&engine->dropped, &engine->dropped);
+    struct search_index *index = first_unheld(&engine->dropped);
     if (index != NULL && index_free_step(index, FREED_BLOCKS)) {
         list_remove(&index->link);
         index_free(index);
     }
-    return list_empty(&engine->dropped);
+    return first_unheld(&engine->dropped) == NULL;
+}
+
+bool engine_has_thawed(const struct search_engine *engine)
+{
+    ENGINE_FOR_EACH (index, &engine->indexes) {
+        if (index->is_reserved && index->freeze_count > 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void engine_end_reservations(struct search_engine *engine)
+{
+    ENGINE_FOR_EACH (index, &engine->indexes) {
+        engine->has_news |= index->is_reserved;
+        index->is_reserved = false;
+    }
 }
 
 /* A map that was loaded from a snapshot notes no keys yet. */

@@ -2,12 +2,13 @@
  * The search engine of a server: its indexes, and the keys that they have yet to read.
  *
  *     a write ─► map->dirty ─► backlog ─┬─► engine_step, in slices ──────┬─► record_update
- *     existing keys ─► the index's scan ┴─► engine_acquire, for a search ┘
+ *     existing keys ─► the index's scan ┴─► engine_acquire, for a script ┘
  *
  * An index describes a store exactly once the backlog is empty, its scan has ended, and it has read
  * the keys whose expiry has passed. That store may be a fork: the indexes then read the keys that
- * the fork has changed, and those keys become dirty again for the next user of the engine. So one
- * mechanism serves plain reads, scripts and transactions.
+ * the fork has changed, and those keys become dirty again for the next user of the engine.
+ * Scripts and transactions search that way, and have the engine to themselves. Plain reads only use
+ * indexes that are up to date, and share them: hold.h.
  */
 #ifndef STATE_SEARCH_INDEX_ENGINE_H
 #define STATE_SEARCH_INDEX_ENGINE_H
@@ -19,12 +20,13 @@ struct cursors;
 struct search_engine {
     struct list indexes; /* struct search_index, in the order of their names */
     struct list dropped; /* those that are being freed */
+    struct list holds;   /* struct index_hold, those that are frozen */
     struct vector_pool *vectors;
     struct cursors *cursors;
     uint64_t seed;
     uint64_t catalog_digest; /* of the definitions that `indexes` has */
     uint64_t past_failures;  /* of the indexes that were dropped */
-    bool is_busy;            /* A search or a step has begun, and may have paused. */
+    bool is_busy;            /* A step or a script's search has begun, and may have paused. */
     bool has_news;           /* A search that has had to wait may succeed now. */
 
     struct buf backlog;  /* dirty keys, each with its size */
@@ -38,10 +40,6 @@ struct search_engine {
     int64_t scan_room;  /* the same for scans, which must leave room for keys */
     bool expects_room;  /* A scan waits for memory instead of failing. */
     uint64_t step_work; /* of one slice */
-    /* A search outside a fork blocks other commands. Beyond this work, it fails and sets `is_slow`,
-     * so that the node can repeat it on a fork. */
-    uint64_t blocking_work;
-    bool is_slow;
 
     /* Whether an update has recently crashed a server (node/quarantine); or NULL. */
     bool (*is_suspect)(void *context, const struct raw_request *update);
@@ -64,8 +62,12 @@ static inline struct search_index *engine_index_after(const struct list *list,
 struct search_engine *engine_new(uint64_t seed);
 void engine_free(struct search_engine *engine);
 
-/* Lets a new fork of `origin` search. Only one fork at a time may have writes. */
+/* Lets the scripts of a new fork of `origin` search. Only one such fork may exist at a time. */
 void engine_serve_fork(struct search_engine *engine, struct store *fork, struct map *origin);
+
+/* Returns the index of a catalog entry, or NULL if the engine is outdated. */
+struct search_index *engine_find(const struct search_engine *engine,
+                                 const struct catalog_entry *entry);
 
 /* Whether `indexes` differs from the map's catalog, or has missed changes. */
 bool engine_is_outdated(const struct search_engine *engine, const struct map *map);
@@ -99,8 +101,15 @@ static inline bool engine_suspects(const struct search_engine *engine,
 /* Scans a failed index again if the cause may be gone. */
 void engine_retry(struct search_engine *engine, const struct map *map);
 
-/* Frees a part of the dropped indexes, even if the engine is busy. Returns true if none is left. */
+/* Frees a part of the dropped indexes, even if the engine is busy. Returns true if none is left, or
+ * only those that searches hold. */
 bool engine_free_step(struct search_engine *engine);
+
+/* Whether the scripts that have given way to searches can have their indexes now. */
+bool engine_has_thawed(const struct search_engine *engine);
+
+/* Call it when those scripts have run. */
+void engine_end_reservations(struct search_engine *engine);
 
 struct engine_memory {
     uint64_t total;
@@ -122,14 +131,12 @@ bool engine_has_work(const struct search_engine *engine, const struct map *map);
 /* Does one slice of work. It pauses only within a large document. The engine must not be busy. */
 void engine_step(struct search_engine *engine, struct store *store);
 
-/*
- * Makes the engine busy, and returns the index of a catalog entry. If `must_be_current`, the index
- * describes exactly this store. Otherwise it is as current as a slice of work can make it.
- * Returns NULL with an error, and sets store->awaits_index if waiting will help.
- */
+/* Returns the index of a catalog entry, which describes exactly this store, or NULL with an error.
+ * With TAKES_PARTIAL_INDEX, its scan may not have ended. Unless the store has a hold, the engine is
+ * busy until engine_release. */
 struct search_index *engine_acquire(struct store *store, const struct catalog_entry *entry,
-                                    bool must_be_current, struct search_error *error);
+                                    struct search_error *error);
 
-void engine_release(struct search_engine *engine, struct search_index *index);
+void engine_release(struct store *store, struct search_index *index);
 
 #endif

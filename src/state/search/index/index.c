@@ -104,6 +104,19 @@ void index_shrink_if_empty(struct search_index *index)
     }
 }
 
+const struct key_record *index_first_expired(const struct search_index *index,
+                                             const struct map *map)
+{
+    const uint64_t *first = sorted_list_at(&index->expiries, (struct sorted_place){0});
+    return first != NULL && map_is_past(map, first[0]) ? record_at(index, (uint32_t)first[1])
+                                                       : NULL;
+}
+
+bool index_is_behind(const struct search_index *index, const struct map *map)
+{
+    return index->deferred.size > 0 || index_first_expired(index, map) != NULL;
+}
+
 void index_drop(struct search_index *index)
 {
     for (size_t i = 0; i < index->schema->field_count; i++) {
@@ -131,6 +144,7 @@ void index_free(struct search_index *index)
 {
     free_tables(index);
     buf_done(&index->scan.next_key);
+    buf_done(&index->deferred);
     analyzer_free(index->analyzer);
     schema_free(index->schema);
     free(index);

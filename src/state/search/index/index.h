@@ -59,6 +59,14 @@ struct search_index {
     uint64_t building_since_ms;    /* the same */
     struct index_scan scan;
 
+    /* Searches that run as tasks: hold.h. */
+    size_t hold_count;   /* An index with holds is not freed, */
+    size_t freeze_count; /* and one with frozen holds does not change. */
+    struct buf deferred; /* the dirty keys that it has set aside meanwhile, each with its size */
+    bool is_wanted;      /* Somebody waits for the thaw. */
+    bool is_reserved;    /* A script has had to give way, so new searches wait for that script. */
+    bool is_dropped;
+
     struct id_table records;
     struct id_table terms;
     struct field_index *fields;
@@ -98,6 +106,13 @@ static inline bool index_has_failed(const struct search_index *index)
 /* Returns an empty index that has to be scanned. */
 struct search_index *index_new(const struct catalog_entry *entry, struct vector_pool *pool,
                                uint64_t seed, bool is_private);
+
+/* Whether keys have changed or expired that a frozen index has not read. */
+bool index_is_behind(const struct search_index *index, const struct map *map);
+
+/* Returns a record whose key or field has expired since it was read, or NULL. */
+const struct key_record *index_first_expired(const struct search_index *index,
+                                             const struct map *map);
 
 /* Ends the use of an index. Call index_free_step afterwards. */
 void index_drop(struct search_index *index);

@@ -1,6 +1,7 @@
 search_sources += files(
     'catch_up.c',
     'engine.c',
+    'hold.c',
     'id_table.c',
     'index.c',
     'record.c',

@@ -59,7 +59,8 @@ struct term *term_obtain_stem(struct search_index *index, struct term *word, uns
         return word->stem;
     }
     index_note_work(index, STEMMING_WORK);
-    const struct slice text = analyzer_stem(index->analyzer, language, term_text(word));
+    uint8_t room[STEM_SIZE_MAX];
+    const struct slice text = analyzer_stem(index->analyzer, language, term_text(word), room);
     struct term *stem =
         slice_equal(text, term_text(word)) ? word : term_obtain(index, SPACE_STEMS, text);
     if (is_default && stem != NULL) {

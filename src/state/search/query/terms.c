@@ -101,8 +101,9 @@ struct clause *query_parse_text(struct query_parser *parser)
     const struct query_options *options = parser->options;
     if (!options->is_verbatim && searches_field(parser, FIELD_NOSTEM, false)) {
         const unsigned language = query_language(options, parser->schema);
-        word->term.stem =
-            arena_copy(&parser->query->arena, analyzer_stem(parser->analyzer, language, text));
+        uint8_t room[STEM_SIZE_MAX];
+        word->term.stem = arena_copy(&parser->query->arena,
+                                     analyzer_stem(parser->analyzer, language, text, room));
     }
     return word;
 }

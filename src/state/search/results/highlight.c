@@ -158,8 +158,9 @@ static bool find_term(struct highlighter *highlighter, struct slice word, size_t
     struct search *search = highlighter->search;
     const bool is_stemmed =
         word.size >= STEMMED_SIZE_MIN && (highlighter->field->flags & FIELD_NOSTEM) == 0;
+    uint8_t room[STEM_SIZE_MAX];
     const struct slice stem =
-        is_stemmed ? analyzer_stem(search->analyzer, highlighter->language, word) : word;
+        is_stemmed ? analyzer_stem(search->analyzer, highlighter->language, word, room) : word;
     for (size_t i = 0; i < highlighter->term_count; i++) {
         const struct term_pattern *term = &highlighter->terms[i];
         uint64_t work = 0;

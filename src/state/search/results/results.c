@@ -316,6 +316,7 @@ static void put_hit(struct results *results, size_t hit)
 {
     struct search *search = results->search;
     const struct search_request *request = results->request;
+    search_next_hit(search, hit);
     if (results->opens_keys && !search_open_hit(search, hit)) {
         return;
     }
@@ -347,9 +348,13 @@ static void put_hit(struct results *results, size_t hit)
 
 static void put_hits(struct results *results)
 {
-    const struct search *search = results->search;
+    struct search *search = results->search;
     const struct search_request *request = results->request;
+    const struct schema_field *sorted = results->order.field;
     const size_t count = least(request->count, minus(search->hit_count, request->offset));
+    if (request->has_sort_keys && sorted != NULL && sorted->type == FIELD_NUMERIC) {
+        search_want_numbers(search, sorted);
+    }
     if (is_resp3(search->store)) {
         reply_put_many(results->page, VALUE_MAP, 5);
         put_empty_array(results, "attributes");

@@ -40,7 +40,7 @@ struct vector_index {
 
     bool is_scanned;
     bool is_dropped;
-    bool is_in_use;       /* by a put or a search, so the pool must not move or free records */
+    size_t use_count;     /* of a put, or of searches: the pool must not move or free records */
     bool is_held;         /* by a job, or to save or load the graph */
     bool has_linked_last; /* Linking and sweeping take turns. */
     size_t link_chunk;    /* where to look for unlinked records */

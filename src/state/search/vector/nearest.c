@@ -321,8 +321,7 @@ static bool search_graph(struct finder *finder)
 /* With a `k` of 0, finds all documents within the limit. */
 static void find(struct vector_index *index, struct vector_search *search, size_t k, double limit)
 {
-    CHECK(!index->is_in_use);
-    index->is_in_use = true;
+    index->use_count++;
     struct finder finder = {.index = index,
                             .graph = &index->slots.graph,
                             .search = search,
@@ -345,7 +344,7 @@ static void find(struct vector_index *index, struct vector_search *search, size_
         free(finder.filter);
         free(scratch);
     }
-    index->is_in_use = false;
+    index->use_count--;
     vector_index_activate(index);
 }
 

@@ -187,8 +187,8 @@ void vector_index_put(struct vector_index *index, uint32_t document, uint64_t ke
     if (count == 0 && document >= index->document_count) {
         return;
     }
-    CHECK(!index->is_in_use);
-    index->is_in_use = true;
+    CHECK(index->use_count == 0);
+    index->use_count++;
     if (document >= index->document_count) {
         add_documents(index, document);
     }
@@ -204,7 +204,7 @@ void vector_index_put(struct vector_index *index, uint32_t document, uint64_t ke
             pause_point(PAUSE_RECORD);
         }
     }
-    index->is_in_use = false;
+    index->use_count--;
     vector_index_activate(index);
 }
 

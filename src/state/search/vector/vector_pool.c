@@ -209,7 +209,7 @@ static bool move_last_records(struct vector_index *index)
 static bool tidy_chunk(struct vector_index *index)
 {
     const struct slots *slots = &index->slots;
-    if (index->is_in_use || index->sweep == SWEEP_REPAIRING || slots->graph.slot_count == 0) {
+    if (index->use_count > 0 || index->sweep == SWEEP_REPAIRING || slots->graph.slot_count == 0) {
         return false;
     }
     if (index->sweep == SWEEP_RECLAIMING) {

@@ -6,6 +6,7 @@ foreach file : [
     'test_manual.py',
     'test_monitoring.py',
     'test_indexer.py',
+    'test_interleaving.py',
     'test_model.py',
     'test_permissions.py',
     'test_routing.py',

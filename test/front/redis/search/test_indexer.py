@@ -1,7 +1,6 @@
 """An index is complete whenever it answers, and neither it nor a query holds the server up."""
 
 import os
-import select
 import shlex
 import sys
 import time
@@ -11,7 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import resp
 from cluster import Environment, Server
-from indexes import expect_error, expect_reply, send, succeed
+from indexes import expect_error, expect_reply, is_waiting, send, succeed
 from control_group import in_containers
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
@@ -25,10 +24,6 @@ SLOW = "FT.SEARCH i '@t:{a} -(%s)' LIMIT 0 0 DIALECT 2" % "|".join(f"*q{n}*" for
 
 def connect(server: Server) -> resp.Connection:
     return resp.Connection(server.client_address, timeout=60)
-
-
-def is_waiting(client: resp.Connection) -> bool:
-    return not select.select([client.socket], [], [], 0.001)[0]
 
 
 def write(client: resp.Connection, numbers: range, words: int = 1) -> int:

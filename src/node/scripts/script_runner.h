@@ -1,0 +1,42 @@
+/* Runs the queued scripts of the leader: script_runner.c. */
+#ifndef NODE_SCRIPTS_SCRIPT_RUNNER_H
+#define NODE_SCRIPTS_SCRIPT_RUNNER_H
+
+#include "node/request.h"
+
+struct script_state;
+
+/* Runs queued scripts, and stages at most `room` entries for them, starting at index `first`. The
+ * whole log must be applied. Returns the number of entries. A long script continues in the next
+ * call. */
+uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t time_ms,
+                             uint64_t room);
+
+/* Whether script_runner_batch may continue although entries are not applied yet: it has paused
+ * between two requests, and its fork has the effects of the whole log. */
+bool script_runner_may_continue(const struct kvapp_node *node);
+
+/* Returns the state of the script that has paused, or NULL. */
+struct script_state *script_runner_paused(const struct kvapp_node *node);
+
+/* Whether a fork, or a result that waits for its entries, shares the nodes of the state. */
+bool script_runner_shares_state(const struct kvapp_node *node);
+
+/* If the request is a SCRIPT KILL, ends the running script, replies, and returns true. */
+bool script_runner_kill(const struct request *request, struct slice command);
+
+/* Cancels the script that has paused, and drops the results of scripts. All scripts are in the
+ * queue afterwards, unless the task needs more slices to end and has borrowed its request. */
+void script_runner_cancel(struct kvapp_node *node);
+
+/* Gives such a task its slices, and queues the scripts that have given way to searches again. */
+void script_runner_step(struct kvapp_node *node);
+
+/* Whether a script is running or deferred, so that requests may take longer than usual. */
+bool script_runner_is_busy(const struct kvapp_node *node);
+bool script_runner_is_drained(const struct kvapp_node *node);
+
+/* As script_runner_cancel, but waits for the end of the task. */
+void script_runner_stop(struct kvapp_node *node);
+
+#endif

@@ -1,0 +1,195 @@
+/* Access to the hits of a search. The functions are declared in search.h. */
+#include "state/search/execution/search.h"
+
+#include "base/amounts.h"
+#include "state/commands/arguments.h"
+#include "state/search/execution/plan.h"
+#include "state/search/index/hold.h"
+#include "state/search/index/record.h"
+
+enum { OPEN_WORK = 2000, COPY_WORK = 50, PREFETCHED_HITS = 10 };
+
+/* What a search still needs of the index after its thaw. */
+struct hit_copies {
+    size_t first; /* the hit at position 0 */
+    struct slice *keys;
+    double **numbers; /* for each field; NULL unless search_want_numbers has named it */
+};
+
+static size_t position_of(const struct search *search, size_t hit)
+{
+    return search->order == NULL ? hit : search->order[hit];
+}
+
+static uint32_t id_of(const struct search *search, size_t hit)
+{
+    return search->matches.at[position_of(search, hit)];
+}
+
+struct slice search_hit_key(const struct search *search, size_t hit)
+{
+    return search->copies != NULL ? search->copies->keys[hit - search->copies->first]
+                                  : record_key(record_at(search->index, id_of(search, hit)));
+}
+
+double search_hit_score(const struct search *search, size_t hit)
+{
+    return search->scores == NULL ? 0 : search->scores[position_of(search, hit)];
+}
+
+bool search_hit_distance(const struct search *search, size_t hit,
+                         const struct vector_clause *vector, double *ret_distance)
+{
+    const struct distances *distances = distances_of(search, vector);
+    const uint32_t id = id_of(search, hit);
+    const size_t position = ids_seek(&distances->ids, 0, id);
+    if (position == distances->ids.count || distances->ids.at[position] != id) {
+        return false;
+    }
+    *ret_distance = distances->at[position];
+    return true;
+}
+
+void search_want_numbers(struct search *search, const struct schema_field *field)
+{
+    if (search->wanted_numbers == NULL) {
+        search->wanted_numbers =
+            arena_new(&search->arena, search->schema->field_count, sizeof(bool));
+    }
+    search->wanted_numbers[field->number] = true;
+}
+
+double search_hit_number(const struct search *search, size_t hit, const struct schema_field *field)
+{
+    return search->copies != NULL
+               ? search->copies->numbers[field->number][hit - search->copies->first]
+               : search->index->fields[field->number].column[id_of(search, hit)];
+}
+
+/* ---- documents ---- */
+
+static bool open_key(struct search *search, struct slice key)
+{
+    return search_spend(search, OPEN_WORK) &&
+           (source_open(&search->source, search->schema->key_type, key) ||
+            search_fail(&search->error, "ERR the index has a key that does not exist"));
+}
+
+bool search_open_document(struct search *search, uint32_t id)
+{
+    return open_key(search, record_key(record_at(search->index, id)));
+}
+
+static void prefetch_keys(const struct search *search, const struct slice keys[], size_t count)
+{
+    if (count > 0) {
+        elements_prefetch(&search->store->map.databases[0].items.elements, keys, count);
+    }
+}
+
+void search_prefetch(const struct search *search, const uint32_t ids[], size_t count)
+{
+    struct slice keys[PREFETCH_MAX];
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = record_key(record_at(search->index, ids[i]));
+        __builtin_prefetch(keys[i].data);
+    }
+    prefetch_keys(search, keys, count);
+}
+
+/* Hits are opened in order, so the cache misses of the next few can overlap. */
+static void prefetch_hits(const struct search *search, size_t first)
+{
+    struct slice keys[PREFETCHED_HITS];
+    const size_t end = search->order == NULL ? search->matches.count : search->hit_count;
+    const size_t count = least(minus(end, first), PREFETCHED_HITS);
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = search_hit_key(search, first + i);
+        __builtin_prefetch(keys[i].data);
+    }
+    prefetch_keys(search, keys, count);
+}
+
+bool search_open_hit(struct search *search, size_t hit)
+{
+    if (hit % PREFETCHED_HITS == 0) {
+        prefetch_hits(search, hit);
+    }
+    return open_key(search, search_hit_key(search, hit));
+}
+
+/* ---- thawing the index ---- */
+
+static bool wants_numbers(const struct search *search, size_t field)
+{
+    return search->wanted_numbers != NULL && search->wanted_numbers[field];
+}
+
+static uint64_t size_of_copies(const struct search *search, size_t first)
+{
+    uint64_t hit_size = sizeof(struct slice);
+    for (size_t i = 0; i < search->schema->field_count; i++) {
+        hit_size += wants_numbers(search, i) ? sizeof(double) : 0;
+    }
+    uint64_t size = 0;
+    for (size_t hit = first; hit < search->hit_count && !pausing.is_cancelled; hit++) {
+        size += hit_size + search_hit_key(search, hit).size;
+        pause_point(COPY_WORK);
+    }
+    return size;
+}
+
+static double *copy_numbers(struct search *search, size_t first, const struct schema_field *field)
+{
+    double *numbers = arena_new(&search->arena, search->hit_count - first, sizeof *numbers);
+    for (size_t hit = first; hit < search->hit_count && !pausing.is_cancelled; hit++) {
+        numbers[hit - first] = search_hit_number(search, hit, field);
+        pause_point(COPY_WORK);
+    }
+    return numbers;
+}
+
+/* The copies may take half of the free scratch memory. They do not count against the timeout, so
+ * that other clients cannot make a query fail. */
+static bool copy_hits(struct search *search, size_t first)
+{
+    const uint64_t size = size_of_copies(search, first);
+    if (size > minus(search->store->scratch_max, search->scratch_size) / 2) {
+        return false;
+    }
+    search->scratch_size += size;
+    struct arena *arena = &search->arena;
+    struct hit_copies *copies = arena_new(arena, 1, sizeof *copies);
+    copies->first = first;
+    copies->numbers = arena_new(arena, search->schema->field_count, sizeof(double *));
+    for (size_t i = 0; i < search->schema->field_count; i++) {
+        if (wants_numbers(search, i)) {
+            copies->numbers[i] = copy_numbers(search, first, &search->schema->fields[i]);
+        }
+    }
+    copies->keys = arena_new(arena, search->hit_count - first, sizeof(struct slice));
+    for (size_t hit = first; hit < search->hit_count && !pausing.is_cancelled; hit++) {
+        copies->keys[hit - first] = arena_copy(arena, search_hit_key(search, hit));
+        pause_point(COPY_WORK);
+    }
+    search->copies = pausing.is_cancelled ? NULL : copies;
+    return search->copies != NULL;
+}
+
+void search_next_hit(struct search *search, size_t hit)
+{
+    if (search->index->is_wanted && search->may_thaw) {
+        if (copy_hits(search, hit)) {
+            search_end_hits(search);
+        }
+        search->may_thaw = false;
+    }
+}
+
+void search_end_hits(struct search *search)
+{
+    struct index_hold *hold = search->store->hold;
+    if (hold != NULL && !hold->is_shared) {
+        hold_thaw(hold, search->store->search);
+    }
+}

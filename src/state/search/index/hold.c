@@ -1,0 +1,181 @@
+#include "state/search/index/hold.h"
+
+#include "base/amounts.h"
+#include "base/memory.h"
+#include "command/command_iterator.h"
+#include "state/commands/call.h"
+
+#include <stdlib.h>
+
+static bool is_search(const struct command *command)
+{
+    return command->operation == OPERATION_READ_CALL && command_has_trait(command, READS_INDEX) &&
+           !command_has_trait(command, READS_CURSOR);
+}
+
+bool hold_is_needed(const struct command *read)
+{
+    if (read->operation != OPERATION_READ_BATCH) {
+        return is_search(read);
+    }
+    struct command_iterator commands = command_iterator_of(read);
+    for (struct slice one; command_next_encoded(&commands, &one);) {
+        if (command_is_call(one.data[0]) && (call_row(command_call_number(one))->traits &
+                                             (READS_INDEX | READS_CURSOR)) == READS_INDEX) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns false if the command is not a search, or its index does not exist. */
+static bool find_entry(const struct map *map, const struct command *command,
+                       struct catalog_entry *ret_entry)
+{
+    struct reader arguments = reader_of(command->arguments);
+    return is_search(command) && catalog_find(map, reader_sized(&arguments), ret_entry);
+}
+
+/* ---- before a search ---- */
+
+static enum search_delay delay_of_engine(const struct search_engine *engine, const struct map *map)
+{
+    if (engine->is_busy) {
+        return DELAY_OTHER;
+    }
+    const bool is_behind = engine_backlog(engine, map) > 0 || engine->borrowed.size > 0;
+    return is_behind || engine_is_outdated(engine, map) ? DELAY_BACKLOG : DELAY_NONE;
+}
+
+static enum search_delay delay_of_index(struct search_index *index, const struct map *map,
+                                        const struct command *search)
+{
+    if (index->state == INDEX_SCANNING) {
+        return command_has_trait(search, TAKES_PARTIAL_INDEX) ? DELAY_NONE : DELAY_OTHER;
+    }
+    if (index_is_behind(index, map)) {
+        index->is_wanted = index->freeze_count > 0;
+        return index->is_wanted ? DELAY_OTHER : DELAY_BACKLOG;
+    }
+    return index->is_reserved ? DELAY_OTHER : DELAY_NONE;
+}
+
+/* A delay would reveal the size of an index, so a user without permission gets the error now. */
+static bool is_permitted(const struct command *search, const struct catalog_entry *entry)
+{
+    struct search_error unused = {0};
+    return search->pattern.size == 0 || catalog_may_read_entry(search->pattern, entry, &unused);
+}
+
+enum search_delay hold_delay(struct search_engine *engine, const struct map *map,
+                             const struct command *read)
+{
+    const enum search_delay of_engine = delay_of_engine(engine, map);
+    enum search_delay longest = DELAY_NONE;
+    struct command_iterator commands = command_iterator_of(read);
+    struct catalog_entry entry;
+    for (struct command one; command_next(&commands, &one);) {
+        if (find_entry(map, &one, &entry)) {
+            const enum search_delay delay =
+                of_engine != DELAY_NONE ? of_engine
+                                        : delay_of_index(engine_find(engine, &entry), map, &one);
+            longest = delay > longest && is_permitted(&one, &entry) ? delay : longest;
+        }
+    }
+    return longest;
+}
+
+static void freeze(struct index_hold *hold, struct search_index *index)
+{
+    hold->indexes = memory_make_room(hold->indexes, hold->count, &hold->capacity,
+                                     sizeof(struct search_index *));
+    hold->indexes[hold->count++] = index;
+    index->freeze_count++;
+    index->hold_count++;
+}
+
+void hold_begin(struct index_hold *hold, struct search_engine *engine, const struct map *map,
+                const struct command *read, const struct pauser *pauser)
+{
+    *hold = (struct index_hold){.pauser = pauser};
+    list_init(&hold->link);
+    list_push(&engine->holds, &hold->link);
+    const bool is_current = delay_of_engine(engine, map) == DELAY_NONE;
+    size_t search_count = 0;
+    struct command_iterator commands = command_iterator_of(read);
+    struct catalog_entry entry;
+    for (struct command one; command_next(&commands, &one);) {
+        if (!find_entry(map, &one, &entry)) {
+            continue;
+        }
+        search_count++;
+        struct search_index *index = engine_find(engine, &entry);
+        const bool is_usable =
+            index != NULL && !engine->is_busy &&
+            (index->state != INDEX_READY || (is_current && !index_is_behind(index, map)));
+        if (is_usable && hold_find(hold, &entry) == NULL) {
+            freeze(hold, index);
+        }
+    }
+    hold->is_shared = search_count > 1;
+}
+
+/* ---- during a search ---- */
+
+struct search_index *hold_find(const struct index_hold *hold, const struct catalog_entry *entry)
+{
+    for (size_t i = 0; i < hold->count; i++) {
+        if (slice_equal(hold->indexes[i]->name, entry->name)) {
+            return hold->indexes[i];
+        }
+    }
+    return NULL;
+}
+
+const struct index_hold *hold_on_index(const struct search_engine *engine,
+                                       const struct search_index *index)
+{
+    for (const struct list *at = engine->holds.next; at != &engine->holds; at = at->next) {
+        const struct index_hold *hold = CONTAINER_OF(at, struct index_hold, link);
+        for (size_t i = 0; i < hold->count; i++) {
+            if (hold->indexes[i] == index) {
+                return hold;
+            }
+        }
+    }
+    return NULL;
+}
+
+size_t hold_deferred_size(const struct index_hold *hold)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < hold->count && hold_is_frozen(hold); i++) {
+        size += hold->indexes[i]->deferred.size;
+    }
+    return size;
+}
+
+void hold_thaw(struct index_hold *hold, struct search_engine *engine)
+{
+    for (size_t i = 0; i < hold->count && hold_is_frozen(hold); i++) {
+        struct search_index *index = hold->indexes[i];
+        if (--index->freeze_count > 0) {
+            continue;
+        }
+        engine->has_news |= index->is_wanted;
+        index->is_wanted = false;
+        if (index->is_dropped) {
+            index_drop(index);
+        }
+    }
+    list_remove(&hold->link);
+}
+
+void hold_end(struct index_hold *hold, struct search_engine *engine)
+{
+    hold_thaw(hold, engine);
+    for (size_t i = 0; i < hold->count; i++) {
+        hold->indexes[i]->hold_count--;
+    }
+    free(hold->indexes);
+}
