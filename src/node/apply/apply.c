@@ -134,7 +134,7 @@ void observe_entries(struct kvapp_node *node, const struct observer *observer)
 
 void observe_written_keys(struct kvapp_node *node, bool are_listed)
 {
-    kv_note_written(node->machine.kv, WRITES_FOR_COPIES, are_listed);
+    kv_journal_switch(node->machine.kv, JOURNAL_TRACKING, are_listed);
 }
 
 void observe_effects(struct kvapp_node *node, size_t limit)
@@ -196,7 +196,7 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
         .index = entry.index,
         .reply = &reply,
         .events = kv_last_events(kv),
-        .written = kv_take_written(kv, WRITES_FOR_COPIES),
+        .written = kv_journal_take(kv, JOURNAL_TRACKING),
         .effects = kv_store(kv)->effects,
         .is_own = node->core.role == RAFT_LEADER && entry.term == raft_term(node->core.raft),
         .is_replayed = entry.index <= node->replay.marked_index,

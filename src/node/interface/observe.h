@@ -20,7 +20,7 @@ struct applied_entry {
     const struct reply *reply;
     struct slice events;     /* for keyspace notifications: kv_last_events */
     struct slice messages;   /* what a script has published */
-    struct slice written;    /* its keys, as from kv_take_written: see observe_written_keys */
+    struct slice written;    /* its keys, as from kv_journal_take: see observe_written_keys */
     struct effects *effects; /* commands for replicas, or NULL: see observe_effects */
     bool is_own;             /* This server has logged it, and still leads. */
     bool is_replayed;        /* This server had applied it before its restart. */

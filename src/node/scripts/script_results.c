@@ -60,7 +60,8 @@ static bool may_adopt(struct kvapp_node *node, const struct staged_result *stage
     return staged->term == raft_term(node->core.raft) && staged->last <= node->core.commit_index &&
            !quarantine_is_active(&node->quarantine) && node->apply.piece.size == 0 &&
            storage_get(node->core.storage, staged->first, &encoded) == 0 &&
-           !script_results_are_waited_for(node, fork_result_written(staged->result));
+           !script_results_are_waited_for(node,
+                                          fork_result_records(staged->result, JOURNAL_ELEMENTS));
 }
 
 bool script_results_adopt(struct kvapp_node *node, struct script_results *results)

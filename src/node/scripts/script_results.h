@@ -27,7 +27,7 @@ bool script_results_adopt(struct kvapp_node *node, struct script_results *result
 
 void script_results_clear(struct script_results *results);
 
-/* Whether a client is blocked on one of these keys, which are as from kv_take_written. */
+/* Whether a client is blocked on one of these keys, which are as from kv_journal_take. */
 bool script_results_are_waited_for(const struct kvapp_node *node, struct slice written);
 
 #endif

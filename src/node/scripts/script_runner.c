@@ -104,7 +104,7 @@ static bool end_entry(struct script_runner *runner)
     }
     fork_result_end_entry(fork, runner->next_index - 1);
     /* A client that waits for the change stream must not cut the next pipeline short. */
-    runner->checked_size = kv_map(fork)->written[WAITS_FOR_ELEMENTS].keys.size;
+    runner->checked_size = kv_map(fork)->journal.sections[JOURNAL_ELEMENTS].size;
     return true;
 }
 
@@ -211,7 +211,6 @@ static void keep_result(struct script_runner *runner)
         script_results_add(&runner->results, result, raft_term(runner->node->core.raft),
                            runner->result_index, last);
         runner->result_index = last + 1;
-        runner->checked_size = 0;
     }
 }
 
@@ -324,7 +323,7 @@ static void on_call(struct script_state *state, const struct command_row *row,
 static bool is_waited(struct script_state *state)
 {
     struct script_runner *runner = CONTAINER_OF(state, struct script_runner, state);
-    const struct buf *keys = &kv_store(state->kv)->map.written[WAITS_FOR_ELEMENTS].keys;
+    const struct buf *keys = &kv_store(state->kv)->map.journal.sections[JOURNAL_ELEMENTS];
     const size_t from = runner->checked_size;
     runner->checked_size = keys->size;
     return from < keys->size && script_results_are_waited_for(
@@ -353,7 +352,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     runner->loans.next_number = LOAN_OF_SCRIPT | state->upload.id >> 2;
     kv_store(state->kv)->loans = &runner->loans;
     state->is_waited = node->waits.queue.notes_written ? is_waited : NULL;
-    kv_note_written(state->kv, WAITS_FOR_ELEMENTS, node->waits.queue.notes_written);
+    kv_journal_switch(state->kv, JOURNAL_ELEMENTS, node->waits.queue.notes_written);
     engine_serve_fork(node->machine.search, kv_store(state->kv), &kv_store(node->machine.kv)->map);
     fork_result_prepare(state->kv, node->machine.kv);
     runner->first_index = kv_applied_index(state->kv) + 1;

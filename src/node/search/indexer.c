@@ -151,7 +151,7 @@ bool indexer_delays_apply(const struct kvapp_node *node)
     const struct search_engine *engine = node->machine.search;
     const struct map *map = kv_map_unchecked(node->machine.kv);
     /* A script that has the engine waits for entries to be applied. */
-    if (!map->dirty.is_noted || engine->is_busy) {
+    if (!journal_notes(&map->journal, JOURNAL_INDEXES) || engine->is_busy) {
         return false;
     }
     /* A search needs a moment without any backlog. */
@@ -189,7 +189,8 @@ static void use_free_engine(struct kvapp_node *node, const struct map *map)
         engine_retry(engine, map);
     }
     /* Indexing the final state is faster than following the replay of the log. */
-    if ((map->dirty.is_noted || (replay_is_done(&node->replay) && !MUTATION(skip_index_rebuild))) &&
+    if ((journal_notes(&map->journal, JOURNAL_INDEXES) ||
+         (replay_is_done(&node->replay) && !MUTATION(skip_index_rebuild))) &&
         (engine_has_work(engine, map) || node->indexer->searches.await_backlog)) {
         run_slice(node, map);
     }

@@ -354,7 +354,7 @@ static void mark_all_ready(struct stream_waits *waits)
  * read in vain. */
 static void take_written(struct kvapp_node *node)
 {
-    struct reader reader = reader_of(kv_take_written(node->machine.kv, WAITS_FOR_ENTRIES));
+    struct reader reader = reader_of(kv_journal_take(node->machine.kv, JOURNAL_STREAMS));
     while (reader.left > 0) {
         const uint8_t database = reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
@@ -507,7 +507,7 @@ void stream_waits_step(struct kvapp_node *node)
     }
     if (is_used != waits->notes_written) {
         waits->notes_written = is_used;
-        kv_note_written(node->machine.kv, WAITS_FOR_ENTRIES, is_used);
+        kv_journal_switch(node->machine.kv, JOURNAL_STREAMS, is_used);
     }
     if (!is_used) {
         return;

@@ -36,7 +36,7 @@ struct stream_waits {
     uint64_t turn;           /* counts the turns */
     size_t turn_size;        /* bytes of the commands and replies that this turn has handled */
     bool is_behind;          /* This server was far behind at the last turn. */
-    bool notes_written;      /* see kv_note_written */
+    bool notes_written;      /* see kv_journal_switch */
 };
 
 void stream_waits_init(struct stream_waits *waits, struct kvapp_node *node);

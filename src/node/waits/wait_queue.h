@@ -44,7 +44,7 @@ struct wait_queue {
     uint64_t first_index; /* Entries up to this one are of earlier leaders. */
     bool has_begun;       /* The entries up to first_index are applied. */
     const struct kv *kv;  /* the state machine at the last turn */
-    bool notes_written;   /* see kv_note_written */
+    bool notes_written;   /* see kv_journal_switch */
     /* No further elements are expected until this entry is applied: expected_elements.c. */
     uint64_t opaque_index;
     bool has_expected;       /* Elements became expected since wait_queue_serve. */

@@ -478,7 +478,7 @@ static bool is_served_from(const struct queued_wait *wait, const struct waited_k
 
 uint64_t wait_queue_written(struct kvapp_node *node, uint64_t index)
 {
-    struct reader reader = reader_of(kv_take_written(node->machine.kv, WAITS_FOR_ELEMENTS));
+    struct reader reader = reader_of(kv_journal_take(node->machine.kv, JOURNAL_ELEMENTS));
     const struct queued_wait *served =
         reader.left == 0 ? NULL
                          : queued_wait_find(&node->waits.queue, kv_served_wait(node->machine.kv));
@@ -573,7 +573,7 @@ void wait_queue_serve(struct kvapp_node *node)
     queue->has_expected = false;
     if (is_used != queue->notes_written) {
         queue->notes_written = is_used;
-        kv_note_written(node->machine.kv, WAITS_FOR_ELEMENTS, is_used);
+        kv_journal_switch(node->machine.kv, JOURNAL_ELEMENTS, is_used);
     }
     if (!is_used) {
         queue->claim_ms = 0;

@@ -83,11 +83,7 @@ static inline bool executor_has_work_limit(const struct store *store)
 
 static inline void store_free_buffers(struct store *store)
 {
-    for (size_t i = 0; i < MAP_WAITS; i++) {
-        buf_done(&store->map.written[i].keys);
-    }
-    buf_done(&store->map.dirty.keys);
-    buf_done(&store->map.events);
+    journal_done(&store->map.journal);
     buf_done(&store->map.unsettled_keys);
     changes_done(&store->map.changes);
     buf_done(&store->page);

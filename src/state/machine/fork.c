@@ -45,6 +45,7 @@ void kv_fork_begin(struct kv *fork, uint64_t time_ms)
     map->revision++;
     map->changes.is_written = false;
     map->time_ms = time_ms > map->time_ms ? time_ms : map->time_ms;
+    journal_begin_entry(&map->journal);
     if (fork->store.effects != NULL) {
         effects_begin_entry(fork->store.effects);
     }

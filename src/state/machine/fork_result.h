@@ -26,23 +26,22 @@ void fork_result_end_entry(struct kv *fork, uint64_t index);
 /*
  * Returns the result of the entries since the previous call, or NULL if there are none or it cannot
  * be adopted. Each of them must be logged with all of its effects, and with the fork's time.
- * Takes the fork's written keys. The caller frees the result.
+ * The caller frees the result.
  */
 struct fork_result *fork_result_take(struct kv *fork);
 
 /* Free a result before the store executes its entries, or this may have to free whole trees. */
 void fork_result_free(struct fork_result *result);
 
-/* Returns the keys that the entries have written, as kv_take_written does for WAITS_FOR_ELEMENTS.
- * kv_adopt does not report these. */
-struct slice fork_result_written(const struct fork_result *result);
+/* Returns what the entries have added to a section of the journal that is not PER_ENTRY. */
+struct slice fork_result_records(const struct fork_result *result, enum journal_section section);
 
 /* Applies all entries of the result, which must be the next ones. kv_last_counts then covers all of
  * them. Returns false, and changes nothing, if the store has to execute them. */
 bool kv_adopt(struct kv *kv, struct fork_result *result);
 
-/* Call this once for each adopted entry. kv_last_events, kv_last_effects, kv_has_new_changes and
- * the written keys for WRITES_FOR_COPIES are then those of that entry. */
+/* Call this once for each adopted entry. The sections of the journal that are PER_ENTRY, and
+ * kv_has_new_changes, are then those of that entry. */
 void kv_report_adopted(struct kv *kv);
 
 #endif

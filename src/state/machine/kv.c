@@ -230,7 +230,7 @@ void kv_apply(struct kv *kv, uint64_t index, uint64_t time_ms, struct slice comm
     kv->store.work.spent = 0;
     kv->store.wait = 0;
     kv->store.map.counts = (struct map_counts){0};
-    buf_clear(&kv->store.map.events);
+    journal_begin_entry(&kv->store.map.journal);
     if (kv->store.effects != NULL) {
         effects_begin_entry(kv->store.effects);
     }
@@ -437,17 +437,13 @@ const struct map_counts *kv_last_counts(const struct kv *kv)
 
 struct slice kv_last_events(const struct kv *kv)
 {
-    return buf_slice(&kv->store.map.events);
+    return buf_slice(&kv->store.map.journal.sections[JOURNAL_EVENTS]);
 }
 
 void kv_note_effects(struct kv *kv, bool notes)
 {
     CHECK(!kv->is_suspended);
-    if (!notes) {
-        effects_stop(&kv->store);
-    } else if (kv->store.effects == NULL) {
-        kv->store.effects = effects_new();
-    }
+    (notes ? effects_start : effects_stop)(&kv->store);
 }
 
 struct slice kv_last_effects(const struct kv *kv)
@@ -490,21 +486,22 @@ void kv_use_table(struct kv *kv, struct usage *usage)
 {
     kv->store.map.usage = usage;
     kv->store.map.notes_usage = usage != NULL;
+    journal_switch(&kv->store.map.journal, JOURNAL_USES, usage != NULL);
 }
 
-void kv_note_written(struct kv *kv, enum map_waits waits, bool notes)
+void kv_journal_switch(struct kv *kv, enum journal_section section, bool is_on)
 {
-    kv->store.map.written[waits].is_noted = notes;
-    if (!kv->is_suspended) { /* An entry may have paused in the middle of noting a key. */
-        buf_clear(&kv->store.map.written[waits].keys);
+    journal_switch(&kv->store.map.journal, section, is_on);
+    if (!kv->is_suspended) { /* A paused entry may have a savepoint. */
+        buf_clear(&kv->store.map.journal.sections[section]);
     }
 }
 
-struct slice kv_take_written(struct kv *kv, enum map_waits waits)
+struct slice kv_journal_take(struct kv *kv, enum journal_section section)
 {
-    const struct slice keys = buf_slice(&kv->store.map.written[waits].keys);
-    buf_clear(&kv->store.map.written[waits].keys);
-    return keys;
+    const struct slice records = buf_slice(&kv->store.map.journal.sections[section]);
+    buf_clear(&kv->store.map.journal.sections[section]);
+    return records;
 }
 
 uint64_t kv_state_digest(const struct kv *kv, uint64_t databases, uint64_t sessions)

@@ -156,13 +156,11 @@ const struct map_counts *kv_last_counts(const struct kv *kv);
  */
 uint64_t kv_served_wait(const struct kv *kv);
 
-/* Starts or stops recording written keys for one consumer: blocked clients or client-side
- * caching. */
-void kv_note_written(struct kv *kv, enum map_waits waits, bool notes);
+/* Switches a consumer of the journal on or off (state/values/journal.h). */
+void kv_journal_switch(struct kv *kv, enum journal_section section, bool is_on);
 
-/* Returns the keys that were noted since the last call: records of database u8 and key (size u32,
- * bytes). The database WRITTEN_ALL stands for all keys. Valid until the next entry. */
-struct slice kv_take_written(struct kv *kv, enum map_waits waits);
+/* Removes the records of a section, and returns them. They are valid until the next entry. */
+struct slice kv_journal_take(struct kv *kv, enum journal_section section);
 
 /* Returns the keys, for reading until the next entry; NULL while a call is suspended. */
 const struct map *kv_map(const struct kv *kv);

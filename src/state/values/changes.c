@@ -6,7 +6,6 @@
 
 void changes_done(struct change_notes *changes)
 {
-    buf_done(&changes->notes);
     buf_done(&changes->scratch);
 }
 
@@ -60,7 +59,7 @@ void change_encode(struct buf *out, const struct change_note *change)
 static void note(struct map *map, const struct change_note *change)
 {
     if (map_has_change_stream(map) && (!map->changes.is_fork || map->changes.is_adoptable)) {
-        change_encode(&map->changes.notes, change);
+        change_encode(&map->journal.sections[JOURNAL_CHANGES], change);
     }
 }
 
@@ -69,7 +68,7 @@ void changes_note_gap(struct map *map)
     map->changes.needs_reset = map_has_change_stream(map);
 }
 
-void changes_note(struct map *map, enum map_change kind, struct slice key)
+static void note_key(struct map *map, enum map_change kind, struct slice key)
 {
     const bool is_deleted = kind == MAP_DELETED;
     if (changes_is_stream(map, map_selected(map), key)) {
@@ -86,13 +85,23 @@ void changes_note(struct map *map, enum map_change kind, struct slice key)
     }
 }
 
+void changes_on_write(struct map *map, const struct map_write *write, struct buf *section)
+{
+    (void)section;
+    if (!map_has_change_stream(map)) {
+        return;
+    }
+    if (write->kind == MAP_SWAPPED) {
+        note(map, &(struct change_note){.database = map_selected(map),
+                                        .event = "swapdb",
+                                        .with = &write->other_database});
+    } else if (write->kind != MAP_CLEARED) { /* changes_note_flush notes FLUSHALL only once. */
+        note_key(map, write->kind, write->key);
+    }
+}
+
 void changes_note_flush(struct map *map, int database)
 {
     note(map, &(struct change_note){.database = database,
                                     .event = database < 0 ? "flushall" : "flushdb"});
-}
-
-void changes_note_swap(struct map *map, unsigned first, unsigned second)
-{
-    note(map, &(struct change_note){.database = first, .event = "swapdb", .with = &second});
 }

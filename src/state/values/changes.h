@@ -27,10 +27,10 @@
 
 struct map;
 
-/* The stream's name and length are settings (settings.h). */
+/* The stream's name and length are settings (settings.h). JOURNAL_CHANGES has the fields of each
+ * new entry, with their size. */
 struct change_notes {
-    struct buf notes; /* the fields of each new entry, with their size */
-    size_t appended;  /* bytes of the notes that are in the stream already */
+    size_t appended; /* bytes of JOURNAL_CHANGES that are in the stream already */
     struct buf scratch;
     bool needs_reset; /* The stream was turned on, deleted or replaced. */
     bool is_fork;
@@ -50,18 +50,8 @@ bool changes_is_stream(const struct map *map, unsigned database, struct slice ke
 /* Makes the next entry a `reset`. */
 void changes_note_gap(struct map *map);
 
-enum map_change {
-    MAP_PUT,     /* The key's whole value was written. */
-    MAP_UPDATED, /* Elements of its collection have changed. */
-    MAP_DELETED,
-};
-
-/* Notes a change of a key in the selected database, under the name that map->event has for it. */
-void changes_note(struct map *map, enum map_change kind, struct slice key);
-
 /* Notes that a database was emptied, or all of them if `database` is negative. */
 void changes_note_flush(struct map *map, int database);
-void changes_note_swap(struct map *map, unsigned first, unsigned second);
 
 struct change_note {
     int64_t database;

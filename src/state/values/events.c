@@ -64,9 +64,10 @@ void event_silence(struct map *map)
 void event_note(struct map *map, enum event_class class, const char *name, struct slice key)
 {
     if ((map->notify & class) != 0 && name != NULL && map_is_for_clients(map)) {
-        buf_put_u8(&map->events, map_selected(map));
-        buf_put_sized(&map->events, slice_of_string(name));
-        buf_put_sized(&map->events, key);
+        struct buf *events = &map->journal.sections[JOURNAL_EVENTS];
+        buf_put_u8(events, map_selected(map));
+        buf_put_sized(events, slice_of_string(name));
+        buf_put_sized(events, key);
     }
 }
 
@@ -81,11 +82,24 @@ void event_written(struct map *map, unsigned type, struct slice key, bool is_new
     }
 }
 
-void event_deleted(struct map *map, struct slice key)
+static void note_deleted(struct map *map, struct slice key)
 {
     const bool is_by_server = (map->event.class & (EVENT_EXPIRED | EVENT_EVICTED)) != 0;
     const enum event_class class = is_by_server ? map->event.class : EVENT_GENERIC;
     if (!map->event.is_silent && !map->event.is_replacing) {
         event_note(map, class, map->event.deleted, key);
+    }
+}
+
+void events_on_write(struct map *map, const struct map_write *write, struct buf *section)
+{
+    (void)section; /* Commands also call event_note. */
+    if (map->notify == 0) {
+        return;
+    }
+    if (write->kind == MAP_PUT || write->kind == MAP_UPDATED) {
+        event_written(map, write->type, write->key, write->is_new);
+    } else if (write->kind == MAP_DELETED) {
+        note_deleted(map, write->key);
     }
 }

@@ -4,7 +4,8 @@
  * events are noted is part of the state, so that CONFIG SET holds for the whole cluster.
  *
  * An operation or call sets the event names for its writes (event_begin). The map then notes an
- * event for each key that it writes or deletes.
+ * event for each key that it writes or deletes. A record of JOURNAL_EVENTS has the database u8, and
+ * the event and the key, both sized.
  */
 #ifndef STATE_VALUES_EVENTS_H
 #define STATE_VALUES_EVENTS_H
@@ -57,8 +58,7 @@ void event_silence(struct map *map);
 /* Notes an event, if its class is enabled. */
 void event_note(struct map *map, enum event_class class, const char *name, struct slice key);
 
-/* A key was written or deleted. `type` is that of its item. */
+/* Notes the events of a write, for a command that deletes the key instead. */
 void event_written(struct map *map, unsigned type, struct slice key, bool is_new);
-void event_deleted(struct map *map, struct slice key);
 
 #endif

@@ -167,63 +167,16 @@ const struct item *map_locate_known(struct map *map, struct slice key,
     return !place->is_found || map_is_expired(map, &place->item) ? NULL : &place->item;
 }
 
-/* Notes a key, unless it belongs to a user or a library of functions. */
-static void note_for(struct map *map, enum map_waits waits, struct slice key)
+static inline bool has_consumers(const struct map *map)
 {
-    struct written_keys *written = &map->written[waits];
-    if (written->is_noted && map_is_for_clients(map)) {
-        buf_put_u8(&written->keys, map_selected(map));
-        buf_put_sized(&written->keys, key);
-    }
+    return (map->journal.noted | map->notify) != 0 || map_has_change_stream(map);
 }
 
-/* Notes a key for which clients may wait. */
-static void note_written(struct map *map, unsigned type, struct slice key)
+/* Every write that clients can see comes here. */
+static inline void note(struct map *map, struct map_write write)
 {
-    if (value_kind(type)->shape.is_awaited) {
-        note_for(map, WAITS_FOR_ELEMENTS, key);
-    }
-    if ((type & ITEM_TYPE) == TYPE_STREAM) {
-        note_for(map, WAITS_FOR_ENTRIES, key);
-    }
-}
-
-/* Every write and deletion of a key comes here. */
-static void note_change(struct map *map, enum map_change kind, struct slice key)
-{
-    note_for(map, WRITES_FOR_COPIES, key);
-    if (map->dirty.is_noted && map_selected(map) == 0) {
-        dirty_keys_add(&map->dirty, key);
-    }
-    if (map_has_change_stream(map)) {
-        changes_note(map, kind, key);
-    }
-}
-
-/* Notes that any key may have been written. */
-static void note_all(struct map *map)
-{
-    for (size_t i = 0; i < MAP_WAITS; i++) {
-        if (map->written[i].is_noted && map_is_for_clients(map)) {
-            buf_put_u8(&map->written[i].keys, WRITTEN_ALL);
-            buf_put_u32(&map->written[i].keys, 0);
-        }
-    }
-}
-
-/* Lets a cache know that the item was written or deleted. */
-static inline void note_use(struct map *map, const struct item *item, bool is_deleted)
-{
-    if (map->usage == NULL || !map_is_for_clients(map)) {
-        return;
-    }
-    const enum usage_change change = is_deleted                 ? USAGE_DELETED
-                                     : item->facts.version == 1 ? USAGE_CREATED
-                                                                : USAGE_WRITTEN;
-    if (map->notes_usage) {
-        usage_note(map->usage, map_selected(map), item->key, map->time_ms, change);
-    } else if (map->usage_journal != NULL) {
-        usage_journal_add(map->usage_journal, map_selected(map), item->key, map->time_ms, change);
+    if (has_consumers(map)) {
+        journal_note(map, &write);
     }
 }
 
@@ -246,11 +199,7 @@ static void store(struct map *map, struct item_place *place, struct item *item)
                                          : item_digest_compute(item, false);
     map->database->items_digest += item->digest;
     count_item(map->database, item->type, 1);
-    note_use(map, item, false);
     items_put(&map->database->items, place, item, &map->garbage);
-    if (item->type != TYPE_STRING) {
-        note_written(map, item->type, item->key);
-    }
 }
 
 /* Counts a new value. It takes the place of the previous one only if this entry has allocated that
@@ -272,6 +221,7 @@ static void put(struct map *map, struct item_place *place, struct item *item, ui
     CHECK(expires_ms == 0 || expires_ms > map_expiry_time(map));
     item->facts = (struct item_facts){
         .create = map->revision, .modify = map->revision, .version = 1, .expires_ms = expires_ms};
+    bool replaces_stream = false;
     if (place->is_found) {
         const struct item *before = &place->item;
         map->database->items_digest -= digest_of(before);
@@ -280,15 +230,14 @@ static void put(struct map *map, struct item_place *place, struct item *item, ui
             item->facts.create = before->facts.create;
             item->facts.version = before->facts.version + 1;
         }
-        if ((before->type & ITEM_TYPE) == TYPE_STREAM) {
-            note_written(map, before->type, item->key); /* The stream is gone: see map_delete. */
-        }
+        replaces_stream = (before->type & ITEM_TYPE) == TYPE_STREAM;
     }
     store(map, place, item);
-    note_change(map, MAP_PUT, item->key);
-    if (map->notify != 0) {
-        event_written(map, item->type, item->key, item->facts.version == 1);
-    }
+    note(map, (struct map_write){.kind = MAP_PUT,
+                                 .key = item->key,
+                                 .type = item->type,
+                                 .is_new = item->facts.version == 1,
+                                 .replaces_stream = replaces_stream});
 }
 
 void map_put(struct map *map, struct item_place *place, struct slice key, struct slice value,
@@ -338,14 +287,9 @@ void map_update_trees(struct map *map, struct item_place *place, const struct it
 {
     struct item item = place->item;
     map->database->items_digest -= digest_of(&item);
-    note_written(map, item.type, item.key);
-    note_change(map, MAP_UPDATED, item.key);
-    if (map->notify != 0) {
-        event_written(map, item.type, item.key, false);
-    }
+    note(map, (struct map_write){.kind = MAP_UPDATED, .key = item.key, .type = item.type});
     item.facts.modify = map->revision;
     item.facts.version++;
-    note_use(map, &item, false);
     item.fields_ms = fields_ms;
     item.value = slice_of(trees, sizeof *trees);
     if (map->keeps_old_root && item_weight(&item) > item_weight(&place->item)) {
@@ -387,16 +331,9 @@ void map_delete(struct map *map, const struct item *item)
 void map_delete_at(struct map *map, struct item_place *place)
 {
     const struct item *item = &place->item;
-    if (map->notify != 0) {
-        event_deleted(map, item->key);
-    }
-    note_change(map, MAP_DELETED, item->key);
-    if ((item->type & ITEM_TYPE) == TYPE_STREAM) {
-        note_written(map, item->type, item->key); /* Clients of XREADGROUP get an error. */
-    }
+    note(map, (struct map_write){.kind = MAP_DELETED, .key = item->key, .type = item->type});
     map->database->items_digest -= digest_of(item);
     count_item(map->database, item->type, -1);
-    note_use(map, item, true);
     items_remove(&map->database->items, place, &map->garbage);
 }
 
@@ -429,8 +366,7 @@ static void drop_cleared(struct map *map, const struct items *items)
 
 uint64_t map_clear(struct map *map)
 {
-    note_all(map);
-    map->dirty.resets += map->dirty.is_noted && map_selected(map) == 0;
+    note(map, (struct map_write){.kind = MAP_CLEARED});
     const uint64_t count = items_count(&map->database->items);
     drop_cleared(map, &map->database->items);
     *map->database = (struct database){.items = items_new()};
@@ -487,10 +423,7 @@ void map_swap(struct map *map, unsigned first, unsigned second)
     map->databases[first] = map->databases[second];
     map->databases[second] = before;
     map_select(map, first);
-    note_all(map);
-    map->dirty.resets += map->dirty.is_noted && (first == 0) != (second == 0);
-    usage_swap(map, first, second);
-    changes_note_swap(map, first, second);
+    note(map, (struct map_write){.kind = MAP_SWAPPED, .other_database = second});
     if (map_has_change_stream(map) && (first == 0) != (second == 0)) {
         const unsigned numbers[] = {first, second};
         const struct items swapped[] = {freeze(&map->databases[second]),

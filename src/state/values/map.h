@@ -13,8 +13,8 @@
 #include "base/limits.h"
 #include "state/tree/items.h"
 #include "state/values/changes.h"
-#include "state/values/dirty_keys.h"
 #include "state/values/events.h"
+#include "state/values/journal.h"
 #include "state/values/settings.h"
 
 struct usage;
@@ -47,23 +47,6 @@ struct database {
     uint64_t of_later_types[LATER_TYPES]; /* items of each type from LATER_TYPE_FIRST on */
 };
 
-/* The consumers of written keys. The map keeps a separate list for each. */
-enum map_waits {
-    WAITS_FOR_ELEMENTS, /* of lists, sorted sets and streams (node/waits/waits.h) */
-    WAITS_FOR_ENTRIES,  /* of streams alone (node/waits/stream_waits.h) */
-    WRITES_FOR_COPIES,  /* all keys, for client-side caches (front/redis/clients/tracking.h) */
-    MAP_WAITS,
-};
-
-/* Keys that were written: records of database u8 and key (size u32, bytes). A record with the
- * database WRITTEN_ALL stands for all keys. */
-enum { WRITTEN_ALL = UINT8_MAX };
-
-struct written_keys {
-    bool is_noted;
-    struct buf keys;
-};
-
 /* Bits for the keyspaces that follow a source: state/commands/admin/follow.h. */
 enum followed_keyspace { FOLLOWED_REDIS = 1, FOLLOWED_ETCD = 2 };
 
@@ -89,20 +72,17 @@ struct map {
      * Overwriting a value then frees nothing, and `allocated` is the weight of what was written. */
     bool keeps_old_root;
     uint64_t allocated;
-    bool defers_digests;                 /* The caller will settle them: item_digest.h. */
-    struct buf unsettled_keys;           /* each with its size */
-    struct usage *usage;                 /* access statistics, not part of the state; or NULL */
-    bool notes_usage;                    /* Writes update `usage`. False in a fork. */
-    struct usage_journal *usage_journal; /* of a fork that a cache may adopt; or NULL */
+    bool defers_digests;       /* The caller will settle them: item_digest.h. */
+    struct buf unsettled_keys; /* each with its size */
+    struct usage *usage;       /* access statistics, not part of the state; or NULL */
+    bool notes_usage;          /* Writes update `usage`. False in a fork. */
 
-    /* What has happened to keys in the last entry. */
+    /* What has happened to keys. */
+    struct journal journal;
     uint32_t notify;          /* the events that are noted: bits of enum event_class */
     struct event_names event; /* the current command's names for them */
-    struct buf events;        /* database u8, name and key, both sized */
     struct change_notes changes;
-    struct map_counts counts;
-    struct written_keys written[MAP_WAITS]; /* accumulated until the consumer takes them */
-    struct dirty_keys dirty;
+    struct map_counts counts; /* of the last entry */
 };
 
 /* Creates the first `count` databases, unless they exist already. */

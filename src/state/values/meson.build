@@ -6,6 +6,7 @@ values_sources = files(
     'field_expiry.c',
     'held_values.c',
     'item_digest.c',
+    'journal.c',
     'key_expiry.c',
     'links.c',
     'map.c',
@@ -17,4 +18,5 @@ values_sources = files(
     'usage.c',
     'value_kind.c',
     'victims.c',
+    'written_keys.c',
 )

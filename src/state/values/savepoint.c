@@ -16,7 +16,7 @@ void savepoint_begin(struct savepoint *savepoint, struct map *map)
     savepoint->notify = map->notify;
     savepoint->allocated = map->allocated;
     savepoint->counts = map->counts;
-    savepoint->events_size = map->events.size;
+    journal_mark(&map->journal, &savepoint->journal);
     savepoint->changes = map->changes;
 }
 
@@ -49,8 +49,7 @@ void savepoint_rollback(struct savepoint *savepoint, struct map *map)
     map->notify = savepoint->notify;
     map->allocated = savepoint->allocated;
     map->counts = savepoint->counts;
-    map->events.size = savepoint->events_size;
-    map->changes.notes.size = savepoint->changes.notes.size;
+    journal_roll_back(&map->journal, &savepoint->journal);
     map->changes.appended = savepoint->changes.appended;
     map->changes.needs_reset = savepoint->changes.needs_reset;
     map->changes.is_written = savepoint->changes.is_written;

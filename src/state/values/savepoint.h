@@ -19,8 +19,8 @@ struct savepoint {
     uint32_t notify;
     uint64_t allocated;
     struct map_counts counts;
-    size_t events_size;
-    struct change_notes changes; /* Its buffers are used only for their sizes. */
+    struct journal_mark journal;
+    struct change_notes changes; /* without its buffer */
 };
 
 void savepoint_begin(struct savepoint *savepoint, struct map *map);
@@ -28,8 +28,8 @@ void savepoint_begin(struct savepoint *savepoint, struct map *map);
 /* Keeps the changes. */
 void savepoint_release(struct savepoint *savepoint, struct map *map);
 
-/* Undoes the changes and drops their events. Items and places found since then become invalid. Keys
- * stay noted as written (map->written): a needless wake-up or invalidation does no harm. */
+/* Undoes the changes and drops their records from the journal. Items and places found since then
+ * become invalid. */
 void savepoint_rollback(struct savepoint *savepoint, struct map *map);
 
 #endif

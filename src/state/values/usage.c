@@ -285,29 +285,19 @@ void usage_note(struct usage *usage, unsigned database, struct slice key, uint64
     note(usage, hash_of_key(database, key), time_ms / TICK_MS, change);
 }
 
-void usage_journal_add(struct usage_journal *journal, unsigned database, struct slice key,
-                       uint64_t time_ms, enum usage_change change)
+void usage_replay(struct map *map)
 {
-    journal->is_incomplete |= journal->entries.size >= JOURNAL_SIZE_MAX;
-    if (!journal->is_incomplete) {
-        buf_put_u64(&journal->entries,
-                    entry_of(hash_of_key(database, key), time_ms / TICK_MS, change));
-    }
-}
-
-void usage_replay(struct usage *usage, const struct usage_journal *journal)
-{
-    for (struct reader entries = reader_of(buf_slice(&journal->entries)); entries.left > 0;) {
+    struct buf *section = &map->journal.sections[JOURNAL_USES];
+    for (struct reader entries = reader_of(buf_slice(section)); entries.left > 0;) {
         const uint64_t entry = reader_u64(&entries);
-        note(usage, hash_of(entry), tick_of(entry), (enum usage_change)(entry & COUNTER_MAX));
+        note(map->usage, hash_of(entry), tick_of(entry), (enum usage_change)(entry & COUNTER_MAX));
     }
+    buf_done(section);
 }
 
-void usage_journal_abandon(struct usage_journal *journal)
+void usage_note_gap(struct map *map)
 {
-    if (journal != NULL) {
-        journal->is_incomplete = true;
-    }
+    journal_set_gap(&map->journal, JOURNAL_USES, true);
 }
 
 void usage_restore(struct usage *usage, unsigned database, struct slice key, int64_t idle_s,
@@ -332,9 +322,9 @@ static uint64_t with_hash(uint64_t entry, uint64_t hash)
     return entry_of(hash, tick_of(entry), entry & COUNTER_MAX);
 }
 
-uint64_t usage_save(const struct map *map, struct slice key)
+uint64_t usage_save(struct map *map, struct slice key)
 {
-    usage_journal_abandon(map->usage_journal);
+    usage_note_gap(map);
     const uint64_t *entry =
         map->notes_usage ? find(map->usage, hash_of_key(map_selected(map), key)) : NULL;
     return entry == NULL ? 0 : *entry;
@@ -368,9 +358,10 @@ static void swap_entries(struct usage *usage, const unsigned databases[2], struc
     }
 }
 
-void usage_swap(const struct map *map, unsigned first, unsigned second)
+/* Moves the entries along with the keys of two databases that were just swapped. */
+static void swap_databases(struct map *map, unsigned first, unsigned second)
 {
-    usage_journal_abandon(map->usage_journal);
+    usage_note_gap(map);
     const unsigned databases[] = {first, second};
     for (size_t i = 0; i < 2 && first != second; i++) {
         const struct items *items = &map->databases[databases[i]].items;
@@ -391,5 +382,27 @@ void usage_swap(const struct map *map, unsigned first, unsigned second)
                 swap_entries(map->usage, databases, item->key);
             }
         }
+    }
+}
+
+/* ---- the journal ---- */
+
+void usage_on_write(struct map *map, const struct map_write *write, struct buf *section)
+{
+    if (write->kind == MAP_CLEARED || !map_is_for_clients(map)) {
+        return;
+    }
+    const enum usage_change change = write->kind == MAP_DELETED ? USAGE_DELETED
+                                     : write->is_new            ? USAGE_CREATED
+                                                                : USAGE_WRITTEN;
+    if (write->kind == MAP_SWAPPED) {
+        swap_databases(map, map_selected(map), write->other_database);
+    } else if (map->notes_usage) {
+        usage_note(map->usage, map_selected(map), write->key, map->time_ms, change);
+    } else if (section->size < JOURNAL_SIZE_MAX) {
+        const uint64_t hash = hash_of_key(map_selected(map), write->key);
+        buf_put_u64(section, entry_of(hash, map->time_ms / TICK_MS, change));
+    } else {
+        usage_note_gap(map);
     }
 }

@@ -37,13 +37,7 @@ struct usage {
     uint64_t log_factor;
     uint64_t decay_ms; /* for each step of the counter; 0: it never falls */
     struct prng chance;
-    size_t swaps_left; /* keys that usage_swap may still move, which limits its time */
-};
-
-/* What a fork's writes would do to the table, for a store that adopts them. */
-struct usage_journal {
-    struct buf entries; /* as in the table, with an enum usage_change in place of the counter */
-    bool is_incomplete; /* There were too many writes, or keys have moved or been restored. */
+    size_t swaps_left; /* keys that SWAPDB may still move, which limits its time */
 };
 
 enum usage_change { USAGE_CREATED, USAGE_WRITTEN, USAGE_DELETED };
@@ -83,26 +77,22 @@ void usage_add(struct usage *usage, unsigned database, struct slice key);
 void usage_note(struct usage *usage, unsigned database, struct slice key, uint64_t time_ms,
                 enum usage_change change);
 
-/* As usage_note, but the table changes only in usage_replay. */
-void usage_journal_add(struct usage_journal *journal, unsigned database, struct slice key,
-                       uint64_t time_ms, enum usage_change change);
-void usage_replay(struct usage *usage, const struct usage_journal *journal);
+/* A fork's writes do not change the table. JOURNAL_USES has an entry for each, with an enum
+ * usage_change in place of the counter. A store that has adopted them calls this function. */
+void usage_replay(struct map *map);
 
-/* Takes NULL. */
-void usage_journal_abandon(struct usage_journal *journal);
+/* Call it if a key's entry changes in a way that JOURNAL_USES cannot record. */
+void usage_note_gap(struct map *map);
 
-/* The next three functions are for commands that move or recreate keys. They do nothing unless the
+/* The next two functions are for commands that move or recreate keys. They do nothing unless the
  * map notes uses. */
 
 /* Returns the entry of a key in the selected database, or 0. */
-uint64_t usage_save(const struct map *map, struct slice key);
+uint64_t usage_save(struct map *map, struct slice key);
 
 /* Gives a key of the selected database, which was just written, the result of usage_save. That
  * counts as a use. */
 void usage_inherit(const struct map *map, struct slice key, uint64_t saved);
-
-/* Moves the entries along with the keys of two databases that were just swapped. */
-void usage_swap(const struct map *map, unsigned first, unsigned second);
 
 /* Sets a key's idle time or frequency, for RESTORE. A negative argument is ignored. */
 void usage_restore(struct usage *usage, unsigned database, struct slice key, int64_t idle_s,

@@ -38,7 +38,7 @@ void replicas_init(struct run *run)
     CHECK(event_classes_parse(slice_of_string(events), &kv_store(run->leader)->map.notify));
     kv_store(run->follower)->map.notify = kv_map(run->leader)->notify;
     run->search = engine_new(1);
-    kv_note_written(run->leader, WAITS_FOR_ELEMENTS, true);
+    kv_journal_switch(run->leader, JOURNAL_ELEMENTS, true);
 }
 
 void replicas_done(struct run *run)
@@ -176,7 +176,7 @@ struct reply apply_bytes(struct run *run, struct slice entry)
     CHECK(kv_weight(run->leader) == kv_weight(run->follower));
     CHECK(kv_applied_work(run->leader) == kv_applied_work(run->follower));
     mirror_after_entry(run, keys_digest(run->leader) != before);
-    (void)kv_take_written(run->leader, WAITS_FOR_ELEMENTS);
+    (void)kv_journal_take(run->leader, JOURNAL_ELEMENTS);
     if (kv_has_new_changes(run->leader)) {
         run_reached(run, EVENT_CHANGES);
     }

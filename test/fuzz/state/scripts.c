@@ -108,8 +108,8 @@ static void check_adoption(struct run *run, struct kv *fork, struct kv *before)
         CHECK(slice_equal(kv_last_events(before), kv_last_events(run->leader)));
         CHECK(kv_store(before)->effects == NULL ||
               slice_equal(kv_last_effects(before), kv_last_effects(run->leader)));
-        CHECK(slice_equal(kv_take_written(before, WRITES_FOR_COPIES),
-                          kv_take_written(run->leader, WRITES_FOR_COPIES)));
+        CHECK(slice_equal(kv_journal_take(before, JOURNAL_TRACKING),
+                          kv_journal_take(run->leader, JOURNAL_TRACKING)));
         run_reached(run, EVENT_SCRIPT_ADOPTED);
         if (kv_has_new_changes(before)) {
             run_reached(run, EVENT_CHANGES_ADOPTED);
@@ -253,9 +253,9 @@ void step_script(struct run *run)
     struct kv *fork = kv_fork(run->leader);
     struct kv *before = kv_fork(run->leader);
     kv_note_effects(before, kv_store(run->leader)->effects != NULL);
-    kv_note_written(before, WRITES_FOR_COPIES, true);
+    kv_journal_switch(before, JOURNAL_TRACKING, true);
     kv_store(before)->map.notify = kv_map(run->leader)->notify;
-    kv_note_written(run->leader, WRITES_FOR_COPIES, true);
+    kv_journal_switch(run->leader, JOURNAL_TRACKING, true);
     kv_fork_limit(fork, &budget);
     fork_result_prepare(fork, run->leader);
     kv_fork_begin(fork, run->time_ms);

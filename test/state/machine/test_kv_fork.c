@@ -265,10 +265,10 @@ static void a_store_that_got_observers_meanwhile_adopts_nothing(void **state)
     struct world *world = *state;
     struct kv *kv = world->driver.kv;
     struct fork_result *result = result_of(world, put_of("a", "1"));
-    for (enum map_waits waits = 0; waits < MAP_WAITS; waits++) {
-        kv_note_written(kv, waits, true);
+    for (enum journal_section section = 0; section < JOURNAL_SECTIONS; section++) {
+        kv_journal_switch(kv, section, true);
         assert_false(kv_adopt(kv, result));
-        kv_note_written(kv, waits, false);
+        kv_journal_switch(kv, section, false);
     }
     kv_note_effects(kv, true);
     assert_false(kv_adopt(kv, result));
@@ -323,7 +323,7 @@ static void enable_all_outputs(struct driver *driver)
 {
     (void)execute_line(driver, "kv.config changes-stream log");
     kv_store(driver->kv)->map.notify = EVENT_KEYEVENT | EVENT_STRING | EVENT_EXPIRED;
-    kv_note_written(driver->kv, WRITES_FOR_COPIES, true);
+    kv_journal_switch(driver->kv, JOURNAL_TRACKING, true);
     kv_note_effects(driver->kv, true);
 }
 
@@ -365,8 +365,8 @@ static void adopted_entries_have_the_output_of_executed_ones(void **state)
         assert_true(kv_has_new_changes(kv));
         expect_same_output(kv_last_events(kv), kv_last_events(other.kv));
         expect_same_output(kv_last_effects(kv), kv_last_effects(other.kv));
-        expect_same_output(kv_take_written(kv, WRITES_FOR_COPIES),
-                           kv_take_written(other.kv, WRITES_FOR_COPIES));
+        expect_same_output(kv_journal_take(kv, JOURNAL_TRACKING),
+                           kv_journal_take(other.kv, JOURNAL_TRACKING));
     }
     assert_int_equal(kv_digest(kv), kv_digest(other.kv));
     driver_done(&other);

@@ -62,7 +62,7 @@ struct tracking {
     struct buf unchecked;
     uint64_t told_revision; /* of the newest entry whose invalidations were sent */
     struct slice untold;    /* keys written by the entry being replied to, until tracking_written */
-    struct slice written; /* keys written at told_revision, until the next entry: kv_take_written */
+    struct slice written; /* keys written at told_revision, until the next entry: kv_journal_take */
     bool is_told_early;   /* Invalidations are sent before the current batch's keys are added. */
     uint64_t goal_index; /* the entry that must be applied before the state counts as fresh again */
     uint64_t fresh_ms;   /* when the state was last fresh, or client caches were last flushed */

@@ -165,11 +165,11 @@ static bool extend(struct store *store, struct load *load)
 }
 
 /* See load_use. */
-static void restore_use(const struct store *store, struct slice key)
+static void restore_use(struct store *store, struct slice key)
 {
-    const struct map *map = &store->map;
+    struct map *map = &store->map;
     const int64_t use = (int64_t)store->random;
-    usage_journal_abandon(map->usage_journal);
+    usage_note_gap(map);
     if (map->notes_usage) {
         usage_restore(map->usage, map_selected(map), key, use > 0 ? use - 1 : -1,
                       use < 0 ? -1 - use : -1);

@@ -14,7 +14,8 @@
 #include <stdlib.h>
 
 struct effects {
-    struct write_observer *observer; /* If set, the other fields are unused. */
+    struct journal *journal;
+    struct write_observer *observer; /* If set, the fields below are unused. */
     struct emitter out;
     struct emitter_state transaction; /* at the start of the transaction */
     /* the current write */
@@ -26,11 +27,21 @@ struct effects {
     bool is_loading;
 };
 
-struct effects *effects_new(void)
+/* The emitter's buffer moves here at the end of an entry. Its first byte says where the effects
+ * begin, because the emitter leaves room in front of them. */
+static struct buf *finished(const struct effects *effects)
 {
-    struct effects *effects = memory_new(1, sizeof *effects);
-    effects->out.limit = EFFECTS_LIMIT_DEFAULT;
-    return effects;
+    return &effects->journal->sections[JOURNAL_EFFECTS];
+}
+
+void effects_start(struct store *store)
+{
+    if (store->effects == NULL) {
+        store->effects = memory_new(1, sizeof *store->effects);
+        store->effects->journal = &store->map.journal;
+        store->effects->out.limit = EFFECTS_LIMIT_DEFAULT;
+        journal_switch(&store->map.journal, JOURNAL_EFFECTS, true);
+    }
 }
 
 void effects_stop(struct store *store)
@@ -43,6 +54,8 @@ void effects_stop(struct store *store)
         savepoint_release(&effects->before, &store->map);
     }
     emitter_done(&effects->out);
+    buf_done(finished(effects));
+    journal_switch(effects->journal, JOURNAL_EFFECTS, false);
     free(effects);
     store->effects = NULL;
 }
@@ -59,22 +72,22 @@ void effects_observe(struct effects *effects, struct write_observer *observer)
 
 struct slice effects_bytes(const struct effects *effects)
 {
-    if (effects == NULL || effects->out.bytes.size == 0) {
+    if (effects == NULL || finished(effects)->size == 0) {
         return slice_of(NULL, 0);
     }
-    const struct emitter *out = &effects->out;
-    return slice_of(out->bytes.data + out->start, out->bytes.size - out->start);
+    const struct buf *bytes = finished(effects);
+    return slice_of(bytes->data + bytes->data[0], bytes->size - bytes->data[0]);
 }
 
 bool effects_are_lost(const struct effects *effects)
 {
-    return effects != NULL && effects->out.state.is_lost;
+    return effects != NULL && journal_has_gap(effects->journal, JOURNAL_EFFECTS);
 }
 
 struct buf effects_take(struct effects *effects)
 {
-    const struct buf bytes = effects->out.bytes;
-    effects->out.bytes = (struct buf){0};
+    struct buf bytes = {0};
+    buf_move(&bytes, finished(effects));
     return bytes;
 }
 
@@ -90,24 +103,28 @@ static void end_loading(struct store *store)
 
 void effects_begin_entry(struct effects *effects)
 {
+    buf_move(&effects->out.bytes, finished(effects));
     emitter_begin_entry(&effects->out);
 }
 
 void effects_end_entry(struct store *store)
 {
     end_loading(store);
-    emitter_end_entry(&store->effects->out, &store->map);
+    struct emitter *out = &store->effects->out;
+    emitter_end_entry(out, &store->map);
+    journal_set_gap(&store->map.journal, JOURNAL_EFFECTS, out->state.is_lost);
+    if (out->bytes.size > out->start) {
+        CHECK(out->start > 0 && out->start <= UINT8_MAX);
+        out->bytes.data[0] = (uint8_t)out->start;
+    } else {
+        buf_clear(&out->bytes);
+    }
+    buf_move(finished(store->effects), &out->bytes);
 }
 
 size_t effects_size(const struct effects *effects)
 {
     return effects->out.bytes.size + effects->out.fields.size;
-}
-
-void effects_adopt(struct effects *effects, struct slice bytes)
-{
-    emitter_begin_entry(&effects->out);
-    buf_append_slice(&effects->out.bytes, bytes);
 }
 
 void effects_begin_transaction(struct store *store)

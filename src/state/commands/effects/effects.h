@@ -29,7 +29,8 @@
 
 enum { EFFECTS_LIMIT_DEFAULT = 64 * 1024 * 1024 }; /* bytes */
 
-struct effects *effects_new(void);
+/* Sets store->effects, unless it is set. */
+void effects_start(struct store *store);
 
 /* Frees store->effects, if it is set. This may be called between any two writes. */
 void effects_stop(struct store *store);
@@ -70,9 +71,6 @@ void effects_end_entry(struct store *store);
 
 /* Returns a size that grows with each effect of the current entry. */
 size_t effects_size(const struct effects *effects);
-
-/* Sets the effects of an entry that a fork has translated. */
-void effects_adopt(struct effects *effects, struct slice bytes);
 
 /* Call these around each write that is not a batch. The pairs do not nest. */
 void effects_before_write(struct store *store, const struct command *command);

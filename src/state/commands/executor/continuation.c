@@ -257,7 +257,7 @@ struct reply continuation_next(struct continuation *continuation, const struct v
     continuation->measured = (struct drain){.kind = DRAIN_MEASURE, .on_chunk = on_measured_chunk};
     continuation->store->work = (struct work_budget){.shared = continuation->work_max};
     continuation->store->lacks_scratch = false;
-    buf_clear(&continuation->store->map.events);
+    journal_begin_entry(&continuation->store->map.journal);
     return next_of[first_part(continuation)->kind](continuation);
 }
 

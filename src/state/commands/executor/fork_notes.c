@@ -24,7 +24,6 @@ void fork_notes_free(struct fork_notes *notes)
 {
     if (notes != NULL) {
         buf_done(&notes->batches);
-        buf_done(&notes->uses.entries);
         buf_done(&notes->outputs);
         free(notes);
     }
@@ -62,9 +61,9 @@ void fork_abandon_span(struct store *store)
     struct map *map = &store->map;
     store->notes->span.is_exact = false;
     map->notify = 0;
-    map->written[WRITES_FOR_COPIES].is_noted = false;
     map->changes.is_adoptable = false;
     effects_stop(store);
+    map->journal.noted &= journal_sections_with(IS_HINT);
 }
 
 void fork_note_limit(const struct store *store, int status)

@@ -10,14 +10,13 @@
 #include "state/commands/call.h"
 #include "state/commands/effects/effects.h"
 #include "state/commands/store.h"
-#include "state/values/usage.h"
 
 /* The entries of the next result: state/machine/fork_result.h. */
 struct fork_span {
     bool is_exact;        /* Applying them to the store would do what the fork has done. */
     uint64_t base_index;  /* of the entry before them */
     uint64_t base_digest; /* of the map after that entry */
-    size_t base_dirty;    /* the size of the map's dirty keys at that time */
+    struct journal_mark base_journal;
     struct map_counts counts;
     uint64_t work;
 };
@@ -28,10 +27,10 @@ enum { LEVEL_LOGGED_REMOVALS = 10 };
 
 struct fork_notes {
     struct fork_span span;
-    struct usage_journal uses; /* of that span */
-    struct buf outputs;        /* of that span's finished entries */
-    bool logs_removals;        /* The cluster has LEVEL_LOGGED_REMOVALS. */
-    bool is_for_script;        /* A script calls the current command, so it cannot block. */
+    struct journal_mark before_command;
+    struct buf outputs; /* of that span's finished entries */
+    bool logs_removals; /* The cluster has LEVEL_LOGGED_REMOVALS. */
+    bool is_for_script; /* A script calls the current command, so it cannot block. */
     size_t room; /* bytes of the replies to one request, with what a script gets of its loans */
     struct buf batches; /* what kv_fork_effects returns */
     /* If not empty, the current call is noted with these arguments instead of its own. */
@@ -48,15 +47,14 @@ struct fork_notes {
     size_t replies_size;
 };
 
-/* An entry's output is what it produces for keyspace notifications, client-side caches, the change
- * stream and Redis replicas. A span with more than this is executed again instead of adopted. */
+/* An entry's output is what it adds to the journal, apart from hints. A span with more than this is
+ * executed again instead of adopted. */
 enum { FORK_OUTPUT_SIZE_MAX = 512 * 1024 };
 
 /* Returns the size of the current entry's output so far. */
 static inline size_t fork_output_size(const struct store *store)
 {
-    const struct map *map = &store->map;
-    return map->events.size + map->written[WRITES_FOR_COPIES].keys.size + map->changes.notes.size +
+    return journal_output_size(&store->map.journal) +
            (store->effects != NULL ? effects_size(store->effects) : 0);
 }
 
@@ -78,7 +76,6 @@ static inline uint64_t fork_fingerprint(const struct map *map)
 struct fork_mark {
     uint64_t fingerprint; /* only before a write */
     uint64_t work;
-    size_t events_size;
     size_t output_size;
 };
 
@@ -88,9 +85,9 @@ static inline struct fork_mark fork_mark(const struct store *store, const struct
         return (struct fork_mark){0};
     }
     const bool is_write = operation_is_write(command->operation);
+    journal_mark(&store->map.journal, &store->notes->before_command);
     return (struct fork_mark){.fingerprint = is_write ? fork_fingerprint(&store->map) : 0,
                               .work = store->work.spent,
-                              .events_size = store->map.events.size,
                               .output_size = fork_output_size(store)};
 }
 
@@ -124,8 +121,9 @@ static inline void fork_note(struct store *store, const struct fork_mark *before
          fork_may_miss_change(command, reply) ||
          (store->notes->logs_removals && fork_is_removal(command, reply)))) {
         fork_note_change(store, before, bytes, reply->data.size);
-    } else {
-        store->map.events.size = before->events_size; /* Only logged commands are announced. */
+    } else if (fork_output_size(store) != before->output_size) {
+        /* The store will not execute this command. */
+        journal_roll_back(&store->map.journal, &store->notes->before_command);
         store->notes->span.is_exact &= fork_output_size(store) == before->output_size;
     }
 }

@@ -150,7 +150,7 @@ static void move_to_backlog(struct search_engine *engine, struct buf *keys)
 /* Puts all keys into the backlog in which the indexes may differ from the store. */
 static void collect_dirty_keys(struct search_engine *engine, struct store *store)
 {
-    struct buf *keys = &store->map.dirty.keys;
+    struct buf *keys = &store->map.journal.sections[JOURNAL_INDEXES];
     ENGINE_FOR_EACH (index, &engine->indexes) {
         if (index->deferred.size > 0 && index->freeze_count == 0) {
             move_to_backlog(engine, &index->deferred);
@@ -160,7 +160,8 @@ static void collect_dirty_keys(struct search_engine *engine, struct store *store
         move_to_backlog(engine, &engine->borrowed);
         engine->fork_read = 0;
     }
-    move_to_backlog(engine, is_fork(store) ? &engine->origin->dirty.keys : keys);
+    move_to_backlog(engine,
+                    is_fork(store) ? &engine->origin->journal.sections[JOURNAL_INDEXES] : keys);
     if (keys->size > engine->fork_read) {
         const struct slice unread =
             slice_of(keys->data + engine->fork_read, keys->size - engine->fork_read);
@@ -370,12 +371,16 @@ void engine_step(struct search_engine *engine, struct store *store)
 
 /* ---- for a script ---- */
 
+static bool has_all_keys(const struct journal *journal)
+{
+    return journal_notes(journal, JOURNAL_INDEXES) && !journal_has_gap(journal, JOURNAL_INDEXES);
+}
+
 /* Whether the dirty keys explain all differences between the indexes and a fork. */
 static bool can_follow(const struct search_engine *engine, const struct store *fork)
 {
-    const struct dirty_keys *origin = &engine->origin->dirty;
-    return fork->map.dirty.is_noted && fork->map.dirty.resets == 0 && origin->is_noted &&
-           origin->resets == 0 && engine->origin->revision <= fork->map.revision;
+    return has_all_keys(&fork->map.journal) && has_all_keys(&engine->origin->journal) &&
+           engine->origin->revision <= fork->map.revision;
 }
 
 static bool is_current(const struct store *store, const struct search_index *index)

@@ -41,7 +41,8 @@ void engine_free(struct search_engine *engine)
 void engine_serve_fork(struct search_engine *engine, struct store *fork, struct map *origin)
 {
     fork->search = engine;
-    fork->map.dirty.is_noted = origin->dirty.is_noted;
+    journal_switch(&fork->map.journal, JOURNAL_INDEXES,
+                   journal_notes(&origin->journal, JOURNAL_INDEXES));
     engine->origin = origin;
     engine->fork_read = 0;
 }
@@ -121,7 +122,8 @@ void engine_end_reservations(struct search_engine *engine)
 /* A map that was loaded from a snapshot notes no keys yet. */
 static bool has_missed_changes(const struct search_engine *engine, const struct map *map)
 {
-    return map->dirty.resets > 0 || (!map->dirty.is_noted && !list_empty(&engine->indexes));
+    return journal_has_gap(&map->journal, JOURNAL_INDEXES) ||
+           (!journal_notes(&map->journal, JOURNAL_INDEXES) && !list_empty(&engine->indexes));
 }
 
 bool engine_is_outdated(const struct search_engine *engine, const struct map *map)
@@ -157,8 +159,8 @@ void engine_open_indexes(struct search_engine *engine, struct map *map)
         has_entry = catalog_next(map, &entry);
     }
     engine->catalog_digest = map_items_digest(map, INDEXES_DATABASE);
-    map->dirty.resets = 0;
-    map->dirty.is_noted = !list_empty(&engine->indexes);
+    journal_set_gap(&map->journal, JOURNAL_INDEXES, false);
+    journal_switch(&map->journal, JOURNAL_INDEXES, !list_empty(&engine->indexes));
 }
 
 struct search_index *engine_abandon(struct search_engine *engine, struct search_index *index,

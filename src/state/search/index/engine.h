@@ -1,7 +1,7 @@
 /*
  * The search engine of a server: its indexes, and the keys that they have yet to read.
  *
- *     a write ─► map->dirty ─► backlog ─┬─► engine_step, in slices ──────┬─► record_update
+ *     a write ─► the journal ─► backlog ┬─► engine_step, in slices ──────┬─► record_update
  *     existing keys ─► the index's scan ┴─► engine_acquire, for a script ┘
  *
  * An index describes a store exactly once the backlog is empty, its scan has ended, and it has read
@@ -123,7 +123,8 @@ struct engine_memory engine_memory(const struct search_engine *engine);
 /* Returns the bytes of the keys that the indexes have yet to read. */
 static inline size_t engine_backlog(const struct search_engine *engine, const struct map *map)
 {
-    return engine->backlog.size - engine->backlog_read + map->dirty.keys.size;
+    return engine->backlog.size - engine->backlog_read +
+           map->journal.sections[JOURNAL_INDEXES].size;
 }
 
 bool engine_has_work(const struct search_engine *engine, const struct map *map);

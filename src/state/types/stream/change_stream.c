@@ -21,6 +21,11 @@ struct changes_size changes_size(const struct map *map)
 
 /* ---- appending ---- */
 
+static struct buf *notes_of(struct map *map)
+{
+    return &map->journal.sections[JOURNAL_CHANGES];
+}
+
 /* Ids must rise, even if a client has added one that is above the revision. */
 static void append_notes(struct stream *stream, struct slice notes, uint64_t revision,
                          struct buf *scratch)
@@ -46,7 +51,7 @@ static void append_to(struct map *map, struct stream *stream)
         append_notes(stream, buf_slice(&reset), map->revision, &changes->scratch);
         buf_done(&reset);
     }
-    const struct slice notes = buf_slice(&changes->notes);
+    const struct slice notes = buf_slice(notes_of(map));
     if (notes.size > changes->appended) {
         append_notes(stream,
                      slice_of(notes.data + changes->appended, notes.size - changes->appended),
@@ -65,7 +70,7 @@ static void append_to(struct map *map, struct stream *stream)
 static bool append_new(struct map *map)
 {
     struct change_notes *changes = &map->changes;
-    if (changes->notes.size == changes->appended && !changes->needs_reset) {
+    if (notes_of(map)->size == changes->appended && !changes->needs_reset) {
         return false;
     }
     struct stream stream;
@@ -75,7 +80,7 @@ static bool append_new(struct map *map)
         append_to(map, &stream);
     }
     changes->needs_reset = false;
-    changes->appended = changes->notes.size;
+    changes->appended = notes_of(map)->size;
     return is_stream;
 }
 
@@ -83,13 +88,13 @@ bool changes_append(struct map *map)
 {
     enum { KEPT_SIZE = 64 * 1024 };
     struct change_notes *changes = &map->changes;
-    if (changes->notes.size == 0 && !changes->needs_reset) {
+    if (notes_of(map)->size == 0 && !changes->needs_reset) {
         return false;
     }
     const bool has_appended = append_new(map);
     changes->appended = 0;
-    buf_clear(&changes->notes);
-    buf_shrink(&changes->notes, KEPT_SIZE);
+    buf_clear(notes_of(map));
+    buf_shrink(notes_of(map), KEPT_SIZE);
     return has_appended;
 }
 
@@ -118,7 +123,7 @@ void changes_will_rename(struct map *map, struct slice name)
     map->changes.is_adoptable = false;
     if (!slice_equal(name, changes_name(map)) && !map->changes.is_fork) {
         if (map_has_change_stream(map)) {
-            change_encode(&map->changes.notes,
+            change_encode(notes_of(map),
                           &(struct change_note){.database = NO_DATABASE, .event = "stop"});
         }
         (void)append_new(map);
