@@ -1,35 +1,83 @@
-/* The feature levels of messages and formats. node/level.h explains how a cluster's level rises. */
-#ifndef NODE_INTERFACE_FEATURE_LEVEL_H
-#define NODE_INTERFACE_FEATURE_LEVEL_H
-
-#include "protocol/peer/peer.h"
+/*
+ * The feature level of each message, format and command. A cluster uses a feature only when all its
+ * servers know that level; node/level.h explains how it rises. A released level never changes, so a
+ * new feature gets LEVEL_NEWEST. Command rows may also name a level by its number.
+ */
+#ifndef BASE_FEATURE_LEVEL_H
+#define BASE_FEATURE_LEVEL_H
 
 enum feature_level {
-    LEVEL_FIRST = PEER_PROTOCOL_MIN, /* the first release */
-    LEVEL_SECTORS = 3,               /* log batches do not share a physical sector of the disk */
-    LEVEL_MEMORY = 3,                /* members tell the leader what memory they have left */
-    LEVEL_PUBSUB = 3,                /* messages about subscriptions, and published messages */
-    LEVEL_FORWARDED = 5,     /* The log says which commands were forwarded: ENTRY_FORWARDED. */
-    LEVEL_OFFERS = 6,        /* The leader offers elements to waiting clients: waits.h. */
-    LEVEL_FULL_DISKS = 6,    /* A server whose disk is full forwards reads to the leader. */
-    LEVEL_REPLICAS = 6,      /* The leader reports its followers' indexes: ask_for_replicas. */
-    LEVEL_REPORTS = 6,       /* Servers exchange status reports for the web page. */
-    LEVEL_ADMISSION = 6,     /* A server without data asks to be admitted in place of a lost one. */
+    LEVEL_FIRST = 2, /* the first release */
+
+    LEVEL_SECTORS = 3,   /* Log batches do not share a physical sector. */
+    LEVEL_MEMORY = 3,    /* Members report their free memory to the leader. */
+    LEVEL_PUBSUB = 3,    /* Servers exchange subscriptions and messages. */
+    LEVEL_DATABASES = 3, /* Servers know more than one database. */
+
+    LEVEL_COLLECTIONS = 4, /* Servers know hashes, lists, sets and sorted sets. */
+    LEVEL_SERIES = 4,      /* Several entries can be applied as one: series.c. */
+
+    LEVEL_FORWARDED = 5, /* The log says which commands were forwarded: ENTRY_FORWARDED. */
+    LEVEL_USERS = 5,     /* Servers know users: users.c. */
+
+    LEVEL_OFFERS = 6,      /* The leader offers elements to waiting clients: waits.h. */
+    LEVEL_FULL_DISKS = 6,  /* A server whose disk is full forwards reads to the leader. */
+    LEVEL_REPLICAS = 6,    /* The leader reports its followers' indexes, for WAIT. */
+    LEVEL_REPORTS = 6,     /* Servers exchange status reports for the web page. */
+    LEVEL_ADMISSION = 6,   /* A server without data may replace a lost one. */
+    LEVEL_SHOWN_USERS = 6, /* Native clients can list users: KV.USERS. */
+    LEVEL_FUNCTIONS = 6,   /* Servers know libraries of functions: functions.c. */
+
     LEVEL_LARGE_ANSWERS = 7, /* The reply to a forwarded script may come in parts. */
     LEVEL_MESSAGES = 7,      /* The log has the messages of scripts: ENTRY_PUBLISHING. */
-    LEVEL_RIGHTS = 7,        /* Servers tell the leader which users they know: user_changes.h. */
+    LEVEL_RIGHTS = 7,        /* Servers report their users: user_changes.h. */
     LEVEL_STEPS = 7,         /* The leader reports its steps for a traced forwarded write. */
-    LEVEL_ADMIN = 7,         /* The leader accepts admin requests that other servers forward. */
-    LEVEL_SMALL_DISKS = 8,   /* A member reports that its disk limits a cache. */
-    LEVEL_QUARANTINE = 8,    /* ENTRY_DECISION, and the reports of quarantine/quarantine.h */
+    LEVEL_ADMIN = 7,         /* Servers forward admin requests to the leader. */
+    LEVEL_LARGE_STRINGS = 7, /* Strings may be stored in blocks: string_value.h. */
+    LEVEL_BACKUPS = 7,       /* Servers remember backups: backups.c. */
+    LEVEL_SETTINGS = 7,      /* Servers know settings of the cluster, and evictions. */
+    LEVEL_UPLOADS = 7,       /* Large writes are logged in parts: uploads.h. */
+    LEVEL_ETCD = 7,          /* Servers know etcd's keyspace. */
+    LEVEL_MIXED = 7,         /* A SCRIPT_PIPELINE may have commands and transactions. */
+
+    LEVEL_SMALL_DISKS = 8,    /* A member reports that its disk limits a cache. */
+    LEVEL_QUARANTINE = 8,     /* The log has decisions of the quarantine. */
+    LEVEL_LARGE_ELEMENTS = 8, /* Elements may be stored in blocks: element_value.h. */
+    LEVEL_MIGRATION = 8,      /* Servers follow sources: admin/follow.h. */
+    LEVEL_BUDGETS = 8,        /* Entries have a memory budget. */
+    LEVEL_TOKEN_TIMES = 8,    /* etcd's tokens have the time of their issue. */
+    LEVEL_HISTORY = 8,        /* Servers exchange their history for the web page. */
+    LEVEL_MESSAGE_PARTS = 8,  /* A published message may be sent in parts. */
+    LEVEL_CONFIGURED = 8,     /* Servers know KV.CONFIGURE and KV.SETTINGS. */
+    LEVEL_ETCD_EXTENDED = 8,  /* Servers know the extended calls of etcd's keyspace. */
+
     LEVEL_READ_TERMS = 9,    /* A request for the read index has the follower's term. */
-    LEVEL_AHEAD = 10,        /* A script's reply precedes its effects: peers/replies_ahead.h. */
-    LEVEL_RENEWALS = 10,     /* Keepalives of etcd's leases need not wait for the log. */
-    LEVEL_PROTECTIONS = 10,  /* Servers compare their security options: peers/protections.c. */
-    LEVEL_WITNESS = 10,      /* A member may be a witness: node/witness/witness.h. */
-    LEVEL_COMPACTION = 11,   /* A member reports that it is compacting its memory. */
+    LEVEL_LONG_KEYS = 9,     /* Keys may be empty, or longer than SHORT_KEY_SIZE_MAX. */
+    LEVEL_LARGE_MEMBERS = 9, /* Servers know OPTION_LARGE_MEMBERS. */
+    LEVEL_BATCH_REPLIES = 9, /* A batch in a session may have OPTION_RETURN. */
+    LEVEL_WORK = 9,          /* An entry's budget has a work limit and a reply mode. */
+    LEVEL_CLEARED = 9,       /* A report of the quarantine can clear a suspect. */
+    LEVEL_ARCHIVES = 9,      /* Servers remember log archives. */
+    LEVEL_SHARED_TEXTS = 9,  /* Leaders know SCRIPT_SHARES_TEXT. */
+
+    LEVEL_AHEAD = 10,           /* A script's reply precedes its effects: replies_ahead.h. */
+    LEVEL_RENEWALS = 10,        /* Keepalives of etcd's leases need not wait for the log. */
+    LEVEL_PROTECTIONS = 10,     /* Servers compare their security options. */
+    LEVEL_WITNESS = 10,         /* A member may be a witness: node/witness/witness.h. */
+    LEVEL_HELD = 10,            /* An entry's budget may have `limits_held`. */
+    LEVEL_CLOCK_VERSION = 10,   /* An archive has format 2, with the clock of sessions. */
+    LEVEL_CLAIMS = 10,          /* The notes of backups also have KEEP and DAMAGE. */
+    LEVEL_SEARCH_SETTINGS = 10, /* Servers know the settings of search. */
+    LEVEL_INITIAL_ADMIN = 10,   /* Servers know KV.INITADMIN. */
+    LEVEL_LOGGED_REMOVALS = 10, /* A script's removals are always logged. */
+    LEVEL_SEARCH = 10,          /* Servers know search indexes. */
+    LEVEL_MODULE_TYPES = 10,    /* Servers know JSON documents and Bloom filters. */
+
+    LEVEL_COMPACTION = 11, /* A member reports that it is compacting its memory. */
+    LEVEL_CAPACITY = 11,   /* An entry's budget has the capacity. */
+
+    LEVEL_NEWEST = 11,
     LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */
-    LEVEL_NEWEST = PEER_PROTOCOL_MAX,
 };
 
 #endif

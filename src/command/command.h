@@ -23,6 +23,7 @@
 #define COMMAND_COMMAND_H
 
 #include "base/bytes.h"
+#include "base/feature_level.h"
 #include "kvapp/err.h"
 
 /* The numbers are part of the protocol and of the log. New writes become calls instead:
@@ -154,13 +155,6 @@ enum expiry_kind {
 struct expiry {
     enum expiry_kind kind;
     int64_t ms; /* for EXPIRY_AFTER and EXPIRY_AT; otherwise 0 */
-};
-
-enum {
-    LEVEL_BUDGETS = 8,   /* Entries have a memory budget. */
-    LEVEL_WORK = 9,      /* The budget also has a work limit and a reply mode. */
-    LEVEL_HELD = 10,     /* The budget may have `limits_held`. */
-    LEVEL_CAPACITY = 11, /* The budget also has the capacity. */
 };
 
 /* What happens when the reply to an entry exceeds its size limit. */

@@ -13,7 +13,6 @@
 #include "front/native/native_stats.h"
 #include "node/config.h"
 #include "node/health/latency_monitor.h"
-#include "node/interface/feature_level.h"
 #include "node/interface/observe.h"
 #include "node/interface/submit.h"
 #include "node/interface/view.h"

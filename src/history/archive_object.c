@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/codec.h"
+#include "base/feature_level.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/mutation.h"
@@ -15,7 +16,6 @@ enum {
     ARCHIVE_MAGIC = 0x6c61564b,
     FIRST_VERSION = 1,
     CLOCK_VERSION = 2, /* adds clock_ms */
-    LEVEL_CLOCK_VERSION = 10,
     AT_MAGIC = 8,
     AT_VERSION = 12,
     AT_FIELDS = 16,

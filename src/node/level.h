@@ -12,8 +12,9 @@
 #ifndef NODE_LEVEL_H
 #define NODE_LEVEL_H
 
+#include "base/bytes.h"
+#include "base/feature_level.h"
 #include "kvapp/raft.h"
-#include "node/interface/feature_level.h"
 
 struct kvapp_node;
 struct request;

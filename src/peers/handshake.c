@@ -83,11 +83,10 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
                        char ret_text[REFUSAL_TEXT_SIZE])
 {
     const struct kvapp_node *node = inbound->node;
-    if (hello->protocol_min > PEER_PROTOCOL_MAX || hello->protocol_max < PEER_PROTOCOL_MIN) {
+    if (hello->protocol_min > LEVEL_NEWEST || hello->protocol_max < LEVEL_FIRST) {
         return EXPLAINED(KV_ERR_VERSION, ret_text, REFUSAL_TEXT_SIZE,
-                         "this server supports peer protocol %d to %d, not %u to %u",
-                         PEER_PROTOCOL_MIN, PEER_PROTOCOL_MAX, hello->protocol_min,
-                         hello->protocol_max);
+                         "this server supports peer protocol %d to %d, not %u to %u", LEVEL_FIRST,
+                         LEVEL_NEWEST, hello->protocol_min, hello->protocol_max);
     }
     const uint32_t level = node->core.raft == NULL ? 0 : level_of(newest_members(node));
     if (hello->protocol_max < level) {

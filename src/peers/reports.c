@@ -6,7 +6,6 @@
 #include "protocol/peer/report.h"
 
 enum {
-    LEVEL_HISTORY = 8,       /* Servers tell each other their history. */
     ANSWER_US = 1000 * 1000, /* A member that takes longer counts as away. */
     FRESH_US = 300 * 1000,
 };

@@ -23,7 +23,7 @@ FUNCTION_LINES_MAX = 80
 # What fronts may know: the interface of the replicated group, and the parts of the process.
 FOR_FRONTS = ["node/interface/%s.h" % name
               for name in ("submit", "view", "health", "observe", "snapshot_reader", "script_host",
-                           "migration", "feature_level", "log_reader", "indexes")] + [
+                           "migration", "log_reader", "indexes")] + [
     "node/request.h", "node/config.h", "node/health/latency_monitor.h", "node/tls.h",
     "node/memory/account.h", "peers/messages.h", "peers/reports.h"]
 

@@ -6,7 +6,6 @@
 #include "node/node.h"
 
 enum {
-    LEVEL_CLEARED = 9, /* A report can clear a suspect. */
     HELD_PERIOD_MS = 100,
     SUSPECTS_PERIOD_MS = 1000,
     CLEARED_MS = 5000,         /* how long to report a success, since older reports may undo it */

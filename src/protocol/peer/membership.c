@@ -86,7 +86,7 @@ int membership_decode(struct slice payload, struct raft_membership *ret_membersh
         return KV_ERR_VERSION;
     }
     uint32_t level = has_level ? reader_u32(&reader) : 0;
-    if (!reader.failed && level > PEER_PROTOCOL_MAX) {
+    if (!reader.failed && level > LEVEL_NEWEST) {
         return KV_ERR_VERSION;
     }
     if (reader.failed || (flags & ~FLAG_JOINT) != 0 || count > RAFT_MEMBERS_MAX ||

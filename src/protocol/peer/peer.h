@@ -15,11 +15,9 @@
 #ifndef PROTOCOL_PEER_PEER_H
 #define PROTOCOL_PEER_PEER_H
 
+#include "base/feature_level.h"
 #include "kvapp/raft.h"
 #include "protocol/native/frame.h"
-
-/* The lowest and highest feature level that this version supports (node/level.h). */
-enum { PEER_PROTOCOL_MIN = 2, PEER_PROTOCOL_MAX = 11 };
 
 enum peer_purpose {
     PEER_MESSAGES = 0,

@@ -45,7 +45,6 @@ struct publication {
 
 enum {
     PUBLICATION_SIZE_MAX = FRAME_SIZE_MAX - 32, /* bytes of channel and message in one frame */
-    LEVEL_MESSAGE_PARTS = 8,                    /* a feature level: node/level.h */
 };
 
 /* What the sender has processed of what the receiver sent. */

@@ -99,24 +99,6 @@ uint32_t encoded_command_level(struct slice bytes);
 /* As command_level, for the encoded commands of a batch. */
 uint32_t commands_level(struct slice commands);
 
-enum {
-    LEVEL_DATABASES = 3,      /* Servers know more than one database. */
-    LEVEL_COLLECTIONS = 4,    /* Servers know hashes, lists, sets and sorted sets. */
-    LEVEL_SERIES = 4,         /* Several entries can be applied as one: series.c. */
-    LEVEL_USERS = 5,          /* Servers know users: users.c. */
-    LEVEL_SHOWN_USERS = 6,    /* They also show them to native clients: KV.USERS. */
-    LEVEL_FUNCTIONS = 6,      /* Servers know libraries of functions: functions.c. */
-    LEVEL_LARGE_STRINGS = 7,  /* Servers know strings in blocks: state/values/string_value.h. */
-    LEVEL_BACKUPS = 7,        /* Servers remember backups: backups.c. */
-    LEVEL_SETTINGS = 7,       /* Servers know settings of the cluster, and evictions. */
-    LEVEL_UPLOADS = 7,        /* Large writes are logged in parts: uploads.h. */
-    LEVEL_LARGE_ELEMENTS = 8, /* Servers know elements in blocks: state/values/element_value.h. */
-    LEVEL_MIGRATION = 8,      /* Servers follow sources: admin/follow.h. */
-    LEVEL_LONG_KEYS = 9,      /* Keys may be empty, or longer than SHORT_KEY_SIZE_MAX. */
-    LEVEL_LARGE_MEMBERS = 9,  /* Servers know OPTION_LARGE_MEMBERS. */
-    LEVEL_BATCH_REPLIES = 9,  /* A batch in a session may have OPTION_RETURN. */
-};
-
 enum { SWAPDB_NUMBER = 201, EVICT_NUMBER = 207 }; /* of the rows of SWAPDB and KV.EVICT */
 
 /*

@@ -14,9 +14,6 @@
 
 #include "command/command_row.h"
 
-/* The feature levels that have etcd's keyspace, and extended calls. */
-enum { LEVEL_ETCD = 7, LEVEL_ETCD_EXTENDED = 8 };
-
 enum { INTERNAL_CALL_FIRST = 4001, INTERNAL_CALL_END = 4013 };
 
 struct internal_call {

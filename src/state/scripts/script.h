@@ -47,10 +47,6 @@ enum {
     SCRIPT_TEXT_MAX = 2 * 1024 * 1024, /* bytes */
 };
 
-/* The feature level of leaders that take commands and transactions in a SCRIPT_PIPELINE. */
-enum { LEVEL_MIXED = 7 };
-enum { LEVEL_SHARED_TEXTS = 9 }; /* Leaders know SCRIPT_SHARES_TEXT. */
-
 enum script_flag {
     SCRIPT_READ_ONLY = 1 << 0,
     SCRIPT_HAS_USER = 1 << 1, /* The script may do only what this user may do. */

@@ -67,7 +67,6 @@ struct shown_element {
 
 enum {
     LOAD_FORMS_MAX = 2,
-    LEVEL_MODULE_TYPES = 10, /* Servers know JSON documents and Bloom filters. */
 };
 
 struct value_kind {

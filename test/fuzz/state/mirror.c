@@ -74,7 +74,7 @@ static void execute(const struct replay *replay, const struct slice *arguments, 
     CHECK(replay->database >= 0 || strcmp(row->name, "flushall") == 0 ||
           strcmp(row->name, "swapdb") == 0);
     const struct translation_context context = {
-        .level = PEER_PROTOCOL_MAX,
+        .level = LEVEL_NEWEST,
         .database = replay->database < 0 ? 0 : (uint8_t)replay->database,
         .map = &store->map,
     };

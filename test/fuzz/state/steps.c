@@ -192,9 +192,8 @@ static void step_focus(struct run *run)
 
 static void step_level(struct run *run)
 {
-    const uint64_t least =
-        generate_one_in(&run->generator, 4) ? PEER_PROTOCOL_MIN : PEER_PROTOCOL_MAX - 1;
-    run->level = (uint32_t)prng_between(&run->random, least, PEER_PROTOCOL_MAX);
+    const uint64_t least = generate_one_in(&run->generator, 4) ? LEVEL_FIRST : LEVEL_NEWEST - 1;
+    run->level = (uint32_t)prng_between(&run->random, least, LEVEL_NEWEST);
 }
 
 /* ---- a run ---- */
@@ -236,7 +235,7 @@ void run_steps(struct slice seeds, struct observer *observer, bool traces)
         .observer = observer,
         .traces = traces,
         .time_ms = UINT64_C(1800000000000),
-        .level = PEER_PROTOCOL_MAX,
+        .level = LEVEL_NEWEST,
     };
     struct reader reader = reader_of(seeds);
     prng_init(&run.random, reader_u64(&reader));

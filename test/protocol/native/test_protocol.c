@@ -95,7 +95,7 @@ static void a_frame_has_the_described_layout(void **state)
 
 static void a_membership_has_the_described_layout(void **state)
 {
-    for (uint32_t level = 0; level <= PEER_PROTOCOL_MAX; level += PEER_PROTOCOL_MAX) {
+    for (uint32_t level = 0; level <= LEVEL_NEWEST; level += LEVEL_NEWEST) {
         const struct raft_membership membership = {
             .count = 2,
             .joint = true,

@@ -709,7 +709,7 @@ static void a_membership_has_a_feature_level_that_this_version_understands(void 
     struct raft_membership membership = some_membership;
     struct raft_membership got;
     struct buf out = {0};
-    membership.level = PEER_PROTOCOL_MAX;
+    membership.level = LEVEL_NEWEST;
     membership_encode(&membership, &out);
     assert_int_equal(out.data[0], 2); /* The first release refuses it by its version. */
     assert_int_equal(membership_decode(buf_slice(&out), &got), 0);

@@ -5,7 +5,7 @@
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
 
-enum { LEVEL_TOKEN_TIMES = 8, SETS = 2048, WAYS = 8 };
+enum { SETS = 2048, WAYS = 8 };
 
 /* The hash of a token selects a set, in which it replaces the least recently used one. */
 struct token_uses {

@@ -16,7 +16,6 @@ struct map;
 struct store;
 
 enum {
-    LEVEL_ARCHIVES = 9,        /* the feature level at which servers know the notes */
     ARCHIVES_MAX = 4,          /* Adding another replaces the most outdated archive. */
     ARCHIVE_DAMAGE_SIZE = 400, /* with the zero byte; a longer text of KV.BACKUP DAMAGE is cut */
     /* An archiver logs a note at least this often, or once per interval if that is longer. */

@@ -17,8 +17,7 @@ enum {
     BACKUP_NUMBER = 2701,  /* of the row of KV.BACKUP */
     ARCHIVE_NUMBER = 2702, /* its second number, which has the subcommand ARCHIVE */
     CLAIMS_NUMBER = 2703,  /* its third number, which also has KEEP and DAMAGE */
-    LEVEL_CLAIMS = 10,
-    BACKUP_BY_SIZE = 128, /* with the zero byte */
+    BACKUP_BY_SIZE = 128,  /* with the zero byte */
 };
 
 #define BACKUP_TIME_MS_MAX (10LL * 366 * 24 * 3600 * 1000) /* the longest interval or duration */

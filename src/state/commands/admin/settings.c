@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 enum {
-    LEVEL_CONFIGURED = 8, /* Servers know KV.CONFIGURE and KV.SETTINGS. */
     SETTING_NOTIFY = SETTINGS,
     SETTING_PASSWORD,
 };

@@ -9,7 +9,7 @@
 #include "command/command_row.h"
 #include "state/values/settings.h"
 
-enum { CLUSTER_SETTINGS = SETTINGS + 2, LEVEL_SEARCH_SETTINGS = 10 };
+enum { CLUSTER_SETTINGS = SETTINGS + 2 };
 
 /* The result of KV.CONFIGURE. */
 enum configure_result {

@@ -15,9 +15,8 @@ struct map;
 struct store;
 
 enum {
-    USERS_NUMBER = 1103,      /* of the row of KV.USERS, which returns all users */
-    INITADMIN_NUMBER = 1104,  /* of KV.INITADMIN, which servers submit for `initial-admin` */
-    LEVEL_INITIAL_ADMIN = 10, /* Servers know KV.INITADMIN. */
+    USERS_NUMBER = 1103,     /* of the row of KV.USERS, which returns all users */
+    INITADMIN_NUMBER = 1104, /* of KV.INITADMIN, which servers submit for `initial-admin` */
 };
 
 /* A user and its rules, both borrowed from the state. */

@@ -21,15 +21,13 @@ struct fork_span {
     uint64_t work;
 };
 
-/* From this feature level on, a script's removal is logged even if there was nothing to remove, so
- * that `kvapp undo` does not bring back what the script meant to delete. */
-enum { LEVEL_LOGGED_REMOVALS = 10 };
-
 struct fork_notes {
     struct fork_span span;
     struct journal_mark before_command;
     struct buf outputs; /* of that span's finished entries */
-    bool logs_removals; /* The cluster has LEVEL_LOGGED_REMOVALS. */
+    /* With LEVEL_LOGGED_REMOVALS, a removal is logged even if there was nothing to remove, so that
+     * `kvapp undo` does not bring back what the script meant to delete. */
+    bool logs_removals;
     bool is_for_script; /* A script calls the current command, so it cannot block. */
     size_t room; /* bytes of the replies to one request, with what a script gets of its loans */
     struct buf batches; /* what kv_fork_effects returns */

@@ -6,7 +6,7 @@
 #include "state/commands/store.h"
 #include "state/search/definitions/schema.h"
 
-enum { LEVEL_SEARCH = 10, INDEX_NAME_SIZE_MAX = 500 };
+enum { INDEX_NAME_SIZE_MAX = 500 };
 
 /* An item's key is one of these bytes, and then the name, which is not empty. */
 enum catalog_kind { CATALOG_INDEX = 1, CATALOG_ALIAS = 2 };
