@@ -20,7 +20,7 @@
 #include "io/io.h"
 #include "io/send_buffer.h"
 #include "node/memory/account.h"
-#include "node/request.h"
+#include "node/requests/request.h"
 
 struct account;
 struct client_connection;

@@ -12,10 +12,10 @@
 #include "front/native/log.h"
 #include "front/native/native_stats.h"
 #include "node/config.h"
-#include "node/health/latency_monitor.h"
 #include "node/interface/observe.h"
 #include "node/interface/submit.h"
 #include "node/interface/view.h"
+#include "node/latency_monitor.h"
 #include "node/memory/account.h"
 #include "node/tls.h"
 

@@ -7,7 +7,7 @@
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "kvapp/err.h"
-#include "node/quarantine/decisions.h"
+#include "node/decisions.h"
 #include "storage/snapshot_format.h"
 
 #include <zstd.h>

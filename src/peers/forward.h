@@ -4,7 +4,7 @@
 #ifndef PEERS_FORWARD_H
 #define PEERS_FORWARD_H
 
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "peers/messages.h"
 #include "peers/replies_ahead.h"
 #include "protocol/native/frame.h"
@@ -87,7 +87,7 @@ bool forward_has_way(struct kvapp_node *node);
  * sent, since there is no such leader or too many requests wait for a response.
  *
  * If this server has checked the client's permissions, `users` is the users_digest at that time.
- * The leader responds with KV_ERR_BUSY if that is outdated: node/writes/user_changes.h.
+ * The leader responds with KV_ERR_BUSY if that is outdated: node/propose/user_changes.h.
  */
 bool forward_send_checked(const struct request *client, struct slice command,
                           const uint64_t *users);

@@ -4,7 +4,7 @@
 
 #include "base/limits.h"
 #include "io/send_buffer.h"
-#include "node/request.h"
+#include "node/requests/request.h"
 
 struct frame;
 struct front;

@@ -12,7 +12,7 @@
 #ifndef PEERS_REPLIES_AHEAD_H
 #define PEERS_REPLIES_AHEAD_H
 
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "state/commands/large/loans.h"
 
 /* ---- the leader ---- */

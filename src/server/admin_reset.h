@@ -8,7 +8,7 @@
 #ifndef SERVER_ADMIN_RESET_H
 #define SERVER_ADMIN_RESET_H
 
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "state/access/administrator.h"
 
 #define ADMIN_RESET_FILE "reset-admin" /* in the data directory */

@@ -11,7 +11,7 @@
  * this, and the server sends what a client would send. It never raises the feature level.
  *
  * The option `initial-admin` is submitted in the same way, as KV.INITADMIN, until the cluster has
- * users. The leader accepts no other change of users before it (node/writes/user_changes.h).
+ * users. The leader accepts no other change of users before it (node/propose/user_changes.h).
  *
  * Until the password or the administrator is applied, this server enforces it locally
  * (state/redis/accounts.h).
@@ -19,7 +19,7 @@
 #ifndef SERVER_CONFIGURED_SETTINGS_H
 #define SERVER_CONFIGURED_SETTINGS_H
 
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "state/commands/admin/settings.h"
 
 struct kvapp_node_options;

@@ -5,7 +5,7 @@
 #define SERVER_SERVER_H
 
 #include "io/io.h"
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "server/admin_reset.h"
 #include "server/configured_settings.h"
 #include "server/defragment.h"

@@ -4,7 +4,7 @@ fuzz_targets = []
 # The libraries that a whole server needs would take long to build for these few files.
 decoders = {
     'fuzz_archive': files(
-        '../../src/history/archive_object.c', '../../src/node/quarantine/decisions.c',
+        '../../src/history/archive_object.c', '../../src/node/decisions.c',
         '../../src/storage/entry.c', '../../src/storage/snapshot_format.c',
     ),
     'fuzz_gateway': files(

@@ -1,5 +1,5 @@
 /* The parts of the quarantine that need no server: blame, fingerprints and decisions. */
-#include "node/quarantine/decisions.h"
+#include "node/decisions.h"
 #include "node/quarantine/held_entry.h"
 
 #include <setjmp.h>

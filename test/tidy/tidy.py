@@ -24,7 +24,7 @@ FUNCTION_LINES_MAX = 80
 FOR_FRONTS = ["node/interface/%s.h" % name
               for name in ("submit", "view", "health", "observe", "snapshot_reader", "script_host",
                            "migration", "log_reader", "indexes")] + [
-    "node/request.h", "node/config.h", "node/health/latency_monitor.h", "node/tls.h",
+    "node/requests/request.h", "node/config.h", "node/latency_monitor.h", "node/tls.h",
     "node/memory/account.h", "peers/messages.h", "peers/reports.h"]
 
 # Who may include whom: directories, or single headers. A file belongs to the deepest directory that
@@ -95,7 +95,7 @@ ARROWS = {
     "server/process": [
         "config", "node", "server/configuration", "state/commands", "tools", "io/io.h"],
     "history": [
-        "state/machine", "node/quarantine/decisions.h", "protocol/native/log.h",
+        "state/machine", "node/decisions.h", "protocol/native/log.h",
         "state/etcd/keyspace.h", "storage/entry.h", "storage/snapshot_format.h"],
     "client": ["command", "io", "protocol", "state/commands", "state/access/user.h"],
     "tools": [

@@ -8,7 +8,7 @@
 
 #include "front/etcd/call.h"
 #include "front/etcd/status.h"
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "state/etcd/calls.h"
 
 struct etcd_client;

@@ -4,7 +4,7 @@
 
 #include "io/io.h"
 #include "node/interface/snapshot_reader.h"
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "protocol/native/backup.h"
 
 struct client_connection;

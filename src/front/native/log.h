@@ -10,7 +10,7 @@
 #define FRONT_NATIVE_LOG_H
 
 #include "node/interface/log_reader.h"
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "state/commands/admin/archives.h"
 
 struct client_connection;

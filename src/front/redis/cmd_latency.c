@@ -1,5 +1,5 @@
 /*
- * LATENCY: latency spikes (node/health/latency_monitor.h), and how long each command takes. The
+ * LATENCY: latency spikes (node/latency_monitor.h), and how long each command takes. The
  * replies have the form of redis-server 7.0.15; DOCTOR's advice is about kvapp.
  */
 #include "front/front.h"

@@ -221,7 +221,7 @@ static size_t reject_forbidden(struct client_connection *connection)
 }
 
 /* The store executes only what the present users allow. A read has waited for them, so it is
- * checked again before its reply. node/writes/user_changes.h has the rest. */
+ * checked again before its reply. node/propose/user_changes.h has the rest. */
 static bool may_use_batch(struct client_connection *connection)
 {
     struct front *front = connection->front;

@@ -3,7 +3,7 @@
 #ifndef NODE_INTERFACE_SCRIPT_HOST_H
 #define NODE_INTERFACE_SCRIPT_HOST_H
 
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "state/scripts/script.h"
 
 struct front;

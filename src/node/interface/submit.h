@@ -11,7 +11,7 @@
 #ifndef NODE_INTERFACE_SUBMIT_H
 #define NODE_INTERFACE_SUBMIT_H
 
-#include "node/request.h"
+#include "node/requests/request.h"
 
 struct admin_request;
 struct command_row;

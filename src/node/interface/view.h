@@ -77,7 +77,7 @@ uint64_t view_leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_m
 
 /*
  * Returns the state machine, or NULL before recovery. Fronts serve clients from it only after
- * replay_is_done (node/apply/replay.h), or after a linearizable read.
+ * replay_is_done (node/machine/replay.h), or after a linearizable read.
  */
 const struct kv *view_keys(const struct kvapp_node *node);
 

@@ -9,8 +9,8 @@
 #ifndef NODE_QUARANTINE_CRASH_RECORD_H
 #define NODE_QUARANTINE_CRASH_RECORD_H
 
-#include "node/apply/dispute.h"
-#include "node/apply/replay.h"
+#include "node/machine/dispute.h"
+#include "node/machine/replay.h"
 #include "node/quarantine/suspects.h"
 
 enum crash_cause {

@@ -5,7 +5,7 @@
 #ifndef NODE_QUARANTINE_QUARANTINE_H
 #define NODE_QUARANTINE_QUARANTINE_H
 
-#include "node/quarantine/decisions.h"
+#include "node/decisions.h"
 #include "node/quarantine/held_entry.h"
 #include "node/quarantine/watchdog.h"
 

@@ -4,9 +4,9 @@
 
 #include "base/bytes.h"
 #include "base/list.h"
-#include "node/memory/starved_reads.h"
 #include "node/reads/read_delay.h"
-#include "node/request.h"
+#include "node/reads/starved_reads.h"
+#include "node/requests/request.h"
 #include "protocol/native/frame.h"
 
 #include <stdbool.h>

@@ -6,7 +6,7 @@
 #include "node/node.h"
 
 #include "base/amounts.h"
-#include "node/search/searches.h"
+#include "node/reads/searches.h"
 #include "state/commands/call.h"
 #include "state/commands/internal_call.h"
 #include "state/search/index/hold.h"

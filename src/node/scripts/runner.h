@@ -5,10 +5,10 @@
 #include "io/task.h"
 #include "node/interface/script_host.h"
 #include "node/memory/ceiling.h"
+#include "node/requests/request_queue.h"
 #include "node/scripts/script_results.h"
 #include "node/scripts/script_runner.h"
 #include "node/scripts/unlogged_messages.h"
-#include "node/writes/request_queue.h"
 
 struct script_runner {
     struct kvapp_node *node;

@@ -2,7 +2,7 @@
 #ifndef NODE_SCRIPTS_SCRIPT_RUNNER_H
 #define NODE_SCRIPTS_SCRIPT_RUNNER_H
 
-#include "node/request.h"
+#include "node/requests/request.h"
 
 struct script_state;
 

@@ -6,7 +6,7 @@
 #ifndef NODE_SCRIPTS_UNLOGGED_MESSAGES_H
 #define NODE_SCRIPTS_UNLOGGED_MESSAGES_H
 
-#include "node/request.h"
+#include "node/requests/request.h"
 
 struct front;
 

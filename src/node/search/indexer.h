@@ -5,7 +5,7 @@
 #ifndef NODE_SEARCH_INDEXER_H
 #define NODE_SEARCH_INDEXER_H
 
-#include "node/search/searches.h"
+#include "node/reads/searches.h"
 
 /* A scan may exceed the capacity by this many shares of memory (memory_share), so that the indexes
  * of a full store still fit after a restart. */

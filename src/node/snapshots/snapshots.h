@@ -5,7 +5,7 @@
 #define NODE_SNAPSHOTS_SNAPSHOTS_H
 
 #include "io/io.h"
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "node/snapshots/discard.h"
 #include "state/machine/kv.h"
 #include "storage/snapshot.h"

@@ -10,7 +10,7 @@
 #ifndef NODE_WAITS_HELD_REPLIES_H
 #define NODE_WAITS_HELD_REPLIES_H
 
-#include "node/request.h"
+#include "node/requests/request.h"
 
 struct kvapp_node;
 struct wait_queue;
@@ -20,7 +20,7 @@ struct held_replies {
 };
 
 /* Holds the reply to a write on account of the entry `cause`. Also used by
- * node/writes/user_changes.h. */
+ * node/propose/user_changes.h. */
 void held_replies_hold(struct held_replies *replies, uint64_t cause, const struct request *request,
                        const struct reply *reply);
 

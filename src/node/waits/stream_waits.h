@@ -16,7 +16,7 @@
 
 #include "base/hash_table.h"
 #include "base/heap.h"
-#include "node/request.h"
+#include "node/requests/request.h"
 
 struct kvapp_node;
 

@@ -21,7 +21,7 @@
 #define NODE_WAITS_WAIT_QUEUE_H
 
 #include "base/hash_table.h"
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "node/waits/held_replies.h"
 #include "node/waits/served_waits.h"
 #include "protocol/peer/waits.h"

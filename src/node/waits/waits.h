@@ -25,7 +25,7 @@
 
 #include "base/hash_table.h"
 #include "base/heap.h"
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "node/waits/stream_waits.h"
 #include "node/waits/wait_queue.h"
 #include "protocol/peer/waits.h"

@@ -8,7 +8,7 @@
  *   - It copies snapshots from the leader (copies.c), and never deletes its only one. Nothing loads
  *     them, so it verifies them daily (scrub.c).
  *   - It campaigns like any voter, because it may be the only survivor with a committed entry. As
- *     leader it only replicates its log, and then hands over (node/leadership_transfer.c).
+ *     leader it only replicates its log, and then hands over (node/members/leadership_transfer.c).
  *     Meanwhile `core.leader` is 0 on all servers, so requests wait as they do in an election.
  */
 #ifndef NODE_WITNESS_WITNESS_H

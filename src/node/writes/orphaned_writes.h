@@ -10,7 +10,7 @@
 #ifndef NODE_WRITES_ORPHANED_WRITES_H
 #define NODE_WRITES_ORPHANED_WRITES_H
 
-#include "node/request.h"
+#include "node/requests/request.h"
 
 struct entry;
 struct kvapp_node;

@@ -6,7 +6,7 @@
 #ifndef NODE_WRITES_PENDING_WRITES_H
 #define NODE_WRITES_PENDING_WRITES_H
 
-#include "node/request.h"
+#include "node/requests/request.h"
 
 #include <stdint.h>
 

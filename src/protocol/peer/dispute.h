@@ -1,4 +1,4 @@
-/* The peer message about diverged states (node/apply/dispute.h). It needs feature level 10. */
+/* The peer message about diverged states (node/machine/dispute.h). It needs feature level 10. */
 #ifndef PROTOCOL_PEER_DISPUTE_H
 #define PROTOCOL_PEER_DISPUTE_H
 

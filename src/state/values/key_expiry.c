@@ -4,7 +4,7 @@
  *
  * Keys expire by the cluster time in log entries, so all servers delete the same ones. Each entry
  * deletes a few before its command is executed, and a PURGE deletes many (state/machine/kv.c). The
- * leader logs a PURGE when a key expires and nothing else is written (node/writes/propose.c). The
+ * leader logs a PURGE when a key expires and nothing else is written (node/propose/propose.c). The
  * commands that set an expiry are in state/commands/expiry.c and hash_expiry.c.
  */
 #include "state/values/field_expiry.h"

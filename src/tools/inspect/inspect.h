@@ -21,9 +21,9 @@
 #define TOOLS_INSPECT_INSPECT_H
 
 #include "config/options.h"
-#include "node/apply/dispute.h"
-#include "node/apply/replay.h"
-#include "node/quarantine/decisions.h"
+#include "node/decisions.h"
+#include "node/machine/dispute.h"
+#include "node/machine/replay.h"
 #include "storage/batch.h"
 #include "storage/data_dir.h"
 #include "storage/entry.h"

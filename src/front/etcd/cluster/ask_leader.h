@@ -1,9 +1,9 @@
-/* Sends admin requests (node/admin.h) to the leader, from any member. */
+/* Sends admin requests (node/admin/admin.h) to the leader, from any member. */
 #ifndef FRONT_ETCD_CLUSTER_ASK_LEADER_H
 #define FRONT_ETCD_CLUSTER_ASK_LEADER_H
 
 #include "front/etcd/call.h"
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "protocol/native/admin.h"
 
 /* Receives the leader's response. After an error, only the status and the text are set. Not called

@@ -20,7 +20,7 @@
 
 #include "front/etcd/leader/outage.h"
 #include "front/etcd/leader/renewals.h"
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "state/etcd/calls.h"
 
 struct map;

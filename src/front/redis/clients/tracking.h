@@ -29,7 +29,7 @@
 #include "front/redis/clients/tracked_keys.h"
 #include "front/redis/clients/tracked_prefixes.h"
 #include "front/redis/feature.h"
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "state/redis/command_table.h"
 
 struct client_connection;

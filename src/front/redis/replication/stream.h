@@ -20,7 +20,7 @@
 #define FRONT_REDIS_REPLICATION_STREAM_H
 
 #include "front/redis/replication/backlog.h"
-#include "node/request.h"
+#include "node/requests/request.h"
 #include "state/commands/admin/source.h"
 
 struct front;

@@ -1,6 +1,6 @@
 /*
  * Admin commands: SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE, SHUTDOWN and FAILOVER. SAVE and FAILOVER
- * become admin requests (node/admin.h), whose outcome the client waits for.
+ * become admin requests (node/admin/admin.h), whose outcome the client waits for.
  *
  * All data is already on disk, so a snapshot only serves to compact the log.
  */

@@ -1,0 +1,60 @@
+/*
+ * Keeps a server from outgrowing its disk. The log can only be compacted after a snapshot, so the
+ * log must leave room for one.
+ *
+ *     disk   │ previous snapshot │ next snapshot │ log since the previous one │ three segments │
+ *
+ * When free space is short, the server takes snapshots early, keeps only one, and pauses the log if
+ * it would use the space that the next snapshot needs. If that space is gone already, a follower
+ * makes room (snapshots/discard.h).
+ *
+ * A cache also limits its keys to a third of the space beyond three segments. The server reports
+ * that to the leader like a memory limit (memory/account.h), and the leader evicts keys.
+ */
+#ifndef NODE_DISK_SMALL_DISK_H
+#define NODE_DISK_SMALL_DISK_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct kvapp_node;
+
+struct small_disk {
+    /* Set by the server. In the simulator it is NULL, except during some faults. */
+    bool (*read_space)(const struct kvapp_node *node, uint64_t *ret_free);
+    uint64_t read_us;      /* when to read the free space next */
+    uint64_t read_written; /* bytes that the log had written at the last reading */
+    uint64_t free;         /* bytes, at the last reading without a running snapshot */
+    uint64_t free_written; /* bytes that the log had written then */
+    uint64_t segments;     /* the log's number of segments then */
+    uint64_t log_size;     /* of the log after the newest snapshot, at that time */
+    uint64_t capacity;     /* `free` plus the size of the log and the snapshots */
+    uint64_t capacity_us;  /* when a reading last confirmed `capacity` */
+    uint64_t state_max;    /* the largest cache whose snapshots fit; 0: unknown, or no cache */
+    uint64_t newest_index; /* of the newest snapshot, */
+    uint64_t newest_size;  /* its size, */
+    uint64_t older_size;   /* and that of the snapshot before it */
+    uint64_t newest_state; /* the size of the state when the newest one appeared */
+    uint64_t copy_us;      /* witness: when it began to wait for a copy; 0: it is not waiting */
+    uint64_t copy_reserve; /* witness: bytes withheld from the log at `copy_us` */
+    bool is_known;         /* `free` has been read. */
+    bool keeps_room;       /* There is room for a snapshot, and the log must leave it free. */
+    bool is_short;         /* The next snapshot may not fit beside two older ones. */
+    bool needs_snapshot;   /* Soon the next snapshot will not fit even beside one older one. */
+    bool pauses_log;
+    bool has_warned;
+};
+
+/* Call it once a turn. */
+void small_disk_step(struct kvapp_node *node);
+
+/* Reads the free bytes of the data directory's volume. Returns false if they are unknown. */
+bool small_disk_read(const struct kvapp_node *node, uint64_t *ret_free);
+
+/* Estimates the size of the next snapshot, erring on the high side. */
+uint64_t small_disk_snapshot_size(const struct kvapp_node *node);
+
+/* Whether the disk is full, or this server needs all of it for its own log and snapshots. */
+bool small_disk_lacks_space(const struct kvapp_node *node);
+
+#endif

@@ -1,0 +1,359 @@
+#include "node/machine/state_machine.h"
+
+#include "node/memory/ceiling.h"
+#include "node/node.h"
+#include "state/commands/executor/executor.h"
+#include "state/commands/store.h"
+#include "state/search/index/engine.h"
+
+#include <inttypes.h>
+
+enum {
+    TURN_BUDGET = 3 * 1000 * 1000,          /* takes up to 5 ms */
+    READ_ALLOCATION_MAX = 16 * 1024 * 1024, /* largest allocation from the reserve */
+    READ_REPLY_MAX = 4 * 1024 * 1024,       /* and the most by which a reply grows then */
+    READ_WAIT_MS = 10 * 1000,               /* how long another read may wait for memory */
+    RECLAIM_MS = 200,                       /* for closing the clients that hold memory */
+    FROZEN_MS = 1000,                       /* by which a turn is later than any timer */
+    LAST_BUDGET = 1000 * 1000 * 1000,       /* when the server ends: up to two seconds */
+};
+
+static struct state_machine *machine_of(struct pauser *pauser)
+{
+    return CONTAINER_OF(pauser, struct state_machine, task.pauser);
+}
+
+static struct kvapp_node *node_of(const struct state_machine *machine)
+{
+    return CONTAINER_OF(machine, struct kvapp_node, machine);
+}
+
+/* An entry that only deletes may go a little below the floor, so that deletes still work after
+ * other programs have taken the free memory. */
+static bool may_overdraw(struct state_machine *machine, size_t size)
+{
+    const struct slice command = machine->entry_command;
+    if (machine->overdraft + size > node_of(machine)->memory.kept / 8 ||
+        (command.size > 0 && write_needs_space(command))) {
+        return false;
+    }
+    machine->overdraft += size;
+    return true;
+}
+
+/* A read needs no ceiling: it has a limit for its reply and scratch memory, and keeps nothing. */
+static bool claim_memory(struct pauser *pauser, size_t size)
+{
+    struct state_machine *machine = machine_of(pauser);
+    struct memory_account *memory = &node_of(machine)->memory;
+    if (machine->is_query || size == 0 ||
+        (!memory_awaits_snapshot(memory, size) &&
+         (memory_is_above_floor(memory, size) || may_overdraw(machine, size)))) {
+        return true;
+    }
+    memory->wanted = size;
+    memory->read_us = 0;
+    task_pause(&machine->task);
+    memory->wanted = 0;
+    return false;
+}
+
+/* There is no memory. A read goes on with the reserve, which is free again when the read ends, and
+ * its reply may grow only a little. An entry waits, because what it allocates stays allocated. */
+static bool use_reserve(struct state_machine *machine, size_t size)
+{
+    if (!machine->is_query || machine->reserve.bytes == NULL || size > READ_ALLOCATION_MAX) {
+        return false;
+    }
+    memory_reserve_done(&machine->reserve);
+    kv_limit_reply(machine->kv, READ_REPLY_MAX);
+    pausing.allocations = INT64_MAX;
+    return true;
+}
+
+static void wait_for_memory(struct pauser *pauser, size_t size)
+{
+    struct state_machine *machine = machine_of(pauser);
+    if (!use_reserve(machine, size)) {
+        memory_reserve_done(&machine->reserve); /* Background threads may need that memory. */
+        machine->missing = size;
+        task_pause(&machine->task);
+    }
+}
+
+static void call_function(struct task *task)
+{
+    struct state_machine *machine = CONTAINER_OF(task, struct state_machine, task);
+    machine->function(machine);
+}
+
+void state_machine_init(struct state_machine *machine, struct shared *shared)
+{
+    static const struct task_kind kind = {
+        .name = "the state machine", .holds_log = true, .run = call_function};
+    *machine = (struct state_machine){.shared = shared, .turn_budget = TURN_BUDGET};
+    task_init(&machine->task, &shared->scheduler, &kind);
+    machine->task.pauser.claim_memory = claim_memory;
+    machine->task.pauser.wait_for_memory = wait_for_memory;
+    loans_init(&machine->loans);
+    (void)memory_reserve_fill(&machine->reserve);
+}
+
+void state_machine_done(struct state_machine *machine)
+{
+    task_done(&machine->task);
+    loans_done(&machine->loans);
+    memory_reserve_done(&machine->reserve);
+}
+
+int64_t state_machine_slice(const struct state_machine *machine)
+{
+    /* In the timing modes for demonstrations, a turn comes only once a period. */
+    return machine->shared->config->timing.paced ? INT64_MAX : machine->turn_budget;
+}
+
+void state_machine_begin_turn(struct state_machine *machine)
+{
+    machine->task.pauser.budget = state_machine_slice(machine);
+    machine->has_figures = false;
+    const uint64_t passed_ms = shared_now_ms(machine->shared) - machine->turn_ms;
+    const bool was_frozen = machine->turn_ms != 0 &&
+                            passed_ms > FROZEN_MS + machine->shared->config->timing.election_max_ms;
+    if (was_frozen || (machine->present != STATE_CALL_NONE && machine->missing == 0)) {
+        machine->busy_ms += passed_ms;
+    }
+    machine->turn_ms = shared_now_ms(machine->shared);
+    if (machine->loans.server == 0) {
+        /* Another server may still ask for a loan of the process before this one. */
+        machine->loans.server = machine->shared->config->id;
+        machine->loans.next_number = io_wall_ms(machine->shared->io) << 20;
+    }
+    if (machine->present != STATE_CALL_NONE) {
+        /* The loans of a paused call have no reader yet. */
+        loans_renew(&machine->loans, machine->loans.first_number, UINT64_MAX);
+    }
+    machine->loans.awaits_commit =
+        machine->lent_index != 0 && kv_applied_index(machine->kv) < machine->lent_index;
+    if (!loans_step(&machine->loans, machine->turn_ms)) {
+        machine->shared->more_work = true;
+    }
+}
+
+/* ---- within the task ---- */
+
+static void apply(struct state_machine *machine)
+{
+    if (machine->trap != NULL) {
+        machine->trap(machine, machine->trap_context);
+    }
+    kv_apply(machine->kv, machine->index, machine->time_ms, machine->entry_command,
+             &machine->reply);
+    /* This precedes everything that could show the entry's effect to a client. */
+    if (machine->index > machine->record->finished_index) {
+        machine->record->finished_index = machine->index;
+    }
+}
+
+static void query(struct state_machine *machine)
+{
+    kv_limit_time(machine->kv, machine->shared->options->command_time_limit_ms);
+    kv_query_lending(machine->kv, &machine->command, machine->reply_size_max, machine->may_lend,
+                     &machine->reply);
+}
+
+static void update_indexes(struct state_machine *machine)
+{
+    engine_step(machine->search, kv_store(machine->kv));
+}
+
+/* ---- outside the task ---- */
+
+/* The last resort if a read has ignored its memory limits, which is a bug. It is treated like a
+ * crash: after a restart the read is gone. An entry would be applied again, so it keeps waiting. */
+static void give_up_read(struct state_machine *machine)
+{
+    if (machine->is_query && machine->missing != 0 &&
+        shared_now_ms(machine->shared) - machine->missing_since_ms >= READ_WAIT_MS &&
+        machine->shared->stopped_err == 0) {
+        struct kvapp_node *node = node_of(machine);
+        const struct evidence evidence = watchdog_paused_evidence(node);
+        quarantine_on_death(node, CRASH_MEMORY, &evidence);
+        shared_stop(machine->shared, KV_ERR_NO_MEMORY,
+                    "a read needs more memory than this server can allocate: the server is "
+                    "shutting down, and can be restarted immediately");
+    }
+}
+
+/* A wait at the ceiling becomes a shortage once no snapshot is left to release memory, and the
+ * clients that hold some have had time to be closed. */
+static void detect_shortage(struct state_machine *machine)
+{
+    const struct kvapp_node *node = node_of(machine);
+    const uint64_t now_ms = shared_now_ms(machine->shared);
+    if (node->memory.wanted == 0 || snapshot_holds_state(&node->snapshot)) {
+        machine->reclaim_until_ms = 0;
+    } else if (machine->reclaim_until_ms == 0) {
+        machine->reclaim_until_ms = now_ms + RECLAIM_MS;
+    } else if (now_ms >= machine->reclaim_until_ms) {
+        machine->missing = node->memory.wanted;
+    }
+}
+
+static void note_memory(struct state_machine *machine)
+{
+    detect_shortage(machine);
+    if (machine->missing != 0 && machine->missing_since_ms == 0) {
+        machine->missing_since_ms = shared_now_ms(machine->shared);
+        if (machine->present == STATE_CALL_APPLY) {
+            TRACE(machine->shared->trace, TRACE_WARN,
+                  "not enough memory to apply entry %" PRIu64
+                  ": this server waits for memory, and cannot be the leader meanwhile",
+                  kv_applied_index(machine->kv) + 1);
+        } else {
+            TRACE(machine->shared->trace, TRACE_WARN,
+                  "not enough memory for a read: waiting for memory");
+        }
+    } else if (machine->missing == 0 && machine->missing_since_ms != 0) {
+        TRACE(machine->shared->trace, TRACE_INFO, "memory is available again after %" PRIu64 " ms",
+              shared_now_ms(machine->shared) - machine->missing_since_ms);
+        machine->missing_since_ms = 0;
+    }
+}
+
+/* A call that has returned counts as paused until the watchdog's alarm about it has ended. */
+static bool may_end(struct state_machine *machine)
+{
+    struct kvapp_node *node = node_of(machine);
+    machine->has_returned = node->quarantine.watchdog.is_alarmed && !watchdog_end_alarm(node);
+    return !machine->has_returned;
+}
+
+/* Runs the present call until it pauses or ends. An entry gets no memory while the reserve is not
+ * full, because the rest of the server needs the reserve. Reads and index updates may allocate even
+ * then, since they have limits of their own. */
+static bool run(struct state_machine *machine)
+{
+    const int64_t allocations = machine->task.pauser.allocations;
+    const bool is_entry = !machine->is_query;
+    const bool may_allocate = memory_reserve_fill(&machine->reserve) || !is_entry;
+    machine->missing = 0;
+    machine->task.pauser.allocations = may_allocate ? allocations : 0;
+    if (is_entry) {
+        machine->record->running_index = machine->index;
+    }
+    const bool has_ended = task_run(&machine->task, machine->task.pauser.budget);
+    if (is_entry) {
+        machine->record->running_index = 0;
+    }
+    machine->task.pauser.allocations =
+        may_allocate ? machine->task.pauser.allocations : allocations;
+    return has_ended && may_end(machine);
+}
+
+static bool start(struct state_machine *machine, enum state_call call,
+                  void (*function)(struct state_machine *machine), struct reply *ret_reply)
+{
+    CHECK(machine->present == STATE_CALL_NONE);
+    machine->is_query = call != STATE_CALL_APPLY;
+    machine->function = function;
+    machine->loans.first_number = machine->loans.next_number;
+    struct store *store = kv_store(machine->kv);
+    store->loans = &machine->loans;
+    store->search = call == STATE_CALL_QUERY ? machine->search : NULL;
+    if (machine->has_figures) {
+        kv_keep_position(machine->kv); /* The applied index must not go back in a pause. */
+    } else {
+        kv_keep_figures(machine->kv);
+        machine->has_figures = true;
+    }
+    if (run(machine)) {
+        *ret_reply = machine->reply;
+        return true;
+    }
+    machine->present = call;
+    kv_suspend(machine->kv, true);
+    machine->shared->more_work = true;
+    note_memory(machine);
+    return false;
+}
+
+bool state_machine_apply(struct state_machine *machine, uint64_t index, uint64_t time_ms,
+                         struct slice command, struct reply *ret_reply)
+{
+    machine->index = index;
+    machine->time_ms = time_ms;
+    machine->entry_command = command;
+    machine->overdraft = 0;
+    return start(machine, STATE_CALL_APPLY, apply, ret_reply);
+}
+
+bool state_machine_query(struct state_machine *machine, const struct command *command,
+                         size_t reply_size_max, bool may_lend, struct reply *ret_reply)
+{
+    machine->command = *command;
+    machine->reply_size_max = reply_size_max;
+    machine->may_lend = may_lend;
+    return start(machine, STATE_CALL_QUERY, query, ret_reply);
+}
+
+/* A slice has its own budget, so that it neither pauses after many entries nor delays reads. */
+bool state_machine_index(struct state_machine *machine)
+{
+    struct reply unused;
+    const int64_t budget = machine->task.pauser.budget;
+    machine->task.pauser.budget =
+        budget > 2 * machine->turn_budget ? budget : 2 * machine->turn_budget;
+    machine->command = (struct command){.operation = OPERATION_PURGE}; /* no read to blame */
+    const bool has_ended = start(machine, STATE_CALL_INDEX, update_indexes, &unused);
+    machine->task.pauser.budget = budget;
+    return has_ended;
+}
+
+bool state_machine_go_on(struct state_machine *machine, struct reply *ret_reply)
+{
+    CHECK(machine->present != STATE_CALL_NONE);
+    kv_suspend(machine->kv, false);
+    const bool has_ended = machine->has_returned ? may_end(machine) : run(machine);
+    kv_suspend(machine->kv, !has_ended);
+    note_memory(machine);
+    give_up_read(machine);
+    if (has_ended) {
+        machine->present = STATE_CALL_NONE;
+        *ret_reply = machine->reply;
+    }
+    /* Without memory the next turn comes when something happens, which is soon enough. */
+    machine->shared->more_work =
+        machine->shared->more_work || !state_machine_awaits_memory(machine);
+    return has_ended;
+}
+
+void state_machine_end(struct state_machine *machine)
+{
+    struct reply unused;
+    if (machine->present == STATE_CALL_NONE) {
+        return;
+    }
+    machine->task.pauser.allocations = INT64_MAX;
+    machine->task.pauser.budget = LAST_BUDGET;
+    (void)state_machine_go_on(machine, &unused);
+}
+
+void state_machine_end_loans(struct state_machine *machine)
+{
+    loans_end_from(&machine->loans, machine->loans.first_number);
+}
+
+bool state_machine_awaits_memory(const struct state_machine *machine)
+{
+    return machine->missing != 0 || node_of(machine)->memory.wanted != 0;
+}
+
+bool state_machine_lacks_memory(const struct state_machine *machine)
+{
+    return machine->missing != 0;
+}
+
+uint64_t state_machine_request_ms(const struct state_machine *machine)
+{
+    return shared_now_ms(machine->shared) - machine->busy_ms;
+}

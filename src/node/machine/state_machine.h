@@ -1,0 +1,113 @@
+/*
+ * Calls into the state machine. Each runs as a task, so that it can pause midway:
+ *
+ *     this turn    state_machine_apply, state_machine_query ──► ended: true
+ *                       │ paused: the turn has done enough, or no memory is left
+ *     next turns        └──► state_machine_go_on ... state_machine_go_on ──► ended: true
+ *
+ * While a call is paused, the server replies to peers and health checks. Until the call has ended,
+ * nothing else may use the state, except for the statistics that kv_keep_figures has saved.
+ *
+ * Explicit resume points would be needed in hundreds of places, and a thread would need locks.
+ * Frozen copies could serve reads meanwhile, but every write would then have to copy tree nodes.
+ */
+#ifndef NODE_MACHINE_STATE_MACHINE_H
+#define NODE_MACHINE_STATE_MACHINE_H
+
+#include "base/memory.h"
+#include "command/command.h"
+#include "io/task.h"
+#include "state/commands/large/loans.h"
+
+struct crash_record;
+struct search_engine;
+struct shared;
+
+enum state_call {
+    STATE_CALL_NONE,
+    STATE_CALL_APPLY,
+    STATE_CALL_QUERY,
+    STATE_CALL_INDEX, /* node/search/indexer.h */
+};
+
+struct state_machine {
+    struct shared *shared;
+    struct kv *kv; /* NULL until recovered */
+    struct search_engine *search;
+    struct task task;
+    struct crash_record *record; /* says which entry is executing, and which one has finished */
+    /* Runs in the task before each entry, so that the simulator can inject a crash; or NULL. */
+    void (*trap)(struct state_machine *machine, void *context);
+    void *trap_context;
+    int64_t turn_budget; /* the work of one turn, in units of pause_point */
+    struct memory_reserve reserve;
+    struct loans loans;
+    uint64_t lent_index;     /* the last entry of a script whose reply has loans here */
+    bool has_figures;        /* kv_keep_figures was called in this turn. */
+    enum state_call present; /* the call that has paused */
+    bool has_returned;       /* The call has returned, and waits only for watchdog_end_alarm. */
+    bool is_query;           /* The newest call is a query. */
+    uint64_t turn_ms;        /* when the last turn began */
+    uint64_t busy_ms;        /* total time in multi-turn calls, or with the process frozen */
+
+    size_t missing; /* bytes that could not be allocated, 0: there is enough memory */
+    uint64_t missing_since_ms;
+    uint64_t reclaim_until_ms; /* when a wait at the ceiling becomes a shortage; 0: not yet set */
+    size_t overdraft;          /* bytes that the entry has taken beyond the ceiling */
+
+    /* arguments and result of the present call */
+    void (*function)(struct state_machine *machine);
+    uint64_t index;
+    uint64_t time_ms;
+    struct slice entry_command;
+    struct command command;
+    size_t reply_size_max;
+    bool may_lend;
+    struct reply reply;
+};
+
+void state_machine_init(struct state_machine *machine, struct shared *shared);
+/* Finishes the paused call at shutdown, if that is quick. Otherwise the call is abandoned, and the
+ * state machine's memory is leaked. */
+void state_machine_end(struct state_machine *machine);
+void state_machine_done(struct state_machine *machine);
+
+/* Resets the work budget at the start of a turn. */
+void state_machine_begin_turn(struct state_machine *machine);
+
+/* Whether this turn's work budget is used up. */
+static inline bool state_machine_has_worked_enough(const struct state_machine *machine)
+{
+    return machine->task.pauser.budget <= 0;
+}
+
+/* Returns the work that a task may do in one turn. */
+int64_t state_machine_slice(const struct state_machine *machine);
+
+/*
+ * These run kv_apply and kv_query. They return true with the reply when the call has ended. If they
+ * return false, call state_machine_go_on in later turns until the call has ended; what the
+ * arguments point to must stay valid until then.
+ */
+bool state_machine_apply(struct state_machine *machine, uint64_t index, uint64_t time_ms,
+                         struct slice command, struct reply *ret_reply);
+bool state_machine_query(struct state_machine *machine, const struct command *command,
+                         size_t reply_size_max, bool may_lend, struct reply *ret_reply);
+bool state_machine_index(struct state_machine *machine); /* runs engine_step */
+bool state_machine_go_on(struct state_machine *machine, struct reply *ret_reply);
+
+/* Ends the loans of the last call, whose reply no client will get. */
+void state_machine_end_loans(struct state_machine *machine);
+
+/* Returns the clock for request deadlines. It stops while a command runs for more than a turn,
+ * because the queued requests are waiting for that command and not for another server. It also
+ * stops while the process is frozen, because its requests may have been executed meanwhile. */
+uint64_t state_machine_request_ms(const struct state_machine *machine);
+
+/* Whether the present call waits for memory (node/memory/ceiling.h). */
+bool state_machine_awaits_memory(const struct state_machine *machine);
+
+/* Whether the call waits for memory that nothing is about to release. Such a server cannot lead. */
+bool state_machine_lacks_memory(const struct state_machine *machine);
+
+#endif

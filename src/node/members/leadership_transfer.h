@@ -1,0 +1,38 @@
+/* Automatic leadership transfer: leadership_transfer.c. */
+#ifndef NODE_MEMBERS_LEADERSHIP_TRANSFER_H
+#define NODE_MEMBERS_LEADERSHIP_TRANSFER_H
+
+#include "base/limits.h"
+
+struct kvapp_node;
+struct shared;
+
+/* What this server knows about possible successors, in the term in which it led last. */
+struct leadership_transfer {
+    uint64_t term;
+    uint64_t marked_ms; /* when mark_index was set */
+    uint64_t mark_index;
+    /* the previous mark_index: a member whose log reaches it is caught up */
+    uint64_t caught_up_index;
+    uint64_t retry_ms; /* the earliest time of a transfer to a member with a higher priority */
+    uint64_t tried[MEMBERS_MAX]; /* the targets of transfers since this server was told to stop */
+    size_t tried_count;
+    size_t next_position; /* witness: where in the membership to look for a successor first */
+    uint64_t leave_ms;    /* By then every other server knows the new leader. */
+};
+
+void leadership_transfer_step(struct kvapp_node *node);
+/* As step_transfer, to the most up-to-date data member. KV_ERR_INVALID: there is none. */
+int leadership_transfer_to_any(struct kvapp_node *node);
+/* Whether a stopping node can stop waiting for a new leader. */
+bool leadership_transfer_is_over(const struct kvapp_node *node);
+/* Returns the time at which leadership_transfer_is_over has to be checked again, even if nothing
+ * else happens. UINT64_MAX: there is none. */
+uint64_t leadership_transfer_wake_us(const struct kvapp_node *node);
+/* Whether this server can reach the given server, which may be itself. */
+bool peer_is_reachable(const struct kvapp_node *node, uint64_t id);
+uint32_t peer_priority(const struct shared *shared, uint64_t id);
+/* Leader: whether the member has stored everything that was committed one heartbeat ago. */
+bool leadership_transfer_is_caught_up(const struct kvapp_node *node, uint64_t id);
+
+#endif

@@ -1,0 +1,114 @@
+#include "node/propose/user_changes.h"
+
+#include "base/mutation.h"
+#include "node/node.h"
+#include "state/commands/admin/users.h"
+
+static void tell_leader(struct kvapp_node *node, uint64_t index)
+{
+    struct send_buffer *out = level_send_buffer(&node->shared, node->core.leader, LEVEL_RIGHTS);
+    if (out != NULL) {
+        users_applied_encode(index, send_buffer_begin(out));
+        send_buffer_end(out);
+    }
+}
+
+bool user_changes_applied(struct kvapp_node *node, uint64_t index)
+{
+    const struct map *map = kv_map(node->machine.kv);
+    const uint64_t digest = users_digest(map);
+    const uint64_t etcd_digest = kv_etcd_users_digest(map);
+    if (digest == node->user_changes.digest && etcd_digest == node->user_changes.etcd_digest) {
+        return false;
+    }
+    node->user_changes.etcd_digest = etcd_digest;
+    node->user_changes.digest = digest;
+    if (node->core.role == RAFT_LEADER) {
+        reads_announce_commit(node, index);
+    } else {
+        tell_leader(node, index);
+    }
+    return true;
+}
+
+int user_changes_received(struct kvapp_node *node, uint64_t from, struct slice payload)
+{
+    const struct raft_membership *membership = newest_members(node);
+    uint64_t index = 0;
+    const int err = users_applied_decode(payload, &index);
+    for (size_t i = 0; err == 0 && i < membership->count; i++) {
+        if (membership->members[i].id == from) {
+            node->user_changes.followers[i].id = from;
+            node->user_changes.followers[i].index = index;
+        }
+    }
+    return err;
+}
+
+/* Whether the server will soon tell that it has applied a change. */
+static bool answers(const struct kvapp_node *node, uint64_t id)
+{
+    struct peer_view peer;
+    return node->shared.callbacks->find_peer(node->peers, id, &peer) && peer.is_connected &&
+           !peer.is_witness && level_is_spoken_by(&node->shared, id, LEVEL_RIGHTS) &&
+           io_now_us(node->io) - peer.heard_us <
+               1000 * (uint64_t)node->config.timing.election_max_ms;
+}
+
+void user_changes_step(struct kvapp_node *node)
+{
+    struct user_changes *changes = &node->user_changes;
+    if (list_empty(&changes->held.all)) {
+        return;
+    }
+    const struct raft_membership *membership = newest_members(node);
+    uint64_t oldest = UINT64_MAX; /* the first entry that a follower may lack */
+    for (size_t i = 0; i < membership->count; i++) {
+        const uint64_t id = membership->members[i].id;
+        const uint64_t index = changes->followers[i].id == id ? changes->followers[i].index : 0;
+        if (index < oldest && answers(node, id)) {
+            oldest = index + 1;
+        }
+    }
+    held_replies_release(&changes->held, oldest);
+}
+
+void user_changes_stop(struct kvapp_node *node)
+{
+    held_replies_release(&node->user_changes.held, UINT64_MAX);
+}
+
+static uint64_t own_digest(const struct kvapp_node *node)
+{
+    const struct map *map = kv_map(node->machine.kv);
+    return map == NULL ? node->user_changes.digest : users_digest(map);
+}
+
+bool user_changes_rejects(const struct kvapp_node *node, const struct request *request,
+                          struct slice bytes)
+{
+    struct command command;
+    if (!node->user_changes.has_initial_admin || own_digest(node) != 0 ||
+        command_decode(bytes, &command) != 0 || !users_are_changed_by(&command) ||
+        (command_is_call(command.operation) && command.number == INITADMIN_NUMBER)) {
+        return false;
+    }
+    if (level_of(newest_members(node)) >= LEVEL_INITIAL_ADMIN ||
+        node->apply.term != raft_term(node->core.raft)) {
+        request_fail(request, KV_ERR_BUSY, NULL);
+    } else {
+        request_fail(request, KV_ERR_REFUSED,
+                     "users cannot change until the option initial-admin is applied: start all "
+                     "members, and run `kvapp client upgrade finish`");
+    }
+    return true;
+}
+
+bool user_changes_are_known(const struct kvapp_node *node, uint64_t digest)
+{
+    const uint64_t own = own_digest(node);
+    /* A new leader may not have applied all that its predecessor has answered. A cluster without
+     * users does not wait for that. */
+    const bool is_current = own == 0 || node->apply.term == raft_term(node->core.raft);
+    return (digest == own && is_current) || MUTATION(trust_old_users);
+}

@@ -1,0 +1,51 @@
+/*
+ * A change to a user is in effect on every server by the time that it is acknowledged. Each server
+ * checks its clients' permissions against its own state, so the leader holds the reply until the
+ * followers have applied the change:
+ *
+ *     leader     applies ACL SETUSER ──commit index──►  follower: applies it
+ *     OK ◄────── all have it ◄──────── UsersApplied ──────┘
+ *
+ * The leader waits for a second at most, and does not wait for unreachable servers. Such a server
+ * still has the old users, but cannot use them for keys: its reads wait for the change, and the
+ * leader refuses its writes (user_changes_are_known). Changes of etcd's users are held in the same
+ * way.
+ */
+#ifndef NODE_PROPOSE_USER_CHANGES_H
+#define NODE_PROPOSE_USER_CHANGES_H
+
+#include "base/limits.h"
+#include "node/waits/held_replies.h"
+
+struct user_changes {
+    uint64_t digest;      /* users_digest after the last applied entry */
+    uint64_t etcd_digest; /* the same for etcd's users */
+    /* The users_digest by which the fronts check permissions; set by src/server. The leader refuses
+     * forwarded requests with KV_ERR_BUSY if its users are newer. */
+    const uint64_t *checked;
+    bool has_initial_admin; /* This server has --initial-admin; set by src/server. */
+    bool lacks_admin;       /* No user can manage users; set by src/server. */
+    struct held_replies held;
+    /* Leader: the newest change that each follower has applied. */
+    struct {
+        uint64_t id;
+        uint64_t index;
+    } followers[MEMBERS_MAX];
+};
+
+/* Call it after each entry. Returns whether the entry has changed a user. */
+bool user_changes_applied(struct kvapp_node *node, uint64_t index);
+
+/* Handles a follower's UsersApplied message. */
+int user_changes_received(struct kvapp_node *node, uint64_t from, struct slice payload);
+
+/* Leader: rejects a write that would change users before the initial administrator exists. The
+ * option would then never apply, and the cluster would be open. Returns whether it has replied. */
+bool user_changes_rejects(const struct kvapp_node *node, const struct request *request,
+                          struct slice bytes);
+
+/* Sends the replies that need not be held any longer. */
+void user_changes_step(struct kvapp_node *node);
+void user_changes_stop(struct kvapp_node *node);
+
+#endif
