@@ -1,6 +1,6 @@
 /*
- * Services that the node needs from higher layers, such as src/peers and src/front. The node never
- * calls those layers by name: src/server registers these functions when it creates a server.
+ * Services that the node needs from higher layers, such as src/peers and src/front. No layer
+ * calls a higher one by name: src/server registers these functions when it creates a server.
  */
 #ifndef NODE_CALLBACKS_H
 #define NODE_CALLBACKS_H
@@ -10,19 +10,29 @@
 #include "kvapp/raft.h"
 #include "node/interface/view.h"
 #include "node/memory/account.h"
+#include "node/requests/request.h"
 
 struct admin_request;
-struct caller;
 struct kvapp_node;
 struct loans;
 struct peers;
-struct request;
 
 enum { AHEAD_PENDING = 1, AHEAD_UNNEEDED = 2 }; /* see send_ahead */
 
 struct node_callbacks {
     /* The node has failed: ends all requests and closes everything. */
     void (*close)(struct kvapp_node *node);
+
+    /* ---- the upper layers of the node ---- */
+    /* The effects of a Raft step. */
+    void (*on_leadership_lost)(struct kvapp_node *node);
+    void (*on_read_index)(struct kvapp_node *node, uint64_t tag, uint64_t index);
+    void (*on_membership_changed)(struct kvapp_node *node);
+    /* Their own headers describe these. */
+    void (*submit_own)(struct request request, const struct command *command);
+    void (*on_snapshot_failed)(struct kvapp_node *node, int err, const char *sentence);
+    bool (*scripts_share_state)(const struct kvapp_node *node);
+    void (*kill_script)(const struct request *request, struct slice command);
 
     /* ---- peers ---- */
     /* Returns false and an all-zero view if nothing is known of the server. */
@@ -41,7 +51,7 @@ struct node_callbacks {
     bool (*must_abstain)(struct kvapp_node *node);
     bool (*must_ignore)(struct kvapp_node *node, const struct raft_message *message);
     bool (*is_receiving_snapshot)(const struct kvapp_node *node);
-    /* For interface/submit.c. peers/forward.h describes these three. */
+    /* For writes/submit.c. peers/forward.h describes these three. */
     bool (*reaches_leader)(struct kvapp_node *node);
     bool (*forward)(const struct request *request, struct slice command, const uint64_t *users);
     bool (*forward_admin)(const struct request *request, const struct admin_request *admin);

@@ -191,7 +191,7 @@ uint64_t cluster_clock_now_ms(struct kvapp_node *node)
         return io_wall_ms(node->io);
     }
     if (core_role(&node->core) == RAFT_LEADER) {
-        cluster_clock_reach(clock, now_us, kv_time_ms(node->machine.kv));
+        cluster_clock_reach(clock, now_us, kv_time_ms(node_kv(node)));
         /* This function runs for many replies of a turn; one correction is enough for all of
          * them. */
         if (clock->asked_us != now_us) {
@@ -208,7 +208,7 @@ void cluster_clock_start(struct kvapp_node *node)
     const uint64_t now_us = io_now_us(node->io);
     struct slice newest;
     if (!node->config.is_witness || storage_snapshot_newest(node->core.storage) == 0) {
-        cluster_clock_set(&node->clock, now_us, kv_time_ms(node->machine.kv));
+        cluster_clock_set(&node->clock, now_us, kv_time_ms(node_kv(node)));
     }
     if (storage_get(node->core.storage, storage_last_index(node->core.storage), &newest) == 0) {
         cluster_clock_reach(&node->clock, now_us, get_u64(newest.data + ENTRY_TIME_OFFSET));

@@ -127,45 +127,39 @@ const struct raft_member *level_awaited_founder(const struct kvapp_node *node)
     return NULL;
 }
 
-bool level_rejects(struct kvapp_node *node, const struct request *request, uint32_t level)
+int level_prepare(struct kvapp_node *node, uint32_t level, char sentence[LEVEL_SENTENCE_SIZE])
 {
     const struct raft_membership *membership = newest_members(node);
     if (level <= level_of(membership)) {
-        return false;
+        return 0;
     }
     /* A client must not find a new cluster at a level that it is about to leave. */
     const bool is_founding = level_awaited_founder(node) != NULL;
     const uint32_t understood = level_understood(node, membership);
     level = is_founding && understood > level ? understood : level;
-    char sentence[512];
-    const int err = is_founding ? level_raise(node, level, sentence, sizeof sentence)
-                    : level > LEVEL_AUTOMATIC_MAX
-                        ? refuse_before_finish(node, level, sentence, sizeof sentence)
-                        : level_raise_unless_held(node, level, sentence, sizeof sentence);
-    if (err != 0) {
-        request_fail(request, err, err == KV_ERR_REFUSED ? sentence : NULL);
-    }
-    return err != 0;
+    const size_t size = LEVEL_SENTENCE_SIZE;
+    return is_founding                   ? level_raise(node, level, sentence, size)
+           : level > LEVEL_AUTOMATIC_MAX ? refuse_before_finish(node, level, sentence, size)
+                                         : level_raise_unless_held(node, level, sentence, size);
 }
 
-bool level_rejects_write(struct kvapp_node *node, const struct request *request,
-                         struct slice command)
+int level_prepare_write(struct kvapp_node *node, struct slice command,
+                        char sentence[LEVEL_SENTENCE_SIZE])
 {
     const bool is_note = backups_is_note(command);
     const bool is_founding = level_awaited_founder(node) != NULL;
     if (is_note && is_founding && level_understood(node, newest_members(node)) == 0 &&
         shared_now_ms(&node->shared) <
-            node->membership.led_since_ms + node->config.timing.election_max_ms) {
-        request_fail(request, KV_ERR_BUSY, NULL); /* The last member may be about to connect. */
-        return true;
+            node->core.led_since_ms + node->config.timing.election_max_ms) {
+        return KV_ERR_BUSY; /* The last member may be about to connect. */
     }
     if (!is_note || is_founding) {
-        return level_rejects(node, request, encoded_command_level(command));
+        return level_prepare(node, encoded_command_level(command), sentence);
     }
-    request_fail(request, KV_ERR_REFUSED,
-                 "the cluster cannot record backups at its feature level: run `kvapp client "
-                 "upgrade finish` first");
-    return true;
+    (void)snprintf(sentence, LEVEL_SENTENCE_SIZE,
+                   "the cluster cannot record backups at its feature level: run `kvapp client "
+                   "upgrade finish` first");
+    return KV_ERR_REFUSED;
 }
 
 void level_step(struct kvapp_node *node)

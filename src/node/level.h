@@ -17,7 +17,6 @@
 #include "kvapp/raft.h"
 
 struct kvapp_node;
-struct request;
 struct shared;
 
 struct level {
@@ -70,16 +69,16 @@ bool level_allows(const struct kvapp_node *node, struct slice command);
  * budgets would otherwise have the rules of the older level. */
 bool level_is_rising(const struct kvapp_node *node);
 
-/*
- * Leader: logs a level that a write needs, unless the log has it. If that is not possible or not
- * allowed, fails the write with an error that says what to do, and returns true.
- */
-bool level_rejects(struct kvapp_node *node, const struct request *request, uint32_t level);
+enum { LEVEL_SENTENCE_SIZE = 512 };
 
-/* As level_rejects, for a write that level_allows has refused. A backup note raises the level only
+/* Leader: logs a level that a write needs, unless the log has it. Returns 0 or an error. With
+ * KV_ERR_REFUSED, `sentence` says what to do. */
+int level_prepare(struct kvapp_node *node, uint32_t level, char sentence[LEVEL_SENTENCE_SIZE]);
+
+/* As level_prepare, for a write that level_allows has refused. A backup note raises the level only
  * of a new cluster, because a backup during an upgrade must not prevent a rollback. */
-bool level_rejects_write(struct kvapp_node *node, const struct request *request,
-                         struct slice command);
+int level_prepare_write(struct kvapp_node *node, struct slice command,
+                        char sentence[LEVEL_SENTENCE_SIZE]);
 
 /* Says why a member keeps the cluster below the level `needed`; returns false if it does not. */
 bool level_explain(const struct kvapp_node *node, const struct raft_member *member, uint32_t needed,

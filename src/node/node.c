@@ -29,6 +29,29 @@ uint64_t node_stored_index(const struct kvapp_node *node)
     return least(node->core.commit_index, larger(raft_durable_index(raft), raft_base_index(raft)));
 }
 
+bool node_is_caught_up(const struct kvapp_node *node)
+{
+    /* A server asks the leader every 20 heartbeats how new its state is: reads/reads.c. */
+    enum { FRESH_HEARTBEATS = 60 };
+    const uint64_t fresh_ms = node->shared.fresh_ms;
+    const uint64_t limit_ms = FRESH_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
+    return fresh_ms != UINT64_MAX && shared_now_ms(&node->shared) <= fresh_ms + limit_ms;
+}
+
+/* A request that fails without a leader waits at least this long for one. */
+enum { LEADER_WAIT_MS = 3000 };
+
+uint64_t leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_ms)
+{
+    /* If the leader was lost before the request arrived, the wait counts from that loss. So a
+     * cluster that is down for longer rejects requests at once. */
+    bool is_lost = node->core.leader == 0 && node->core.leaderless_ms < asked_ms;
+    /* In the timing modes for demonstrations elections take longer. */
+    uint64_t elections_ms = 2 * (uint64_t)node->config.timing.election_max_ms;
+    uint64_t wait_ms = elections_ms > LEADER_WAIT_MS ? elections_ms : LEADER_WAIT_MS;
+    return wait_ms + (is_lost ? node->core.leaderless_ms : asked_ms);
+}
+
 /* ---- looking in ---- */
 
 const char *kvapp_node_error(const struct kvapp_node *node)
@@ -63,7 +86,7 @@ uint64_t kvapp_node_commit_index(const struct kvapp_node *node)
 
 uint64_t kvapp_node_applied_index(const struct kvapp_node *node)
 {
-    return node->machine.kv == NULL ? 0 : kv_applied_index(node->machine.kv);
+    return node_kv(node) == NULL ? 0 : kv_applied_index(node_kv(node));
 }
 
 uint64_t kvapp_node_last_index(const struct kvapp_node *node)
@@ -73,7 +96,7 @@ uint64_t kvapp_node_last_index(const struct kvapp_node *node)
 
 uint64_t kvapp_node_digest(const struct kvapp_node *node)
 {
-    return node->machine.kv == NULL ? 0 : kv_digest(node->machine.kv);
+    return node_kv(node) == NULL ? 0 : kv_digest(node_kv(node));
 }
 
 bool kvapp_node_is_committed(const struct kvapp_node *node, uint64_t index)

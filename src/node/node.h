@@ -1,6 +1,6 @@
 /*
  * The core of a server: requests in, results out. Each part of the struct is owned by the file of
- * the same name. Other files access it through that file's header.
+ * the same name. Other directories use it only through the functions in that file's header.
  *
  * A part has only its own state. A function that needs other parts takes the whole node, and one
  * that does not takes only its part. The state machine, TLS and the latency monitor point to
@@ -23,7 +23,9 @@
 #include "node/disk/disk_full.h"
 #include "node/disk/small_disk.h"
 #include "node/health/alarm.h"
+#include "node/inputs/inputs.h"
 #include "node/interface/submit.h"
+#include "node/known_members.h"
 #include "node/latency_monitor.h"
 #include "node/level.h"
 #include "node/log.h"
@@ -42,11 +44,13 @@
 #include "node/propose/user_changes.h"
 #include "node/quarantine/quarantine.h"
 #include "node/reads/reads.h"
+#include "node/reads/searches.h"
 #include "node/scripts/script_runner.h"
 #include "node/shared.h"
 #include "node/snapshots/compaction.h"
 #include "node/snapshots/retention.h"
 #include "node/snapshots/snapshots.h"
+#include "node/staging/stage.h"
 #include "node/step.h"
 #include "node/tls.h"
 #include "node/waits/waits.h"
@@ -54,6 +58,7 @@
 #include "node/writes/orphaned_writes.h"
 #include "node/writes/pending_writes.h"
 #include "node/writes/write_phases.h"
+#include "node/writes/write_queue.h"
 #include "state/machine/kv.h"
 
 struct front;
@@ -125,12 +130,15 @@ struct kvapp_node {
     struct linker *linker;
 
     struct list callers; /* struct caller */
+    struct write_queue queue;
     struct proposer proposer;
+    struct staging staging;
     struct script_runner *scripts;
     struct pending_writes pending_writes;
     struct orphaned_writes orphaned_writes;
     struct write_phases write_phases;
     struct reads reads;
+    struct searches searches;
     struct waits waits;
     struct user_changes user_changes;
     struct admin admin;
@@ -140,6 +148,23 @@ struct kvapp_node {
 static inline const struct raft_membership *newest_members(const struct kvapp_node *node)
 {
     return &raft_membership(node->core.raft)->membership;
+}
+
+/* Returns the state; NULL until recovered. */
+static inline struct kv *node_kv(const struct kvapp_node *node)
+{
+    return node->machine.kv;
+}
+
+static inline struct search_engine *node_search(const struct kvapp_node *node)
+{
+    return node->machine.search;
+}
+
+/* A witness serves no requests, so it never counts as the leader here. */
+static inline bool node_leads(const struct kvapp_node *node)
+{
+    return core_role(&node->core) == RAFT_LEADER && !node->config.is_witness;
 }
 
 /* Returns the last committed entry on this server's disk. */
@@ -162,6 +187,14 @@ static inline uint64_t node_state_size(const struct kvapp_node *node)
 
 /* Stops the node with an error. `sentence` is the human-readable explanation. */
 void node_fail(struct kvapp_node *node, int err, const char *sentence);
+
+/* Whether a linearizable read has succeeded here in the last seconds. Servers make such a read
+ * regularly, even without clients. */
+bool node_is_caught_up(const struct kvapp_node *node);
+
+/* Returns how long a request that arrived at `asked_ms` waits for a leader, as a deadline. It
+ * applies to requests with fails_without_leader. */
+uint64_t leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_ms);
 
 /* A data member that restarts as a witness keeps its mark, but has no state to dispute. */
 static inline bool dispute_is_open(const struct kvapp_node *node)

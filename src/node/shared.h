@@ -21,6 +21,18 @@ struct shared {
     bool more_work;       /* Another turn must follow immediately. */
     int stopped_err;      /* an error for which the next turn stops the node, 0: none */
     char stopped_by[512]; /* the sentence that explains stopped_err */
+
+    /* Facts that many layers need. Only the named directory changes them. */
+    /* snapshots: the state has no keys any more, to make room for the one that is being loaded */
+    bool has_dropped_state;
+    bool is_script_running; /* scripts: one has paused, so no write may be proposed */
+    bool has_starved_reads; /* reads: some wait for memory */
+    /* reads: when the applied state was last known to be current; UINT64_MAX: not known */
+    uint64_t fresh_ms;
+    uint64_t fresh_index; /* reads: the read index that showed it */
+    /* src/server: the users_digest by which the fronts check permissions. The leader refuses
+     * forwarded requests with KV_ERR_BUSY if its users are newer. */
+    const uint64_t *checked_users;
 };
 
 /* Makes the next turn stop the node with an error. `format` gives the explanation. */

@@ -9,10 +9,6 @@
 
 #include <inttypes.h>
 
-enum {
-    UNREADABLE_MS = 20 * 1000
-}; /* how long a server that could not read its log waits for a leader */
-
 /* ---- effects ---- */
 
 /* Stages the entries of a received append, from index `first` on. Their checksums were verified. */
@@ -139,12 +135,10 @@ static void take_role(struct kvapp_node *node)
         node->core.leader_term = effects->term;
     }
     if (!was_leader && effects->role == RAFT_LEADER) {
-        node->membership.led_since_ms = shared_now_ms(&node->shared);
+        node->core.led_since_ms = shared_now_ms(&node->shared);
     }
     if (was_leader && effects->role != RAFT_LEADER) {
-        /* Committed entries will still be applied here, and their clients get replies then. */
-        pending_writes_lose_leadership(node, node->core.commit_index + 1);
-        reads_fail(node);
+        node->shared.callbacks->on_leadership_lost(node);
     }
 }
 
@@ -161,17 +155,16 @@ static void limit_commit_indexes(struct raft_effects *effects, const struct deci
     }
 }
 
-/* `entries` are the encoded entries of a received append. */
-static int handle(struct kvapp_node *node, const struct raft_event *event, struct slice entries)
+int step_handle(struct kvapp_node *node, const struct raft_event *event, struct slice entries)
 {
     int err = raft_step(node->core.raft, event, &node->core.effects);
     if (err != 0) {
         return err;
     }
     const struct raft_effects *effects = &node->core.effects;
-    stage(node, &node->quarantine.decisions, event, entries);
-    if (node->quarantine.decisions.count > 0) {
-        limit_commit_indexes(&node->core.effects, &node->quarantine.decisions);
+    stage(node, node->core.decisions, event, entries);
+    if (node->core.decisions->count > 0) {
+        limit_commit_indexes(&node->core.effects, node->core.decisions);
     }
     for (size_t i = 0; i < effects->message_count; i++) {
         node->shared.callbacks->send(node, &effects->messages[i]);
@@ -180,7 +173,7 @@ static int handle(struct kvapp_node *node, const struct raft_event *event, struc
         take_role(node);
     }
     if (effects->read_tag != 0) {
-        reads_set_index(node, effects->read_tag, effects->read_index);
+        node->shared.callbacks->on_read_index(node, effects->read_tag, effects->read_index);
     }
     if (effects->repaired) {
         storage_repaired(node->core.storage);
@@ -189,7 +182,7 @@ static int handle(struct kvapp_node *node, const struct raft_event *event, struc
     node->core.commit_index = effects->commit_index;
     node->core.wake_ms = effects->wake_ms;
     if (effects->membership_changed || effects->removed) {
-        membership_changed(node);
+        node->shared.callbacks->on_membership_changed(node);
     }
     return 0;
 }
@@ -199,138 +192,7 @@ static int handle(struct kvapp_node *node, const struct raft_event *event, struc
 int step_event(struct kvapp_node *node, struct raft_event event)
 {
     event.now_ms = shared_now_ms(&node->shared);
-    return handle(node, &event, slice_of(NULL, 0));
-}
-
-void step_start(struct kvapp_node *node)
-{
-    membership_require_incarnations(node->core.raft);
-    node->core.wake_ms = 0;
-    step_time(node);
-}
-
-/* Stops this server if its log or snapshot cannot be read and no leader can replace it. The next
- * start tries to read it again: other servers may have the same problem, and a disk that fails for
- * a while must not cost a log. */
-static void stop_if_unreadable(struct kvapp_node *node, uint64_t now_ms)
-{
-    if (raft_leader(node->core.raft) == 0 && now_ms - node->core.leaderless_ms >= UNREADABLE_MS &&
-        storage_is_unreadable(node->core.storage)) {
-        node_fail(node, KV_ERR_IO,
-                  "the log or a snapshot cannot be read, and no leader is reachable to replace it: "
-                  "this server is shutting down, and will try to read it again after a restart");
-    }
-}
-
-/* A server that lacks the memory to apply the log should not become leader, unless a majority lacks
- * it: then the quarantine needs a leader. */
-static bool cannot_lead(const struct kvapp_node *node)
-{
-    return state_machine_lacks_memory(&node->machine) && !node->quarantine.blocks_cluster;
-}
-
-bool step_time(struct kvapp_node *node)
-{
-    uint64_t now_ms = shared_now_ms(&node->shared);
-    if (now_ms < node->core.wake_ms) {
-        return false;
-    }
-    const struct raft_event event = {
-        .type = node->shared.callbacks->must_abstain(node) || cannot_lead(node) ? RAFT_ABSTAINED
-                                                                                : RAFT_TICKED,
-    };
-    CHECK(step_event(node, event) == 0);
-    membership_log_incarnations(node);
-    stop_if_unreadable(node, now_ms);
-    return true;
-}
-
-void step_stored(struct kvapp_node *node)
-{
-    if (node->core.tickets.stored == 0) {
-        return;
-    }
-    const struct raft_event event = {.type = RAFT_STORED, .ticket = node->core.tickets.stored};
-    latency_stored(&node->latency, node->core.tickets.stored);
-    node->core.tickets.reported = node->core.tickets.stored;
-    node->core.tickets.stored = 0;
-    CHECK(step_event(node, event) == 0);
-}
-
-/* Checks that the entries of an append are those that its message announces, each with a valid
- * checksum. Notes the memberships among them. */
-static int check_entries(struct kvapp_node *node, const struct raft_append_request *append,
-                         struct slice entries)
-{
-    uint64_t index = append->prev_index;
-    size_t at = 0;
-    for (size_t i = 0; i < append->run_count; i++) {
-        for (uint64_t n = 0; n < append->runs[i].count; n++) {
-            struct entry entry;
-            size_t size = 0;
-            int err = entry_decode(slice_of(entries.data + at, entries.size - at), &entry, &size);
-            if (err != 0) {
-                return err;
-            }
-            index++;
-            if (entry.index != index || entry.term != append->runs[i].term) {
-                return KV_ERR_MALFORMED;
-            }
-            if (entry.kind == ENTRY_MEMBERSHIP) {
-                err = membership_note_received(node, &entry);
-            } else if (entry.kind == ENTRY_DECISION) {
-                struct decision decision;
-                err = decision_decode(entry.payload, entry.index, &decision);
-            }
-            if (err != 0) {
-                return err;
-            }
-            at += size;
-        }
-    }
-    return at == entries.size ? 0 : KV_ERR_MALFORMED;
-}
-
-int step_message(struct kvapp_node *node, const struct raft_message *message, struct slice entries)
-{
-    if (message->type == RAFT_APPEND_REQUEST) {
-        discard_note_commit(&node->snapshot.discard, message->append_request.commit_index);
-    }
-    if ((message->type == RAFT_TIMEOUT_NOW && cannot_lead(node)) ||
-        node->shared.callbacks->must_ignore(node, message) ||
-        disk_full_ignores(node, entries.size)) {
-        return 0;
-    }
-    if (message->type == RAFT_APPEND_REQUEST) {
-        buf_clear(&node->membership.received);
-        int err = check_entries(node, &message->append_request, entries);
-        if (err != 0) {
-            return err;
-        }
-    }
-    const uint64_t now_us = io_now_us(node->io);
-    struct raft_event event = {
-        .type = RAFT_RECEIVED,
-        .now_ms = now_us / 1000,
-        .message = message,
-    };
-    if (message->type == RAFT_APPEND_REQUEST) {
-        const struct buf *noted = &node->membership.received;
-        event.memberships = (const void *)noted->data;
-        event.membership_count = noted->size / sizeof *event.memberships;
-    } else if (message->type == RAFT_APPEND_RESPONSE && message->append_response.success) {
-        const uint64_t index = message->append_response.match_index;
-        write_phases_acknowledged(&node->write_phases,
-                                  (struct acknowledgement){message->from, index, now_us});
-    }
-    const int err = handle(node, &event, entries);
-    if (err == 0 && message->type == RAFT_APPEND_REQUEST) {
-        replay_note_append(node, message);
-        if (message->from == node->core.leader) {
-            node->core.appended_ms = event.now_ms;
-        }
-    }
-    return err;
+    return step_handle(node, &event, slice_of(NULL, 0));
 }
 
 void step_compacted(struct kvapp_node *node, uint64_t index)

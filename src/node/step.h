@@ -5,6 +5,7 @@
 #include "kvapp/raft.h"
 #include "storage/storage.h"
 
+struct decisions;
 struct kvapp_node;
 
 /* Tickets of Raft steps that store something. */
@@ -32,6 +33,12 @@ struct core {
     uint64_t leader_term; /* the newest term whose leader was known here */
     /* number of terms with a known leader since the process started */
     uint64_t leader_change_count;
+    uint64_t led_since_ms; /* when this server last became the leader */
+
+    struct decisions *decisions; /* those in the log, which the quarantine keeps */
+    uint64_t recovered_index;    /* the last entry in the log when the process started */
+    uint64_t applied_term;       /* of the last entry that was applied; 0: none since the start */
+    uint64_t skip_count; /* how often a snapshot has replaced entries that were not applied */
 };
 
 /* Returns the role that the Raft core has at this moment. */
@@ -40,16 +47,11 @@ static inline enum raft_role core_role(const struct core *core)
     return core->raft == NULL ? RAFT_FOLLOWER : raft_role(core->raft);
 }
 
-void step_start(struct kvapp_node *node);
-void step_stored(struct kvapp_node *node);
-/* Tells Raft the time if core.wake_ms has been reached. Returns whether it did. */
-bool step_time(struct kvapp_node *node);
-/* Hands a message of another server to Raft, with the encoded entries if it is an append. Returns
- * an error if the entries are malformed. */
-int step_message(struct kvapp_node *node, const struct raft_message *message, struct slice entries);
 /* Passes an event to Raft with the current time, and carries out its effects. Returns the core's
  * error. */
 int step_event(struct kvapp_node *node, struct raft_event event);
+/* The same for an event that has its time. `entries` are the encoded entries of an append. */
+int step_handle(struct kvapp_node *node, const struct raft_event *event, struct slice entries);
 void step_flush(struct kvapp_node *node);
 /* Transfers leadership to a voter, 0: the most up-to-date one, even a witness. Returns the core's
  * error. */

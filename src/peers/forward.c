@@ -97,7 +97,7 @@ static struct forwarded *take_slot(const struct request *client, uint64_t to)
         .tag = forwards->next_count++ << SLOT_BITS | slot,
         .client = *client,
         .to = to,
-        .skips = node->apply.skips,
+        .skips = node->core.skip_count,
         .deadline_ms = state_machine_request_ms(&node->machine) + TIMEOUT_MS,
     };
     return &forwards->slots[slot];
@@ -427,17 +427,17 @@ static const char lost_sentence[] = "the leader was lost or did not reply, outco
 static bool is_missing(const struct kvapp_node *node, const struct forwarded *forwarded)
 {
     return forwarded->tag != 0 && is_traceable(forwarded) && !forwarded->is_applied &&
-           forwarded->skips == node->apply.skips;
+           forwarded->skips == node->core.skip_count;
 }
 
 /* Ends the requests that were not logged in their term, which is over. They may be sent again. */
 static void end_unlogged(struct kvapp_node *node)
 {
     struct forwards *forwards = &node->peers->forwards;
-    if (forwards->term == node->apply.term) {
+    if (forwards->term == node->core.applied_term) {
         return;
     }
-    forwards->term = node->apply.term;
+    forwards->term = node->core.applied_term;
     for (size_t i = 0; i < forwards->capacity && !forwards_none(node); i++) {
         struct forwarded *forwarded = &forwards->slots[i];
         if (is_missing(node, forwarded) && forwarded->term < forwards->term) {

@@ -17,7 +17,7 @@ struct forwarded {
     struct request client;
     uint64_t to;      /* the leader at that time */
     uint64_t term;    /* the only term in which the leader may log it; 0: any term */
-    uint64_t skips;   /* node->apply.skips at that time */
+    uint64_t skips;   /* node->core.skip_count at that time */
     bool is_given_up; /* The leader is unlikely to respond. */
     bool is_applied;  /* Known to be applied, but the client has no reply yet. */
     bool has_loans;   /* `reply` is the leader's, and this server prefers its own. */

@@ -74,7 +74,7 @@ static int take_offer(struct kvapp_node *node, uint64_t from, struct slice paylo
         .term = offer.term,
         .snapshot_request = {.index = offer.index, .term = offer.index_term},
     };
-    err = step_message(node, &message, slice_of(NULL, 0));
+    err = inputs_message(node, &message, slice_of(NULL, 0));
     if (err == 0) {
         /* A witness and a held server have the entries, but cannot apply them. */
         const bool needs_copy =
@@ -101,7 +101,7 @@ static int take_raft_message(struct kvapp_node *node, uint64_t from, const struc
     if (message.type == RAFT_APPEND_RESPONSE && outbound != NULL) {
         append_send_answered(outbound, &message);
     }
-    return step_message(node, &message, entries);
+    return inputs_message(node, &message, entries);
 }
 
 typedef int message_taker(struct kvapp_node *node, uint64_t from, struct slice payload);

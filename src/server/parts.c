@@ -40,7 +40,7 @@ static void send_snapshots(struct kvapp_node *node)
 
 static void tick(struct kvapp_node *node)
 {
-    if (step_time(node)) {
+    if (inputs_time(node)) {
         inbound_expire(node);
     }
 }
@@ -94,7 +94,7 @@ static void free_deleted(struct kvapp_node *node)
 
 static const struct part parts[] = {
     /* receive */
-    {.step = step_stored},
+    {.step = inputs_stored},
     {.step = inbox_step},
     {.step = snapshot_receive_step},
     /* maintain */
@@ -115,6 +115,7 @@ static const struct part parts[] = {
     {.step = admin_step, .is_drained = admin_is_drained},
     {.step = replace_lost_step},
     {.step = leadership_transfer_step, .is_drained = leadership_transfer_is_over},
+    {.step = leadership_priority_step},
     {.step = disk_full_step},
     /* propose */
     {.step = waits_step, .wake_us = waits_next_us},
@@ -174,7 +175,7 @@ static const struct part parts[] = {
 /* A witness has no state (node/witness/witness.h). Its own table keeps new parts off by default. */
 static const struct part witness_parts[] = {
     /* receive */
-    {.step = step_stored},
+    {.step = inputs_stored},
     {.step = inbox_step},
     {.step = snapshot_receive_step},
     /* maintain */
@@ -183,7 +184,7 @@ static const struct part witness_parts[] = {
     {.step = tick},
     {.step = cluster_clock_step},
     {.step = quarantine_step_witness},
-    {.step = dispute_step},
+    {.step = dispute_step_witness},
     {.step = protections_step},
     {.step = alarm_step},
     {.step = memory_step},
@@ -193,9 +194,10 @@ static const struct part witness_parts[] = {
     {.step = scrub_step, .wake_us = scrub_next_us},
     {.step = admin_step, .is_drained = admin_is_drained},
     {.step = leadership_transfer_step, .is_drained = leadership_transfer_is_over},
+    {.step = witness_hand_over_step},
     {.step = disk_full_step},
     {.step = level_step},
-    {.step = replay_step}, /* only records the commit index */
+    {.step = replay_step_witness},
     /* Refuse all requests. Empty read batches tell the witness whether it has caught up. */
     {.step = propose_batch, .stop = propose_stop},
     {.step = reads_request_index},

@@ -27,7 +27,7 @@ static enum readiness_state find_state(struct kvapp_node *node)
         return READINESS_NO_LEADER;
     }
     if (node->config.is_witness) {
-        return health_is_caught_up(node) ? READINESS_READY : READINESS_CATCHING_UP;
+        return node_is_caught_up(node) ? READINESS_READY : READINESS_CATCHING_UP;
     }
     if (!login_has_current_users(node) || !replay_is_done(&node->replay) ||
         node->level.used < level_of(newest_members(node))) {

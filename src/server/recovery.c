@@ -73,7 +73,7 @@ static int start_raft(struct kvapp_node *node, const struct storage_recovered *r
         .lost_until = restored->lost_until,
         .lost_term = restored->lost_term,
     };
-    node->apply.stall.limit_ms = config.disk_stall_ms;
+    node->quarantine.stall.limit_ms = config.disk_stall_ms;
     reads_start(&node->reads, io_random(node->io));
     forwards_start(node, io_random(node->io));
     waits_start(&node->waits, io_random(node->io));
@@ -81,7 +81,7 @@ static int start_raft(struct kvapp_node *node, const struct storage_recovered *r
     int err = raft_new(&config, &state, shared_now_ms(&node->shared), &node->core.raft);
     free(runs);
     node->core.commit_index = restored->snapshot_index;
-    node->apply.recovered_index = restored->last_index;
+    node->core.recovered_index = restored->last_index;
     TRACE(&node->trace, TRACE_INFO, "recovered %" PRIu64 " log entries, term %" PRIu64 ", from %s",
           restored->last_index + 1 - restored->first_index, restored->term, restored->path);
     if (restored->torn_bytes > 0) {
@@ -158,7 +158,7 @@ static void on_loaded(struct kvapp_node *node)
               node->config.client_address, node->config.address);
         replay_start(node);
     }
-    step_start(node);
+    inputs_start(node);
     server_check_http_port(node);
     peers_update(node);
     join_verify(node);

@@ -184,6 +184,13 @@ static struct client_totals measure_clients(const struct kvapp_node *node)
 
 static const struct node_callbacks callbacks = {
     .close = server_close,
+    .on_leadership_lost = inputs_on_leadership_lost,
+    .on_read_index = reads_set_index,
+    .on_membership_changed = membership_changed,
+    .submit_own = submit_own,
+    .on_snapshot_failed = admin_snapshot_failed,
+    .scripts_share_state = script_runner_shares_state,
+    .kill_script = script_runner_kill,
     .find_peer = peers_find,
     .reconnect = peers_reconnect_to,
     .send = peers_send,
@@ -214,6 +221,7 @@ static void init_node(struct kvapp_node *node, const struct node_config *config,
         .options = &node->options,
         .trace = &node->trace,
         .callbacks = &callbacks,
+        .fresh_ms = UINT64_MAX,
     };
     node->trace = (struct trace){
         .sink = options->log == NULL ? NULL : take_line,
@@ -279,7 +287,7 @@ static void init_rooms(struct kvapp_node *node)
     indexer_init(node, node->server->owns_io ? io_random(node->io) : io_wall_ms(node->io));
     script_runner_init(node, script_host_of(node->front),
                        node->server->owns_io ? io_busy_us : NULL);
-    node->user_changes.checked = &node->front->users->accounts.digest;
+    node->shared.checked_users = &node->front->users->accounts.digest;
     observers_add_all(node);
     node->peers->events = &pubsub_peer_events;
     node->peers->on_lease_frame = renewals_take_frame;
@@ -303,6 +311,7 @@ static void free_parts(struct kvapp_node *node)
         etcd_front_done(node->front);
         script_runner_done(node);
         linker_done(node);
+        searches_done(&node->searches);
         indexer_done(node);
         redis_server_done(node->front);
         front_free(node->front);
@@ -317,9 +326,8 @@ static void free_parts(struct kvapp_node *node)
     latency_monitor_done(&node->latency);
     buf_done(&node->apply.piece);
     buf_done(&node->membership.received);
-    buf_done(&node->proposer.writes.records);
-    buf_done(&node->proposer.scripts.records);
-    buf_done(&node->proposer.scratch);
+    write_queue_done(&node->queue);
+    staging_done(&node->staging);
     raft_free(node->core.raft);
     admin_reset_done(&node->server->admin_reset);
     defragment_done(node);

@@ -96,7 +96,7 @@ void kvapp_node_stop(struct kvapp_node *node)
  * more than the batch. Other requests would have to wait, too, so there must be none. */
 static void expect_clients(struct kvapp_node *node)
 {
-    const struct write_delay *writes = &node->proposer.delay;
+    const struct write_delay *writes = &node->queue.delay;
     const struct read_delay *reads = &node->reads.delay;
     const uint64_t now_us = io_now_us(node->io);
     if (writes->expects_clients && now_us < writes->due_us && reads_none(node)) {
@@ -120,7 +120,7 @@ static void set_wake(struct kvapp_node *node)
         /* Timers that expire within one period share a turn. */
         wake_us += pace_us - 1;
         wake_us -= wake_us % pace_us;
-        const uint64_t until_us[] = {node->proposer.delay.until_us, node->reads.delay.until_us};
+        const uint64_t until_us[] = {node->queue.delay.until_us, node->reads.delay.until_us};
         for (size_t i = 0; i < 2; i++) {
             wake_us = until_us[i] != 0 ? least(wake_us, until_us[i]) : wake_us;
         }
@@ -135,7 +135,7 @@ static void set_wake(struct kvapp_node *node)
  */
 static void between_turns(struct kvapp_node *node)
 {
-    step_stored(node);
+    inputs_stored(node);
     step_flush(node);
     front_flush(node->front);
     peers_flush(node->peers);

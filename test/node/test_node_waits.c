@@ -94,7 +94,7 @@ static int tear_down(void **state)
     wait_queue_done(&leader->node.waits.queue);
     send_buffer_done(&leader->out);
     send_buffer_done(&leader->other_out);
-    buf_done(&leader->node.proposer.writes.records);
+    buf_done(&leader->node.queue.writes.records);
     kv_free(leader->node.machine.kv);
     io_free(leader->node.io);
     buf_done(&leader->command);
@@ -298,7 +298,7 @@ static void a_client_that_gives_up_leaves_its_element_to_the_next(void **state)
 
 static size_t queued_writes(const struct leader *leader)
 {
-    struct request_queue queue = leader->node.proposer.writes;
+    struct request_queue queue = leader->node.queue.writes;
     struct request request;
     struct slice command;
     size_t count = 0;

@@ -51,7 +51,7 @@ static bool has_led_for_two_heartbeats(struct cluster *cluster)
     }
     const struct kvapp_node *leader = cluster->nodes[leader_of(cluster)];
     return shared_now_ms(&leader->shared) >=
-           leader->membership.led_since_ms + 2 * (uint64_t)leader->config.timing.heartbeat_ms;
+           leader->core.led_since_ms + 2 * (uint64_t)leader->config.timing.heartbeat_ms;
 }
 
 /* Two servers log a membership without the third. Then all three restart. */

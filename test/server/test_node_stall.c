@@ -297,7 +297,7 @@ static bool leader_has_committed_all(struct scene *scene)
 {
     const struct kvapp_node *leader = leader_of(scene)->node;
     return kvapp_node_commit_index(leader) == kvapp_node_last_index(leader) &&
-           request_queue_size(&leader->proposer.writes) == 0;
+           request_queue_size(&leader->queue.writes) == 0;
 }
 
 static void a_leader_that_transfers_leadership_answers_committed_writes(void **state)

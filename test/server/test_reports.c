@@ -175,7 +175,7 @@ static bool has_problem(struct kvapp_node *node, enum health_problem problem)
 
 static bool witness_is_caught_up(struct cluster *cluster)
 {
-    return all_are_connected(cluster) && health_is_caught_up(cluster->nodes[2]);
+    return all_are_connected(cluster) && node_is_caught_up(cluster->nodes[2]);
 }
 
 static bool witness_has_snapshot(struct cluster *cluster)
@@ -245,10 +245,10 @@ static void leadership_is_not_transferred_to_a_repairing_data_member(void **stat
         .term = kvapp_node_term(leader),
         .append_response = {.success = true, .lost = true},
     };
-    assert_int_equal(step_message(leader, &response, slice_of(NULL, 0)), 0);
+    assert_int_equal(inputs_message(leader, &response, slice_of(NULL, 0)), 0);
     assert_int_equal(leadership_transfer_to_any(leader), KV_ERR_INVALID);
     response.append_response.lost = false;
-    assert_int_equal(step_message(leader, &response, slice_of(NULL, 0)), 0);
+    assert_int_equal(inputs_message(leader, &response, slice_of(NULL, 0)), 0);
     assert_int_equal(leadership_transfer_to_any(leader), 0);
     assert_int_equal(raft_transfer_target(leader->core.raft), response.from);
     cluster_done(&cluster);

@@ -14,6 +14,9 @@ import re
 import subprocess
 import sys
 
+from c_text import code_of, functions, line_of, sources
+from node_walls import node_calls_go_down, node_parts_keep_their_fields
+
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
 LINE_LENGTH_MAX = 100
@@ -192,23 +195,6 @@ KEYWORDS = ("if", "for", "while", "switch", "return", "sizeof", "do", "else")
 
 # ---- looking at C ----
 
-BLANK = re.compile(
-    r"//[^\n]*|/\*.*?\*/|\"(?:\\.|[^\"\\\n])*\"|'(?:\\.|[^'\\\n])*'", re.DOTALL)
-
-
-def code_of(text):
-    """The text with comments and strings replaced by blanks; lines stay where they are."""
-    return BLANK.sub(lambda match: re.sub(r"[^\n]", " ", match.group(0)), text)
-
-
-def line_of(text, offset):
-    return text.count("\n", 0, offset) + 1
-
-
-def sources(tree, pattern="src/*.[ch]"):
-    return sorted(path for path in tree if fnmatch.fnmatch(path, pattern))
-
-
 def room_of(name):
     """The row of ARROWS to which a file below src belongs."""
     room = os.path.dirname(name)
@@ -232,22 +218,6 @@ def calls(tree, path, names):
     found = re.compile(r"(?<![\w.>])(%s)\s*\(" % "|".join(names))
     return [(line_of(code, match.start()), match.group(1)) for match in found.finditer(code)
             if match.group(1) not in own]
-
-
-def functions(text):
-    """(name, first line, lines) of each function: its brace stands in the first column."""
-    lines = code_of(text).split("\n")
-    start = None
-    for number, line in enumerate(lines, 1):
-        if line == "{":
-            start = number
-        elif line == "}" and start is not None:
-            signature = start - 1
-            while signature > 1 and lines[signature - 1][:1] in (" ", "", ")"):
-                signature -= 1
-            name = re.search(r"(\w+)\s*\(", "".join(lines[signature - 1:start - 1]))
-            yield name.group(1) if name else "?", signature, number - signature + 1
-            start = None
 
 
 def statements(code):
@@ -708,10 +678,16 @@ def exceptions_are_still_needed(tree):
 
 # Each rule, and a tree in which it must find something.
 HEADER = "/* It. */\n#ifndef A\n#define A\n%s#endif\n"
+PART = {"src/node/node.h": "    struct reads reads;\n", "src/node/reads/a.h": "struct reads {\n"}
 RULES = [
     (includes_follow_the_arrows, {"src/raft/a.c": '#include "io/io.h"\n'}),
     (fronts_do_not_see_the_node, {"src/front/a.c": '#include "node/tls.h"\n',
                                   "src/node/tls.h": '#include "node/node.h"\n'}),
+    (node_calls_go_down, {"src/node/reads/a.c": "int f(void)\n{\n    return g();\n}\n",
+                          "src/node/apply/a.c": "int g(void)\n{\n}\n"}),
+    (node_calls_go_down, {"src/node/unknown/a.c": ""}),
+    (node_parts_keep_their_fields, PART | {"src/node/apply/a.c": "int n = node->reads.count;\n"}),
+    (node_parts_keep_their_fields, PART | {"src/node/apply/a.c": "struct reads *all; all->n++;\n"}),
     (includes_have_no_cycles, {"src/io/a.h": '#include "io/b.h"\n',
                                "src/io/b.h": '#include "io/a.h"\n'}),
     (unsafe_functions_are_not_called, {"src/io/a.c": "void f(void)\n{\n    strcpy(a, b);\n}\n"}),

@@ -147,7 +147,7 @@ static void follow_proposal(struct kvapp_node *node, struct admin_wait *wait, in
         begin(&node->core, wait, ADMIN_CHANGING, raft_membership(node->core.raft)->index);
         /* The new voters count at once. If this server does not reach a quorum of them, it steps
          * down here, so that the rest of this turn does not treat it as the leader. */
-        step_time(node);
+        inputs_time(node);
     } else if (err == KV_ERR_NOT_LEADER) {
         redirect(wait);
     } else if (err == KV_ERR_BUSY) {
@@ -333,7 +333,7 @@ static void follow_void(struct kvapp_node *node, struct admin_wait *wait)
 {
     struct admin_response response = {.request_id = wait->from.id,
                                       .id = node->config.id,
-                                      .index = node->quarantine.held.index,
+                                      .index = quarantine_held_index(&node->quarantine),
                                       .leader = node->core.leader};
     struct buf text = {0};
     if (node->core.role != RAFT_LEADER) {
@@ -401,7 +401,7 @@ static void execute(struct kvapp_node *node, struct admin_wait *wait)
 
 void admin_step(struct kvapp_node *node)
 {
-    node->quarantine.forced_index = 0; /* unless a request still waits */
+    quarantine_stop_forcing(&node->quarantine);
     for (size_t i = 0; i < ADMIN_WAITING_MAX; i++) {
         struct admin_wait *wait = &node->admin.waits[i];
         if (wait->state == ADMIN_ASKED) {
@@ -436,5 +436,16 @@ void admin_stop(struct kvapp_node *node)
         if (wait->state != ADMIN_NONE) {
             answer(node, wait, KV_ERR_STOPPED, "this server is shutting down", NULL);
         }
+    }
+}
+
+void submit_admin(const struct request *request, const struct admin_request *admin, bool at_leader)
+{
+    struct kvapp_node *node = request->caller->node;
+    node->shared.more_work = true;
+    if (!at_leader || node_leads(node) || node->config.is_witness) {
+        admin_submit(node, request, admin);
+    } else if (!node->shared.callbacks->forward_admin(request, admin)) {
+        request_fail(request, KV_ERR_NO_LEADER, NULL);
     }
 }

@@ -37,7 +37,7 @@ static struct slice first_command(struct slice encoded)
 /* Loads the keys of the next entries into the processor's cache. */
 static void prefetch(struct kvapp_node *node)
 {
-    const uint64_t first = kv_applied_index(node->machine.kv) + 1;
+    const uint64_t first = kv_applied_index(node_kv(node)) + 1;
     struct slice commands[PREFETCH_ENTRIES];
     size_t count = 0;
     struct slice encoded;
@@ -46,26 +46,7 @@ static void prefetch(struct kvapp_node *node)
         commands[count++] = first_command(encoded);
     }
     CHECK(count > 0);
-    node->apply.prefetched_index = first + kv_prefetch(node->machine.kv, commands, count) - 1;
-}
-
-/* A restarted server applies entries again that it had applied before. Their expired keys were
- * counted then. */
-void apply_count_keys(struct kvapp_node *node, bool is_client)
-{
-    const struct map_counts *counts = kv_last_counts(node->machine.kv);
-    if ((counts->hits | counts->misses | counts->expired | counts->expired_fields |
-         counts->evicted) == 0) {
-        return;
-    }
-    struct key_counts *keys = &node->apply.keys;
-    keys->hits += is_client ? counts->hits : 0;
-    keys->misses += is_client ? counts->misses : 0;
-    if (kv_applied_index(node->machine.kv) > node->apply.recovered_index) {
-        keys->expired += counts->expired;
-        keys->evicted += counts->evicted;
-        keys->expired_fields += counts->expired_fields;
-    }
+    node->apply.prefetched_index = first + kv_prefetch(node_kv(node), commands, count) - 1;
 }
 
 static void drop_piece(struct apply *apply)
@@ -90,12 +71,12 @@ static bool begin_entry(struct kvapp_node *node, struct slice encoded, struct re
 {
     struct entry *entry = &node->apply.entry;
     CHECK(entry_decode(encoded, entry, &node->apply.entry_size) == 0);
-    CHECK(entry->index == kv_applied_index(node->machine.kv) + 1);
+    CHECK(entry->index == kv_applied_index(node_kv(node)) + 1);
     CHECK(entry->index <= node->core.commit_index);
     if (entry->kind == ENTRY_MEMBERSHIP) {
         quarantine_note_membership(node, entry->index);
     }
-    node->apply.is_void = node->quarantine.decisions.count > 0 && quarantine_skips(node, entry);
+    node->apply.is_void = node->core.decisions->count > 0 && quarantine_skips(node, entry);
     const struct slice command =
         node->apply.is_void ? slice_of(NULL, 0) : entry_command(entry->kind, entry->payload);
     if (state_machine_apply(&node->machine, entry->index, entry->time_ms, command, ret_reply)) {
@@ -134,14 +115,14 @@ void observe_entries(struct kvapp_node *node, const struct observer *observer)
 
 void observe_written_keys(struct kvapp_node *node, bool are_listed)
 {
-    kv_journal_switch(node->machine.kv, JOURNAL_TRACKING, are_listed);
+    kv_journal_switch(node_kv(node), JOURNAL_TRACKING, are_listed);
 }
 
 void observe_effects(struct kvapp_node *node, size_t limit)
 {
-    kv_note_effects(node->machine.kv, limit > 0);
+    kv_note_effects(node_kv(node), limit > 0);
     if (limit > 0) {
-        effects_set_limit(kv_store(node->machine.kv)->effects, limit);
+        effects_set_limit(kv_store(node_kv(node))->effects, limit);
     }
 }
 
@@ -167,7 +148,7 @@ static const struct caller *reply_to_writer(struct kvapp_node *node, const struc
     if (has_orphans) {
         orphaned_writes_applied(node, entry, reply);
     }
-    apply_count_keys(node, is_client);
+    state_machine_count_keys(&node->machine, is_client);
     const bool changes_users = user_changes_applied(node, entry->index);
     const uint64_t served_for = waits_applied(node, entry->index, reply);
     const struct caller *writer = is_client ? request.caller : NULL;
@@ -179,9 +160,9 @@ static const struct caller *reply_to_writer(struct kvapp_node *node, const struc
     if (writer == NULL && !has_orphans) {
         state_machine_end_loans(&node->machine);
     }
-    node->apply.term = entry->term;
+    node->core.applied_term = entry->term;
     if (is_client && changes_users) {
-        held_replies_hold(&node->user_changes.held, entry->index, &request, reply);
+        held_replies_hold(user_changes_held(&node->user_changes), entry->index, &request, reply);
     } else if (is_client && !held_replies_add(node, served_for, &request, reply)) {
         request_finish(&request, &(struct result){.reply = *reply});
     }
@@ -191,7 +172,7 @@ static const struct caller *reply_to_writer(struct kvapp_node *node, const struc
 static void end_entry(struct kvapp_node *node, struct reply reply)
 {
     const struct entry entry = node->apply.entry;
-    struct kv *kv = node->machine.kv;
+    struct kv *kv = node_kv(node);
     struct applied_entry applied = {
         .index = entry.index,
         .reply = &reply,
@@ -199,7 +180,7 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
         .written = kv_journal_take(kv, JOURNAL_TRACKING),
         .effects = kv_store(kv)->effects,
         .is_own = node->core.role == RAFT_LEADER && entry.term == raft_term(node->core.raft),
-        .is_replayed = entry.index <= node->replay.marked_index,
+        .is_replayed = replay_was_applied(&node->replay, entry.index),
         .is_old = replay_is_old(&node->replay, &entry),
     };
     if (reply.status != 0 && reply_lacks_memory(&reply)) {
@@ -216,18 +197,17 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
         reads_announce_commit(node, entry.index); /* Clients of followers may wait. */
     }
     if (applied.messages.size > 0) {
-        held_replies_release_scripts(&node->waits.queue);
+        held_replies_release_scripts(waits_queue(&node->waits));
         node->shared.callbacks->release_scripts(node);
     }
     tell_observers(node, &applied, false);
     applied.writer = reply_to_writer(node, &entry, &reply);
     tell_observers(node, &applied, true);
     /* Blocked clients may get what was written. Scripts wait until everything is applied. */
-    node->shared.more_work |= node->waits.queue.notes_written ||
-                              node->waits.streams.notes_written || node->waits.own.count > 0 ||
-                              request_queue_size(&node->proposer.scripts) > 0 ||
-                              node->proposer.waits_for_sizes;
-    node->snapshot.log_bytes += node->apply.entry_size;
+    node->shared.more_work |= waits_follow_writes(&node->waits) ||
+                              write_queue_scripts_size(&node->queue) > 0 ||
+                              propose_awaits_apply(&node->proposer);
+    snapshot_count_entry(&node->snapshot, node->apply.entry_size);
     skip_applied(&node->apply, node->apply.entry_size);
 }
 
@@ -241,7 +221,7 @@ static void on_read(struct storage_read *read, int err, struct slice entries, ui
     if (node->shared.state != NODE_SERVING && node->shared.state != NODE_DRAINING) {
         return;
     }
-    if (kv_applied_index(node->machine.kv) < raft_base_index(node->core.raft)) {
+    if (kv_applied_index(node_kv(node)) < raft_base_index(node->core.raft)) {
         return; /* A snapshot has replaced these entries. */
     }
     if (err != 0) {
@@ -258,7 +238,7 @@ static void on_read(struct storage_read *read, int err, struct slice entries, ui
 static bool next_entry(struct kvapp_node *node, struct slice *ret_encoded)
 {
     struct apply *apply = &node->apply;
-    const uint64_t index = kv_applied_index(node->machine.kv) + 1;
+    const uint64_t index = kv_applied_index(node_kv(node)) + 1;
     if (apply->piece.size > 0) {
         *ret_encoded =
             slice_of(apply->piece.data + apply->piece_used, apply->piece.size - apply->piece_used);
@@ -299,7 +279,7 @@ static int entries_max(const struct kvapp_node *node)
 static bool go_on(struct kvapp_node *node)
 {
     struct reply reply;
-    if (node->machine.present == STATE_CALL_NONE) {
+    if (state_machine_paused_call(&node->machine) == STATE_CALL_NONE) {
         return true;
     }
     if (!state_machine_go_on(&node->machine, &reply)) {
@@ -323,12 +303,13 @@ static uint64_t count_changes(const struct entry *entry)
  * server has kept. */
 static bool adopt_entries(struct kvapp_node *node, struct script_results *results)
 {
-    struct kv *kv = node->machine.kv;
+    struct kv *kv = node_kv(node);
     const uint64_t first = kv_applied_index(kv) + 1;
-    if (results->queue.size == 0 || !script_results_adopt(node, results)) {
+    if (results->queue.size == 0 ||
+        !script_results_adopt(node, results, node->apply.piece.size == 0)) {
         return false;
     }
-    apply_count_keys(node, true);
+    state_machine_count_keys(&node->machine, true);
     kv_store(kv)->map.counts = (struct map_counts){0};
     node->apply.is_void = false;
     const uint64_t last = kv_applied_index(kv);
@@ -343,13 +324,19 @@ static bool adopt_entries(struct kvapp_node *node, struct script_results *result
     return true;
 }
 
+static bool is_held_by_query(const struct state_machine *machine)
+{
+    const enum state_call call = state_machine_paused_call(machine);
+    return call != STATE_CALL_NONE && call != STATE_CALL_APPLY;
+}
+
 void apply_committed(struct kvapp_node *node)
 {
-    if (node->apply.is_reading || node->load.kv != NULL ||
-        (node->machine.present != STATE_CALL_NONE && node->machine.is_query) || !go_on(node)) {
+    if (node->apply.is_reading || snapshot_is_loading(&node->load) ||
+        is_held_by_query(&node->machine) || !go_on(node)) {
         return;
     }
-    if (kv_applied_index(node->machine.kv) < raft_base_index(node->core.raft)) {
+    if (kv_applied_index(node_kv(node)) < raft_base_index(node->core.raft)) {
         drop_piece(&node->apply);
         snapshot_load_again(node, on_loaded);
         return;
@@ -360,7 +347,7 @@ void apply_committed(struct kvapp_node *node)
     const int count = entries_max(node);
     struct script_results *results = script_runner_results(node);
     const bool are_own =
-        node->core.role == RAFT_LEADER && node->apply.term == node->core.leader_term;
+        node->core.role == RAFT_LEADER && node->core.applied_term == node->core.leader_term;
     size_t bytes = 0;
     node->apply.has_more = false;
     for (int n = 0;
@@ -368,8 +355,8 @@ void apply_committed(struct kvapp_node *node)
         struct slice encoded;
         struct reply reply;
         if (!state_digest_matches(node) ||
-            kv_applied_index(node->machine.kv) >= node->core.commit_index ||
-            (node->memory.large_reply_us != 0 && memory_holds_writes(&node->memory)) ||
+            kv_applied_index(node_kv(node)) >= node->core.commit_index ||
+            (memory_had_large_reply(&node->memory) && memory_holds_writes(&node->memory)) ||
             (quarantine_is_active(&node->quarantine) && !quarantine_admits(node))) {
             return;
         }
@@ -377,7 +364,7 @@ void apply_committed(struct kvapp_node *node)
             continue;
         }
         if (!next_entry(node, &encoded) ||
-            (node->memory.holes > 0 &&
+            (memory_has_holes(&node->memory) &&
              memory_awaits_compaction(&node->memory,
                                       are_own ? slice_of(NULL, 0) : first_command(encoded)))) {
             return;
@@ -391,6 +378,6 @@ void apply_committed(struct kvapp_node *node)
         end_entry(node, reply);
         bytes += node->apply.entry_size;
     }
-    node->apply.has_more = kv_applied_index(node->machine.kv) < node->core.commit_index;
+    node->apply.has_more = kv_applied_index(node_kv(node)) < node->core.commit_index;
     node->shared.more_work = node->shared.more_work || node->apply.has_more;
 }

@@ -64,7 +64,7 @@ static bool must_pause(const struct kvapp_node *node)
     if (node->small_disk.pauses_log) {
         return true;
     }
-    if (node->memory.free >= 2 * node->memory.kept && !node->config.is_witness) {
+    if (memory_is_ample(&node->memory) && !node->config.is_witness) {
         return false;
     }
     struct storage_stats stats;
@@ -145,7 +145,7 @@ enum peer_disk disk_full_report(const struct disk_full *full)
 static enum peer_disk report_of(const struct kvapp_node *node, uint64_t id)
 {
     for (size_t i = 0; i < MEMBERS_MAX && id != node->config.id; i++) {
-        const struct memory_report *report = &node->memory.members.all[i];
+        const struct memory_report *report = &memory_reports(&node->memory)->all[i];
         if (report->id == id && io_now_us(node->io) - report->heard_us < REPORT_US_MAX) {
             return report->memory.disk;
         }
@@ -201,7 +201,7 @@ void disk_full_step(struct kvapp_node *node)
               "the disk is full, so the next log segment or snapshot cannot be stored: if this "
               "server is the leader, it transfers leadership or refuses writes. Free some disk "
               "space; the server then resumes automatically");
-        node->snapshot.retry_us = 0;
+        snapshot_retry_now(&node->snapshot);
     } else if (!is_full && node->disk_full.is_full) {
         TRACE(&node->trace, TRACE_INFO, "disk space is available again");
     }
@@ -209,7 +209,7 @@ void disk_full_step(struct kvapp_node *node)
     node->disk_full.has_ignored_entries = node->disk_full.has_ignored_entries && is_full;
     node->disk_full.quorum =
         node->core.role == RAFT_LEADER ? look_at_quorum(node) : PEER_DISK_HAS_SPACE;
-    if (is_full && view_is_leader(node) && disk_full_has_room(&node->disk_full, 0) &&
+    if (is_full && node_leads(node) && disk_full_has_room(&node->disk_full, 0) &&
         now_us >= node->disk_full.transfer_us) {
         transfer(node);
     }
@@ -232,26 +232,25 @@ void disk_full_refuse(struct disk_full *full, const struct request *request)
                                  "(reads still work): free some space on them");
 }
 
-static bool disk_is_full(const struct kvapp_node *node)
+static bool lacks_disk_space(const struct kvapp_node *node)
 {
-    return (node->disk_full.is_full || node->disk_full.quorum != PEER_DISK_HAS_SPACE) &&
-           raft_transfer_target(node->core.raft) == 0;
+    return disk_full_is_short(&node->disk_full) && raft_transfer_target(node->core.raft) == 0;
 }
 
 bool disk_full_is_reached(const struct kvapp_node *node)
 {
-    return disk_is_full(node) || memory_is_full(&node->memory);
+    return lacks_disk_space(node) || memory_is_full(&node->memory);
 }
 
 bool disk_full_rejects_script(struct kvapp_node *node, const struct request *request,
                               struct slice bytes)
 {
-    return disk_is_full(node) && disk_full_rejects(node, request, bytes);
+    return lacks_disk_space(node) && disk_full_rejects(node, request, bytes);
 }
 
 bool disk_full_rejects(struct kvapp_node *node, const struct request *request, struct slice bytes)
 {
-    const bool is_full = disk_is_full(node);
+    const bool is_full = lacks_disk_space(node);
     if (!is_full && !memory_is_full(&node->memory)) {
         return false;
     }

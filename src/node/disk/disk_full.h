@@ -55,4 +55,25 @@ bool disk_full_rejects_script(struct kvapp_node *node, const struct request *req
 /* Leader: whether writes that need space are rejected now. */
 bool disk_full_is_reached(const struct kvapp_node *node);
 
+static inline bool disk_is_full(const struct disk_full *full)
+{
+    return full->is_full;
+}
+
+static inline enum peer_disk disk_full_quorum(const struct disk_full *full)
+{
+    return full->quorum;
+}
+
+/* Leader: whether its own disk, or those of a majority, lack space. */
+static inline bool disk_full_is_short(const struct disk_full *full)
+{
+    return full->is_full || full->quorum != PEER_DISK_HAS_SPACE;
+}
+
+static inline bool disk_full_drops_entries(const struct disk_full *full)
+{
+    return full->has_ignored_entries;
+}
+
 #endif

@@ -29,7 +29,7 @@ uint64_t small_disk_snapshot_size(const struct kvapp_node *node)
 {
     const struct small_disk *disk = &node->small_disk;
     const uint64_t state = node_state_size(node);
-    if (node->memory.is_cache || disk->newest_index == 0) {
+    if (memory_is_cache(&node->memory) || disk->newest_index == 0) {
         return state;
     }
     const uint64_t changes = larger(disk->log_size, minus(state, disk->newest_state));
@@ -57,7 +57,7 @@ static void note_snapshots(struct kvapp_node *node)
 static void warn(struct kvapp_node *node)
 {
     struct small_disk *disk = &node->small_disk;
-    const struct peer_memory *memory = &node->memory.own;
+    const struct peer_memory *memory = memory_own_report(&node->memory);
     const uint64_t state = node_state_size(node);
     /* A machine's whole memory is no size that an operator has chosen for the cache. */
     const bool matters = memory->kind != PEER_MEMORY_MACHINE || state > disk->state_max / 10 * 9;
@@ -91,7 +91,8 @@ static void find_state_max(struct kvapp_node *node, const struct storage_stats *
     }
     uint64_t most = minus(disk->capacity, SPARE_SEGMENTS * segment) / STATE_PARTS;
     /* The log has filled the disk already: only a snapshot that fits the rest can truncate it. */
-    if (node->disk_full.is_full && node->snapshot.has_failed && disk->free >= 2 * STATE_MIN) {
+    if (node->disk_full.is_full && snapshot_has_failed(&node->snapshot) &&
+        disk->free >= 2 * STATE_MIN) {
         most = least(most, disk->free / 4 * 3);
     }
     if (disk->state_max == 0) {
@@ -113,7 +114,7 @@ static void read_space(struct kvapp_node *node, const struct storage_stats *stat
     disk->log_size = storage_log_size(node->core.storage, disk->newest_index + 1);
     disk->free_written = stats->bytes;
     disk->segments = stats->segment_count;
-    if (node->memory.is_cache) {
+    if (memory_is_cache(&node->memory)) {
         find_state_max(node, stats);
         warn(node);
     }
@@ -126,7 +127,7 @@ static bool may_fit(const struct kvapp_node *node, uint64_t size, uint64_t room)
     if (!node->config.is_witness) {
         return size <= room;
     }
-    return !discard_awaits_room(node) || node->snapshot.discard.offer_size <= room;
+    return !discard_awaits_room(node) || snapshot_discard_of(&node->snapshot)->offer_size <= room;
 }
 
 /* Decides whether the next snapshot must start now, and whether it deletes the older one first. */
@@ -144,9 +145,10 @@ static void plan_snapshot(struct kvapp_node *node, const struct storage_stats *s
     const uint64_t size = small_disk_snapshot_size(node);
     /* The log grows meanwhile, and a witness also waits for the transfer. */
     const uint64_t needed = size + (node->config.is_witness ? size : size / 4) + margin;
-    const bool is_limited = node->memory.is_cache && !node->config.is_witness;
+    const bool is_limited = memory_is_cache(&node->memory) && !node->config.is_witness;
     const uint64_t room = disk->free + disk->older_size;
-    disk->keeps_room = disk->is_known && (node->memory.is_cache || may_fit(node, size, room));
+    disk->keeps_room =
+        disk->is_known && (memory_is_cache(&node->memory) || may_fit(node, size, room));
     disk->is_short = disk->keeps_room && disk->free < needed;
     /* Unlike a cache, a store may stay this short of space. Then the log uses half of the space
      * that is to spare, or there would be a snapshot for every segment. */
@@ -196,14 +198,14 @@ void small_disk_step(struct kvapp_node *node)
     if (disk->read_space == NULL) {
         return;
     }
-    if (node->memory.is_cache != (disk->state_max != 0) && disk->is_known) {
+    if (memory_is_cache(&node->memory) != (disk->state_max != 0) && disk->is_known) {
         *disk = (struct small_disk){.read_space = disk->read_space}; /* The policy has changed. */
     }
     struct storage_stats stats;
     storage_stats(node->core.storage, &stats);
     const bool is_idle = node->config.is_witness
                              ? !node->shared.callbacks->is_receiving_snapshot(node)
-                             : node->snapshot.state == SNAPSHOT_IDLE;
+                             : snapshot_is_idle(&node->snapshot);
     if (is_idle) {
         plan_snapshot(node, &stats);
     }

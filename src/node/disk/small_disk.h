@@ -14,8 +14,8 @@
 #ifndef NODE_DISK_SMALL_DISK_H
 #define NODE_DISK_SMALL_DISK_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "base/amounts.h"
+#include "protocol/peer/peer.h"
 
 struct kvapp_node;
 
@@ -56,5 +56,36 @@ uint64_t small_disk_snapshot_size(const struct kvapp_node *node);
 
 /* Whether the disk is full, or this server needs all of it for its own log and snapshots. */
 bool small_disk_lacks_space(const struct kvapp_node *node);
+
+static inline bool small_disk_needs_snapshot(const struct small_disk *disk)
+{
+    return disk->needs_snapshot;
+}
+
+/* Returns UINT64_MAX if the free space is not known. */
+static inline uint64_t small_disk_free(const struct small_disk *disk)
+{
+    return disk->is_known ? disk->free : UINT64_MAX;
+}
+
+/* The same, after the older snapshot is deleted. */
+static inline uint64_t small_disk_room(const struct small_disk *disk)
+{
+    return disk->is_known ? disk->free + disk->older_size : UINT64_MAX;
+}
+
+static inline uint64_t small_disk_older_size(const struct small_disk *disk)
+{
+    return disk->older_size;
+}
+
+/* Returns the disk as a limit of the state. Its `state_max` is 0 if it is none. */
+static inline struct peer_memory small_disk_limit(const struct small_disk *disk)
+{
+    return (struct peer_memory){.kind = PEER_MEMORY_DISK,
+                                .size = disk->capacity,
+                                .available = least(disk->free, disk->capacity),
+                                .state_max = disk->state_max};
+}
 
 #endif

@@ -178,11 +178,11 @@ static void warn_of_openness(struct kvapp_node *node)
 {
     char text[HEALTH_SENTENCE_SIZE];
     if (node->alarms.openness_checked || node->core.leader == 0 ||
-        kv_applied_index(node->machine.kv) < node->core.commit_index) {
+        kv_applied_index(node_kv(node)) < node->core.commit_index) {
         return;
     }
     node->alarms.openness_checked = true;
-    if (health_is_open(&node->tls, &node->machine, text)) {
+    if (health_is_open(&node->tls, node_kv(node), text)) {
         TRACE(&node->trace, TRACE_WARN, "%s", text);
     }
 }

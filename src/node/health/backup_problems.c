@@ -10,11 +10,11 @@
 void backup_problems_measure(struct kvapp_node *node, struct last_backup *ret_backup)
 {
     *ret_backup = (struct last_backup){0};
-    if (node->core.raft == NULL || node->machine.kv == NULL || node->load.has_dropped_state) {
+    if (node->core.raft == NULL || node_kv(node) == NULL || node->shared.has_dropped_state) {
         return;
     }
     struct backup_summary summary;
-    kv_backups(node->machine.kv, &summary);
+    kv_backups(node_kv(node), &summary);
     const bool exists = summary.by[0] != '\0';
     if (!exists && summary.every_ms == 0) {
         return;
@@ -67,7 +67,7 @@ static void check_archive(struct kvapp_node *node, struct health *health)
             archive.note.position + 1);
     }
     struct item room;
-    const struct map *map = archive.note.chain == 0 ? NULL : kv_map(node->machine.kv);
+    const struct map *map = archive.note.chain == 0 ? NULL : kv_map(node_kv(node));
     const struct slice damage = map == NULL ? slice_of(NULL, 0) : archives_find_damage(map, &room);
     if (damage.size > 0) {
         health_add(

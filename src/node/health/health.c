@@ -23,8 +23,6 @@ enum {
     SETTLE_MS = 2000,
     UNWRITTEN_MS = 2000,
     PRESSED_MS = 1000, /* Shorter memory pressure is ordinary backpressure. */
-    /* A server asks the leader every 20 heartbeats how new its state is: reads.c. */
-    FRESH_HEARTBEATS = 60,
 };
 
 void health_add(struct health *health, enum health_problem problem, uint64_t member,
@@ -88,7 +86,7 @@ size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size
 bool health_is_behind(const struct kvapp_node *node, uint64_t match)
 {
     return match < node->alarms.overdue_index &&
-           shared_now_ms(&node->shared) >= node->membership.led_since_ms + SETTLE_MS;
+           shared_now_ms(&node->shared) >= node->core.led_since_ms + SETTLE_MS;
 }
 
 static void check_member(const struct kvapp_node *node, const struct raft_member *member,
@@ -135,7 +133,7 @@ static void check_members(const struct kvapp_node *node, struct health *health)
  * clients see its health. They must not learn which member is the weakest. */
 static void check_protections(const struct kvapp_node *node, struct health *health)
 {
-    if (node->shared.state != NODE_SERVING || node->reads.fresh_ms == UINT64_MAX) {
+    if (node->shared.state != NODE_SERVING || node->shared.fresh_ms == UINT64_MAX) {
         return;
     }
     struct differences differences;
@@ -166,10 +164,7 @@ void health_hide_protections(struct health *health, uint64_t own_id)
 /* Returns why another server has refused this one since it lost its leader; NULL: none has. */
 static const char *refusal(const struct kvapp_node *node)
 {
-    return node->membership.refusal[0] != '\0' &&
-                   node->membership.refused_ms >= node->core.leaderless_ms
-               ? node->membership.refusal
-               : NULL;
+    return membership_refusal(&node->membership, node->core.leaderless_ms);
 }
 
 /* Whether this server leads, or can ask the leader, which may refuse a server that knows it. */
@@ -232,7 +227,7 @@ static void check_memory(const struct kvapp_node *node, struct health *health)
         health_add(health, HEALTH_MEMORY_FULL, node->config.id,
                    "node %" PRIu64 " does not have enough memory to apply log entry %" PRIu64
                    ": add memory; the server then resumes automatically or after a restart",
-                   node->config.id, kv_applied_index(node->machine.kv) + 1);
+                   node->config.id, kv_applied_index(node_kv(node)) + 1);
         return;
     }
     const enum memory_left left = memory_look(&node->memory, &member, text, sizeof text);
@@ -240,9 +235,9 @@ static void check_memory(const struct kvapp_node *node, struct health *health)
     if (left != MEMORY_ENOUGH) {
         health_add(health, left == MEMORY_FULL ? HEALTH_MEMORY_FULL : HEALTH_MEMORY_LOW, member,
                    "%s", text);
-    } else if (memory->pressure != PRESSURE_NONE &&
-               io_now_us(node->io) >= memory->pressed_us + 1000 * PRESSED_MS) {
-        memory_advise(MEMORY_CLIENTS, memory->clients.buffers, text, sizeof text);
+    } else if (memory_is_pressed(memory) &&
+               io_now_us(node->io) >= memory_pressed_since_us(memory) + 1000 * PRESSED_MS) {
+        memory_advise(MEMORY_CLIENTS, memory_of_clients(memory), text, sizeof text);
         health_add(
             health, HEALTH_MEMORY_LOW, node->config.id,
             "node %" PRIu64
@@ -272,11 +267,11 @@ static bool needs_no_login(const struct shared *shared, const struct kv *kv)
            (shared->options->initial_admin == NULL || (map != NULL && users_digest(map) != 0));
 }
 
-bool health_is_open(const struct node_tls *tls, const struct state_machine *machine,
+bool health_is_open(const struct node_tls *tls, const struct kv *kv,
                     char ret_text[HEALTH_SENTENCE_SIZE])
 {
     const bool is_plain = tls->mode != KVAPP_TLS_REQUIRE;
-    const bool is_unknown = needs_no_login(tls->shared, machine->kv);
+    const bool is_unknown = needs_no_login(tls->shared, kv);
     if (tls->shared->config->is_witness ||
         address_is_loopback(tls->shared->config->client_listen) || (!is_plain && !is_unknown)) {
         return false;
@@ -372,7 +367,7 @@ static void check_migration(struct kvapp_node *node, struct health *health)
 /* As in check_protections, anonymous clients must not see these findings, which name indexes. */
 static void check_indexes(const struct kvapp_node *node, struct health *health)
 {
-    if (node->shared.state != NODE_SERVING || node->reads.fresh_ms == UINT64_MAX) {
+    if (node->shared.state != NODE_SERVING || node->shared.fresh_ms == UINT64_MAX) {
         return;
     }
     for (enum health_problem problem = HEALTH_INDEX_MEMORY; problem <= HEALTH_INDEX_KEYS;
@@ -404,16 +399,17 @@ static void check_serving(struct kvapp_node *node, struct health *health)
                    "it counts as down, so do not stop another server",
                    node->config.id);
     }
-    if (node->disk_full.is_full && node->snapshot.discard.needed != 0) {
+    if (disk_is_full(&node->disk_full) && snapshot_discard_of(&node->snapshot)->needed != 0) {
         char needed[SIZE_TEXT];
         char room[SIZE_TEXT];
         health_add(
             health, HEALTH_DISK_FULL, node->config.id,
             "the disk of node %" PRIu64 " is full: a snapshot needs %s, but even without the old "
             "log there is room for only %s; free some space; the server then resumes automatically",
-            node->config.id, number_describe_size(node->snapshot.discard.needed, needed),
-            number_describe_size(node->snapshot.discard.room, room));
-    } else if (node->disk_full.is_full) {
+            node->config.id,
+            number_describe_size(snapshot_discard_of(&node->snapshot)->needed, needed),
+            number_describe_size(snapshot_discard_of(&node->snapshot)->room, room));
+    } else if (disk_is_full(&node->disk_full)) {
         health_add(health, HEALTH_DISK_FULL, node->config.id,
                    "the disk of node %" PRIu64
                    " is full: free some space; the server then resumes automatically",
@@ -440,23 +436,16 @@ static void check_serving(struct kvapp_node *node, struct health *health)
         backup_problems_find(node, health);
         check_migration(node, health);
     }
-    if (view_is_leader(node) && node->user_changes.lacks_admin) {
+    if (view_is_leader(node) && user_changes_lack_admin(&node->user_changes)) {
         health_add(health, HEALTH_NO_ADMIN, node->config.id, "%s", no_admin_sentence);
     }
     char text[NODE_TLS_TEXT_SIZE];
     if (node_tls_explain(&node->tls, text, sizeof text)) {
         health_add(health, HEALTH_CERTIFICATE, node->config.id, "%s", text);
     }
-    if (health_is_open(&node->tls, &node->machine, sentence)) {
+    if (health_is_open(&node->tls, node_kv(node), sentence)) {
         health_add(health, HEALTH_OPEN, node->config.id, "%s", sentence);
     }
-}
-
-bool health_is_caught_up(const struct kvapp_node *node)
-{
-    const uint64_t fresh_ms = node->reads.fresh_ms;
-    const uint64_t limit_ms = FRESH_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
-    return fresh_ms != UINT64_MAX && shared_now_ms(&node->shared) <= fresh_ms + limit_ms;
 }
 
 bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE])
@@ -473,7 +462,7 @@ bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_
         reason = "has lost log entries and cannot vote until it has recovered them";
     } else if (!reaches_leader(node)) {
         reason = "is not connected to a leader";
-    } else if (!health_is_caught_up(node)) {
+    } else if (!node_is_caught_up(node)) {
         reason = "has not caught up with the leader";
     }
     if (reason != NULL) {
@@ -532,7 +521,7 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
                             !(MUTATION(unready_for_minority) && health->has[HEALTH_MEMBER_AWAY]) &&
                             !quarantine_blocks_maintenance(&node->quarantine) &&
                             !(leads && (health->has[HEALTH_DISK_FULL] ||
-                                        node->disk_full.quorum != PEER_DISK_HAS_SPACE));
+                                        disk_full_quorum(&node->disk_full) != PEER_DISK_HAS_SPACE));
     for (size_t i = 0; detail != HEALTH_WITH_KEYS && i < health->count; i++) {
         struct health_finding *finding = &health->findings[i];
         if (finding->problem == HEALTH_HELD || finding->problem == HEALTH_QUARANTINE) {

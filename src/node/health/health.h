@@ -9,16 +9,12 @@ struct kvapp_node_options;
 struct kvapp_unwritten;
 struct node_tls;
 struct shared;
-struct state_machine;
+struct kv;
 
 /* Adds a finding about a member. HEALTH_FINDINGS_MAX limits how often a problem may be added. */
 __attribute__((format(printf, 4, 5))) void health_add(struct health *health,
                                                       enum health_problem problem, uint64_t member,
                                                       const char *format, ...);
-
-/* Whether a linearizable read has succeeded here in the last seconds. Servers make such a read
- * regularly, even without clients. */
-bool health_is_caught_up(const struct kvapp_node *node);
 
 /* Whether this server votes and has caught up to within a few seconds, so that another voter may be
  * stopped. If not, writes the reason. */
@@ -38,7 +34,7 @@ size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size
 
 /* Writes a warning and a remedy if other machines can reach the client port without a password or
  * without TLS. Returns false if the port is on loopback, if both are required, or on a witness. */
-bool health_is_open(const struct node_tls *tls, const struct state_machine *machine,
+bool health_is_open(const struct node_tls *tls, const struct kv *kv,
                     char ret_text[HEALTH_SENTENCE_SIZE]);
 
 /* Reports the unwritten lines of the audit log. Returns true if one has been waiting for seconds,

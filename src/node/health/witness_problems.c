@@ -86,9 +86,8 @@ static void check_on_follower(const struct kvapp_node *node, struct health *heal
 /* During a resumed transfer, the free space excludes the part that has already arrived. */
 static bool lacks_room(const struct kvapp_node *node)
 {
-    const struct small_disk *disk = &node->small_disk;
-    return disk->is_known && !node->shared.callbacks->is_receiving_snapshot(node) &&
-           small_disk_snapshot_size(node) > disk->free + disk->older_size;
+    return !node->shared.callbacks->is_receiving_snapshot(node) &&
+           small_disk_snapshot_size(node) > small_disk_room(&node->small_disk);
 }
 
 static void check_on_witness(const struct kvapp_node *node, struct health *health)
@@ -111,7 +110,7 @@ static void check_on_witness(const struct kvapp_node *node, struct health *healt
             ", a witness, needs up to %s for the next snapshot, but has room for only %s, so "
             "its log may fill the disk: give it as much disk space as a data member",
             id, number_describe_size(small_disk_snapshot_size(node), needed),
-            number_describe_size(disk->free + disk->older_size, room));
+            number_describe_size(small_disk_room(disk), room));
     }
     if (witness_level_is_too_low(node)) {
         health_add(

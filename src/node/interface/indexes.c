@@ -2,13 +2,12 @@
 
 #include "base/escape.h"
 #include "node/node.h"
-#include "node/search/indexer.h"
 #include "state/search/aggregate/cursors.h"
 #include "state/search/index/engine.h"
 
 bool view_next_index(const struct kvapp_node *node, struct index_view *view)
 {
-    const struct list *all = &node->machine.search->indexes;
+    const struct list *all = &node_search(node)->indexes;
     struct search_index *index =
         engine_index_after(all, view->position == NULL ? all : &view->position->link);
     if (index == NULL) {
@@ -40,16 +39,15 @@ bool view_next_index(const struct kvapp_node *node, struct index_view *view)
 
 bool view_indexes_are_current(const struct kvapp_node *node)
 {
-    return node->machine.search->catalog_digest ==
-           map_items_digest(view_map(node), INDEXES_DATABASE);
+    return node_search(node)->catalog_digest == map_items_digest(view_map(node), INDEXES_DATABASE);
 }
 
 struct search_view view_search(const struct kvapp_node *node)
 {
-    const struct search_engine *engine = node->machine.search;
+    const struct search_engine *engine = node_search(node);
     struct search_view all = {
         .counts = {.failures = engine->past_failures, .percent = 100},
-        .waiting_searches = searches_queued(&node->indexer->searches),
+        .waiting_searches = searches_queued(&node->searches),
         .cursors = cursors_count(engine->cursors, slice_of(NULL, 0)),
         .cursor_memory = cursors_memory(engine->cursors),
     };
@@ -71,7 +69,7 @@ struct search_view view_search(const struct kvapp_node *node)
 
 uint64_t view_index_memory(const struct kvapp_node *node)
 {
-    return node->indexer->memory;
+    return memory_of_indexes(&node->memory);
 }
 
 void index_text_put(struct slice bytes, size_t size_max, struct buf *out)

@@ -5,7 +5,7 @@
 /* A rewind must be able to stop at every mark, and to write a snapshot there. */
 static bool allows_mark(const struct kvapp_node *node)
 {
-    const struct kv *kv = node->machine.kv;
+    const struct kv *kv = node_kv(node);
     return view_map(node) != NULL && kv_applied_index(kv) >= raft_base_index(node->core.raft) &&
            !kv_is_in_series(kv) && quarantine_allows_snapshot(node);
 }
@@ -17,7 +17,7 @@ bool log_reader_mark(struct kvapp_node *node, const struct log_request *request,
         return false;
     }
     const struct raft *raft = node->core.raft;
-    const struct kv *kv = node->machine.kv;
+    const struct kv *kv = node_kv(node);
     const uint64_t index = kv_applied_index(kv);
     struct backup_summary backups;
     kv_backups(kv, &backups);
@@ -34,7 +34,7 @@ bool log_reader_mark(struct kvapp_node *node, const struct log_request *request,
         .incarnation = node->incarnation,
         .base_index = raft_base_index(raft),
         .previous_term = request->first - 1 <= index ? raft_term_at(raft, request->first - 1) : 0,
-        .voided_index = decisions_lowest_voided(&node->quarantine.decisions, request->first, index),
+        .voided_index = decisions_lowest_voided(node->core.decisions, request->first, index),
     };
     if (note != NULL) {
         ret_response->note = *note;

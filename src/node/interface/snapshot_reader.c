@@ -20,7 +20,7 @@ void snapshot_reader_begin(struct snapshot_reader *reader, struct kvapp_node *no
     *reader = (struct snapshot_reader){.node = node,
                                        .on_done = on_done,
                                        .index = snapshot_ask(node),
-                                       .index_min = kv_index_before_notes(node->machine.kv),
+                                       .index_min = kv_index_before_notes(node_kv(node)),
                                        .file.on_done = on_file_done};
 }
 
@@ -28,7 +28,7 @@ bool snapshot_reader_open(struct snapshot_reader *reader)
 {
     struct kvapp_node *node = reader->node;
     const uint64_t newest = storage_snapshot_newest(node->core.storage);
-    const bool has_failed = node->snapshot.retry_us > io_now_us(node->io);
+    const bool has_failed = snapshot_is_delayed(&node->snapshot, io_now_us(node->io));
     if (newest >= reader->index || (has_failed && newest > 0 && newest >= reader->index_min)) {
         storage_snapshot_file_open(node->core.storage, &reader->file);
         return true;

@@ -11,15 +11,15 @@ struct group_view view_of(const struct kvapp_node *node)
         .is_new_cluster = node->level.founding,
         .role_code = (uint8_t)core_role(&node->core),
         .has_keys =
-            node->machine.kv != NULL && !node->load.has_dropped_state && !node->config.is_witness,
+            node_kv(node) != NULL && !node->shared.has_dropped_state && !node->config.is_witness,
         .is_witness = node->config.is_witness,
         .cluster_id = node->cluster_id,
         .leader_changes = node->core.leader_change_count,
         .leaderless_ms = node->core.leaderless_ms,
         .uptime_ms = (io_now_us(node->io) - node->started_us) / 1000,
         .is_held = quarantine_is_held(&node->quarantine),
-        .drops_entries = node->disk_full.has_ignored_entries,
-        .holds_replies = !list_empty(&node->waits.queue.held.all),
+        .drops_entries = disk_full_drops_entries(&node->disk_full),
+        .holds_replies = waits_hold_replies(&node->waits),
         .receives_snapshot = node->shared.callbacks->is_receiving_snapshot(node),
     };
     if (raft != NULL) {
@@ -33,7 +33,8 @@ struct group_view view_of(const struct kvapp_node *node)
         view.members_index = raft_membership(raft)->index;
         view.logged_level = level_of(&raft_membership(raft)->membership);
         view.follows_log = !view.drops_entries && !view.receives_snapshot && !view.is_held &&
-                           node->load.kv == NULL && !state_machine_lacks_memory(&node->machine);
+                           !snapshot_is_loading(&node->load) &&
+                           !state_machine_lacks_memory(&node->machine);
     }
     return view;
 }
@@ -45,7 +46,7 @@ bool view_is_serving(const struct kvapp_node *node)
 
 bool view_is_leader(const struct kvapp_node *node)
 {
-    return core_role(&node->core) == RAFT_LEADER && !node->config.is_witness;
+    return node_leads(node);
 }
 
 uint64_t view_leader(const struct kvapp_node *node)
@@ -84,20 +85,19 @@ uint64_t view_leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_m
 
 const struct kv *view_keys(const struct kvapp_node *node)
 {
-    return node->machine.kv;
+    return node_kv(node);
 }
 
 const struct map *view_map(const struct kvapp_node *node)
 {
-    return node->machine.kv == NULL || node->load.has_dropped_state ? NULL
-                                                                    : kv_map(node->machine.kv);
+    return node_kv(node) == NULL || node->shared.has_dropped_state ? NULL : kv_map(node_kv(node));
 }
 
 const struct map *view_lease_map(const struct kvapp_node *node)
 {
-    const bool is_readable = node->machine.kv != NULL && !node->load.has_dropped_state &&
+    const bool is_readable = node_kv(node) != NULL && !node->shared.has_dropped_state &&
                              !state_machine_lacks_memory(&node->machine);
-    return is_readable ? kv_map_unchecked(node->machine.kv) : NULL;
+    return is_readable ? kv_map_unchecked(node_kv(node)) : NULL;
 }
 
 bool view_logged_entry(const struct kvapp_node *node, uint64_t index,
@@ -118,7 +118,7 @@ bool view_logged_entry(const struct kvapp_node *node, uint64_t index,
 
 void view_query(struct kvapp_node *node, const struct command *read, struct reply *ret_reply)
 {
-    kv_query(node->machine.kv, read, REPLY_SIZE_MAX, ret_reply);
+    kv_query(node_kv(node), read, REPLY_SIZE_MAX, ret_reply);
 }
 
 struct freshness view_freshness(const struct kvapp_node *node)
@@ -126,14 +126,14 @@ struct freshness view_freshness(const struct kvapp_node *node)
     const bool is_replayed = replay_is_done(&node->replay);
     return (struct freshness){.is_replayed = is_replayed,
                               .delays_status = !is_replayed && replay_delays_status(node),
-                              .fresh_ms = node->reads.fresh_ms};
+                              .fresh_ms = node->shared.fresh_ms};
 }
 
 struct lag view_lag(const struct kvapp_node *node)
 {
     return (struct lag){
         .is_replay_awaited = replay_is_awaited(node),
-        .is_caught_up = health_is_caught_up(node) && !reads_need_leader(node),
+        .is_caught_up = node_is_caught_up(node) && !reads_need_leader(node),
         .late_since_ms = reads_late_since_ms(node),
     };
 }
@@ -242,28 +242,16 @@ struct view_stats view_stats(const struct kvapp_node *node)
 {
     struct view_stats stats = {
         .has_log = node->core.storage != NULL,
-        .keys = node->apply.keys,
-        .quarantine = {.held_index = node->quarantine.held.index,
-                       .crashes = node->quarantine.record->crash_count,
-                       .voided = node->quarantine.voided_count,
-                       .refused = node->quarantine.refused_count},
-        .write_durations = node->write_phases.writes,
-        .batch_entries = node->write_phases.entries,
-        .blocked_callers = node->waits.blocked_count + node->waits.streams.blocked_count,
-        .snapshot_ms = node->snapshot.taken_ms,
-        .snapshots_taken = node->snapshot.taken_count,
-        .snapshots_sent = node->snapshot.sent_count,
-        .snapshots_received = node->snapshot.received_count,
+        .keys = state_machine_key_counts(&node->machine),
+        .blocked_callers = waits_blocked_count(&node->waits),
         .elections = node->core.raft == NULL ? 0 : raft_election_count(node->core.raft),
-        .led_since_ms = node->membership.led_since_ms,
-        .reads_out_of_memory = node->reads.starved.refused,
-        .is_taking_snapshot = node->snapshot.state != SNAPSHOT_IDLE,
-        .has_snapshot_failed = node->snapshot.has_failed,
-        .is_disk_full = node->disk_full.is_full,
+        .led_since_ms = node->core.led_since_ms,
+        .reads_out_of_memory = reads_refused_count(&node->reads),
+        .is_disk_full = disk_is_full(&node->disk_full),
     };
-    for (size_t i = 0; i < WRITE_PHASES; i++) {
-        stats.phase_durations[i] = node->write_phases.durations[i];
-    }
+    quarantine_put_stats(&node->quarantine, &stats);
+    snapshot_put_stats(&node->snapshot, &stats);
+    write_phases_put_stats(&node->write_phases, &stats);
     if (node->core.storage != NULL) {
         struct storage_stats log;
         storage_stats(node->core.storage, &log);

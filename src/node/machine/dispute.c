@@ -43,8 +43,8 @@ static void save_mark(struct kvapp_node *node)
         mark.opponent = 0; /* The next process has no state to protect, and needs a snapshot. */
     }
     mark.checksum = checksum_of(&mark, node->cluster_id, node->incarnation);
-    node->quarantine.record->dispute = mark;
-    io_mapping_save_soon(&node->quarantine.mapping);
+    node->machine.record->dispute = mark;
+    quarantine_save_record_soon(&node->quarantine);
 }
 
 /* ---- beginning and end ---- */
@@ -80,7 +80,7 @@ static void halt(struct kvapp_node *node)
 
 void dispute_start(struct kvapp_node *node)
 {
-    const struct dispute_mark *saved = &node->quarantine.record->dispute;
+    const struct dispute_mark *saved = &node->machine.record->dispute;
     if (dispute_mark_is_valid(saved, node->cluster_id, node->incarnation)) {
         node->dispute.mark = *saved;
     }
@@ -188,14 +188,13 @@ static bool is_distrusted(const struct dispute *dispute, uint64_t index)
 }
 
 /* The older snapshot is replaced too, because a restart falls back to it after damage. */
-static void replace_snapshots(struct kvapp_node *node)
+void dispute_step_witness(struct kvapp_node *node)
 {
     const struct dispute *dispute = &node->dispute;
     const uint64_t newest = storage_snapshot_newest(node->core.storage);
     if (is_distrusted(dispute, newest) ||
         is_distrusted(dispute, storage_snapshot_oldest(node->core.storage))) {
-        node->snapshot.wanted =
-            larger(node->snapshot.wanted, larger(newest, dispute->mark.distrusted_index) + 1);
+        snapshot_want(&node->snapshot, larger(newest, dispute->mark.distrusted_index) + 1);
     }
 }
 
@@ -290,10 +289,6 @@ void dispute_step(struct kvapp_node *node)
 {
     struct dispute *dispute = &node->dispute;
     if (!dispute_is_open(node) && dispute->mark.distrusted_index == 0) {
-        return;
-    }
-    if (node->config.is_witness) {
-        replace_snapshots(node);
         return;
     }
     if (dispute_is_open(node) && node_member(&node->core, dispute->mark.opponent) == NULL &&

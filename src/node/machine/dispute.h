@@ -40,6 +40,8 @@ struct dispute {
 /* Call it once the crash record is open. */
 void dispute_start(struct kvapp_node *node);
 void dispute_step(struct kvapp_node *node);
+/* Witness: asks for snapshots in place of those that it distrusts. */
+void dispute_step_witness(struct kvapp_node *node);
 int dispute_received(struct kvapp_node *node, uint64_t from, struct slice payload);
 
 /* Tells a member of an open dispute. A leader calls it before it sends each digest. */

@@ -40,7 +40,7 @@ static bool log_has_mark(const struct kvapp_node *node, const struct replay_mark
 void replay_start(struct kvapp_node *node)
 {
     struct replay *replay = &node->replay;
-    const struct crash_record *record = node->quarantine.record;
+    const struct crash_record *record = node->machine.record;
     const struct replay_mark *mark = &record->mark;
     replay->is_done = MUTATION(serve_before_replay);
     replay->goal_index = UINT64_MAX;
@@ -67,7 +67,7 @@ void replay_start(struct kvapp_node *node)
 
 static void write_mark(struct kvapp_node *node, uint64_t applied_index)
 {
-    struct replay_mark *mark = &node->quarantine.record->mark;
+    struct replay_mark *mark = &node->machine.record->mark;
     mark->applied_index = applied_index;
     mark->commit_index = node->core.commit_index;
     mark->commit_term = raft_term_at(node->core.raft, mark->commit_index);
@@ -76,9 +76,9 @@ static void write_mark(struct kvapp_node *node, uint64_t applied_index)
 }
 
 /* After a restart, the mark is ahead of Raft's commit index until a leader is heard from. */
-static void update_witness_mark(struct kvapp_node *node)
+void replay_step_witness(struct kvapp_node *node)
 {
-    const struct replay_mark *mark = &node->quarantine.record->mark;
+    const struct replay_mark *mark = &node->machine.record->mark;
     if (node->core.commit_index > mark->commit_index ||
         !replay_mark_is_valid(mark, node->cluster_id, node->incarnation)) {
         write_mark(node, 0);
@@ -100,24 +100,20 @@ void replay_note_append(struct kvapp_node *node, const struct raft_message *appe
 
 void replay_step(struct kvapp_node *node)
 {
-    if (node->config.is_witness) {
-        update_witness_mark(node);
-        return;
-    }
     note_leader(node, node->core.commit_index);
     /* The fronts cannot read the users of such a state, so they may still have older ones. */
-    if (node->load.has_dropped_state || kv_is_suspended(node->machine.kv)) {
+    if (node->shared.has_dropped_state || kv_is_suspended(node->machine.kv)) {
         return;
     }
     const uint64_t applied_index = kv_applied_index(node->machine.kv);
     node->replay.is_done = node->replay.is_done || applied_index >= node->replay.goal_index ||
-                           node->reads.fresh_ms != UINT64_MAX;
+                           node->shared.fresh_ms != UINT64_MAX;
     /* Without a mark, a new member that restarts while it catches up still needs a leader. */
     if (!node->replay.is_done) {
         const uint64_t first = node->replay.started_index;
         milestones_note(&node->replay.milestones, io_now_us(node->io), applied_index - first,
-                        node->apply.recovered_index - first);
-    } else if (node->quarantine.record->mark.applied_index != applied_index) {
+                        node->core.recovered_index - first);
+    } else if (node->machine.record->mark.applied_index != applied_index) {
         write_mark(node, applied_index);
     }
 }

@@ -54,6 +54,8 @@ struct replay {
 void replay_start(struct kvapp_node *node);
 /* Call it in each turn, after entries were applied and before the fronts continue. */
 void replay_step(struct kvapp_node *node);
+/* Witness: only records the commit index. */
+void replay_step_witness(struct kvapp_node *node);
 /* Call it when Raft has handled an append. */
 void replay_note_append(struct kvapp_node *node, const struct raft_message *append);
 
@@ -73,5 +75,11 @@ bool replay_is_old(const struct replay *replay, const struct entry *entry);
 
 /* See `delays_status` in interface/view.h. */
 bool replay_delays_status(const struct kvapp_node *node);
+
+/* Whether this server had applied the entry before its restart. */
+static inline bool replay_was_applied(const struct replay *replay, uint64_t index)
+{
+    return index <= replay->marked_index;
+}
 
 #endif

@@ -33,7 +33,7 @@ static struct kvapp_node *node_of(const struct state_machine *machine)
 static bool may_overdraw(struct state_machine *machine, size_t size)
 {
     const struct slice command = machine->entry_command;
-    if (machine->overdraft + size > node_of(machine)->memory.kept / 8 ||
+    if (machine->overdraft + size > memory_overdraft_max(&node_of(machine)->memory) ||
         (command.size > 0 && write_needs_space(command))) {
         return false;
     }
@@ -51,10 +51,9 @@ static bool claim_memory(struct pauser *pauser, size_t size)
          (memory_is_above_floor(memory, size) || may_overdraw(machine, size)))) {
         return true;
     }
-    memory->wanted = size;
-    memory->read_us = 0;
+    memory_want(memory, size);
     task_pause(&machine->task);
-    memory->wanted = 0;
+    memory_want(memory, 0);
     return false;
 }
 
@@ -190,12 +189,12 @@ static void detect_shortage(struct state_machine *machine)
 {
     const struct kvapp_node *node = node_of(machine);
     const uint64_t now_ms = shared_now_ms(machine->shared);
-    if (node->memory.wanted == 0 || snapshot_holds_state(&node->snapshot)) {
+    if (memory_wanted(&node->memory) == 0 || snapshot_holds_state(&node->snapshot)) {
         machine->reclaim_until_ms = 0;
     } else if (machine->reclaim_until_ms == 0) {
         machine->reclaim_until_ms = now_ms + RECLAIM_MS;
     } else if (now_ms >= machine->reclaim_until_ms) {
-        machine->missing = node->memory.wanted;
+        machine->missing = memory_wanted(&node->memory);
     }
 }
 
@@ -224,7 +223,7 @@ static void note_memory(struct state_machine *machine)
 static bool may_end(struct state_machine *machine)
 {
     struct kvapp_node *node = node_of(machine);
-    machine->has_returned = node->quarantine.watchdog.is_alarmed && !watchdog_end_alarm(node);
+    machine->has_returned = quarantine_is_alarmed(&node->quarantine) && !watchdog_end_alarm(node);
     return !machine->has_returned;
 }
 
@@ -256,7 +255,7 @@ static bool start(struct state_machine *machine, enum state_call call,
     CHECK(machine->present == STATE_CALL_NONE);
     machine->is_query = call != STATE_CALL_APPLY;
     machine->function = function;
-    machine->loans.first_number = machine->loans.next_number;
+    state_machine_begin_loans(machine);
     struct store *store = kv_store(machine->kv);
     store->loans = &machine->loans;
     store->search = call == STATE_CALL_QUERY ? machine->search : NULL;
@@ -345,7 +344,7 @@ void state_machine_end_loans(struct state_machine *machine)
 
 bool state_machine_awaits_memory(const struct state_machine *machine)
 {
-    return machine->missing != 0 || node_of(machine)->memory.wanted != 0;
+    return machine->missing != 0 || memory_wanted(&node_of(machine)->memory) != 0;
 }
 
 bool state_machine_lacks_memory(const struct state_machine *machine)
@@ -356,4 +355,46 @@ bool state_machine_lacks_memory(const struct state_machine *machine)
 uint64_t state_machine_request_ms(const struct state_machine *machine)
 {
     return shared_now_ms(machine->shared) - machine->busy_ms;
+}
+
+bool state_machine_decode_call(const struct state_machine *machine, struct command *ret_call)
+{
+    if (machine->is_query) {
+        *ret_call = machine->command;
+        return ret_call->operation != OPERATION_PURGE; /* see state_machine_index */
+    }
+    return command_decode(machine->entry_command, ret_call) == 0;
+}
+
+void state_machine_note_adopted(struct state_machine *machine, uint64_t last_index)
+{
+    machine->record->finished_index = larger(machine->record->finished_index, last_index);
+    state_machine_begin_loans(machine);
+}
+
+/* ---- statistics ---- */
+
+/* A restarted server applies entries again that it had applied before. Their expired keys were
+ * counted then. */
+void state_machine_count_keys(struct state_machine *machine, bool is_client)
+{
+    const struct map_counts *counts = kv_last_counts(machine->kv);
+    if ((counts->hits | counts->misses | counts->expired | counts->expired_fields |
+         counts->evicted) == 0) {
+        return;
+    }
+    struct key_counts *keys = &machine->keys;
+    keys->hits += is_client ? counts->hits : 0;
+    keys->misses += is_client ? counts->misses : 0;
+    if (kv_applied_index(machine->kv) > node_of(machine)->core.recovered_index) {
+        keys->expired += counts->expired;
+        keys->evicted += counts->evicted;
+        keys->expired_fields += counts->expired_fields;
+    }
+}
+
+void state_machine_count_reads(struct state_machine *machine, const struct map_counts *counts)
+{
+    machine->keys.hits += counts->hits;
+    machine->keys.misses += counts->misses;
 }

@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "command/command.h"
 #include "io/task.h"
+#include "node/interface/view.h"
 #include "state/commands/large/loans.h"
 
 struct crash_record;
@@ -55,6 +56,8 @@ struct state_machine {
     uint64_t reclaim_until_ms; /* when a wait at the ceiling becomes a shortage; 0: not yet set */
     size_t overdraft;          /* bytes that the entry has taken beyond the ceiling */
 
+    struct key_counts keys;
+
     /* arguments and result of the present call */
     void (*function)(struct state_machine *machine);
     uint64_t index;
@@ -72,6 +75,23 @@ void state_machine_init(struct state_machine *machine, struct shared *shared);
 void state_machine_end(struct state_machine *machine);
 void state_machine_done(struct state_machine *machine);
 
+static inline void state_machine_use_state(struct state_machine *machine, struct kv *kv)
+{
+    machine->kv = kv;
+}
+
+static inline void state_machine_use_record(struct state_machine *machine,
+                                            struct crash_record *record)
+{
+    machine->record = record;
+}
+
+static inline void state_machine_use_search(struct state_machine *machine,
+                                            struct search_engine *search)
+{
+    machine->search = search;
+}
+
 /* Resets the work budget at the start of a turn. */
 void state_machine_begin_turn(struct state_machine *machine);
 
@@ -81,7 +101,12 @@ static inline bool state_machine_has_worked_enough(const struct state_machine *m
     return machine->task.pauser.budget <= 0;
 }
 
-/* Returns the work that a task may do in one turn. */
+static inline int64_t state_machine_turn_budget(const struct state_machine *machine)
+{
+    return machine->turn_budget;
+}
+
+/* Returns the work that a task may do in one turn: that budget, unless turns are paced. */
 int64_t state_machine_slice(const struct state_machine *machine);
 
 /*
@@ -96,8 +121,32 @@ bool state_machine_query(struct state_machine *machine, const struct command *co
 bool state_machine_index(struct state_machine *machine); /* runs engine_step */
 bool state_machine_go_on(struct state_machine *machine, struct reply *ret_reply);
 
+/* As after state_machine_apply, for entries whose result was adopted: clients may see them. */
+void state_machine_note_adopted(struct state_machine *machine, uint64_t last_index);
+
+/* ---- loans ---- */
+
+static inline struct loans *state_machine_loans(struct state_machine *machine)
+{
+    return &machine->loans;
+}
+
+/* Call it before a command runs outside these functions. */
+static inline void state_machine_begin_loans(struct state_machine *machine)
+{
+    machine->loans.first_number = machine->loans.next_number;
+}
+
+/* The loans of scripts do not age until this entry is applied. */
+static inline void state_machine_keep_loans(struct state_machine *machine, uint64_t index)
+{
+    machine->lent_index = index;
+}
+
 /* Ends the loans of the last call, whose reply no client will get. */
 void state_machine_end_loans(struct state_machine *machine);
+
+/* ---- the newest call ---- */
 
 /* Returns the clock for request deadlines. It stops while a command runs for more than a turn,
  * because the queued requests are waiting for that command and not for another server. It also
@@ -109,5 +158,64 @@ bool state_machine_awaits_memory(const struct state_machine *machine);
 
 /* Whether the call waits for memory that nothing is about to release. Such a server cannot lead. */
 bool state_machine_lacks_memory(const struct state_machine *machine);
+
+static inline uint64_t state_machine_missing_since_ms(const struct state_machine *machine)
+{
+    return machine->missing_since_ms;
+}
+
+/* Returns the time for which state_machine_request_ms has stood still. */
+static inline uint64_t state_machine_busy_ms(const struct state_machine *machine)
+{
+    return machine->busy_ms;
+}
+
+static inline enum state_call state_machine_paused_call(const struct state_machine *machine)
+{
+    return machine->present;
+}
+
+static inline bool state_machine_is_query(const struct state_machine *machine)
+{
+    return machine->is_query;
+}
+
+/* Returns 0 if the call is not an entry. */
+static inline uint64_t state_machine_entry_index(const struct state_machine *machine)
+{
+    return machine->is_query ? 0 : machine->index;
+}
+
+static inline const struct command *state_machine_read(const struct state_machine *machine)
+{
+    return &machine->command;
+}
+
+static inline size_t state_machine_reply_size_max(const struct state_machine *machine)
+{
+    return machine->reply_size_max;
+}
+
+static inline const struct pauser *state_machine_pauser(const struct state_machine *machine)
+{
+    return &machine->task.pauser;
+}
+
+/* Decodes the entry or read. Returns false if the call has no command. */
+bool state_machine_decode_call(const struct state_machine *machine, struct command *ret_call);
+
+/* ---- statistics ---- */
+
+/* Counts the keys that the last command has read or that have expired. `is_client` is whether a
+ * client of this server sent the command. */
+void state_machine_count_keys(struct state_machine *machine, bool is_client);
+
+/* Counts the hits and misses of a fork. */
+void state_machine_count_reads(struct state_machine *machine, const struct map_counts *counts);
+
+static inline struct key_counts state_machine_key_counts(const struct state_machine *machine)
+{
+    return machine->keys;
+}
 
 #endif

@@ -1,8 +1,7 @@
 /*
  * A leader transfers leadership automatically (Ongaro's thesis, 3.10) when it stops, so that
  * clients need not wait for an election timeout, and when a member with a higher priority could
- * lead. A witness transfers it as soon as a data member has its whole log, and is never chosen as a
- * successor.
+ * lead. A witness is never chosen as a successor.
  *
  * A member is caught up when it has everything that was committed one heartbeat ago. Newer entries
  * may still be in flight.
@@ -15,7 +14,6 @@
  */
 #include "node/node.h"
 
-#include "base/mutation.h"
 #include "raft/transfer.h"
 
 #include <inttypes.h>
@@ -81,7 +79,7 @@ static bool may_try(const struct leadership_transfer *transfer, uint64_t id)
     return transfer->tried_count < MEMBERS_MAX;
 }
 
-static bool could_lead(const struct kvapp_node *node, const struct raft_member *member)
+bool leadership_could_pass_to(const struct kvapp_node *node, const struct raft_member *member)
 {
     return member->voter && member->id != node->config.id && peer_is_reachable(node, member->id) &&
            !member_is_witness(node, member->id);
@@ -95,7 +93,8 @@ static uint64_t successor(const struct kvapp_node *node)
     uint64_t best = 0;
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
-        if (could_lead(node, member) && leadership_transfer_is_caught_up(node, member->id) &&
+        if (leadership_could_pass_to(node, member) &&
+            leadership_transfer_is_caught_up(node, member->id) &&
             may_try(&node->transfer, member->id) &&
             (best == 0 || is_better(node, member->id, best))) {
             best = member->id;
@@ -104,21 +103,28 @@ static uint64_t successor(const struct kvapp_node *node)
     return best;
 }
 
-/* The transfer fails if this server has just found that it does not lead any more. Returns false
- * if there was no memory. */
-static bool start_transfer(struct kvapp_node *node, uint64_t to)
+bool leadership_pass_to(struct kvapp_node *node, uint64_t to)
 {
     int err = step_transfer(node, to);
     CHECK(err == 0 || err == KV_ERR_NOT_LEADER || err == KV_ERR_NO_MEMORY);
     return err != KV_ERR_NO_MEMORY;
 }
 
-static void transfer_to_higher_priority(struct kvapp_node *node)
+bool leadership_may_pass(const struct kvapp_node *node)
 {
+    return node->core.role == RAFT_LEADER && node->shared.state == NODE_SERVING &&
+           raft_transfer_target(node->core.raft) == 0;
+}
+
+void leadership_priority_step(struct kvapp_node *node)
+{
+    if (!leadership_may_pass(node)) {
+        return;
+    }
     const struct kvapp_timing *timing = &node->config.timing;
     uint64_t now_ms = shared_now_ms(&node->shared);
     uint64_t led_ms = LED_MS + LED_ELECTIONS * (uint64_t)timing->election_max_ms;
-    if (now_ms - node->membership.led_since_ms < led_ms || now_ms < node->transfer.retry_ms) {
+    if (now_ms - node->core.led_since_ms < led_ms || now_ms < node->transfer.retry_ms) {
         return;
     }
     node->transfer.retry_ms = now_ms + timing->heartbeat_ms;
@@ -129,7 +135,7 @@ static void transfer_to_higher_priority(struct kvapp_node *node)
               ", not %" PRIu32,
               to, peer_priority(&node->shared, to), node->options.priority);
         node->transfer.retry_ms = now_ms + RETRY_MS;
-        (void)start_transfer(node, to);
+        (void)leadership_pass_to(node, to);
     }
 }
 
@@ -142,30 +148,12 @@ int leadership_transfer_to_any(struct kvapp_node *node)
     uint64_t ids[MEMBERS_MAX] = {0};
     size_t count = 0;
     for (size_t i = 0; i < membership->count; i++) {
-        if (could_lead(node, &membership->members[i])) {
+        if (leadership_could_pass_to(node, &membership->members[i])) {
             ids[count++] = membership->members[i].id;
         }
     }
     const uint64_t best = transfer_best_among(node->core.raft, ids, count);
     return best == 0 ? KV_ERR_INVALID : step_transfer(node, best);
-}
-
-/* A witness tries the data members in turn, since one may be unable to campaign. A held member
- * first gets the snapshot that it needs. */
-static void hand_over(struct kvapp_node *node)
-{
-    const struct raft *raft = node->core.raft;
-    const struct raft_membership *membership = newest_members(node);
-    for (size_t i = 0; i < membership->count && !MUTATION(witness_keeps_leading); i++) {
-        const size_t at = (node->transfer.next_position + i) % membership->count;
-        const struct raft_member *member = &membership->members[at];
-        if (could_lead(node, member) && !quarantine_has_snapshot_for(node, member->id) &&
-            raft_match_index(raft, member->id) == raft_last_index(raft)) {
-            node->transfer.next_position = at + 1;
-            (void)start_transfer(node, member->id);
-            return;
-        }
-    }
 }
 
 /* ---- the stage ---- */
@@ -197,19 +185,11 @@ void leadership_transfer_step(struct kvapp_node *node)
     }
     note_progress(node);
     node->transfer.leave_ms = shared_now_ms(&node->shared) + LEAVE_MS;
-    if (raft_transfer_target(node->core.raft) != 0) {
-        return;
-    }
-    if (node->shared.state == NODE_SERVING && node->config.is_witness) {
-        hand_over(node);
-        return;
-    }
-    if (node->shared.state == NODE_SERVING) {
-        transfer_to_higher_priority(node);
+    if (node->shared.state == NODE_SERVING || raft_transfer_target(node->core.raft) != 0) {
         return;
     }
     uint64_t to = successor(node);
-    if (to != 0 && start_transfer(node, to)) {
+    if (to != 0 && leadership_pass_to(node, to)) {
         node->transfer.tried[node->transfer.tried_count++] = to;
     }
 }
@@ -218,7 +198,7 @@ bool leadership_transfer_is_over(const struct kvapp_node *node)
 {
     if (node->core.role == RAFT_LEADER) {
         /* If the leadership has just come back, no member counts as caught up yet. */
-        const uint64_t led_ms = shared_now_ms(&node->shared) - node->membership.led_since_ms;
+        const uint64_t led_ms = shared_now_ms(&node->shared) - node->core.led_since_ms;
         const bool is_back =
             node->transfer.tried_count > 0 && led_ms < node->config.timing.heartbeat_ms;
         return raft_transfer_target(node->core.raft) == 0 && successor(node) == 0 && !is_back;

@@ -26,11 +26,6 @@
  * that it was removed. */
 enum { REMOVED_ELECTIONS = 4 };
 
-const struct raft_member *node_member(const struct core *core, uint64_t id)
-{
-    return raft_find_member(&raft_membership(core->raft)->membership, id);
-}
-
 /* ---- recovery ---- */
 
 static int explain_unreadable(const char *what, uint64_t index, int err, char *error,
@@ -253,7 +248,7 @@ void membership_log_incarnations(struct kvapp_node *node)
                                                level_understood(node, present) == 0);
     uint64_t now_ms = shared_now_ms(&node->shared);
     uint64_t wait_ms = node->config.timing.election_max_ms;
-    if (found == 0 || (is_incomplete && now_ms < node->membership.led_since_ms + wait_ms)) {
+    if (found == 0 || (is_incomplete && now_ms < node->core.led_since_ms + wait_ms)) {
         return;
     }
     if (node->level.founding && unknown == 0) {

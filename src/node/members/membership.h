@@ -15,7 +15,6 @@ struct membership_state {
     struct buf received; /* the memberships (struct raft_logged_membership) in the append that is
                             being handled */
     bool has_changed;    /* Connections to the members have to be updated. */
-    uint64_t led_since_ms;
     uint64_t told_removed_ms; /* when a member first said that this server was removed */
     bool removed;             /* This server was removed from the cluster and has to stop. */
     uint64_t refused_ms;      /* when another server last refused this one */
@@ -31,8 +30,6 @@ struct restored_memberships {
     size_t count;
 };
 
-/* The member with this id in the newest membership, NULL: none. */
-const struct raft_member *node_member(const struct core *core, uint64_t id);
 /* Appends the encoded initial members to `out`, or nothing if this server joins a cluster. */
 void membership_initial(const struct node_config *config, struct buf *out);
 /* Decodes what storage found. Returns 0; or an error, with a sentence for the user in `error`. */
@@ -59,5 +56,19 @@ void membership_refused(struct kvapp_node *node, const struct peer_welcome *welc
 bool membership_is_removed(const struct core *core, uint64_t id, uint64_t its_index);
 /* Leader: logs the incarnations of members that have connected for the first time. */
 void membership_log_incarnations(struct kvapp_node *node);
+
+static inline struct buf *membership_received(struct membership_state *membership)
+{
+    return &membership->received;
+}
+
+/* Returns why another server has refused this one since that time, or NULL if none has. */
+static inline const char *membership_refusal(const struct membership_state *membership,
+                                             uint64_t since_ms)
+{
+    return membership->refusal[0] != '\0' && membership->refused_ms >= since_ms
+               ? membership->refusal
+               : NULL;
+}
 
 #endif

@@ -3,7 +3,6 @@
 #include "base/memory.h"
 #include "node/memory/ceiling.h"
 #include "node/node.h"
-#include "node/search/indexer.h"
 #include "state/tree/tree_memory.h"
 #include "state/values/changes.h"
 
@@ -160,31 +159,31 @@ void memory_note_large_request(struct memory_account *memory)
 
 bool memory_is_needed(const struct kvapp_node *node)
 {
-    return node->memory.pressure != PRESSURE_NONE || node->reads.starved.queue.size > 0 ||
+    return node->memory.pressure != PRESSURE_NONE || node->shared.has_starved_reads ||
            node->memory.wanted != 0;
 }
 
 uint64_t memory_configured_max(const struct memory_account *memory)
 {
     const struct kvapp_node *node = memory->node;
-    const uint64_t of_cluster = (uint64_t)kv_setting(node->machine.kv, SETTING_MAXMEMORY)->number;
+    const uint64_t of_cluster = (uint64_t)kv_setting(node_kv(node), SETTING_MAXMEMORY)->number;
     return of_cluster != 0 ? of_cluster : node->options.memory_max;
 }
 
 struct memory_usage memory_usage_of_state(const struct memory_account *memory)
 {
-    const struct map *map = kv_map(memory->node->machine.kv);
+    const struct map *map = kv_map(node_kv(memory->node));
     if (map == NULL) {
         return memory->usage;
     }
     const uint64_t history = kv_history_bytes(map);
     const uint64_t stream = changes_size(map).memory;
-    const uint64_t keys = minus(kv_memory(memory->node->machine.kv), history + stream);
+    const uint64_t keys = minus(kv_memory(node_kv(memory->node)), history + stream);
     return (struct memory_usage){{
         [MEMORY_KEYS] = keys,
         [MEMORY_ETCD_HISTORY] = history,
         [MEMORY_CHANGE_STREAM] = stream,
-        [MEMORY_INDEXES] = memory->node->indexer->memory,
+        [MEMORY_INDEXES] = memory->indexes,
     }};
 }
 

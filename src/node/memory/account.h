@@ -97,6 +97,8 @@ struct memory_account {
     size_t request_max; /* the same for bytes that cannot wait for evictions, as in a script */
     bool is_tight;      /* So little is spare that connections should not read ahead. */
 
+    uint64_t indexes; /* see memory_count_indexes */
+    uint64_t provisional_indexes;
     uint64_t beside_state; /* trees that only frozen roots keep alive */
     uint64_t held;         /* the same, if a snapshot or a lazy free is going to release them */
 
@@ -172,6 +174,19 @@ static inline uint64_t memory_critical_line(const struct memory_account *memory)
     return memory->kept / 4 * 3;
 }
 
+/* The running entry waits for `size` bytes; 0: it has stopped waiting. */
+static inline void memory_want(struct memory_account *memory, size_t size)
+{
+    memory->wanted = size;
+    memory->read_us = size != 0 ? 0 : memory->read_us;
+}
+
+/* Makes the next turn take a reading. */
+static inline void memory_read_soon(struct memory_account *memory)
+{
+    memory->read_us = 0;
+}
+
 /* Whether memory is short, or a read or an entry waits for it. */
 bool memory_is_needed(const struct kvapp_node *node);
 
@@ -212,6 +227,22 @@ void memory_judge_capacity(struct memory_account *memory, const struct io_memory
 
 /* Returns the size of the log's cache. The default would take too much of a small limit. */
 uint64_t memory_log_cache_size(const struct memory_account *memory);
+
+/* A scan may exceed the capacity by this many shares of memory (memory_share), so that the indexes
+ * of a full store still fit after a restart. */
+enum { SCAN_SHARES = 4 };
+
+/* Sets the size of all search indexes, and of those that are being scanned or freed. */
+void memory_count_indexes(struct memory_account *memory, uint64_t total, uint64_t provisional);
+
+/* The bytes by which indexes may grow, which are negative if they are too large. */
+struct index_room {
+    int64_t update;
+    int64_t scan;  /* A scan must leave room for keys. */
+    bool may_grow; /* A snapshot or an eviction is going to free memory. */
+};
+
+struct index_room memory_index_room(struct memory_account *memory);
 
 /* Whether the cluster is a cache, and has keys that its policy may evict. */
 bool memory_can_evict(const struct memory_account *memory);
@@ -256,6 +287,12 @@ static inline uint64_t memory_share(const struct memory_account *memory, uint64_
 /* Returns how large the reply to a read may be now. */
 size_t memory_reply_room(struct memory_account *memory);
 
+/* Returns the most room for a reply that waiting can bring. */
+uint64_t memory_reply_room_max(const struct memory_account *memory);
+
+/* Asks a cache for twice the room that was too little for a reply. */
+void memory_demand_reply_room(struct memory_account *memory, size_t room);
+
 /* Frees the state machine's buffers if the last reply has left them large. */
 void memory_release_reply(struct kvapp_node *node);
 
@@ -273,5 +310,74 @@ bool memory_admits(struct memory_account *memory, size_t cost);
  * it. So under pressure, the next writes wait a moment after each reply above LARGE_REPLY_SIZE. */
 void memory_note_large_reply(struct memory_account *memory);
 bool memory_holds_writes(struct memory_account *memory);
+
+/* ---- figures of the last reading and report ---- */
+
+static inline bool memory_is_cache(const struct memory_account *memory)
+{
+    return memory->is_cache;
+}
+
+static inline bool memory_is_pressed(const struct memory_account *memory)
+{
+    return memory->pressure != PRESSURE_NONE;
+}
+
+static inline uint64_t memory_pressed_since_us(const struct memory_account *memory)
+{
+    return memory->pressed_us;
+}
+
+static inline bool memory_is_ample(const struct memory_account *memory)
+{
+    return memory->free >= 2 * memory->kept;
+}
+
+static inline bool memory_has_holes(const struct memory_account *memory)
+{
+    return memory->holes > 0;
+}
+
+/* If not, memory_holds_writes is false. */
+static inline bool memory_had_large_reply(const struct memory_account *memory)
+{
+    return memory->large_reply_us != 0;
+}
+
+static inline uint64_t memory_wanted(const struct memory_account *memory)
+{
+    return memory->wanted;
+}
+
+static inline bool memory_awaits_end_of_snapshot(const struct memory_account *memory)
+{
+    return memory->wanted != 0 || memory->needs_compaction;
+}
+
+/* Returns how far an entry that only deletes may go beyond the ceiling. */
+static inline uint64_t memory_overdraft_max(const struct memory_account *memory)
+{
+    return memory->kept / 8;
+}
+
+static inline uint64_t memory_of_clients(const struct memory_account *memory)
+{
+    return memory->clients.buffers;
+}
+
+static inline uint64_t memory_of_indexes(const struct memory_account *memory)
+{
+    return memory->indexes;
+}
+
+static inline const struct peer_memory *memory_own_report(const struct memory_account *memory)
+{
+    return &memory->own;
+}
+
+static inline const struct memory_reports *memory_reports(const struct memory_account *memory)
+{
+    return &memory->members;
+}
 
 #endif

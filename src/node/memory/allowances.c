@@ -37,7 +37,7 @@ static void release(struct buf *buf)
 
 void memory_release_reply(struct kvapp_node *node)
 {
-    struct store *store = kv_store(node->machine.kv);
+    struct store *store = kv_store(node_kv(node));
     release(&store->page);
     release(&store->replies);
 }
@@ -120,4 +120,27 @@ bool memory_admits(struct memory_account *memory, size_t cost)
     memory->clients.connections += cost;
     memory->allocated += cost; /* Most of it is allocated by the kernel, OpenSSL or a thread. */
     return true;
+}
+
+/* ---- reads that wait for memory ---- */
+
+uint64_t memory_reply_room_max(const struct memory_account *memory)
+{
+    enum { EVICTED_PARTS = 4 };
+    uint64_t free = memory->free + memory->clients.buffers;
+    if (memory_can_evict(memory)) {
+        const uint64_t keys =
+            least(memory->usage.bytes[MEMORY_KEYS], memory->limit / EVICTED_PARTS);
+        free = larger(free, memory_reserve_of(memory->limit) + keys);
+    }
+    return larger(minus(free, memory->kept) / REPLY_COPIES, REPLY_ROOM_MIN);
+}
+
+void memory_demand_reply_room(struct memory_account *memory, size_t room)
+{
+    /* If replies to other clients are in the way, they will be gone soon. */
+    if (memory->is_cache && memory->clients.buffers < room) {
+        const uint64_t wanted = least(2 * (uint64_t)room, memory_reply_room_max(memory));
+        (void)memory_demand(memory, wanted * REPLY_COPIES + memory->kept / 4);
+    }
 }

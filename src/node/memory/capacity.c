@@ -8,7 +8,6 @@
 
 #include "base/memory.h"
 #include "node/node.h"
-#include "node/search/indexer.h"
 #include "state/commands/large/uploads.h"
 #include "state/values/victims.h"
 
@@ -123,7 +122,7 @@ bool memory_report_is_due(const struct memory_account *memory, uint64_t now_us, 
 
 static uint64_t state_size(const struct kvapp_node *node)
 {
-    return kv_memory(node->machine.kv) + snapshot_load_memory(&node->load) + node->indexer->memory;
+    return kv_memory(node_kv(node)) + snapshot_load_memory(&node->load) + node->memory.indexes;
 }
 
 /* Returns the size of the state plus `beside_state`. */
@@ -131,7 +130,7 @@ static uint64_t measure_state(struct memory_account *memory)
 {
     const struct kvapp_node *node = memory->node;
     const uint64_t state = state_size(node);
-    if (memory->is_cache != (kv_policy(node->machine.kv) != POLICY_NOEVICTION)) {
+    if (memory->is_cache != (kv_policy(node_kv(node)) != POLICY_NOEVICTION)) {
         memory->is_cache = !memory->is_cache;
         memory_refresh(memory);
     }
@@ -139,10 +138,10 @@ static uint64_t measure_state(struct memory_account *memory)
     memory->beside_state = 0;
     memory->held = 0;
     const bool has_snapshot = snapshot_holds_state(&node->snapshot);
-    if (!node->load.has_dropped_state) {
+    if (!node->shared.has_dropped_state) {
         /* While an entry runs, the difference is its own growth, unless it has run out of memory.
          */
-        const struct map *map = kv_map(node->machine.kv);
+        const struct map *map = kv_map(node_kv(node));
         const bool is_temporary =
             has_snapshot || (map == NULL ? memory->wanted == 0 : map->garbage.count > 0);
         memory->beside_state = minus(memory->trees, state);
@@ -155,7 +154,7 @@ static uint64_t measure_state(struct memory_account *memory)
 
 bool memory_can_evict(const struct memory_account *memory)
 {
-    const struct kv *kv = memory->node->machine.kv;
+    const struct kv *kv = node_kv(memory->node);
     const bool needs_expiry = policy_needs_expiry(kv_policy(kv));
     uint64_t count = 0;
     for (unsigned i = 0; i < DATABASES && memory->is_cache; i++) {
@@ -170,7 +169,7 @@ bool memory_can_evict(const struct memory_account *memory)
  * That does not change while the cache fills, unlike the sum of free memory and keys. */
 static void look_at_empty_cache(struct memory_account *memory, const struct io_memory *system)
 {
-    const struct kv *kv = memory->node->machine.kv;
+    const struct kv *kv = node_kv(memory->node);
     const uint64_t keys = memory_can_evict(memory) ? memory->usage.bytes[MEMORY_KEYS] : 0;
     const uint64_t used_if_empty = memory->used_idle + minus(kv_memory(kv), keys);
     memory->freeable = minus(system->used, used_if_empty);
@@ -233,7 +232,7 @@ static void read_max(struct memory_account *memory)
     }
     memory->overhead = max == memory->max ? memory->overhead : 0;
     memory->max = max;
-    const int64_t cluster_max = kv_setting(memory->node->machine.kv, SETTING_MAXMEMORY)->number;
+    const int64_t cluster_max = kv_setting(node_kv(memory->node), SETTING_MAXMEMORY)->number;
     if (memory->cluster_max != (uint64_t)cluster_max) {
         memory->cluster_max = (uint64_t)cluster_max;
         memory_reports_forget_options(&memory->members);
@@ -257,16 +256,15 @@ static uint64_t cost_of_frozen_roots(const struct memory_account *memory)
  * knows. Indexes are assumed to grow and shrink with the keys. */
 static uint64_t without_indexes(const struct memory_account *memory, uint64_t capacity)
 {
-    const struct indexer *indexer = memory->node->indexer;
     /* Outside a cache, an index that turns out not to fit must not stop writes meanwhile. */
     const uint64_t ignored =
         memory->is_cache ? 0
-                         : least(indexer->provisional_memory, (SCAN_SHARES + 2) * memory->share);
-    const uint64_t indexes = indexer->memory - ignored;
+                         : least(memory->provisional_indexes, (SCAN_SHARES + 2) * memory->share);
+    const uint64_t indexes = memory->indexes - ignored;
     if (indexes == 0) {
         return capacity;
     }
-    const uint64_t keys = state_size(memory->node) - indexer->memory;
+    const uint64_t keys = state_size(memory->node) - memory->indexes;
     /* The ratio of indexes to keys is unreliable in a nearly empty store, so dampen it. */
     const uint64_t sample = capacity > keys + indexes ? keys + capacity / 8 : keys;
     const double room = (double)capacity - (double)(keys + indexes);
@@ -275,11 +273,9 @@ static uint64_t without_indexes(const struct memory_account *memory, uint64_t ca
 
 static struct peer_memory with_disk(struct peer_memory report, const struct small_disk *disk)
 {
-    if (disk->state_max != 0) {
-        lower(&report, (struct peer_memory){.kind = PEER_MEMORY_DISK,
-                                            .size = disk->capacity,
-                                            .available = least(disk->free, disk->capacity),
-                                            .state_max = disk->state_max});
+    const struct peer_memory limit = small_disk_limit(disk);
+    if (limit.state_max != 0) {
+        lower(&report, limit);
     }
     return report;
 }
@@ -288,7 +284,7 @@ static struct peer_memory with_disk(struct peer_memory report, const struct smal
  * has changed, this returns false until `overhead` has been measured once. */
 static bool has_large_request(struct memory_account *memory)
 {
-    const struct map *map = kv_map(memory->node->machine.kv);
+    const struct map *map = kv_map(node_kv(memory->node));
     if ((map != NULL && uploads_memory(map) > 0) ||
         memory->clients.buffers > memory->max / CACHED_REQUEST_PARTS) {
         memory_note_large_request(memory);
@@ -301,7 +297,7 @@ static void report_disk_if_due(struct memory_account *memory)
 {
     const struct kvapp_node *node = memory->node;
     const uint64_t now_us = io_now_us(node->io);
-    memory->is_cache = node->witness.copies.leader.is_cache;
+    memory->is_cache = witness_leader_is_cache(&node->witness);
     memory->share = WITNESS_BUFFER_SIZE;
     if (now_us >= memory->report_us) {
         struct peer_memory report = with_disk(memory->own, &node->small_disk);
@@ -361,6 +357,38 @@ void memory_compare_members(struct memory_account *memory)
     if (!memory->is_exhausted && !is_exhausted(nearest, nearest->size / RESERVE_PARTS)) {
         memory->exhausted_weight = 0;
     } else if (memory->exhausted_weight == 0) {
-        memory->exhausted_weight = larger(kv_weight(node->machine.kv), 1);
+        memory->exhausted_weight = larger(kv_weight(node_kv(node)), 1);
     }
+}
+
+/* ---- search indexes ---- */
+
+/* Indexes share the heap with the trees, so the estimate of holes must include them. */
+void memory_count_indexes(struct memory_account *memory, uint64_t total, uint64_t provisional)
+{
+    memory->trees = minus(memory->trees + total, memory->indexes);
+    memory->indexes = total;
+    memory->provisional_indexes = provisional;
+}
+
+static int64_t difference(uint64_t from, uint64_t what)
+{
+    return (int64_t)least(from, INT64_MAX / 4) - (int64_t)least(what, INT64_MAX / 4);
+}
+
+struct index_room memory_index_room(struct memory_account *memory)
+{
+    (void)memory_request_room(memory); /* takes a reading if the last one is outdated */
+    const uint64_t holes =
+        memory_reusable(memory, memory->system.used, memory->trees) - memory->holes;
+    const int64_t room = difference(memory->free + holes, memory->kept / 2 + memory->allocated);
+    const int64_t capacity_left =
+        difference(memory->own.state_max, kv_memory(node_kv(memory->node)) + memory->indexes) +
+        SCAN_SHARES * (int64_t)memory_share(memory, UINT32_MAX);
+    const int64_t system_left = room - (int64_t)least(memory->kept / 4, UINT32_MAX);
+    return (struct index_room){
+        .update = room,
+        .scan = capacity_left < system_left ? capacity_left : system_left,
+        .may_grow = memory->held > 0 || (memory->is_cache && memory_can_evict(memory)),
+    };
 }

@@ -28,7 +28,7 @@ bool memory_awaits_snapshot(struct memory_account *memory, size_t size)
     return size >= TREE_ALLOCATION_MIN && snapshot_holds_state(&memory->node->snapshot) &&
            !stays_above(memory, high_line(memory), size) &&
            (memory->needs_compaction ||
-            memory->trees > kv_memory(memory->node->machine.kv) + CLIENT_MEMORY_MIN);
+            memory->trees > kv_memory(node_kv(memory->node)) + CLIENT_MEMORY_MIN);
 }
 
 bool memory_is_above_floor(struct memory_account *memory, size_t size)
@@ -70,9 +70,9 @@ static uint64_t budgeted_size(const struct kvapp_node *node, struct slice bytes)
     if (bytes.size == 0 || command_decode(bytes, &command) != 0) {
         return 0;
     }
-    const uint64_t growth = minus(command.budget.weight_max, kv_weight(node->machine.kv));
+    const uint64_t growth = minus(command.budget.weight_max, kv_weight(node_kv(node)));
     /* The effects of a script have no limit. They fitted when they were first applied. */
-    const bool is_replayed = kv_applied_index(node->machine.kv) < node->replay.marked_index;
+    const bool is_replayed = replay_was_applied(&node->replay, kv_applied_index(node_kv(node)) + 1);
     const bool counts = growth < UINT64_MAX / 8 || (is_replayed && node->memory.needs_compaction);
     return (counts ? growth : 0) + command.budget.scratch + 2 * memory_joined_size(bytes);
 }
@@ -80,7 +80,8 @@ static uint64_t budgeted_size(const struct kvapp_node *node, struct slice bytes)
 bool memory_awaits_compaction(struct memory_account *memory, struct slice command)
 {
     const struct kvapp_node *node = memory->node;
-    if (memory_compactable(memory) < memory->share || script_runner_shares_state(node)) {
+    if (memory_compactable(memory) < memory->share ||
+        node->shared.callbacks->scripts_share_state(node)) {
         return false;
     }
     /* A snapshot hinders compaction, and most entries fit into the holes meanwhile. */

@@ -27,7 +27,7 @@ static struct entry_budget choose(const struct kvapp_node *node)
     const uint64_t growth =
         least(memory_entry_room(&node->memory), unlimited) + larger(share, LARGEST_WRITE);
     const uint64_t most = larger(eviction_room_max(node), growth + held);
-    return (struct entry_budget){.weight_max = kv_weight(node->machine.kv) + growth,
+    return (struct entry_budget){.weight_max = kv_weight(node_kv(node)) + growth,
                                  .evictable = most - growth};
 }
 
@@ -36,7 +36,7 @@ static struct entry_budget choose(const struct kvapp_node *node)
 static uint64_t scratch_of(const struct kvapp_node *node)
 {
     const uint64_t left = memory_entry_room(&node->memory);
-    const uint64_t useful = SCRATCH_STATES * kv_weight(node->machine.kv);
+    const uint64_t useful = SCRATCH_STATES * kv_weight(node_kv(node));
     return left >= useful ? 0 : least(minus(memory_system_left(&node->memory), left) / 3, useful);
 }
 
@@ -53,7 +53,7 @@ static void stop_growth_if_exhausted(const struct kvapp_node *node, struct entry
 {
     if (node->memory.exhausted_weight != 0) {
         /* A worker records that it has taken a job before it can delete the job. */
-        const uint64_t weight = kv_weight(node->machine.kv);
+        const uint64_t weight = kv_weight(node_kv(node));
         const uint64_t most = least(weight, node->memory.exhausted_weight) + VALUE_SIZE_MAX / 4;
         budget->weight_max = larger(most, weight);
     }
@@ -63,7 +63,7 @@ static void stop_growth_if_exhausted(const struct kvapp_node *node, struct entry
 static void leave_room_for_join(const struct kvapp_node *node, uint64_t size,
                                 struct entry_budget *budget)
 {
-    const uint64_t weight = kv_weight(node->machine.kv);
+    const uint64_t weight = kv_weight(node_kv(node));
     const uint64_t room = least(memory_system_room(&node->memory), UINT64_MAX / 4);
     const uint64_t weight_max =
         least(budget->weight_max, larger(minus(weight + room, 2 * size), 1));
@@ -109,8 +109,7 @@ struct entry_budget entry_budget_for(const struct kvapp_node *node, struct slice
     }
     const uint64_t for_deletes = DELETE_SHARES * memory_share(&node->memory, UINT32_MAX);
     const uint64_t left = memory_entry_room(&node->memory);
-    if ((left >= for_deletes && left >= kv_weight(node->machine.kv)) ||
-        write_needs_space(command)) {
+    if ((left >= for_deletes && left >= kv_weight(node_kv(node))) || write_needs_space(command)) {
         return budget;
     }
     if (command_call_number(command) >= INTERNAL_CALL_FIRST) {

@@ -35,7 +35,7 @@ STATIC_CHECK(2 * NEW_KEY_MS < WAIT_MS_MAX, "new keys become evictable before wri
 /* Open requests will soon be part of the state. */
 static uint64_t size_now(const struct kvapp_node *node)
 {
-    return kv_memory(node->machine.kv) + node->shared.waiting_bytes + node->eviction.growth +
+    return kv_memory(node_kv(node)) + node->shared.waiting_bytes + node->eviction.growth +
            node->eviction.reserved;
 }
 
@@ -71,7 +71,7 @@ static bool is_held(const struct kvapp_node *node)
  * the system, since the process would then exceed that limit. */
 static bool is_shrinking(const struct kvapp_node *node)
 {
-    return kv_memory(node->machine.kv) >= state_max(node) - margin(node) &&
+    return kv_memory(node_kv(node)) >= state_max(node) - margin(node) &&
            (!is_held(node) || node->memory.members.nearest.memory.kind == PEER_MEMORY_OPTION);
 }
 
@@ -101,9 +101,9 @@ static struct command call_of(int64_t number, uint8_t database, const struct sli
 static bool choose(struct kvapp_node *node, uint64_t bytes, bool is_for_snapshot)
 {
     struct eviction *eviction = &node->eviction;
-    const uint64_t skipped = kv_skipped_revisions(node->machine.kv);
+    const uint64_t skipped = kv_skipped_revisions(node_kv(node));
     const struct victim_search search = {
-        .map = kv_map(node->machine.kv),
+        .map = kv_map(node_kv(node)),
         .usage = key_uses_now(node),
         .chance = &eviction->chance,
         .memory = bytes + state_max(node) / AHEAD_PARTS,
@@ -135,7 +135,7 @@ static bool choose(struct kvapp_node *node, uint64_t bytes, bool is_for_snapshot
  * false if the stream is that small already. */
 static bool trim_stream(struct kvapp_node *node, uint64_t bytes, uint64_t kept)
 {
-    const struct map *map = kv_map(node->machine.kv);
+    const struct map *map = kv_map(node_kv(node));
     const struct changes_size stream = changes_size(map);
     if (stream.length == 0 || stream.memory <= kept || stream.memory <= STREAM_KEPT) {
         return false;
@@ -168,7 +168,7 @@ static bool may_search(const struct kvapp_node *node)
 {
     const struct eviction *eviction = &node->eviction;
     return eviction->freeing == 0 && eviction->searched_index != eviction->seen_index &&
-           node->apply.term == raft_term(node->core.raft) && !kv_is_suspended(node->machine.kv);
+           node->core.applied_term == raft_term(node->core.raft) && !kv_is_suspended(node_kv(node));
 }
 
 static void search(struct kvapp_node *node)
@@ -195,7 +195,7 @@ static void search(struct kvapp_node *node)
 /* Whether there will be more room soon. Entries on their way may bring keys that may go. */
 static bool expects_room(const struct kvapp_node *node)
 {
-    const struct kv *kv = node->machine.kv;
+    const struct kv *kv = node_kv(node);
     return waited_ms(node) < WAIT_MS_MAX &&
            (!node->eviction.found_nothing || is_held(node) ||
             kv_applied_index(kv) < raft_last_index(node->core.raft) ||
@@ -207,9 +207,9 @@ static bool expects_room(const struct kvapp_node *node)
 static bool spares_log(const struct kvapp_node *node)
 {
     const struct disk_full *disk = &node->disk_full;
-    return (disk->is_full || disk->quorum != PEER_DISK_HAS_SPACE) &&
+    return disk_full_is_short(disk) &&
            (node->memory.members.nearest.memory.kind != PEER_MEMORY_DISK ||
-            disk->quorum == PEER_DISK_PACKED || size_now(node) <= size_to_keep(node));
+            disk_full_quorum(disk) == PEER_DISK_PACKED || size_now(node) <= size_to_keep(node));
 }
 
 /* Tracks which keys are newer than the members' snapshots, and which of them may be evicted. */
@@ -240,10 +240,10 @@ void eviction_step(struct kvapp_node *node)
     }
     if (!eviction->is_active) {
         eviction->is_active = true;
-        eviction->unheld_index = kv_applied_index(node->machine.kv);
+        eviction->unheld_index = kv_applied_index(node_kv(node));
         prng_init(&eviction->chance, io_random(node->io));
     }
-    eviction->seen_index = kv_applied_index(node->machine.kv);
+    eviction->seen_index = kv_applied_index(node_kv(node));
     if (eviction->command.size == 0 && eviction->index <= eviction->seen_index) {
         eviction->credit = is_shrinking(node) ? eviction->credit + eviction->freeing / 2 : 0;
         eviction->freeing = 0;
@@ -269,7 +269,7 @@ void eviction_step(struct kvapp_node *node)
 void eviction_applied(struct kvapp_node *node)
 {
     const struct eviction *eviction = &node->eviction;
-    if (eviction->is_active && kv_applied_index(node->machine.kv) > eviction->seen_index &&
+    if (eviction->is_active && kv_applied_index(node_kv(node)) > eviction->seen_index &&
         (eviction->waits_since_ms != 0 || size_now(node) > size_to_keep(node))) {
         node->shared.more_work = true;
     }
@@ -298,7 +298,7 @@ static bool takes_credit(struct kvapp_node *node, size_t size)
 bool eviction_admits_write(struct kvapp_node *node, struct slice command)
 {
     struct eviction *eviction = &node->eviction;
-    const struct map *map = kv_map(node->machine.kv);
+    const struct map *map = kv_map(node_kv(node));
     const uint64_t growth =
         bitop_growth(map, command) + (map == NULL ? 0 : kv_kept_size(map, command));
     const uint64_t before = eviction->growth;
@@ -330,7 +330,7 @@ uint64_t eviction_room_max(const struct kvapp_node *node)
 {
     const uint64_t evictable = node->memory.usage.bytes[MEMORY_KEYS];
     const bool can_evict = node->memory.makes_room && !node->eviction.found_nothing;
-    return can_evict ? minus(size_to_keep(node), minus(kv_memory(node->machine.kv), evictable)) : 0;
+    return can_evict ? minus(size_to_keep(node), minus(kv_memory(node_kv(node)), evictable)) : 0;
 }
 
 void eviction_make_room(struct kvapp_node *node, uint64_t bytes)
@@ -350,18 +350,17 @@ bool eviction_admits_scripts(struct kvapp_node *node, size_t size)
     return has_room(node) || takes_credit(node, size);
 }
 
-uint64_t eviction_stage(struct kvapp_node *node, uint64_t index, uint64_t time_ms)
+struct slice eviction_take_command(struct kvapp_node *node, uint64_t index)
 {
     struct eviction *eviction = &node->eviction;
     const struct slice command = buf_slice(&eviction->command);
     if (command.size == 0 || !disk_full_has_room(&node->disk_full, command.size) ||
         !level_allows(node, command)) {
-        return 0;
+        return slice_of(NULL, 0);
     }
-    propose_stage(node, index, time_ms, command, slice_of(NULL, 0), NULL);
     eviction->index = index;
     buf_clear(&eviction->command);
-    return 1;
+    return command;
 }
 
 void eviction_done(struct eviction *eviction)

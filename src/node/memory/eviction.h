@@ -76,9 +76,15 @@ uint64_t eviction_room_max(const struct kvapp_node *node);
 /* A write needs at least `bytes`, and will be retried: evicts for it, and keeps that room free. */
 void eviction_make_room(struct kvapp_node *node, uint64_t bytes);
 
-/* Stages the chosen evictions as the entry `index`. Returns the number of staged entries. */
-uint64_t eviction_stage(struct kvapp_node *node, uint64_t index, uint64_t time_ms);
+/* Returns the command with the chosen evictions, which the caller must stage immediately as the
+ * entry `index`. Empty: there is none. */
+struct slice eviction_take_command(struct kvapp_node *node, uint64_t index);
 
 void eviction_done(struct eviction *eviction);
+
+static inline bool eviction_is_active(const struct eviction *eviction)
+{
+    return eviction->is_active;
+}
 
 #endif

@@ -23,12 +23,12 @@ enum {
 /* A follower's clock may be behind the entries that it has applied. */
 static uint64_t now_ms(struct kvapp_node *node)
 {
-    return larger(cluster_clock_now_ms(node), kv_time_ms(node->machine.kv));
+    return larger(cluster_clock_now_ms(node), kv_time_ms(node_kv(node)));
 }
 
 const struct usage *key_uses_now(struct kvapp_node *node)
 {
-    const struct kv *kv = node->machine.kv;
+    const struct kv *kv = node_kv(node);
     struct usage *usage = &node->uses.usage;
     usage_flush(usage);
     usage->now_ms = now_ms(node);
@@ -56,12 +56,12 @@ static void key_uses_note(struct kvapp_node *node, struct caller *caller, unsign
         return;
     }
     /* Keys that do not exist would displace those that do. */
-    const struct map *map = kv_map(node->machine.kv);
+    const struct map *map = kv_map(node_kv(node));
     struct item room;
     if (map != NULL && database < map->database_count &&
         items_get(&map->databases[database].items, key, &room) != NULL) {
         usage_add(usage, database, key);
-    } else if (caller != NULL && !view_is_leader(node) &&
+    } else if (caller != NULL && !node_leads(node) &&
                caller->missed_keys.size + key.size < MISSED_SIZE_MAX) {
         buf_put_u8(&caller->missed_keys, (uint8_t)database);
         buf_put_sized(&caller->missed_keys, key);
@@ -201,9 +201,9 @@ static uint64_t wanted_size(const struct usage *usage, uint64_t key_count)
 void key_uses_step(struct kvapp_node *node)
 {
     struct key_uses *uses = &node->uses;
-    if (kv_policy(node->machine.kv) == POLICY_NOEVICTION) {
+    if (kv_policy(node_kv(node)) == POLICY_NOEVICTION) {
         if (key_uses_are_noted(node)) {
-            kv_use_table(node->machine.kv, NULL);
+            kv_use_table(node_kv(node), NULL);
             key_uses_done(uses);
         }
         return;
@@ -214,10 +214,10 @@ void key_uses_step(struct kvapp_node *node)
     }
     (void)key_uses_now(node);
     const uint64_t share = memory_share(&node->memory, TABLE_SIZE_MAX / TABLE_SHARES);
-    const uint64_t wanted = wanted_size(&uses->usage, kv_key_count(node->machine.kv));
+    const uint64_t wanted = wanted_size(&uses->usage, kv_key_count(node_kv(node)));
     usage_resize(&uses->usage, least(wanted, TABLE_SHARES * share));
     uses->usage.swaps_left = SWAPS_PER_TURN;
-    kv_use_table(node->machine.kv, &uses->usage);
+    kv_use_table(node_kv(node), &uses->usage);
     const uint64_t quiet_us = io_now_us(node->io) - uses->sent_us;
     const uint64_t held = node->memory.held;
     if (quiet_us >= QUIET_US || (quiet_us >= INTERVAL_US && has_something_to_tell(node))) {

@@ -23,8 +23,7 @@ enum {
 bool memory_is_full(const struct memory_account *account)
 {
     /* Open requests will soon be part of the state. */
-    const uint64_t size =
-        kv_memory(account->node->machine.kv) + account->node->shared.waiting_bytes;
+    const uint64_t size = kv_memory(node_kv(account->node)) + account->node->shared.waiting_bytes;
     return !MUTATION(fill_memory) && !account->makes_room && size >= account->members.room;
 }
 
@@ -37,9 +36,9 @@ bool memory_spares(const struct memory_account *account, struct slice write)
         return may_free;
     }
     const struct peer_memory *nearest = &account->members.nearest.memory;
-    const struct map *map = kv_map(account->node->machine.kv);
+    const struct map *map = kv_map(node_kv(account->node));
     /* Only those bytes of uploads count that are above the limit. */
-    const uint64_t above = minus(kv_memory(account->node->machine.kv), nearest->state_max);
+    const uint64_t above = minus(kv_memory(node_kv(account->node)), nearest->state_max);
     const uint64_t used = map == NULL ? 0 : least(uploads_memory(map), above);
     return account->exhausted_weight == 0 &&
            used + command.value.size <= larger(nearest->size / SPARED_PARTS, SPARED_MIN);
@@ -53,14 +52,14 @@ uint64_t memory_logged_capacity(const struct memory_account *account)
 
 uint64_t memory_growth_left(const struct memory_account *account)
 {
-    return minus(account->members.nearest.memory.state_max, kv_memory(account->node->machine.kv));
+    return minus(account->members.nearest.memory.state_max, kv_memory(node_kv(account->node)));
 }
 
 uint64_t memory_entry_room(const struct memory_account *account)
 {
     const uint64_t limit = least(account->limit, account->members.nearest.memory.size);
     const uint64_t reserve = memory_reserve_of(limit);
-    return least(minus(account->members.room, kv_memory(account->node->machine.kv)),
+    return least(minus(account->members.room, kv_memory(node_kv(account->node))),
                  minus(memory_system_left(account), reserve - reserve / 4));
 }
 
@@ -136,10 +135,9 @@ static void put_cause(const struct memory_account *account, char *text, size_t s
         [PEER_MEMORY_OPTION] = "--memory-max or maxmemory",
     };
     const struct memory_report *report = &account->members.nearest;
-    const uint64_t state = kv_memory(account->node->machine.kv);
-    const bool is_of_cluster =
-        report->memory.kind == PEER_MEMORY_OPTION &&
-        kv_setting(account->node->machine.kv, SETTING_MAXMEMORY)->number != 0;
+    const uint64_t state = kv_memory(node_kv(account->node));
+    const bool is_of_cluster = report->memory.kind == PEER_MEMORY_OPTION &&
+                               kv_setting(node_kv(account->node), SETTING_MAXMEMORY)->number != 0;
     char available[SIZE_TEXT];
     char all[SIZE_TEXT];
     if (report->memory.kind == PEER_MEMORY_DISK) {
@@ -167,7 +165,7 @@ static struct memory_usage usage_of_nearest(const struct memory_account *account
     } else if (memory->kind == PEER_MEMORY_GROUP || memory->kind == PEER_MEMORY_OPTION) {
         /* Reports do not include the clients, but little else can use so much of such a limit. */
         const uint64_t known =
-            kv_memory(account->node->machine.kv) + usage.bytes[MEMORY_INDEXES] + MEMORY_OVERHEAD;
+            kv_memory(node_kv(account->node)) + usage.bytes[MEMORY_INDEXES] + MEMORY_OVERHEAD;
         usage.bytes[MEMORY_CLIENTS] = minus(memory->size - memory->available, known);
     }
     return usage;
@@ -201,7 +199,7 @@ static const char *put_advice(const struct memory_account *account, char text[AD
     if (largest != MEMORY_KEYS || !account->is_cache) {
         return largest == MEMORY_KEYS ? ". For a cache, set maxmemory-policy" : "";
     }
-    return policy_needs_expiry(kv_policy(account->node->machine.kv))
+    return policy_needs_expiry(kv_policy(node_kv(account->node)))
                ? ". maxmemory-policy evicts only keys with a TTL"
                : ". maxmemory-policy could not make room";
 }
@@ -210,7 +208,7 @@ enum memory_left memory_look(const struct memory_account *account, uint64_t *ret
                              size_t size)
 {
     const struct memory_report *nearest = &account->members.nearest;
-    const uint64_t state = kv_memory(account->node->machine.kv);
+    const uint64_t state = kv_memory(node_kv(account->node));
     /* A full cache is healthy, unless etcd's history has pushed most of its keys out. */
     const bool is_cache = memory_can_evict(account) && account->refused_us == 0 &&
                           account->usage.bytes[MEMORY_ETCD_HISTORY] <= state / 2;

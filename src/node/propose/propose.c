@@ -4,9 +4,6 @@
  * the next batch begins. Commands are checked on arrival, so the state machine can decode every
  * logged command.
  *
- * A read that follows a write of the same caller is queued after it, because the entry that the
- * read must see is not known until the write is proposed.
- *
  * The leader copies the value of a SET four times, because references would cost more: with the
  * request, which SLOWLOG, MONITOR and the second permission check need as it was received; into the
  * command; into the log cache; and into the tree.
@@ -27,51 +24,16 @@ enum { BATCH_BYTES = 64 * 1024 };
  * script will write. */
 enum { SCRIPT_ROOM = 128 * 1024 };
 
-enum { SCRATCH_KEPT = 4096 };
-
-static const struct entry_budget no_budget;
-
-void submit_here(const struct request *request, struct slice command)
-{
-    struct caller *caller = request->caller;
-    struct kvapp_node *node = caller->node;
-    struct proposer *proposer = &node->proposer;
-    if (request->is_read &&
-        (request->reads == KVAPP_READS_STALE || caller->write_queued <= proposer->writes_taken)) {
-        reads_queue(caller->node, request, command);
-        return;
-    }
-    if (request->is_script && script_runner_kill(request, command)) {
-        return;
-    }
-    if (request->is_script) {
-        request_queue_put(&proposer->scripts, request, command, caller->keeps_writes);
-    } else {
-        request_queue_put(&proposer->writes, request, command, caller->keeps_writes);
-        proposer->writes_queued++;
-    }
-    if (!request->is_read && !caller->has_many_clients) {
-        write_delay_add_client(&proposer->delay, &caller->write_batch);
-        caller->write_queued = proposer->writes_queued;
-    }
-}
-
-static void take_first(struct proposer *proposer)
-{
-    request_queue_take(&proposer->writes);
-    proposer->writes_taken++;
-}
-
 static void fail_scripts(struct kvapp_node *node, int err, const char *sentence)
 {
     struct request request;
     struct slice command;
     script_runner_cancel(node);
-    while (request_queue_peek(&node->proposer.scripts, &request, &command)) {
-        request_queue_take(&node->proposer.scripts);
+    while (request_queue_peek(write_queue_scripts(&node->queue), &request, &command)) {
+        request_queue_take(write_queue_scripts(&node->queue));
         request_fail(&request, err, sentence);
     }
-    request_queue_tidy(&node->proposer.scripts);
+    request_queue_tidy(write_queue_scripts(&node->queue));
 }
 
 /* Rejects all queued writes and scripts. reads.c decides about the reads. */
@@ -80,8 +42,8 @@ static void reject_writes(struct kvapp_node *node, int err, const char *sentence
     struct request request;
     struct slice command;
     fail_scripts(node, err, sentence);
-    while (request_queue_peek(&node->proposer.writes, &request, &command)) {
-        take_first(&node->proposer);
+    while (write_queue_peek(&node->queue, &request, &command)) {
+        write_queue_take(&node->queue);
         if (request.is_read) {
             reads_queue(node, &request, command);
         } else {
@@ -93,9 +55,8 @@ static void reject_writes(struct kvapp_node *node, int err, const char *sentence
 bool propose_is_drained(const struct kvapp_node *node)
 {
     return pending_writes_empty(&node->pending_writes) &&
-           orphaned_writes_none(&node->orphaned_writes) &&
-           request_queue_size(&node->proposer.writes) == 0 &&
-           request_queue_size(&node->proposer.scripts) == 0;
+           orphaned_writes_none(&node->orphaned_writes) && write_queue_size(&node->queue) == 0 &&
+           write_queue_scripts_size(&node->queue) == 0;
 }
 
 void propose_stop(struct kvapp_node *node)
@@ -105,47 +66,11 @@ void propose_stop(struct kvapp_node *node)
     pending_writes_lose_leadership(node, 0);
     orphaned_writes_expire(&node->orphaned_writes, UINT64_MAX);
     fail_scripts(node, KV_ERR_STOPPED, NULL);
-    while (request_queue_peek(&node->proposer.writes, &request, &command)) {
-        take_first(&node->proposer);
+    while (write_queue_peek(&node->queue, &request, &command)) {
+        write_queue_take(&node->queue);
         request_fail(&request, KV_ERR_STOPPED, NULL);
     }
-    request_queue_tidy(&node->proposer.writes);
-}
-
-/* Stages a command with its budget, if it has one, and with what other servers need to know of its
- * request: the tag and the answer of a script if it was forwarded, and the messages that a script
- * has published. The command is copied only once, into the log cache. */
-static void stage(struct kvapp_node *node, struct entry entry, struct slice messages,
-                  const struct request *request, const struct entry_budget *budget)
-{
-    struct buf *around = &node->proposer.scratch;
-    struct slice command = entry.payload;
-    entry.term = raft_term(node->core.raft);
-    entry.kind = ENTRY_COMMAND;
-    if (request != NULL && (request->tag != 0 || messages.size > 0)) {
-        struct forwarded_command forwarded = {.tag = request->tag};
-        if (request->tag != 0 && request->prepared != NULL &&
-            request->prepared->size <= ANSWER_SIZE_MAX) {
-            forwarded.answer = buf_slice(request->prepared);
-        }
-        if (messages.size > 0) {
-            buf_put_sized(around, messages);
-        }
-        forwarded_command_encode(&forwarded, around);
-        entry.kind = messages.size > 0 ? ENTRY_PUBLISHING : ENTRY_FORWARDED;
-    }
-    size_t before = around->size;
-    if (budget->weight_max != 0) {
-        command_encode_with_budget(slice_of(command.data, COMMAND_HEADER_SIZE), budget, around);
-        before += COMMAND_HEADER_SIZE;
-        command = slice_of(command.data + COMMAND_HEADER_SIZE, command.size - COMMAND_HEADER_SIZE);
-    }
-    const struct slice parts[] = {
-        slice_of(around->data, before), command,
-        slice_of(before == 0 ? NULL : around->data + before, around->size - before)};
-    storage_append_parts(node->core.storage, entry, parts, sizeof parts / sizeof parts[0]);
-    buf_clear(around);
-    buf_shrink(around, SCRATCH_KEPT);
+    write_queue_tidy(&node->queue);
 }
 
 /*
@@ -154,36 +79,32 @@ static void stage(struct kvapp_node *node, struct entry entry, struct slice mess
  * otherwise this function stages a PURGE, which also frees expired keys. Returns the number of
  * entries that it staged.
  */
-static uint64_t stage_purge(struct kvapp_node *node, uint64_t first, uint64_t count,
-                            uint64_t time_ms)
+static uint64_t stage_expiry(struct kvapp_node *node, uint64_t first, uint64_t count,
+                             uint64_t time_ms)
 {
-    uint64_t expires_ms = kv_next_expiry(node->machine.kv);
+    uint64_t expires_ms = kv_next_expiry(node_kv(node));
     if (expires_ms > time_ms || disk_full_expiry_us(node) > io_now_us(node->io) ||
-        node->proposer.purge_index > kv_applied_index(node->machine.kv)) {
+        node->proposer.purge_index > kv_applied_index(node_kv(node))) {
         return 0;
     }
     node->proposer.purge_index = first + count;
-    if (count > 0 && expires_ms > kv_time_ms(node->machine.kv)) {
+    if (count > 0 && expires_ms > kv_time_ms(node_kv(node))) {
         node->proposer.purge_index = first;
         return 0;
     }
     disk_full_note_expiry(node);
-    stage(node,
-          (struct entry){.index = node->proposer.purge_index,
-                         .time_ms = time_ms,
-                         .payload = command_encoded_purge()},
-          slice_of(NULL, 0), NULL, &no_budget);
+    stage_purge(node, node->proposer.purge_index, time_ms);
     return 1;
 }
 
 uint64_t propose_expiry_us(struct kvapp_node *node)
 {
-    if (node->config.timing.paced || !view_is_leader(node) ||
-        node->proposer.purge_index > kv_applied_index(node->machine.kv)) {
+    if (node->config.timing.paced || !node_leads(node) ||
+        node->proposer.purge_index > kv_applied_index(node_kv(node))) {
         return UINT64_MAX;
     }
     const uint64_t first_us = disk_full_expiry_us(node);
-    uint64_t expires_ms = kv_next_expiry(node->machine.kv);
+    uint64_t expires_ms = kv_next_expiry(node_kv(node));
     uint64_t time_ms = cluster_clock_now_ms(node);
     uint64_t left_ms = expires_ms > time_ms ? expires_ms - time_ms : 1;
     const uint64_t wake_us =
@@ -199,8 +120,8 @@ uint64_t propose_expiry_us(struct kvapp_node *node)
 static bool waits_for_sizes(struct kvapp_node *node, uint64_t kept_max, uint64_t index)
 {
     struct proposer *proposer = &node->proposer;
-    const uint64_t applied = kv_applied_index(node->machine.kv);
-    const bool are_known = !kv_is_suspended(node->machine.kv) &&
+    const uint64_t applied = kv_applied_index(node_kv(node));
+    const bool are_known = !kv_is_suspended(node_kv(node)) &&
                            (applied >= proposer->write_index || applied + 1 == index);
     proposer->kept_size = are_known ? 0 : proposer->kept_size;
     proposer->waits_for_sizes =
@@ -215,14 +136,14 @@ static uint64_t unbudgeted_growth(const struct kvapp_node *node, struct slice co
     if (node->level.used >= LEVEL_BUDGETS || !command_takes_budget(command)) {
         return 0;
     }
-    const struct map *map = kv_map(node->machine.kv);
+    const struct map *map = kv_map(node_kv(node));
     return least(bitop_growth(map, command), STRING_SIZE_MAX) + transaction_growth(map, command);
 }
 
 /* Returns the size of a write's result, if that may be much more than one value. */
 static uint64_t growth_of(const struct kvapp_node *node, struct slice command, uint64_t kept_max)
 {
-    const struct map *map = kv_map(node->machine.kv);
+    const struct map *map = kv_map(node_kv(node));
     return kept_max > ETCD_REQUEST_SIZE_MAX ? kv_kept_size(map, command)
                                             : bitop_growth(map, command);
 }
@@ -247,49 +168,13 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
            (level_allows(node, command) && wait_queue_answers(node, request, command));
 }
 
-static void stage_request(struct kvapp_node *node, struct entry entry, struct slice messages,
-                          const struct request *request, const struct entry_budget *budget)
-{
-    const uint64_t index = entry.index;
-    const size_t size = entry.payload.size + messages.size;
-    wait_queue_staged(node, index, entry.payload);
-    if (node->level.used < LEVEL_DATABASES && level_of(newest_members(node)) < LEVEL_DATABASES) {
-        struct buf scratch = {0};
-        entry.payload = command_for_one_database(entry.payload, &scratch);
-        stage(node, entry, slice_of(NULL, 0), NULL, budget);
-        buf_done(&scratch);
-    } else {
-        stage(node, entry, messages, request, budget);
-    }
-    disk_full_staged(&node->disk_full, size + (budget->weight_max != 0 ? sizeof *budget : 0));
-    if (request == NULL) {
-        return;
-    }
-    struct request pending = *request;
-    pending.term = raft_term(node->core.raft);
-    pending.index = index;
-    pending.deadline_ms = state_machine_request_ms(&node->machine) + REQUEST_TIMEOUT_MS;
-    pending_writes_add(&node->pending_writes, index, &pending);
-    pending.caller->write_index = index;
-    if (request->started_us < node->proposer.submitted_us) {
-        node->proposer.submitted_us = request->started_us;
-    }
-}
-
-void propose_stage(struct kvapp_node *node, uint64_t index, uint64_t time_ms, struct slice command,
-                   struct slice messages, const struct request *request)
-{
-    const struct entry entry = {.index = index, .time_ms = time_ms, .payload = command};
-    stage_request(node, entry, messages, request, &no_budget);
-}
-
 /* Nobody knows what scripts will write, so all of them wait while a cache makes room. */
 static bool may_run_scripts(struct kvapp_node *node)
 {
-    const size_t size = request_queue_size(&node->proposer.scripts);
+    const size_t size = write_queue_scripts_size(&node->queue);
     return size > 0 &&
-           (node->disk_full.is_full || disk_full_has_room(&node->disk_full, SCRIPT_ROOM)) &&
-           (!node->eviction.is_active || node->proposer.is_script_running ||
+           (disk_is_full(&node->disk_full) || disk_full_has_room(&node->disk_full, SCRIPT_ROOM)) &&
+           (!eviction_is_active(&node->eviction) || node->shared.is_script_running ||
             eviction_admits_scripts(node, size));
 }
 
@@ -297,10 +182,10 @@ static bool may_run_scripts(struct kvapp_node *node)
 static bool peek_write(struct kvapp_node *node, struct request *ret_request,
                        struct slice *ret_command)
 {
-    if (request_queue_size(&node->proposer.writes) == 0) {
+    if (write_queue_size(&node->queue) == 0) {
         waits_offer_expected(node);
     }
-    return request_queue_peek(&node->proposer.writes, ret_request, ret_command);
+    return write_queue_peek(&node->queue, ret_request, ret_command);
 }
 
 bool submit_now_has_room(const struct kvapp_node *node)
@@ -347,12 +232,22 @@ static uint64_t stage_duties(struct kvapp_node *node, uint64_t first, uint64_t r
 static bool duties_come_first(struct kvapp_node *node)
 {
     struct proposer *proposer = &node->proposer;
-    if (request_queue_size(&proposer->scripts) > 0 &&
+    if (write_queue_scripts_size(&node->queue) > 0 &&
         proposer->scripts_term != raft_term(node->core.raft)) {
         proposer->scripts_term = raft_term(node->core.raft);
-        return !proposer->is_script_running;
+        return !node->shared.is_script_running;
     }
-    return proposer->was_full && !proposer->is_script_running;
+    return proposer->was_full && !node->shared.is_script_running;
+}
+
+/* Returns the number of staged entries. */
+static uint64_t stage_evictions(struct kvapp_node *node, uint64_t index, uint64_t time_ms)
+{
+    const struct slice command = eviction_take_command(node, index);
+    if (command.size > 0) {
+        stage_command(node, index, time_ms, command, slice_of(NULL, 0), NULL);
+    }
+    return command.size > 0;
 }
 
 /* Stages as many queued writes as there is room for; returns their number. */
@@ -367,14 +262,15 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
     if (count == 0 && may_run_scripts(node)) {
         count = script_runner_batch(node, first, time_ms, room);
     }
-    if (node->proposer.is_script_running) {
+    if (node->shared.is_script_running) {
         return count;
     }
     struct request request;
     struct slice command;
     struct buf scratch = {0};
     while (peek_write(node, &request, &command) &&
-           (!node->eviction.is_active || request.is_read || eviction_admits_write(node, command))) {
+           (!eviction_is_active(&node->eviction) || request.is_read ||
+            eviction_admits_write(node, command))) {
         const uint64_t kept_max = request.is_read ? 0 : kv_kept_size(NULL, command);
         const uint64_t growth = request.is_read ? 0 : kept_max + unbudgeted_growth(node, command);
         if (growth > 0 && waits_for_sizes(node, growth, first + count)) {
@@ -392,7 +288,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
             const struct entry entry = {
                 .index = first + count,
                 .time_ms = time_ms,
-                .payload = held_replies_cut(&node->waits.queue, command, &scratch),
+                .payload = held_replies_cut(waits_queue(&node->waits), command, &scratch),
             };
             struct entry_budget budget = entry_budget_for(node, entry.payload);
             budget.replies = request.takes_stream ? REPLIES_STREAMED : REPLIES_BOUNDED;
@@ -403,53 +299,64 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
             node->proposer.kept_size += growth;
             count++;
         }
-        take_first(&node->proposer);
+        write_queue_take(&node->queue);
     }
     buf_done(&scratch);
     count += stage_duties(node, first + count, room - count, time_ms);
     /* Behind the writes, so that the keys which they write stay. */
-    count += count < room ? eviction_stage(node, first + count, time_ms) : 0;
-    return count < room ? count + stage_purge(node, first, count, time_ms) : count;
+    count += count < room ? stage_evictions(node, first + count, time_ms) : 0;
+    return count < room ? count + stage_expiry(node, first, count, time_ms) : count;
 }
 
 /* Whether the queued writes wait for more clients. In the timing modes for demonstrations they do
  * not: these run one turn a period, so a wait of a millisecond would last until the next turn. */
 static bool is_delayed(struct kvapp_node *node)
 {
-    struct proposer *proposer = &node->proposer;
+    struct write_delay *delay = write_queue_delay(&node->queue);
     const uint64_t now_us = io_now_us(node->io);
     if (node->core.commit_index == raft_last_index(node->core.raft)) {
-        write_delay_batch_done(&proposer->delay, now_us);
+        write_delay_batch_done(delay, now_us);
     }
-    size_t queued = request_queue_size(&proposer->writes) + request_queue_size(&proposer->scripts);
-    return !node->config.timing.paced && !proposer->is_script_running && queued > 0 &&
-           queued < BATCH_BYTES && write_delay_is_active(&proposer->delay, now_us);
+    size_t queued = write_queue_size(&node->queue) + write_queue_scripts_size(&node->queue);
+    return !node->config.timing.paced && !node->shared.is_script_running && queued > 0 &&
+           queued < BATCH_BYTES && write_delay_is_active(delay, now_us);
 }
 
-/* Raises the feature level if the first queued script or write needs that. A write further behind
- * waits until it is the first. */
+/* Fails the request if `err` is an error of level_prepare. */
+static bool lacks_level(const struct request *request, int err, const char *sentence)
+{
+    if (err != 0) {
+        request_fail(request, err, err == KV_ERR_REFUSED ? sentence : NULL);
+    }
+    return err != 0;
+}
+
+/* Raises the feature level if the first queued script or write needs that. A later write waits
+ * until it is the first. */
 static void prepare_level(struct kvapp_node *node)
 {
     struct request request;
     struct slice command;
-    if (node->proposer.script_level > 0 &&
-        request_queue_peek(&node->proposer.scripts, &request, &command) &&
-        level_rejects(node, &request, node->proposer.script_level)) {
-        request_queue_take(&node->proposer.scripts);
+    char sentence[LEVEL_SENTENCE_SIZE];
+    struct request_queue *scripts = write_queue_scripts(&node->queue);
+    const uint32_t script_level = script_runner_take_level(node);
+    if (script_level > 0 && request_queue_peek(scripts, &request, &command) &&
+        lacks_level(&request, level_prepare(node, script_level, sentence), sentence)) {
+        request_queue_take(scripts);
     }
-    node->proposer.script_level = 0;
-    while (request_queue_peek(&node->proposer.writes, &request, &command) && !request.is_read &&
-           !level_allows(node, command) && level_rejects_write(node, &request, command)) {
-        take_first(&node->proposer);
+    while (write_queue_peek(&node->queue, &request, &command) && !request.is_read &&
+           !level_allows(node, command) &&
+           lacks_level(&request, level_prepare_write(node, command, sentence), sentence)) {
+        write_queue_take(&node->queue);
     }
 }
 
 static void propose(struct kvapp_node *node)
 {
-    if (!node->proposer.is_script_running) {
+    if (!node->shared.is_script_running) {
         prepare_level(node);
     }
-    node->proposer.submitted_us = UINT64_MAX;
+    staging_begin_batch(&node->staging);
     uint64_t room = raft_room(node->core.raft);
     uint64_t slots =
         pending_writes_room(&node->pending_writes, raft_last_index(node->core.raft) + 1);
@@ -457,33 +364,34 @@ static void propose(struct kvapp_node *node)
     if (count == 0) {
         return;
     }
-    write_delay_batch_begun(&node->proposer.delay, io_now_us(node->io));
+    write_delay_batch_begun(write_queue_delay(&node->queue), io_now_us(node->io));
     const struct raft_event event = {.type = RAFT_PROPOSED, .propose_count = count};
     CHECK(step_event(node, event) == 0);
-    node->reads.announced_index = node->core.commit_index; /* The appends carry it. */
-    if (node->proposer.submitted_us != UINT64_MAX) {       /* A client waits for it. */
-        write_phases_proposed(node, node->proposer.submitted_us, count);
+    reads_note_announced(&node->reads, node->core.commit_index); /* The appends carry it. */
+    const uint64_t submitted_us = staging_submitted_us(&node->staging);
+    if (submitted_us != UINT64_MAX) { /* A client waits for it. */
+        write_phases_proposed(node, submitted_us, count);
     }
 }
 
 /* Scripts must see everything that comes before them in the log. */
 static bool scripts_see_all(const struct kvapp_node *node)
 {
-    return !kv_is_suspended(node->machine.kv) &&
+    return !kv_is_suspended(node_kv(node)) &&
            (MUTATION(script_early) || script_runner_may_continue(node) ||
-            kv_applied_index(node->machine.kv) == raft_last_index(node->core.raft));
+            kv_applied_index(node_kv(node)) == raft_last_index(node->core.raft));
 }
 
 void propose_batch(struct kvapp_node *node)
 {
-    node->proposer.delay.until_us = 0;
+    write_queue_delay(&node->queue)->until_us = 0;
     node->proposer.waits_for_sizes = false;
     if (other_cluster_refuses_writes(node)) {
         char sentence[HEALTH_SENTENCE_SIZE];
         CHECK(other_cluster_explain(node, sentence));
         reject_writes(node, KV_ERR_REFUSED, sentence); /* Keys still expire, by the batch below. */
     }
-    if (!view_is_leader(node)) {
+    if (!node_leads(node)) {
         reject_writes(node, KV_ERR_NOT_LEADER, NULL);
     } else if (dispute_is_open(node)) {
         reject_writes(node, KV_ERR_BUSY, dispute_sentence);
@@ -492,8 +400,8 @@ void propose_batch(struct kvapp_node *node)
                       "the leader is held at an entry that crashes servers: try again, or see "
                       "`kvapp client health`");
     } else if (!is_delayed(node) &&
-               (request_queue_size(&node->proposer.scripts) == 0 || scripts_see_all(node))) {
+               (write_queue_scripts_size(&node->queue) == 0 || scripts_see_all(node))) {
         propose(node);
     }
-    request_queue_tidy(&node->proposer.writes);
+    write_queue_tidy(&node->queue);
 }

@@ -2,30 +2,17 @@
 #ifndef NODE_PROPOSE_PROPOSE_H
 #define NODE_PROPOSE_PROPOSE_H
 
-#include "node/requests/request_queue.h"
-#include "node/writes/write_delay.h"
+#include <stdbool.h>
+#include <stdint.h>
 
 struct kvapp_node;
 
 struct proposer {
-    /* writes that are not proposed yet, and reads that have to see them */
-    struct request_queue writes;
-    uint64_t writes_queued;       /* number of requests that were ever put into `writes` */
-    uint64_t writes_taken;        /* number of requests that have left `writes` */
-    struct request_queue scripts; /* scripts that have not run yet */
-    /* The feature level that the writes of the first script need. The script runs again when the
-     * cluster has this level. 0: no script waits for a level. */
-    uint32_t script_level;
-    bool is_script_running; /* A script has paused; no write may be proposed until it ends. */
-    uint64_t write_index;   /* of the newest entry from `writes` */
+    uint64_t write_index; /* of the newest entry of a queued write */
     /* Upper bound on the growth that in-flight writes cause beyond their own size, as with etcd's
      * ignore_value. */
     uint64_t kept_size;
     bool waits_for_sizes; /* The first write waits until those before it are applied. */
-    struct buf scratch;
-    struct write_delay delay;
-    uint64_t submitted_us; /* when the oldest write of the batch that is being staged was submitted;
-                              UINT64_MAX: the batch has no client's write */
     /* leader: index of the newest entry that was logged because a key expires */
     uint64_t purge_index;
     /* Where submit_now stages entries, during callbacks->stage_duties. */
@@ -39,11 +26,18 @@ struct proposer {
 };
 
 void propose_batch(struct kvapp_node *node);
-/* Stages `command` as the log entry `index`. `request` ends when the entry is applied; NULL: this
- * entry is not the last one of a script, and the request ends with the last one. `messages`: what
- * a script has published, only with a request. */
-void propose_stage(struct kvapp_node *node, uint64_t index, uint64_t time_ms, struct slice command,
-                   struct slice messages, const struct request *request);
+
+static inline void propose_lose_leadership(struct proposer *proposer)
+{
+    proposer->purge_index = 0;
+}
+
+/* Whether the first write waits until the entries before it are applied. */
+static inline bool propose_awaits_apply(const struct proposer *proposer)
+{
+    return proposer->waits_for_sizes;
+}
+
 /* Returns the time at which the leader must log the next key expiry. */
 uint64_t propose_expiry_us(struct kvapp_node *node);
 

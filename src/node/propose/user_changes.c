@@ -15,7 +15,7 @@ static void tell_leader(struct kvapp_node *node, uint64_t index)
 
 bool user_changes_applied(struct kvapp_node *node, uint64_t index)
 {
-    const struct map *map = kv_map(node->machine.kv);
+    const struct map *map = kv_map(node_kv(node));
     const uint64_t digest = users_digest(map);
     const uint64_t etcd_digest = kv_etcd_users_digest(map);
     if (digest == node->user_changes.digest && etcd_digest == node->user_changes.etcd_digest) {
@@ -80,7 +80,7 @@ void user_changes_stop(struct kvapp_node *node)
 
 static uint64_t own_digest(const struct kvapp_node *node)
 {
-    const struct map *map = kv_map(node->machine.kv);
+    const struct map *map = kv_map(node_kv(node));
     return map == NULL ? node->user_changes.digest : users_digest(map);
 }
 
@@ -94,7 +94,7 @@ bool user_changes_rejects(const struct kvapp_node *node, const struct request *r
         return false;
     }
     if (level_of(newest_members(node)) >= LEVEL_INITIAL_ADMIN ||
-        node->apply.term != raft_term(node->core.raft)) {
+        node->core.applied_term != raft_term(node->core.raft)) {
         request_fail(request, KV_ERR_BUSY, NULL);
     } else {
         request_fail(request, KV_ERR_REFUSED,
@@ -109,6 +109,6 @@ bool user_changes_are_known(const struct kvapp_node *node, uint64_t digest)
     const uint64_t own = own_digest(node);
     /* A new leader may not have applied all that its predecessor has answered. A cluster without
      * users does not wait for that. */
-    const bool is_current = own == 0 || node->apply.term == raft_term(node->core.raft);
+    const bool is_current = own == 0 || node->core.applied_term == raft_term(node->core.raft);
     return (digest == own && is_current) || MUTATION(trust_old_users);
 }

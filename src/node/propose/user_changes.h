@@ -18,11 +18,8 @@
 #include "node/waits/held_replies.h"
 
 struct user_changes {
-    uint64_t digest;      /* users_digest after the last applied entry */
-    uint64_t etcd_digest; /* the same for etcd's users */
-    /* The users_digest by which the fronts check permissions; set by src/server. The leader refuses
-     * forwarded requests with KV_ERR_BUSY if its users are newer. */
-    const uint64_t *checked;
+    uint64_t digest;        /* users_digest after the last applied entry */
+    uint64_t etcd_digest;   /* the same for etcd's users */
     bool has_initial_admin; /* This server has --initial-admin; set by src/server. */
     bool lacks_admin;       /* No user can manage users; set by src/server. */
     struct held_replies held;
@@ -47,5 +44,15 @@ bool user_changes_rejects(const struct kvapp_node *node, const struct request *r
 /* Sends the replies that need not be held any longer. */
 void user_changes_step(struct kvapp_node *node);
 void user_changes_stop(struct kvapp_node *node);
+
+static inline struct held_replies *user_changes_held(struct user_changes *changes)
+{
+    return &changes->held;
+}
+
+static inline bool user_changes_lack_admin(const struct user_changes *changes)
+{
+    return changes->lacks_admin;
+}
 
 #endif

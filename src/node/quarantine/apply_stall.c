@@ -28,7 +28,7 @@ static bool transfer_to_witness(struct kvapp_node *node)
 
 static void transfer(struct kvapp_node *node)
 {
-    struct apply_stall *stall = &node->apply.stall;
+    struct apply_stall *stall = &node->quarantine.stall;
     if (transfer_to_witness(node) || leadership_transfer_to_any(node) == 0) {
         stall->asked_ms = shared_now_ms(&node->shared);
         TRACE(&node->trace, TRACE_WARN,
@@ -43,24 +43,23 @@ static void transfer(struct kvapp_node *node)
 static uint64_t limit_ms(const struct kvapp_node *node)
 {
     const uint64_t election_ms = node->config.timing.election_max_ms;
-    const uint64_t usual_ms = node->apply.stall.limit_ms;
+    const uint64_t usual_ms = node->quarantine.stall.limit_ms;
     return state_machine_lacks_memory(&node->machine) && election_ms < usual_ms ? election_ms
                                                                                 : usual_ms;
 }
 
-static bool is_busy(const struct state_machine *machine)
+static bool is_busy(const struct kvapp_node *node)
 {
-    return kv_is_suspended(machine->kv) && !state_machine_lacks_memory(machine);
+    return kv_is_suspended(node_kv(node)) && !state_machine_lacks_memory(&node->machine);
 }
 
 void apply_stall_check(struct kvapp_node *node)
 {
-    struct apply_stall *stall = &node->apply.stall;
-    const uint64_t applied = kv_applied_index(node->machine.kv);
+    struct apply_stall *stall = &node->quarantine.stall;
+    const uint64_t applied = kv_applied_index(node_kv(node));
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (node->core.role != RAFT_LEADER || applied >= node->core.commit_index ||
-        applied != stall->applied_index || is_busy(&node->machine) ||
-        node->quarantine.blocks_cluster) {
+        applied != stall->applied_index || is_busy(node) || node->quarantine.blocks_cluster) {
         stall->applied_index = applied;
         stall->since_ms = now_ms;
         stall->asked_ms = 0;

@@ -208,7 +208,7 @@ int quarantine_plan_void(const struct kvapp_node *node, uint64_t index, bool for
                          struct buf *text)
 {
     const struct held_entry *held = &node->quarantine.held;
-    if (held->index == 0 && index > kv_applied_index(node->machine.kv) &&
+    if (held->index == 0 && index > kv_applied_index(node_kv(node)) &&
         index <= raft_last_index(node->core.raft)) {
         buf_print(text, "the leader has not reached entry %" PRIu64 " yet: try again", index);
         return KV_ERR_BUSY;

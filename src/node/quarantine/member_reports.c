@@ -18,16 +18,16 @@ static uint64_t obeyed_hold(const struct kvapp_node *node, uint64_t applied)
 {
     const struct logged_decision *hold =
         decisions_open_hold(&node->quarantine.decisions, applied, node->core.commit_index);
-    const bool obeys =
-        hold != NULL && hold->index <= node->core.commit_index &&
-        hold->index <= raft_durable_index(node->core.raft) &&
-        (node->machine.present != STATE_CALL_APPLY || node->machine.index < decision_subject(hold));
+    const bool obeys = hold != NULL && hold->index <= node->core.commit_index &&
+                       hold->index <= raft_durable_index(node->core.raft) &&
+                       (state_machine_paused_call(&node->machine) != STATE_CALL_APPLY ||
+                        state_machine_entry_index(&node->machine) < decision_subject(hold));
     return obeys ? hold->index : 0;
 }
 
 struct quarantine_report quarantine_own_report(const struct kvapp_node *node)
 {
-    const uint64_t applied = kv_applied_index(node->machine.kv);
+    const uint64_t applied = kv_applied_index(node_kv(node));
     const uint64_t snapshot = storage_snapshot_newest(node->core.storage);
     const uint64_t finished = node->quarantine.record->finished_index;
     return (struct quarantine_report){
@@ -200,5 +200,6 @@ void quarantine_offer_snapshots(struct kvapp_node *node)
 bool quarantine_wants_snapshot(const struct kvapp_node *node, uint64_t index)
 {
     const uint64_t held = quarantine_own_hold(node);
-    return held != 0 && held <= index && node->machine.present == STATE_CALL_NONE;
+    return held != 0 && held <= index &&
+           state_machine_paused_call(&node->machine) == STATE_CALL_NONE;
 }

@@ -22,11 +22,12 @@ STATIC_CHECK(sizeof(struct crash_record) <= RECORD_SIZE, "the record is one page
 static void use_record(struct kvapp_node *node, struct crash_record *record)
 {
     node->quarantine.record = record;
-    node->machine.record = record;
+    state_machine_use_record(&node->machine, record);
 }
 
 void quarantine_init(struct kvapp_node *node)
 {
+    node->core.decisions = &node->quarantine.decisions;
     use_record(node, &node->quarantine.private_record);
     node->quarantine.starved_ms = STARVED_MS;
 }
@@ -131,7 +132,7 @@ void quarantine_on_death(struct kvapp_node *node, enum crash_cause cause,
 
 static uint64_t next_index(const struct kvapp_node *node)
 {
-    return kv_applied_index(node->machine.kv) + 1;
+    return kv_applied_index(node_kv(node)) + 1;
 }
 
 static struct logged_decision *find_void(const struct kvapp_node *node, uint64_t index)
@@ -157,9 +158,11 @@ static bool has_crashed_in(const struct kvapp_node *node, uint64_t index)
 static bool is_starved(const struct kvapp_node *node)
 {
     const struct state_machine *machine = &node->machine;
-    return machine->present == STATE_CALL_APPLY && state_machine_lacks_memory(machine) &&
-           machine->index > node->quarantine.record->finished_index &&
-           shared_now_ms(&node->shared) - machine->missing_since_ms >= node->quarantine.starved_ms;
+    return state_machine_paused_call(machine) == STATE_CALL_APPLY &&
+           state_machine_lacks_memory(machine) &&
+           state_machine_entry_index(machine) > node->quarantine.record->finished_index &&
+           shared_now_ms(&node->shared) - state_machine_missing_since_ms(machine) >=
+               node->quarantine.starved_ms;
 }
 
 uint64_t quarantine_own_hold(const struct kvapp_node *node)
@@ -252,8 +255,8 @@ static void update_own_doubt(struct kvapp_node *node)
 {
     struct quarantine *quarantine = &node->quarantine;
     struct crash_record *record = quarantine->record;
-    if (!quarantine->knows_own_past && node->reads.fresh_ms != UINT64_MAX) {
-        record->finished_index = larger(record->finished_index, node->reads.fresh_index);
+    if (!quarantine->knows_own_past && node->shared.fresh_ms != UINT64_MAX) {
+        record->finished_index = larger(record->finished_index, node->shared.fresh_index);
         quarantine->knows_own_past = true;
     }
     if (quarantine->knows_own_past && node->level.used >= LEVEL_QUARANTINE) {
@@ -269,7 +272,7 @@ static void update_doubts(struct kvapp_node *node)
         doubt_removed(node);
         record->finished_index = applied;
     }
-    const uint64_t fresh_ms = node->reads.fresh_ms;
+    const uint64_t fresh_ms = node->shared.fresh_ms;
     if (record->doubts == 0) {
         return;
     }
@@ -334,7 +337,8 @@ static void step_held(struct kvapp_node *node)
         quarantine->logged_index = index;
         quarantine_log_held(node);
     }
-    if (state_machine_lacks_memory(&node->machine) && node->machine.present == STATE_CALL_APPLY) {
+    if (state_machine_lacks_memory(&node->machine) &&
+        state_machine_paused_call(&node->machine) == STATE_CALL_APPLY) {
         abandon_starved_entry(node);
     }
     use_snapshot(node);
@@ -366,8 +370,8 @@ void quarantine_step(struct kvapp_node *node)
     struct crash_record *record = quarantine->record;
     const uint64_t now_ms = shared_now_ms(&node->shared);
     quarantine->watchdog.turn_ms = 0;
-    if (record->has_sample && node->machine.present == STATE_CALL_NONE &&
-        !node->proposer.is_script_running) {
+    if (record->has_sample && state_machine_paused_call(&node->machine) == STATE_CALL_NONE &&
+        !node->shared.is_script_running) {
         record->has_sample = false;
         record->request = (struct crash){0};
     }
@@ -398,4 +402,17 @@ void quarantine_step_witness(struct kvapp_node *node)
         quarantine_offer_snapshots(node);
     }
     quarantine_send_reports(node);
+}
+
+void quarantine_save_record_soon(struct quarantine *quarantine)
+{
+    io_mapping_save_soon(&quarantine->mapping);
+}
+
+void quarantine_put_stats(const struct quarantine *quarantine, struct view_stats *stats)
+{
+    stats->quarantine.held_index = quarantine->held.index;
+    stats->quarantine.crashes = quarantine->record->crash_count;
+    stats->quarantine.voided = quarantine->voided_count;
+    stats->quarantine.refused = quarantine->refused_count;
 }

@@ -6,6 +6,7 @@
 #define NODE_QUARANTINE_QUARANTINE_H
 
 #include "node/decisions.h"
+#include "node/interface/view.h"
 #include "node/quarantine/held_entry.h"
 #include "node/quarantine/watchdog.h"
 
@@ -20,6 +21,14 @@ struct heard_report {
     struct quarantine_report report;
 };
 
+/* Detects a leader that has stopped applying committed entries (apply_stall.c). */
+struct apply_stall {
+    uint64_t limit_ms;
+    uint64_t applied_index; /* the applied index at the last check */
+    uint64_t since_ms;      /* when applied_index stopped rising */
+    uint64_t asked_ms;      /* when leadership transfer was requested, 0: it was not */
+};
+
 struct quarantine {
     struct crash_record *record; /* `private_record` until the file is mapped, or if that fails */
     struct crash_record private_record;
@@ -31,6 +40,7 @@ struct quarantine {
     uint64_t periodic_ms; /* when the periodic work is due */
 
     struct decisions decisions;
+    struct apply_stall stall;
     struct held_entry held;
     bool blocks_cluster;   /* The next entry is held by a HOLD, or on a majority of the voters. */
     uint64_t logged_index; /* the held entry that was last described in the log */
@@ -154,5 +164,41 @@ bool quarantine_wants_snapshot(const struct kvapp_node *node, uint64_t index);
 
 /* Why a request that has crashed a server is refused. */
 extern const char quarantine_refusal_sentence[];
+
+/* ---- apply_stall.c ---- */
+
+/* Transfers leadership if committed entries have been waiting too long to be applied. */
+void apply_stall_check(struct kvapp_node *node);
+
+/* ---- for other directories ---- */
+
+void quarantine_put_stats(const struct quarantine *quarantine, struct view_stats *stats);
+void quarantine_save_record_soon(struct quarantine *quarantine);
+
+/* Forgets an operator's request to void an entry. quarantine_serve_void renews it in each turn. */
+static inline void quarantine_stop_forcing(struct quarantine *quarantine)
+{
+    quarantine->forced_index = 0;
+}
+
+static inline bool quarantine_is_alarmed(const struct quarantine *quarantine)
+{
+    return quarantine->watchdog.is_alarmed;
+}
+
+static inline bool quarantine_blocks_cluster(const struct quarantine *quarantine)
+{
+    return quarantine->blocks_cluster;
+}
+
+static inline uint64_t quarantine_held_index(const struct quarantine *quarantine)
+{
+    return quarantine->held.index;
+}
+
+static inline const struct suspects *quarantine_suspects(const struct quarantine *quarantine)
+{
+    return &quarantine->record->suspects;
+}
 
 #endif

@@ -143,7 +143,7 @@ void voiding_step(struct kvapp_node *node)
 {
     const struct quarantine *quarantine = &node->quarantine;
     const struct logged_decision *hold =
-        decisions_open_hold(&quarantine->decisions, kv_applied_index(node->machine.kv), UINT64_MAX);
+        decisions_open_hold(&quarantine->decisions, kv_applied_index(node_kv(node)), UINT64_MAX);
     if (hold != NULL) {
         end_hold(node, hold);
         return;

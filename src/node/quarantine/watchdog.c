@@ -14,24 +14,14 @@ enum {
     SEAL_WAIT_MS = 200,
 };
 
-/* Decodes the entry or read that the state machine executes. Returns false if it has no command. */
-static bool call_of(const struct state_machine *machine, struct command *ret_call)
-{
-    if (machine->is_query) {
-        *ret_call = machine->command;
-        return ret_call->operation != OPERATION_PURGE; /* see state_machine_index */
-    }
-    return command_decode(machine->entry_command, ret_call) == 0;
-}
-
 /* `machine` is NULL if the subject does not run in the state machine. */
 static struct evidence evidence_of(const struct subject *subject,
                                    const struct state_machine *machine)
 {
-    struct evidence evidence = {.index = machine == NULL || machine->is_query ? 0 : machine->index};
+    struct evidence evidence = {.index = machine == NULL ? 0 : state_machine_entry_index(machine)};
     struct command call;
     /* An upload hides its commands from the check on arrival, so the call is blamed, too. */
-    if (machine != NULL && call_of(machine, &call) &&
+    if (machine != NULL && state_machine_decode_call(machine, &call) &&
         (subject->command == NULL || operation_has(call.operation, RUNS_UPLOAD))) {
         evidence.fingerprints[EVIDENCE_CALL] = fingerprint_command(&call);
         evidence.label = label_of_command(&call);
@@ -49,14 +39,14 @@ static struct evidence evidence_of(const struct subject *subject,
 
 struct evidence watchdog_paused_evidence(const struct kvapp_node *node)
 {
-    return evidence_of(&node->machine.task.pauser.subject, &node->machine);
+    return evidence_of(&state_machine_pauser(&node->machine)->subject, &node->machine);
 }
 
 /* ---- in signal handlers ---- */
 
 static bool is_in_machine(const struct kvapp_node *node)
 {
-    return pausing.pauser == &node->machine.task.pauser;
+    return pausing.pauser == state_machine_pauser(&node->machine);
 }
 
 static bool is_executing(const struct kvapp_node *node)
@@ -102,7 +92,7 @@ static void raise_alarm(struct kvapp_node *node)
     }
     watchdog->is_alarmed = true;
     watchdog->alarm = present_evidence(node);
-    if (node->machine.is_query) {
+    if (state_machine_is_query(&node->machine)) {
         struct suspects suspects = {0};
         evidence_add_to(&watchdog->alarm, &suspects, io_wall_ms(node->io) + WARNING_MS);
         quarantine_send_warning(node, &suspects);
@@ -114,7 +104,7 @@ static void raise_alarm(struct kvapp_node *node)
 bool watchdog_end_alarm(struct kvapp_node *node)
 {
     node->quarantine.record->has_sample = false;
-    if (node->machine.is_query) {
+    if (state_machine_is_query(&node->machine)) {
         node->quarantine.record->request = (struct crash){0};
         quarantine_clear(node, &node->quarantine.watchdog.alarm);
     } else if (!io_mapping_unseal(&node->quarantine.mapping, 1)) {
@@ -148,7 +138,7 @@ static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
         record->has_sample = true;
         raise_alarm(node);
         io_mapping_save_soon(&quarantine->mapping);
-    } else if (limit_ms != 0 && node->machine.is_query &&
+    } else if (limit_ms != 0 && state_machine_is_query(&node->machine) &&
                watchdog->turn_ms >= limit_ms / WATCHDOG_TURN_SHARE / WARNING_TURN_SHARE) {
         raise_alarm(node);
     }
@@ -156,7 +146,7 @@ static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
         record->running_index != 0 && record->running_index <= record->finished_index;
     /* Work that is counted ends at --command-time-limit, with an error instead of a crash. */
     const uint64_t explained_ms =
-        is_in_machine(node) && !watchdog->is_strict ? kv_explained_ms(node->machine.kv) : 0;
+        is_in_machine(node) && !watchdog->is_strict ? kv_explained_ms(node_kv(node)) : 0;
     const char *reason = NULL;
     if (limit_ms != 0 && watchdog->turn_ms >= limit_ms / WATCHDOG_TURN_SHARE) {
         reason = "a command has blocked the server for a sixth of --watchdog";

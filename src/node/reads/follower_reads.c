@@ -148,7 +148,7 @@ void reads_send_commit(struct kvapp_node *node)
 {
     if (node->reads.urgent_index > node->reads.announced_index) {
         node->reads.announced_index = node->core.commit_index;
-        /* step_time ran before in this turn, so the core still leads. */
+        /* inputs_time ran before in this turn, so the core still leads. */
         CHECK(step_event(node, (struct raft_event){.type = RAFT_HEARTBEAT_ASKED}) == 0);
     }
 }

@@ -27,7 +27,6 @@ enum { REFRESH_HEARTBEATS = 20 };
 
 void reads_init(struct reads *reads)
 {
-    reads->fresh_ms = UINT64_MAX;
     list_init(&reads->waiting);
     list_init(&reads->spare);
 }
@@ -166,7 +165,7 @@ static struct read_batch *make_batch(struct kvapp_node *node, enum read_kind kin
     batch->is_vouched = false;
     batch->asked_ms = shared_now_ms(&node->shared);
     batch->deadline_ms = batch->asked_ms + REQUEST_TIMEOUT_MS;
-    batch->busy_ms = node->machine.busy_ms;
+    batch->busy_ms = state_machine_busy_ms(&node->machine);
     list_push(&node->reads.waiting, &batch->link);
     return batch;
 }
@@ -259,12 +258,12 @@ static void set_index(struct kvapp_node *node, struct read_batch *batch, uint64_
     }
 }
 
-/* Whether the state may still show a key that had expired when the batch got its index. stage_purge
- * logs the new time as soon as the log has room. */
+/* Whether the state may still show a key that had expired when the batch got its index.
+ * stage_expiry logs the new time as soon as the log has room. */
 static bool waits_for_expiry(const struct kvapp_node *node, const struct read_batch *batch)
 {
-    return !MUTATION(read_expired) && kv_time_ms(node->machine.kv) < batch->time_ms &&
-           kv_next_expiry(node->machine.kv) <= batch->time_ms;
+    return !MUTATION(read_expired) && kv_time_ms(node_kv(node)) < batch->time_ms &&
+           kv_next_expiry(node_kv(node)) <= batch->time_ms;
 }
 
 static bool is_ready(const struct kvapp_node *node, const struct read_batch *batch)
@@ -308,7 +307,7 @@ static void request_round(struct kvapp_node *node)
     reads->core_tag = reads->next_tag++;
     const struct raft_event event = {.type = RAFT_READ_ASKED, .read_tag = reads->core_tag};
     int err = step_event(node, event);
-    /* step_time ran before in this turn, so the core still leads. */
+    /* inputs_time ran before in this turn, so the core still leads. */
     CHECK(err == 0);
     if (node->core.effects.message_count > 0) { /* Otherwise it waits for the previous round. */
         reads->announced_index = node->core.commit_index;
@@ -353,7 +352,7 @@ static void begin_round(struct kvapp_node *node)
 void reads_request_index(struct kvapp_node *node)
 {
     node->reads.delay.until_us = 0;
-    if (view_is_leader(node)) {
+    if (node_leads(node)) {
         use_lease(node);
         use_follower_terms(node);
         if (!is_delayed(node)) {
@@ -389,22 +388,23 @@ void reads_set_index(struct kvapp_node *node, uint64_t tag, uint64_t index)
 /* The state is not older than the moment at which the batch was requested. */
 static void note_fresh(struct kvapp_node *node, const struct read_batch *batch)
 {
-    struct reads *reads = &node->reads;
+    struct shared *shared = &node->shared;
     /* This is the first time that the log is known to be as new as the leader's. */
-    if (reads->fresh_ms == UINT64_MAX) {
+    if (shared->fresh_ms == UINT64_MAX) {
         membership_check_address(node);
     }
-    if (reads->fresh_ms == UINT64_MAX || reads->fresh_ms < batch->asked_ms) {
-        reads->fresh_ms = batch->asked_ms;
-        reads->fresh_index = batch->index;
+    if (shared->fresh_ms == UINT64_MAX || shared->fresh_ms < batch->asked_ms) {
+        shared->fresh_ms = batch->asked_ms;
+        shared->fresh_index = batch->index;
     }
 }
 
 void reads_reply_ready(struct kvapp_node *node)
 {
     struct reads *reads = &node->reads;
-    if (node->machine.present == STATE_CALL_APPLY || node->machine.present == STATE_CALL_INDEX ||
-        !reads_reply_go_on(node) || !reads_reply(node, &reads->resumed)) {
+    if (state_machine_paused_call(&node->machine) == STATE_CALL_APPLY ||
+        state_machine_paused_call(&node->machine) == STATE_CALL_INDEX || !reads_reply_go_on(node) ||
+        !reads_reply(node, &reads->resumed)) {
         return;
     }
     struct list *at = reads->waiting.next;
@@ -421,8 +421,8 @@ void reads_reply_ready(struct kvapp_node *node)
         reads->confirmed_kind = batch->kind;
         const bool has_ended = batch->kind == READ_REMOTE || reads_reply(node, &batch->bytes);
         if (batch->kind == READ_REMOTE) {
-            read_index_answer(node, &batch->bytes, kv_applied_index(node->machine.kv));
-            reads_announce_commit(node, kv_applied_index(node->machine.kv));
+            read_index_answer(node, &batch->bytes, kv_applied_index(node_kv(node)));
+            reads_announce_commit(node, kv_applied_index(node_kv(node)));
         }
         put_spare(reads, batch);
         if (!has_ended) {
@@ -434,20 +434,6 @@ void reads_reply_ready(struct kvapp_node *node)
 }
 
 /* ---- ending ---- */
-
-/* A request that fails without a leader waits at least this long for one. */
-enum { LEADER_WAIT_MS = 3000 };
-
-uint64_t leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_ms)
-{
-    /* If the leader was lost before the request arrived, the wait counts from that loss. So a
-     * cluster that is down for longer rejects requests at once. */
-    bool is_lost = node->core.leader == 0 && node->core.leaderless_ms < asked_ms;
-    /* In the timing modes for demonstrations elections take longer. */
-    uint64_t elections_ms = 2 * (uint64_t)node->config.timing.election_max_ms;
-    uint64_t wait_ms = elections_ms > LEADER_WAIT_MS ? elections_ms : LEADER_WAIT_MS;
-    return wait_ms + (is_lost ? node->core.leaderless_ms : asked_ms);
-}
 
 /* Leadership is lost. Reads that were already confirmed stay, and linearizable reads ask the next
  * leader. */
@@ -543,7 +529,7 @@ bool reads_need_leader(const struct kvapp_node *node)
     }
     const uint64_t late_ms = shared_now_ms(&node->shared) - reads_late_since_ms(node);
     const uint64_t limit_ms = REFRESH_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
-    return (node->disk_full.has_ignored_entries || late_ms >= limit_ms) &&
+    return (disk_full_drops_entries(&node->disk_full) || late_ms >= limit_ms) &&
            level_is_spoken_by(&node->shared, core->leader, LEVEL_FULL_DISKS);
 }
 
@@ -577,7 +563,8 @@ void reads_expire(struct kvapp_node *node)
         struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
         at = at->next;
         /* The time for which the reads only waited for a long command does not count. */
-        uint64_t now_ms = shared_now_ms(&node->shared) - (node->machine.busy_ms - batch->busy_ms);
+        uint64_t now_ms =
+            shared_now_ms(&node->shared) - (state_machine_busy_ms(&node->machine) - batch->busy_ms);
         bool needs_leader = batch->index == 0 || waits_for_expiry(node, batch);
         if (batch->deadline_ms <= now_ms) {
             drop_batch(&node->reads, batch, KV_ERR_TIMEOUT);

@@ -64,9 +64,6 @@ struct reads {
     uint64_t urgent_index;
     uint64_t announced_index;
 
-    /* when the applied state was last known to be current; UINT64_MAX: not known */
-    uint64_t fresh_ms;
-    uint64_t fresh_index; /* the read index that showed it */
     uint64_t refresh_ms;
     bool stale_served; /* A stale read was answered since the last empty batch (reads.c). */
 
@@ -94,15 +91,13 @@ bool reads_reply(struct kvapp_node *node, struct buf *records);
 /* Replies to a read whose state was known to be current at `fresh_ms`. */
 void reads_finish(struct kvapp_node *node, const struct request *request, struct reply reply,
                   uint64_t fresh_ms);
+/* Adds the confirmation of the batch that is being answered, if there is one. */
+void reads_look_up(const struct kvapp_node *node, struct timeline *timeline);
 void reads_fail(struct kvapp_node *node);
 /* Fails all reads at shutdown, even confirmed ones. */
 void reads_stop(struct kvapp_node *node);
 void reads_expire(struct kvapp_node *node);
 bool reads_none(const struct kvapp_node *node);
-/* Returns how long a request that arrived at `asked_ms` waits for a leader, as a deadline. It
- * applies to requests with fails_without_leader. */
-uint64_t leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_ms);
-
 /* ---- follower_reads.c: between servers ---- */
 
 int read_index_take_request(struct kvapp_node *node, uint64_t from, struct slice payload);
@@ -126,5 +121,17 @@ uint64_t reads_late_since_ms(const struct kvapp_node *node);
 /* Follower: whether the leader should answer reads, because this server lags a second behind, or
  * its disk is full and it stores no new entries. */
 bool reads_need_leader(const struct kvapp_node *node);
+
+/* Leader: the followers have been sent this commit index. */
+static inline void reads_note_announced(struct reads *reads, uint64_t index)
+{
+    reads->announced_index = index;
+}
+
+/* Returns how many reads have failed for lack of memory. */
+static inline uint64_t reads_refused_count(const struct reads *reads)
+{
+    return reads->starved.refused;
+}
 
 #endif

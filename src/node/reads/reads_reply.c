@@ -14,7 +14,7 @@
 /* Fails a stale read while the state is being loaded or replayed. Other reads have waited. */
 static bool can_answer(const struct kvapp_node *node, const struct request *request)
 {
-    if (node->load.has_dropped_state) {
+    if (node->shared.has_dropped_state) {
         request_fail(request, KV_ERR_BUSY, NULL);
         return false;
     }
@@ -40,12 +40,13 @@ void reads_finish(struct kvapp_node *node, const struct request *request, struct
 
 static void answer(struct kvapp_node *node, const struct request *request, struct reply reply)
 {
-    apply_count_keys(node, true);
+    state_machine_count_keys(&node->machine, true);
     uint8_t stat[KEY_STAT_SIZE];
-    if (operation_returns_stat(node->machine.command.operation) && reply.status == 0) {
+    if (operation_returns_stat(state_machine_read(&node->machine)->operation) &&
+        reply.status == 0) {
         reply.data = key_stat_later(reply.data, cluster_clock_now_ms(node), stat);
     }
-    reads_finish(node, request, reply, node->reads.fresh_ms);
+    reads_finish(node, request, reply, node->shared.fresh_ms);
 }
 
 static size_t reply_size_max(const struct request *request, const struct command *command)
@@ -79,14 +80,14 @@ static bool execute(struct kvapp_node *node, const struct request *request,
     node->reads.room = memory_reply_room(&node->memory);
     /* Scratch memory is freed before the reply is copied. etcd's replies may become JSON, which
      * makes them a third larger. */
-    kv_limit_scratch(machine->kv, (REPLY_COPIES - 1) * node->reads.room);
+    kv_limit_scratch(node_kv(node), (REPLY_COPIES - 1) * node->reads.room);
     const size_t room = command_is_internal(command) && node->reads.room > 2 * REPLY_ROOM_MIN
                             ? node->reads.room / 4 * 3
                             : node->reads.room;
     /* A stream needs buffers too, so under memory pressure the read waits instead. A stream
      * executes its read again later, when a cursor would have moved on. */
     if (request->takes_stream && room >= REPLY_ROOM_MIN && !reads_cursor(command)) {
-        kv_stream_reply(machine->kv);
+        kv_stream_reply(node_kv(node));
     }
     return state_machine_query(machine, command, least(room, reply_size_max(request, command)),
                                request->takes_loans, ret_reply);
@@ -96,12 +97,13 @@ static bool execute(struct kvapp_node *node, const struct request *request,
 static void end_read(struct kvapp_node *node, const struct request *request, struct slice bytes,
                      struct reply reply)
 {
-    const size_t room = node->machine.reply_size_max;
-    if (room >= reply_size_max(request, &node->machine.command)) {
+    const size_t room = state_machine_reply_size_max(&node->machine);
+    if (room >= reply_size_max(request, state_machine_read(&node->machine))) {
         answer(node, request, reply);
         return;
     }
-    if (!reply.is_continued && starved_reads_lacked_room(&node->machine.command, &reply, room)) {
+    if (!reply.is_continued &&
+        starved_reads_lacked_room(state_machine_read(&node->machine), &reply, room)) {
         state_machine_end_loans(&node->machine);
         memory_release_reply(node);
         starved_reads_add(node, request, bytes, node->reads.room);
@@ -115,7 +117,7 @@ static void end_read(struct kvapp_node *node, const struct request *request, str
 static bool serve(struct kvapp_node *node, const struct request *request, struct slice bytes)
 {
     struct reply reply;
-    if (node->machine.present == STATE_CALL_QUERY) {
+    if (state_machine_paused_call(&node->machine) == STATE_CALL_QUERY) {
         if (!state_machine_go_on(&node->machine, &reply)) {
             return false;
         }
@@ -157,18 +159,19 @@ bool reads_reply_go_on(struct kvapp_node *node)
     struct request request;
     struct slice command;
     struct reply reply;
-    if (reads->answered == reads->answering.size && node->machine.present == STATE_CALL_QUERY) {
+    if (reads->answered == reads->answering.size &&
+        state_machine_paused_call(&node->machine) == STATE_CALL_QUERY) {
         return state_machine_go_on(&node->machine, &reply); /* Its request has ended: reads_stop. */
     }
     for (size_t prefetched = 0; reads->answered < reads->answering.size; prefetched--) {
         struct reader reader = reader_of(buf_slice(&reads->answering));
         (void)reader_bytes(&reader, reads->answered);
         if (prefetched == 0) {
-            prefetched = prefetch(node->machine.kv, reader);
+            prefetched = prefetch(node_kv(node), reader);
         }
         (void)request_next(&reader, &request, &command);
         struct caller *caller = request.caller;
-        const bool has_begun = node->machine.present == STATE_CALL_QUERY;
+        const bool has_begun = state_machine_paused_call(&node->machine) == STATE_CALL_QUERY;
         if (!has_begun && (caller->held.size > 0 || !takes_replies(caller))) {
             request = request_park(&request);
             request_append(&caller->held, &request, command);
@@ -208,4 +211,17 @@ void reads_drop_held(struct caller *caller)
     caller->held = (struct buf){0};
     request_fail_all(&held, KV_ERR_CONNECTION);
     buf_done(&held);
+}
+
+void reads_look_up(const struct kvapp_node *node, struct timeline *timeline)
+{
+    const struct reads *reads = &node->reads;
+    if (reads->confirmed_us == 0) {
+        return;
+    }
+    const bool leads = node->core.role == RAFT_LEADER;
+    const enum step_kind kind = reads->confirmed_kind == READ_LEASE ? STEP_LEASE
+                                : leads                             ? STEP_CONFIRMED
+                                                                    : STEP_READ_INDEX;
+    timeline_add(timeline, kind, node->core.leader, reads->confirmed_us);
 }

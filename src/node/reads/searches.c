@@ -3,7 +3,6 @@
 #include "base/memory.h"
 #include "io/task.h"
 #include "node/node.h"
-#include "node/search/indexer.h"
 #include "state/search/index/hold.h"
 
 #include <stdlib.h>
@@ -24,7 +23,7 @@ struct search_task {
     struct buf command;
     struct buf page;   /* the fork's, between two searches */
     size_t room;       /* for the reply */
-    uint64_t fresh_ms; /* of the fork, as in struct reads */
+    uint64_t fresh_ms; /* of the fork, as in struct shared */
     struct reply reply;
 };
 
@@ -56,9 +55,9 @@ static bool has_lacked_room(const struct search_task *search)
 
 static void finish(struct kvapp_node *node, struct search_task *search)
 {
-    struct searches *searches = &node->indexer->searches;
+    struct searches *searches = &node->searches;
     const struct slice command = buf_slice(&search->command);
-    hold_end(&search->hold, node->machine.search);
+    hold_end(&search->hold, node_search(node));
     if (!task_is_cancelled(&search->task) && !has_lacked_room(search)) {
         reads_finish(node, &search->request, search->reply, search->fresh_ms);
     } else if (search == searches->tasks[0]) {
@@ -88,7 +87,7 @@ static void free_task(struct search_task *search)
 /* Runs a search for a slice, or frees a part of its fork. Returns the work that it has done. */
 static int64_t advance(struct kvapp_node *node, struct search_task *search, int64_t budget)
 {
-    struct searches *searches = &node->indexer->searches;
+    struct searches *searches = &node->searches;
     int64_t work = 0;
     if (search->command.size > 0) {
         if (task_run(&search->task, budget)) {
@@ -98,7 +97,7 @@ static int64_t advance(struct kvapp_node *node, struct search_task *search, int6
     }
     if (!search->task.is_running && kv_free_step(search->fork, 8 * LAZY_FREE_NODES)) {
         search->fork = NULL;
-        node->machine.search->has_news |= searches->active_count-- == SEARCH_TASKS_MAX;
+        node_search(node)->has_news |= searches->active_count-- == SEARCH_TASKS_MAX;
     }
     node->shared.more_work |= search->fork != NULL;
     return work;
@@ -110,7 +109,7 @@ static int64_t advance(struct kvapp_node *node, struct search_task *search, int6
 static struct search_task *idle_task(struct kvapp_node *node)
 {
     for (size_t i = 0; i < SEARCH_TASKS_MAX; i++) {
-        struct search_task **search = &node->indexer->searches.tasks[i];
+        struct search_task **search = &node->searches.tasks[i];
         if (*search == NULL && scheduler_admits(&node->shared.scheduler, &search_kind,
                                                 memory_request_room(&node->memory))) {
             *search = memory_new(1, sizeof **search);
@@ -126,17 +125,17 @@ static struct search_task *idle_task(struct kvapp_node *node)
 static void start(struct kvapp_node *node, struct search_task *search,
                   const struct request *request, struct slice bytes, const struct command *command)
 {
-    struct searches *searches = &node->indexer->searches;
-    struct search_engine *engine = node->machine.search;
+    struct searches *searches = &node->searches;
+    struct search_engine *engine = node_search(node);
     search->request = *request;
     buf_append_slice(&search->command, bytes);
-    search->fresh_ms = node->reads.fresh_ms;
+    search->fresh_ms = node->shared.fresh_ms;
     search->room =
         memory_reply_room(&node->memory) / (search == searches->tasks[0] ? 1 : SMALL_PARTS);
-    search->fork = kv_fork(node->machine.kv);
+    search->fork = kv_fork(node_kv(node));
     kv_limit_scratch(search->fork, (REPLY_COPIES - 1) * larger(search->room, 1));
     kv_limit_time(search->fork, node->options.command_time_limit_ms);
-    hold_begin(&search->hold, engine, kv_map(node->machine.kv), command, &search->task.pauser);
+    hold_begin(&search->hold, engine, kv_map(node_kv(node)), command, &search->task.pauser);
     struct store *store = kv_store(search->fork);
     store->search = engine;
     store->hold = &search->hold;
@@ -151,7 +150,7 @@ static void start(struct kvapp_node *node, struct search_task *search,
 bool searches_take(struct kvapp_node *node, const struct request *request, struct slice bytes,
                    const struct command *command)
 {
-    struct searches *searches = &node->indexer->searches;
+    struct searches *searches = &node->searches;
     if (searches->budget < 0) {
         node->shared.more_work = true;
         return false;
@@ -159,7 +158,7 @@ bool searches_take(struct kvapp_node *node, const struct request *request, struc
     struct search_task *search = idle_task(node);
     const enum search_delay delay =
         search == NULL ? DELAY_OTHER
-                       : hold_delay(node->machine.search, kv_map(node->machine.kv), command);
+                       : hold_delay(node_search(node), kv_map(node_kv(node)), command);
     const bool is_late = io_now_us(node->io) - request->started_us >= (uint64_t)WAIT_MS_MAX * 1000;
     if (delay != DELAY_NONE && !is_late) {
         const struct request parked = request_park(request);
@@ -180,14 +179,14 @@ bool searches_take(struct kvapp_node *node, const struct request *request, struc
  * must not wait for either. */
 static bool is_in_the_way(struct kvapp_node *node, const struct search_task *search)
 {
-    return node->load.has_dropped_state || memory_pressure(&node->memory) == PRESSURE_CRITICAL ||
+    return node->shared.has_dropped_state || memory_pressure(&node->memory) == PRESSURE_CRITICAL ||
            state_machine_awaits_memory(&node->machine) ||
            hold_deferred_size(&search->hold) > memory_share(&node->memory, DEFERRED_MAX);
 }
 
 static void advance_all(struct kvapp_node *node)
 {
-    struct searches *searches = &node->indexer->searches;
+    struct searches *searches = &node->searches;
     const int64_t budget =
         state_machine_slice(&node->machine) / 2 / (int64_t)larger(searches->active_count, 1);
     for (size_t i = 0; i < SEARCH_TASKS_MAX; i++) {
@@ -208,7 +207,7 @@ static void advance_all(struct kvapp_node *node)
 /* Resumes the oldest large search if the first task is free. */
 static void resume_large(struct kvapp_node *node)
 {
-    struct searches *searches = &node->indexer->searches;
+    struct searches *searches = &node->searches;
     struct request request;
     struct slice command;
     if (request_queue_peek(&searches->large, &request, &command) &&
@@ -222,8 +221,8 @@ static void resume_large(struct kvapp_node *node)
 
 void searches_step(struct kvapp_node *node)
 {
-    struct searches *searches = &node->indexer->searches;
-    struct search_engine *engine = node->machine.search;
+    struct searches *searches = &node->searches;
+    struct search_engine *engine = node_search(node);
     searches->budget = state_machine_slice(&node->machine);
     advance_all(node);
     resume_large(node);
@@ -257,22 +256,27 @@ uint64_t searches_queued(const struct searches *searches)
 
 bool searches_none(const struct kvapp_node *node)
 {
-    const struct searches *searches = &node->indexer->searches;
+    const struct searches *searches = &node->searches;
     return searches->queued.size == 0 && searches->large.size == 0 && searches->active_count == 0;
+}
+
+bool searches_are_idle(const struct kvapp_node *node)
+{
+    return searches_none(node) && node->searches.budget >= 0;
 }
 
 /* ---- shutdown ---- */
 
 void searches_stop(struct kvapp_node *node)
 {
-    struct searches *searches = &node->indexer->searches;
+    struct searches *searches = &node->searches;
     for (size_t i = 0; i < SEARCH_TASKS_MAX; i++) {
         struct search_task *search = searches->tasks[i];
         if (search != NULL && search->task.is_running) {
             task_cancel(&search->task);
             while (!task_run(&search->task, 0)) {
             }
-            hold_end(&search->hold, node->machine.search);
+            hold_end(&search->hold, node_search(node));
             buf_clear(&search->command);
             request_fail(&search->request, KV_ERR_STOPPED, NULL);
         }

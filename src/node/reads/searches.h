@@ -40,7 +40,15 @@ void searches_step(struct kvapp_node *node);
 /* Returns how many searches wait for their start. */
 uint64_t searches_queued(const struct searches *searches);
 
+/* Whether searches_step has nothing to do. */
+bool searches_are_idle(const struct kvapp_node *node);
+
 bool searches_none(const struct kvapp_node *node);
 void searches_stop(struct kvapp_node *node);
+
+static inline bool searches_await_backlog(const struct searches *searches)
+{
+    return searches->await_backlog;
+}
 
 #endif

@@ -13,7 +13,6 @@ enum {
     LARGE_REQUEST_SIZE = 64 * 1024,
     LARGE_WAIT_US_MAX = 250 * 1000,
     RETRY_US = 250 * 1000,
-    EVICTED_PARTS = 4,
 };
 
 static bool is_cut_off(const struct reply *reply, size_t room)
@@ -52,19 +51,6 @@ static uint64_t next_room(uint64_t failed_room)
     return failed_room + failed_room / 4;
 }
 
-/* Returns the most room that waiting can bring. */
-static uint64_t room_max(const struct kvapp_node *node)
-{
-    const struct memory_account *memory = &node->memory;
-    uint64_t free = memory->free + memory->clients.buffers;
-    if (memory_can_evict(memory)) {
-        const uint64_t keys =
-            least(memory->usage.bytes[MEMORY_KEYS], memory->limit / EVICTED_PARTS);
-        free = larger(free, memory_reserve_of(memory->limit) + keys);
-    }
-    return larger(minus(free, memory->kept) / REPLY_COPIES, REPLY_ROOM_MIN);
-}
-
 struct result starved_reads_error(struct kvapp_node *node, size_t room, char *sentence, size_t size)
 {
     char fits[SIZE_TEXT];
@@ -74,21 +60,10 @@ struct result starved_reads_error(struct kvapp_node *node, size_t room, char *se
                    "node %" PRIu64 " has %s of memory left for a reply, and its clients use %s: "
                    "read less at a time, or add memory",
                    node->config.id, number_describe_size(room, fits),
-                   number_describe_size(node->memory.clients.buffers, held));
+                   number_describe_size(memory_of_clients(&node->memory), held));
     TRACE(&node->trace, TRACE_WARN, "a read was refused: %s", sentence);
     return (struct result){
         .reply.status = KV_ERR_FULL, .sentence = sentence, .is_out_of_memory = true};
-}
-
-/* Asks a cache for twice the room that was too little. */
-static void ask_for_room(struct kvapp_node *node, size_t room)
-{
-    struct memory_account *memory = &node->memory;
-    /* If replies to other clients are in the way, they will be gone soon. */
-    if (memory->is_cache && memory->clients.buffers < room) {
-        const uint64_t wanted = least(2 * (uint64_t)room, room_max(node));
-        (void)memory_demand(memory, wanted * REPLY_COPIES + memory->kept / 4);
-    }
 }
 
 void starved_reads_add(struct kvapp_node *node, const struct request *request, struct slice command,
@@ -99,7 +74,7 @@ void starved_reads_add(struct kvapp_node *node, const struct request *request, s
     /* A large request may itself hold the memory for which it waits. */
     const bool may_block = command.size > LARGE_REQUEST_SIZE && room <= REPLY_ROOM_MIN;
     const uint64_t wait_us = may_block ? LARGE_WAIT_US_MAX : WAIT_US_MAX;
-    if ((room >= REPLY_ROOM_MIN && next_room(room) > room_max(node)) ||
+    if ((room >= REPLY_ROOM_MIN && next_room(room) > memory_reply_room_max(&node->memory)) ||
         now_us - request->started_us >= wait_us) {
         char sentence[160];
         const struct result result = starved_reads_error(node, room, sentence, sizeof sentence);
@@ -112,8 +87,9 @@ void starved_reads_add(struct kvapp_node *node, const struct request *request, s
     request_queue_put(&starved->queue, &parked, command, false);
     starved->failed_room = room;
     starved->retry_us = now_us + RETRY_US;
-    node->memory.read_us = 0;
-    ask_for_room(node, room);
+    node->shared.has_starved_reads = true;
+    memory_read_soon(&node->memory);
+    memory_demand_reply_room(&node->memory, room);
 }
 
 bool starved_reads_resume(struct reads *reads)
@@ -136,5 +112,6 @@ void starved_reads_step(struct kvapp_node *node)
         (memory_reply_room(&node->memory) >= next_room(starved->failed_room) ||
          io_now_us(node->io) >= starved->retry_us)) {
         node->shared.more_work = starved_reads_resume(&node->reads);
+        node->shared.has_starved_reads = starved->queue.size > 0;
     }
 }

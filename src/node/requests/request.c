@@ -95,29 +95,6 @@ void request_note(const struct request *request, enum step_kind kind, uint64_t s
     }
 }
 
-static void add_read(struct timeline *timeline, const struct kvapp_node *node)
-{
-    const struct reads *reads = &node->reads;
-    if (reads->confirmed_us == 0) {
-        return;
-    }
-    const bool leads = node->core.role == RAFT_LEADER;
-    const enum step_kind kind = reads->confirmed_kind == READ_LEASE ? STEP_LEASE
-                                : leads                             ? STEP_CONFIRMED
-                                                                    : STEP_READ_INDEX;
-    timeline_add(timeline, kind, node->core.leader, reads->confirmed_us);
-}
-
-void request_look_up(const struct request *request, uint64_t now_us, struct timeline *timeline)
-{
-    const struct kvapp_node *node = request->caller->node;
-    if (request->is_read) {
-        add_read(timeline, node);
-    } else if (request->index != 0 && write_phases_look_up(node, request->index, timeline)) {
-        timeline_add(timeline, STEP_APPLIED, node->config.id, now_us);
-    }
-}
-
 void request_append(struct buf *records, const struct request *request, struct slice command)
 {
     CHECK(request->size == command.size);

@@ -104,7 +104,7 @@ struct caller {
     uint64_t write_index; /* log index of the caller's newest proposed write, which its later reads
                              have to see */
     uint64_t write_batch; /* see write_delay.h */
-    /* number of the caller's newest queued write, as in proposer.writes_queued */
+    /* number of the caller's newest queued write, as in struct write_queue */
     uint64_t write_queued;
     uint64_t wait; /* the id of the caller's wait for an element (waits.h); 0: there is none */
     struct read_delay_client read_delay;

@@ -29,13 +29,13 @@ void deferred_scripts_add(struct script_runner *runner)
 {
     runner->has_reservations |= runner->task.has_given_way;
     if (runner->task.has_given_way || (runner->task.is_running && runner->borrows_script)) {
-        CHECK(move_first(&runner->node->proposer.scripts, &runner->deferred));
+        CHECK(move_first(write_queue_scripts(&runner->node->queue), &runner->deferred));
     }
 }
 
 void deferred_scripts_return(struct script_runner *runner)
 {
-    struct request_queue *queue = &runner->node->proposer.scripts;
+    struct request_queue *queue = write_queue_scripts(&runner->node->queue);
     if (runner->deferred.size == 0) {
         return;
     }
@@ -51,12 +51,12 @@ void deferred_scripts_step(struct script_runner *runner)
 {
     struct kvapp_node *node = runner->node;
     if (runner->deferred.size > 0) {
-        if (engine_has_thawed(node->machine.search)) {
+        if (engine_has_thawed(node_search(node))) {
             deferred_scripts_return(runner);
         }
     } else if (runner->has_reservations &&
-               (!runner->awaits_retry || node->proposer.scripts.size == 0)) {
+               (!runner->awaits_retry || write_queue_scripts_size(&node->queue) == 0)) {
         runner->has_reservations = false;
-        engine_end_reservations(node->machine.search);
+        engine_end_reservations(node_search(node));
     }
 }

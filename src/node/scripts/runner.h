@@ -35,6 +35,8 @@ struct script_runner {
     uint64_t result_index; /* of the first entry that has no result yet */
     size_t checked_size;   /* bytes of the fork's written keys that is_waited has seen */
 
+    uint32_t needed_level; /* see script_runner_take_level */
+
     /* deferred_scripts.c */
     struct request_queue deferred;
     bool has_reservations; /* Indexes are reserved for scripts that have given way. */

@@ -1,6 +1,7 @@
 #include "node/scripts/script_checks.h"
 
 #include "node/node.h"
+#include "node/scripts/runner.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
 #include "state/scripts/script.h"
@@ -11,7 +12,7 @@ bool script_needs_level(struct kvapp_node *node, struct slice entries)
     while (reader.left > 0) {
         const struct slice command = reader_sized(&reader);
         if (!level_allows(node, command)) {
-            node->proposer.script_level = encoded_command_level(command);
+            node->scripts->needed_level = encoded_command_level(command);
             return true;
         }
     }
@@ -22,9 +23,9 @@ bool script_effects_rejected(struct kvapp_node *node, const struct request *requ
                              struct slice entries, size_t messages_size)
 {
     struct reader reader = reader_of(entries);
-    if ((node->disk_full.is_full &&
+    if ((disk_is_full(&node->disk_full) &&
          !disk_full_has_room(&node->disk_full, entries.size + messages_size)) ||
-        node->disk_full.quorum == PEER_DISK_PACKED) {
+        disk_full_quorum(&node->disk_full) == PEER_DISK_PACKED) {
         disk_full_refuse(&node->disk_full, request);
         return true;
     }
@@ -45,7 +46,7 @@ bool script_commands_rejected(struct kvapp_node *node, const struct request *req
     struct slice part;
     while (disk_full_is_reached(node) && script_parts_next(&parts, &part)) {
         if (!script_is_request(part) && write_needs_space(part)) {
-            request_queue_take(&node->proposer.scripts);
+            request_queue_take(write_queue_scripts(&node->queue));
             return disk_full_rejects(node, request, part);
         }
     }
@@ -71,7 +72,7 @@ bool script_suspects_rejected(struct kvapp_node *node, const struct request *req
     }
     buf_done(&expansion.bytes);
     if (is_suspect) {
-        request_queue_take(&node->proposer.scripts);
+        request_queue_take(write_queue_scripts(&node->queue));
         quarantine_fail(request);
     }
     return is_suspect;

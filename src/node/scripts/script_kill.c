@@ -21,18 +21,14 @@ static void kill(struct script_state *state, bool kills_function, const struct r
     resp_status(writer, "OK");
 }
 
-bool script_runner_kill(const struct request *request, struct slice command)
+void script_runner_kill(const struct request *request, struct slice command)
 {
-    if (command.data[0] != SCRIPT_KILL) {
-        return false;
-    }
     struct buf text = {0};
     const struct resp_writer writer = {.out = &text, .version = 2};
     kill(script_runner_paused(request->caller->node), command.data[1] != 0, &writer);
     const struct result result = {.reply.data = buf_slice(&text)};
     request_finish(request, &result);
     buf_done(&text);
-    return true;
 }
 
 void script_runner_describe(const struct kvapp_node *node, const struct resp_writer *writer)

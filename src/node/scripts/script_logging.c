@@ -23,7 +23,7 @@ void script_stage(struct script_runner *runner, struct request request)
     struct reader entries = reader_of(buf_slice(&runner->entries));
     while (entries.left > 0) {
         const struct slice command = reader_sized(&entries);
-        propose_stage(node, runner->next_index, runner->state.now_ms, command,
+        stage_command(node, runner->next_index, runner->state.now_ms, command,
                       entries.left > 0 ? slice_of(NULL, 0) : messages,
                       entries.left > 0 ? NULL : &request);
         caller->write_index = runner->next_index;
@@ -31,7 +31,7 @@ void script_stage(struct script_runner *runner, struct request request)
     }
     if (!list_empty(&runner->loans.lent)) {
         loans_hand_over(&runner->loans);
-        node->machine.lent_index = runner->next_index - 1;
+        state_machine_keep_loans(&node->machine, runner->next_index - 1);
     }
 }
 
@@ -50,12 +50,11 @@ bool script_log_upload(struct script_runner *runner)
                 upload_part(&runner->state.upload, offset, reader_bytes(&bytes, size));
             buf_clear(&encoded);
             command_encode(&part, &encoded);
-            propose_stage(node, runner->next_index++, runner->state.now_ms, buf_slice(&encoded),
+            stage_command(node, runner->next_index++, runner->state.now_ms, buf_slice(&encoded),
                           slice_of(NULL, 0), NULL);
         }
         if (!has_room || count % PARTS_PER_BATCH == 0 || bytes.left == 0) {
-            goes_on = task_wait(&runner->task) && !node->disk_full.is_full &&
-                      node->disk_full.quorum == PEER_DISK_HAS_SPACE;
+            goes_on = task_wait(&runner->task) && !disk_full_is_short(&node->disk_full);
         }
     }
     buf_done(&encoded);

@@ -45,7 +45,7 @@ bool script_results_are_waited_for(const struct kvapp_node *node, struct slice w
     for (struct reader keys = reader_of(written); keys.left > 0;) {
         const uint8_t database = reader_u8(&keys);
         const struct slice key = reader_sized(&keys);
-        if (database == WRITTEN_ALL || wait_queue_has_key(&node->waits.queue, database, key)) {
+        if (database == WRITTEN_ALL || waits_have_key(&node->waits, database, key)) {
             return true;
         }
     }
@@ -58,25 +58,23 @@ static bool may_adopt(struct kvapp_node *node, const struct staged_result *stage
     /* In another term, the log may have other entries. A blocked client must be served before the
      * reply to the entry that woke it, and only executing the entries tells which one that is. */
     return staged->term == raft_term(node->core.raft) && staged->last <= node->core.commit_index &&
-           !quarantine_is_active(&node->quarantine) && node->apply.piece.size == 0 &&
+           !quarantine_is_active(&node->quarantine) &&
            storage_get(node->core.storage, staged->first, &encoded) == 0 &&
            !script_results_are_waited_for(node,
                                           fork_result_records(staged->result, JOURNAL_ELEMENTS));
 }
 
-bool script_results_adopt(struct kvapp_node *node, struct script_results *results)
+bool script_results_adopt(struct kvapp_node *node, struct script_results *results, bool is_cached)
 {
     const struct staged_result staged = oldest(results);
-    struct state_machine *machine = &node->machine;
-    if (staged.first > kv_applied_index(machine->kv) + 1) {
+    if (staged.first > kv_applied_index(node_kv(node)) + 1) {
         return false;
     }
-    const bool is_adopted = may_adopt(node, &staged) && kv_adopt(machine->kv, staged.result);
+    const bool is_adopted =
+        is_cached && may_adopt(node, &staged) && kv_adopt(node_kv(node), staged.result);
     drop_oldest(results);
     if (is_adopted) {
-        /* As after state_machine_apply: clients may see these entries, which have made no loans. */
-        machine->record->finished_index = larger(machine->record->finished_index, staged.last);
-        machine->loans.first_number = machine->loans.next_number;
+        state_machine_note_adopted(&node->machine, staged.last);
     }
     return is_adopted;
 }

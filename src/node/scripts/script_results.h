@@ -22,8 +22,9 @@ void script_results_add(struct script_results *results, struct fork_result *resu
                         uint64_t first, uint64_t last);
 
 /* Call it before applying each entry, unless the queue is empty. Returns true if the state has
- * advanced by one or more entries, and the caller must then notify their clients and observers. */
-bool script_results_adopt(struct kvapp_node *node, struct script_results *results);
+ * advanced by one or more entries, and the caller must then notify their clients and observers.
+ * `is_cached` is false while entries are read from the disk; then nothing is adopted. */
+bool script_results_adopt(struct kvapp_node *node, struct script_results *results, bool is_cached);
 
 void script_results_clear(struct script_results *results);
 

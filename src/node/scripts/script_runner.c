@@ -70,7 +70,7 @@ static bool read_script(struct script_runner *runner, const struct request *requ
         return true;
     }
     if (!task_is_cancelled(&runner->task)) {
-        request_queue_take(&runner->node->proposer.scripts);
+        request_queue_take(write_queue_scripts(&runner->node->queue));
         request_fail(request, KV_ERR_UPLOAD_GONE, NULL);
     }
     return false;
@@ -170,7 +170,7 @@ static bool run(struct script_runner *runner, struct request request)
         must_wait || refusal != NULL ? AHEAD_UNNEEDED : script_send_reply(runner, &request);
     const bool has_parts = !must_wait && delivery >= 0 && script_log_upload(runner);
     if (delivery < 0 || (delivery == 0 && task_is_cancelled(&runner->task))) {
-        request_queue_take(&node->proposer.scripts);
+        request_queue_take(write_queue_scripts(&node->queue));
         runner->host.on_end(node->front, &runner->state.calls, false);
         script_fail_undelivered(&request, delivery == KV_ERR_FULL);
         return false;
@@ -182,9 +182,8 @@ static bool run(struct script_runner *runner, struct request request)
         free(request.prepared);
         return false;
     }
-    request_queue_take(&node->proposer.scripts);
-    node->apply.keys.hits += runner->state.reads.hits;
-    node->apply.keys.misses += runner->state.reads.misses;
+    request_queue_take(write_queue_scripts(&node->queue));
+    state_machine_count_reads(&node->machine, &runner->state.reads);
     runner->host.on_end(node->front, &runner->state.calls, true);
     if (rejects_for_memory(runner, &request, refusal)) {
         return false;
@@ -226,7 +225,7 @@ static void run_all(struct task *task)
     while (is_usable && runner->answers_size < memory_reply_room(&runner->node->memory) / 4 &&
            runner->end_index - runner->next_index >= SERIES_COUNT_MAX &&
            runner->state.steps < BATCH_STEPS_MAX &&
-           request_queue_peek(&runner->node->proposer.scripts, &request, &script)) {
+           request_queue_peek(write_queue_scripts(&runner->node->queue), &request, &script)) {
         if (state->pause != NULL && state->steps - proposed_steps >= RESULT_STEPS) {
             keep_result(runner);
             runner->is_between = true;
@@ -297,7 +296,7 @@ static void run_slice(struct script_runner *runner)
     struct kvapp_node *node = runner->node;
     runner->state.time.limit_ms = node->options.script_time_limit_ms;
     const bool has_ended = task_run(&runner->task, state_machine_slice(&node->machine));
-    node->proposer.is_script_running = !has_ended && !task_is_cancelled(&runner->task);
+    node->shared.is_script_running = !has_ended && !task_is_cancelled(&runner->task);
 }
 
 static struct kvapp_node *node_of(const struct script_state *state)
@@ -335,7 +334,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
 {
     struct kvapp_node *node = runner->node;
     struct script_state *state = &runner->state;
-    script_state_begin(state, runner->host.index, node->machine.kv, time_ms);
+    script_state_begin(state, runner->host.index, node_kv(node), time_ms);
     runner->host.update_users(node->front);
     state->services = runner->host.services;
     state->peers_take_parts = runner->host.peers_take_parts(node->front);
@@ -351,10 +350,10 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     runner->loans.server = node->config.id;
     runner->loans.next_number = LOAN_OF_SCRIPT | state->upload.id >> 2;
     kv_store(state->kv)->loans = &runner->loans;
-    state->is_waited = node->waits.queue.notes_written ? is_waited : NULL;
-    kv_journal_switch(state->kv, JOURNAL_ELEMENTS, node->waits.queue.notes_written);
-    engine_serve_fork(node->machine.search, kv_store(state->kv), &kv_store(node->machine.kv)->map);
-    fork_result_prepare(state->kv, node->machine.kv);
+    state->is_waited = waits_await_elements(&node->waits) ? is_waited : NULL;
+    kv_journal_switch(state->kv, JOURNAL_ELEMENTS, waits_await_elements(&node->waits));
+    engine_serve_fork(node_search(node), kv_store(state->kv), &kv_store(node_kv(node))->map);
+    fork_result_prepare(state->kv, node_kv(node));
     runner->first_index = kv_applied_index(state->kv) + 1;
     runner->result_index = runner->next_index;
     runner->memory = memory_of_new_fork(&node->memory);
@@ -375,11 +374,11 @@ uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t t
 {
     struct script_runner *runner = node->scripts;
     if (room < SERIES_COUNT_MAX ||
-        (!node->proposer.is_script_running &&
+        (!node->shared.is_script_running &&
          (memory_awaits_release(&node->memory) || memory_holds_writes(&node->memory)))) {
         return 0;
     }
-    if (node->proposer.is_script_running && first != runner->next_index) {
+    if (node->shared.is_script_running && first != runner->next_index) {
         script_runner_cancel(node);
     }
     if (is_ending(runner)) {
@@ -397,19 +396,19 @@ uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t t
     const uint64_t count = runner->next_index - first;
     /* No entry will wake the node for a script that goes on, or for those after a rejected one. */
     node->shared.more_work |= !runner->is_sending && (runner->task.is_running || count == 0);
-    request_queue_tidy(&node->proposer.scripts);
+    request_queue_tidy(write_queue_scripts(&node->queue));
     return count;
 }
 
 struct script_state *script_runner_paused(const struct kvapp_node *node)
 {
-    return node->proposer.is_script_running ? &node->scripts->state : NULL;
+    return node->shared.is_script_running ? &node->scripts->state : NULL;
 }
 
 void script_runner_cancel(struct kvapp_node *node)
 {
     struct script_runner *runner = node->scripts;
-    if (node->proposer.is_script_running) {
+    if (node->shared.is_script_running) {
         task_cancel(&runner->task);
         run_slice(runner);
         deferred_scripts_add(runner);
@@ -417,6 +416,7 @@ void script_runner_cancel(struct kvapp_node *node)
     if (!runner->task.is_running) {
         deferred_scripts_return(runner);
     }
+    runner->needed_level = 0;
     script_results_clear(&runner->results);
 }
 
@@ -451,6 +451,13 @@ void script_runner_stop(struct kvapp_node *node)
     deferred_scripts_return(node->scripts);
 }
 
+uint32_t script_runner_take_level(struct kvapp_node *node)
+{
+    const uint32_t level = node->scripts->needed_level;
+    node->scripts->needed_level = 0;
+    return level;
+}
+
 bool script_runner_shares_state(const struct kvapp_node *node)
 {
     return node->scripts->task.is_running || node->scripts->results.queue.size > 0;
@@ -475,7 +482,7 @@ void script_runner_init(struct kvapp_node *node, struct script_host host, uint64
     node->scripts = runner;
     runner->node = node;
     runner->host = host;
-    loans_init_for(&runner->loans, &node->machine.loans);
+    loans_init_for(&runner->loans, state_machine_loans(&node->machine));
     task_init(&runner->task, &node->shared.scheduler, &kind);
     runner->task.pauser.claim_memory = claim_memory;
     unlogged_messages_init(&runner->unlogged, node, host.on_unlogged_messages);

@@ -22,8 +22,12 @@ struct script_state *script_runner_paused(const struct kvapp_node *node);
 /* Whether a fork, or a result that waits for its entries, shares the nodes of the state. */
 bool script_runner_shares_state(const struct kvapp_node *node);
 
-/* If the request is a SCRIPT KILL, ends the running script, replies, and returns true. */
-bool script_runner_kill(const struct request *request, struct slice command);
+/* Returns the feature level that the first script's writes need, once, or 0. The script runs again
+ * when the cluster has that level. */
+uint32_t script_runner_take_level(struct kvapp_node *node);
+
+/* Serves a SCRIPT_KILL request: ends the running script, and replies. */
+void script_runner_kill(const struct request *request, struct slice command);
 
 /* Cancels the script that has paused, and drops the results of scripts. All scripts are in the
  * queue afterwards, unless the task needs more slices to end and has borrowed its request. */

@@ -124,17 +124,19 @@ static void add_known(struct graph_files *files, uint64_t identity)
     }
 }
 
-/* Returns the free space beyond what log and snapshots may need (memory/small_disk.h). */
+/* Returns the free space beyond what log and snapshots may need (disk/small_disk.h). */
 static uint64_t spare_space(const struct kvapp_node *node)
 {
-    if (small_disk_lacks_space(node) || node->disk_full.is_full) {
+    if (small_disk_lacks_space(node) || disk_is_full(&node->disk_full)) {
         return 0;
     }
-    if (!node->small_disk.is_known) {
+    const uint64_t free = small_disk_free(&node->small_disk);
+    if (free == UINT64_MAX) {
         return UINT64_MAX;
     }
-    const uint64_t snapshots = (node->memory.is_cache ? 3 : 2) * small_disk_snapshot_size(node);
-    return minus(node->small_disk.free, snapshots + KEPT_SEGMENTS * node->options.segment_size);
+    const uint64_t snapshots =
+        (memory_is_cache(&node->memory) ? 3 : 2) * small_disk_snapshot_size(node);
+    return minus(free, snapshots + KEPT_SEGMENTS * node->options.segment_size);
 }
 
 /* ---- loading ---- */
@@ -227,8 +229,9 @@ static bool remove_one(struct graph_files *files, bool lacks_space)
 {
     const struct kvapp_node *node = files->node;
     const uint64_t now_us = io_now_us(node->io);
-    const bool may_open_indexes =
-        !replay_is_done(&node->replay) || node->load.kv != NULL || node->load.has_dropped_state;
+    const bool may_open_indexes = !replay_is_done(&node->replay) ||
+                                  snapshot_is_loading(&node->load) ||
+                                  node->shared.has_dropped_state;
     for (size_t i = 0; i < files->count; i++) {
         struct graph_file *file = &files->known[i];
         if (may_open_indexes || vector_pool_needs_graph(files->pool, file->identity)) {

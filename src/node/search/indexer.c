@@ -24,7 +24,7 @@ static bool is_suspect(void *context, const struct raw_request *update)
 {
     const struct quarantine *quarantine = &((const struct kvapp_node *)context)->quarantine;
     return quarantine_has_suspects(quarantine) &&
-           suspects_have(&quarantine->record->suspects, fingerprint_words(update));
+           suspects_have(quarantine_suspects(quarantine), fingerprint_words(update));
 }
 
 static size_t reply_room(void *context)
@@ -36,55 +36,33 @@ static size_t reply_room(void *context)
 void indexer_init(struct kvapp_node *node, uint64_t seed)
 {
     node->indexer = memory_new(1, sizeof *node->indexer);
-    node->machine.search = engine_new(seed);
-    node->machine.search->is_suspect = is_suspect;
-    node->machine.search->reply_room = reply_room;
-    node->machine.search->context = node;
+    state_machine_use_search(&node->machine, engine_new(seed));
+    node_search(node)->is_suspect = is_suspect;
+    node_search(node)->reply_room = reply_room;
+    node_search(node)->context = node;
 }
 
 void indexer_done(struct kvapp_node *node)
 {
-    searches_done(&node->indexer->searches);
-    if (!node->machine.search->is_busy) { /* Otherwise a paused call was abandoned. */
-        engine_free(node->machine.search);
+    if (!node_search(node)->is_busy) { /* Otherwise a paused call was abandoned. */
+        engine_free(node_search(node));
     }
     free(node->indexer);
 }
 
 /* ---- memory ---- */
 
-/* Indexes share the heap with the trees, so the account's estimate of holes must include them. */
-static void count_memory(struct kvapp_node *node)
-{
-    struct indexer *indexer = node->indexer;
-    const struct engine_memory memory = engine_memory(node->machine.search);
-    node->memory.trees = minus(node->memory.trees + memory.total, indexer->memory);
-    indexer->memory = memory.total;
-    indexer->provisional_memory = memory.provisional;
-}
-
-static int64_t difference(uint64_t from, uint64_t what)
-{
-    return (int64_t)least(from, INT64_MAX / 4) - (int64_t)least(what, INT64_MAX / 4);
-}
-
 static void set_limits(struct kvapp_node *node)
 {
     struct indexer *indexer = node->indexer;
-    struct search_engine *engine = node->machine.search;
+    struct search_engine *engine = node_search(node);
     struct memory_account *memory = &node->memory;
     const uint64_t now_ms = shared_now_ms(&node->shared);
-    count_memory(node);
-    (void)memory_request_room(memory); /* takes a reading if the last one is outdated */
-    const uint64_t holes =
-        memory_reusable(memory, memory->system.used, memory->trees) - memory->holes;
-    engine->room = difference(memory->free + holes, memory->kept / 2 + memory->allocated);
-    const int64_t capacity_left =
-        difference(memory->own.state_max, kv_memory(node->machine.kv) + indexer->memory) +
-        SCAN_SHARES * (int64_t)memory_share(memory, UINT32_MAX);
-    const int64_t system_left = engine->room - (int64_t)least(memory->kept / 4, UINT32_MAX);
-    engine->scan_room = capacity_left < system_left ? capacity_left : system_left;
-
+    const struct engine_memory used = engine_memory(engine);
+    memory_count_indexes(memory, used.total, used.provisional);
+    const struct index_room room = memory_index_room(memory);
+    engine->room = room.update;
+    engine->scan_room = room.scan;
     if (engine->scan_room >= 0) {
         indexer->short_since_ms = 0;
     } else if (indexer->short_since_ms == 0) {
@@ -92,11 +70,10 @@ static void set_limits(struct kvapp_node *node)
         memory_refresh(memory);
     }
     /* The first second allows for a new reading, and for trimming the heap. */
-    const bool may_get_room = memory->held > 0 || (memory->is_cache && memory_can_evict(memory));
     engine->expects_room =
         indexer->short_since_ms == 0 ||
-        now_ms < indexer->short_since_ms + (may_get_room ? ROOM_WAIT_MS : RETRY_MS);
-    engine->step_work = (uint64_t)node->machine.turn_budget;
+        now_ms < indexer->short_since_ms + (room.may_grow ? ROOM_WAIT_MS : RETRY_MS);
+    engine->step_work = (uint64_t)state_machine_turn_budget(&node->machine);
 }
 
 /* ---- the log ---- */
@@ -131,7 +108,7 @@ static void report_all(struct kvapp_node *node)
     const uint64_t now_ms = shared_now_ms(&node->shared);
     const bool is_due = now_ms >= node->indexer->report_ms;
     bool is_scanning = false;
-    ENGINE_FOR_EACH (index, &node->machine.search->indexes) {
+    ENGINE_FOR_EACH (index, &node_search(node)->indexes) {
         const bool has_progress = index->state == INDEX_SCANNING && index->scan.done > 0;
         is_scanning = is_scanning || has_progress;
         if (index->state == INDEX_SCANNING ? has_progress && is_due
@@ -148,14 +125,14 @@ static void report_all(struct kvapp_node *node)
 
 bool indexer_delays_apply(const struct kvapp_node *node)
 {
-    const struct search_engine *engine = node->machine.search;
-    const struct map *map = kv_map_unchecked(node->machine.kv);
+    const struct search_engine *engine = node_search(node);
+    const struct map *map = kv_map_unchecked(node_kv(node));
     /* A script that has the engine waits for entries to be applied. */
     if (!journal_notes(&map->journal, JOURNAL_INDEXES) || engine->is_busy) {
         return false;
     }
     /* A search needs a moment without any backlog. */
-    const size_t slack = node->indexer->searches.await_backlog ? 0 : BACKLOG_MIN;
+    const size_t slack = searches_await_backlog(&node->searches) ? 0 : BACKLOG_MIN;
     return engine_backlog(engine, map) > slack + node->indexer->backlog_max;
 }
 
@@ -164,22 +141,22 @@ bool indexer_delays_apply(const struct kvapp_node *node)
 static void run_slice(struct kvapp_node *node, const struct map *map)
 {
     struct indexer *indexer = node->indexer;
-    const struct search_engine *engine = node->machine.search;
+    const struct search_engine *engine = node_search(node);
     const size_t before = engine_backlog(engine, map);
     (void)state_machine_index(&node->machine);
     const size_t after = engine_backlog(engine, map);
     indexer->backlog_max =
         after > before ? after : minus(least(indexer->backlog_max, before), (before - after) / 2);
     node->shared.more_work |= engine->is_busy || engine_has_work(engine, map) ||
-                              kv_applied_index(node->machine.kv) < node->core.commit_index;
+                              kv_applied_index(node_kv(node)) < node->core.commit_index;
 }
 
 static void use_free_engine(struct kvapp_node *node, const struct map *map)
 {
-    struct search_engine *engine = node->machine.search;
+    struct search_engine *engine = node_search(node);
     const uint64_t now_ms = shared_now_ms(&node->shared);
     cursors_step(engine->cursors, now_ms, CURSOR_SHARES * memory_share(&node->memory, UINT32_MAX));
-    if (node->load.has_dropped_state) {
+    if (node->shared.has_dropped_state) {
         engine_drop_all(engine);
         return;
     }
@@ -191,27 +168,26 @@ static void use_free_engine(struct kvapp_node *node, const struct map *map)
     /* Indexing the final state is faster than following the replay of the log. */
     if ((journal_notes(&map->journal, JOURNAL_INDEXES) ||
          (replay_is_done(&node->replay) && !MUTATION(skip_index_rebuild))) &&
-        (engine_has_work(engine, map) || node->indexer->searches.await_backlog)) {
+        (engine_has_work(engine, map) || searches_await_backlog(&node->searches))) {
         run_slice(node, map);
     }
 }
 
 void indexer_step(struct kvapp_node *node)
 {
-    struct indexer *indexer = node->indexer;
-    struct search_engine *engine = node->machine.search;
-    const struct map *map = kv_map_unchecked(node->machine.kv);
+    struct search_engine *engine = node_search(node);
+    const struct map *map = kv_map_unchecked(node_kv(node));
     /* A busy engine may be building the first index, which so far only a script's fork has. */
-    if (map->database_count <= INDEXES_DATABASE && indexer->memory == 0 && !engine->is_busy &&
-        list_empty(&engine->dropped) && searches_none(node) && indexer->searches.budget >= 0) {
+    if (map->database_count <= INDEXES_DATABASE && memory_of_indexes(&node->memory) == 0 &&
+        !engine->is_busy && list_empty(&engine->dropped) && searches_are_idle(node)) {
         return;
     }
     set_limits(node);
     node->shared.more_work |= !engine_free_step(engine);
-    if (node->machine.present == STATE_CALL_INDEX) {
+    if (state_machine_paused_call(&node->machine) == STATE_CALL_INDEX) {
         struct reply unused;
         (void)state_machine_go_on(&node->machine, &unused);
-    } else if (node->machine.present == STATE_CALL_NONE && !engine->is_busy) {
+    } else if (state_machine_paused_call(&node->machine) == STATE_CALL_NONE && !engine->is_busy) {
         use_free_engine(node, map);
     }
     searches_step(node);

@@ -5,23 +5,20 @@
 #ifndef NODE_SEARCH_INDEXER_H
 #define NODE_SEARCH_INDEXER_H
 
-#include "node/reads/searches.h"
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
-/* A scan may exceed the capacity by this many shares of memory (memory_share), so that the indexes
- * of a full store still fit after a restart. */
-enum { SCAN_SHARES = 4 };
+struct kvapp_node;
 
 struct indexer {
-    struct searches searches;
-    size_t backlog_max; /* With more dirty keys than this, no entry is applied. */
-    uint64_t memory;    /* of all indexes, as the memory account knows it */
-    uint64_t provisional_memory;
+    size_t backlog_max;      /* With more dirty keys than this, no entry is applied. */
     uint64_t short_since_ms; /* Scans have had no room since then; 0: they have room. */
     uint64_t retry_ms;       /* when an index that did not fit may be scanned again */
     uint64_t report_ms;      /* when to log the progress of a scan */
 };
 
-/* Also creates node->machine.search. */
+/* Also creates the search engine. */
 void indexer_init(struct kvapp_node *node, uint64_t seed);
 void indexer_done(struct kvapp_node *node);
 

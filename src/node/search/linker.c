@@ -31,7 +31,7 @@ static void on_job_done(struct io_job *operation)
 
 void linker_step(struct kvapp_node *node)
 {
-    struct vector_pool *pool = node->machine.search->vectors;
+    struct vector_pool *pool = node_search(node)->vectors;
     if (node->linker == NULL) {
         node->linker = memory_new(1, sizeof *node->linker);
         node->linker->operation = (struct io_job){.run = run_job, .on_done = on_job_done};

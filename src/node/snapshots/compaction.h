@@ -21,4 +21,9 @@ void compaction_bridge(struct kvapp_node *node, uint64_t index, const char *sent
  * leader step down if an unreadable entry blocks commits. */
 void compaction_step(struct kvapp_node *node);
 
+static inline uint64_t compaction_unreadable_index(const struct compaction *compaction)
+{
+    return compaction->unreadable;
+}
+
 #endif

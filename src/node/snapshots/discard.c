@@ -43,7 +43,7 @@ bool discard_refuses_offer(struct kvapp_node *node, uint64_t size)
 {
     uint64_t free;
     const bool lacks_room = discard_awaits_room(node) && small_disk_read(node, &free) &&
-                            size > free + node->small_disk.older_size;
+                            size > free + small_disk_older_size(&node->small_disk);
     if (lacks_room || storage_snapshot_is_discarding(node->core.storage)) {
         discard_note_no_room(node, size);
         return true;
@@ -70,7 +70,7 @@ static void stand_aside_if_due(struct kvapp_node *node)
         node->shared.state != NODE_SERVING) {
         return;
     }
-    if (discard->pause_us != 0 && !node->disk_full.has_ignored_entries) {
+    if (discard->pause_us != 0 && !disk_full_drops_entries(&node->disk_full)) {
         discard->aside_us = now_us + ASIDE_US;
         snapshot_log_empty_write(node);
     }
@@ -86,8 +86,9 @@ static uint64_t needed_size(const struct kvapp_node *node)
     if (discard_awaits_room(node)) {
         return node->snapshot.discard.offer_size;
     }
-    return node->disk_full.is_full && node->snapshot.has_failed ? small_disk_snapshot_size(node)
-                                                                : 0;
+    return disk_is_full(&node->disk_full) && node->snapshot.has_failed
+               ? small_disk_snapshot_size(node)
+               : 0;
 }
 
 /* Returns the space that a snapshot would have if only the log after `index` were left. */
@@ -98,7 +99,7 @@ static uint64_t room_after(const struct kvapp_node *node, uint64_t index, uint64
     struct storage_stats stats;
     storage_stats(storage, &stats);
     const uint64_t own = stats.segment_count * segment + storage_snapshot_newest_size(storage) +
-                         node->small_disk.older_size;
+                         small_disk_older_size(&node->small_disk);
     return minus(free + own, KEPT_SEGMENTS * segment + storage_log_size(storage, index + 1));
 }
 
@@ -112,8 +113,8 @@ static bool is_dispensable(const struct kvapp_node *node)
 /* Whether this server could write a snapshot without further entries, should the leader die. */
 static bool has_whole_state(const struct kvapp_node *node, uint64_t index)
 {
-    const struct kv *kv = node->machine.kv;
-    return node->load.kv == NULL && !node->load.has_dropped_state && !kv_is_suspended(kv) &&
+    const struct kv *kv = node_kv(node);
+    return node->load.kv == NULL && !node->shared.has_dropped_state && !kv_is_suspended(kv) &&
            !quarantine_is_active(&node->quarantine) && snapshot_is_allowed(node) &&
            index >= storage_snapshot_newest(node->core.storage) &&
            raft_membership_at(node->core.raft, index)->count > 0;
@@ -136,7 +137,7 @@ void discard_step(struct kvapp_node *node)
     }
     discard->check_us = io_now_us(node->io) + CHECK_US;
     const uint64_t index =
-        least(kv_applied_index(node->machine.kv), raft_durable_index(node->core.raft));
+        least(kv_applied_index(node_kv(node)), raft_durable_index(node->core.raft));
     discard->room = room_after(node, index, free);
     discard->needed = size > discard->room ? size : 0;
     if (storage_snapshot_is_missing(storage)) {
@@ -147,7 +148,7 @@ void discard_step(struct kvapp_node *node)
         }
         return;
     }
-    if (size <= free + node->small_disk.older_size || size > discard->room ||
+    if (size <= free + small_disk_older_size(&node->small_disk) || size > discard->room ||
         index < raft_base_index(node->core.raft) || !has_whole_state(node, index)) {
         return;
     }

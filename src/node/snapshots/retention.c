@@ -11,10 +11,10 @@ enum { SPARE_SEGMENTS = 8 };
 
 static void load(const struct kvapp_node *node, struct backup_summary *ret_backups)
 {
-    if (node->core.raft == NULL || node->machine.kv == NULL || node->load.has_dropped_state) {
+    if (node->core.raft == NULL || node_kv(node) == NULL || node->shared.has_dropped_state) {
         *ret_backups = (struct backup_summary){0};
     } else {
-        kv_backups(node->machine.kv, ret_backups);
+        kv_backups(node_kv(node), ret_backups);
     }
 }
 

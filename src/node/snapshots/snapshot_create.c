@@ -59,7 +59,7 @@ static bool log_is_long(const struct kvapp_node *node)
 
 bool snapshot_is_allowed(const struct kvapp_node *node)
 {
-    return !kv_is_in_series(node->machine.kv) && quarantine_allows_snapshot(node) &&
+    return !kv_is_in_series(node_kv(node)) && quarantine_allows_snapshot(node) &&
            !dispute_is_open(node);
 }
 
@@ -83,7 +83,7 @@ static bool is_due(const struct kvapp_node *node)
     if (applied <= newest) {
         return false;
     }
-    if ((node->disk_full.is_full || node->small_disk.needs_snapshot) &&
+    if ((small_disk_needs_snapshot(&node->small_disk) || disk_is_full(&node->disk_full)) &&
         storage_compact_frees(node->core.storage, applied)) {
         return true;
     }
@@ -92,7 +92,7 @@ static bool is_due(const struct kvapp_node *node)
     }
     /* The entries from before the restart come first. In a full store, their deletes would have to
      * wait until the snapshot is written. */
-    return applied >= least(node->apply.recovered_index, node->core.commit_index) &&
+    return applied >= least(node->core.recovered_index, node->core.commit_index) &&
            (applied - newest >= node->options.snapshot_entries || log_is_long(node));
 }
 
@@ -141,8 +141,8 @@ static void on_empty_write(struct caller *caller, const struct request *request,
 
 void snapshot_log_empty_write(struct kvapp_node *node)
 {
-    submit_own((struct request){.caller = &node->snapshot.caller},
-               &(struct command){.operation = OPERATION_PURGE});
+    node->shared.callbacks->submit_own((struct request){.caller = &node->snapshot.caller},
+                                       &(struct command){.operation = OPERATION_PURGE});
 }
 
 void snapshot_renew(struct snapshot *snapshot)
@@ -183,7 +183,7 @@ static void failed(struct kvapp_node *node, int err, const char *sentence)
     pause_us = pause_us < RETRY_US_MIN ? RETRY_US_MIN : pause_us;
     node->snapshot.retry_us = now_us + (pause_us < RETRY_US_MAX ? pause_us : RETRY_US_MAX);
     node->snapshot.has_failed = true;
-    admin_snapshot_failed(node, err, sentence);
+    node->shared.callbacks->on_snapshot_failed(node, err, sentence);
     if (err == KV_ERR_IO) {
         node_fail(node, err, sentence);
     } else if (err != KV_ERR_STOPPED) {
@@ -201,7 +201,7 @@ static void on_stored(struct storage_snapshot_write *taking, int err, const char
         failed(node, err, sentence);
     } else if (snapshot->state == SNAPSHOT_COMMITTING) {
         snapshot->state = SNAPSHOT_TAKEN;
-    } else if (node->memory.wanted != 0 || node->memory.needs_compaction) {
+    } else if (memory_awaits_end_of_snapshot(&node->memory)) {
         snapshot->state = SNAPSHOT_WRITING; /* No pause: entries wait for the snapshot's end. */
     } else {
         snapshot->state = SNAPSHOT_PAUSING;
@@ -224,7 +224,7 @@ void snapshot_init(struct snapshot *snapshot)
 static void begin(struct kvapp_node *node)
 {
     struct snapshot *snapshot = &node->snapshot;
-    snapshot->frozen = kv_freeze(node->machine.kv);
+    snapshot->frozen = kv_freeze(node_kv(node));
     snapshot->ticket = node->core.tickets.newest;
     snapshot_count_anew(node);
     snapshot->older_memory_peak = snapshot->memory_peak;
@@ -244,7 +244,7 @@ static void begin(struct kvapp_node *node)
         .membership = buf_slice(&membership),
     };
     TRACE(&node->trace, TRACE_DEBUG, "taking a snapshot of %" PRIu64 " keys at entry %" PRIu64,
-          kv_key_count(node->machine.kv), snapshot->index);
+          kv_key_count(node_kv(node)), snapshot->index);
     storage_snapshot_begin(node->core.storage, &snapshot->taking, &meta);
     buf_done(&membership);
 }
@@ -266,7 +266,7 @@ static void write_chunk(struct kvapp_node *node)
 
 void snapshot_take(struct kvapp_node *node)
 {
-    node->snapshot.memory_peak = larger(node->snapshot.memory_peak, kv_memory(node->machine.kv));
+    node->snapshot.memory_peak = larger(node->snapshot.memory_peak, kv_memory(node_kv(node)));
     if (node->snapshot.releasing != NULL) {
         if (kv_snapshot_free_step(node->snapshot.releasing, LAZY_FREE_NODES)) {
             node->snapshot.releasing = NULL;
@@ -275,7 +275,7 @@ void snapshot_take(struct kvapp_node *node)
         }
     } else if (node->snapshot.state == SNAPSHOT_WRITING) {
         write_chunk(node);
-    } else if (node->snapshot.state == SNAPSHOT_IDLE && !kv_is_suspended(node->machine.kv) &&
+    } else if (node->snapshot.state == SNAPSHOT_IDLE && !kv_is_suspended(node_kv(node)) &&
                !node->shared.callbacks->is_receiving_snapshot(node) && node->load.kv == NULL &&
                is_due(node) && members_are_known(node)) {
         begin(node);
@@ -330,4 +330,14 @@ void snapshot_done(struct kvapp_node *node)
     caller_done(&node->snapshot.caller);
     release(node, SNAPSHOT_IDLE);
     free_frozen(&node->snapshot);
+}
+
+void snapshot_put_stats(const struct snapshot *snapshot, struct view_stats *stats)
+{
+    stats->snapshot_ms = snapshot->taken_ms;
+    stats->snapshots_taken = snapshot->taken_count;
+    stats->snapshots_sent = snapshot->sent_count;
+    stats->snapshots_received = snapshot->received_count;
+    stats->is_taking_snapshot = !snapshot_is_idle(snapshot);
+    stats->has_snapshot_failed = snapshot->has_failed;
 }

@@ -29,10 +29,10 @@ static void finish(struct kvapp_node *node)
         return;
     }
     load->kv = NULL;
-    kv_free(node->machine.kv);
-    node->machine.kv = kv;
-    load->has_dropped_state = false;
-    node->apply.skips++;
+    kv_free(node_kv(node));
+    state_machine_use_state(&node->machine, kv);
+    node->shared.has_dropped_state = false;
+    node->core.skip_count++;
     snapshot_count_anew(node);
     TRACE(&node->trace, TRACE_INFO,
           "%" PRIu64 " keys loaded from the snapshot at entry %" PRIu64 " in %" PRIu64 " ms",
@@ -106,18 +106,17 @@ void snapshot_load_begin(struct kvapp_node *node, void (*on_loaded)(struct kvapp
 
 void snapshot_load_again(struct kvapp_node *node, void (*on_loaded)(struct kvapp_node *node))
 {
-    struct snapshot_load *load = &node->load;
-    if (!load->has_dropped_state) {
+    if (!node->shared.has_dropped_state) {
         snapshot_stop(node);
         if (node->snapshot.releasing != NULL) {
             node->shared.more_work = true; /* snapshot_take first frees the abandoned snapshot,
                                               which shares memory with the state. */
             return;
         }
-        kv_drop_content(node->machine.kv);
-        load->has_dropped_state = true;
+        kv_drop_content(node_kv(node));
+        node->shared.has_dropped_state = true;
     }
-    if (kv_lazy_free_step(node->machine.kv, LAZY_FREE_NODES)) {
+    if (kv_lazy_free_step(node_kv(node), LAZY_FREE_NODES)) {
         snapshot_load_begin(node, on_loaded);
     } else {
         node->shared.more_work = true;

@@ -4,6 +4,7 @@
 #ifndef NODE_SNAPSHOTS_SNAPSHOTS_H
 #define NODE_SNAPSHOTS_SNAPSHOTS_H
 
+#include "base/amounts.h"
 #include "io/io.h"
 #include "node/requests/request.h"
 #include "node/snapshots/discard.h"
@@ -12,6 +13,7 @@
 #include "storage/storage.h"
 
 struct kvapp_node;
+struct view_stats;
 
 enum { SNAPSHOT_PIECE_SIZE = 256 * 1024 /* bytes of a snapshot file in one frame */ };
 
@@ -63,8 +65,6 @@ struct snapshot_load {
     uint64_t began_us;
     struct io_timer retry; /* while the next chunk waits for memory */
     bool has_waited;
-    bool has_dropped_state; /* node->machine.kv has no keys any more, to make room for the new
-                               state. */
 };
 
 /* ---- functions of snapshot_create.c ---- */
@@ -103,9 +103,70 @@ void snapshot_stop(struct kvapp_node *node);
 void snapshot_drop(struct kvapp_node *node);
 void snapshot_done(struct kvapp_node *node);
 
+void snapshot_put_stats(const struct snapshot *snapshot, struct view_stats *stats);
+
+/* Asks for a snapshot that covers this entry, as soon as possible. */
+static inline void snapshot_want(struct snapshot *snapshot, uint64_t index)
+{
+    snapshot->wanted = larger(snapshot->wanted, index);
+}
+
+/* Counts an applied entry toward the next snapshot. */
+static inline void snapshot_count_entry(struct snapshot *snapshot, size_t size)
+{
+    snapshot->log_bytes += size;
+}
+
+/* Whether a failed attempt delays the next one. snapshot_retry_now ends the delay. */
+static inline bool snapshot_is_delayed(const struct snapshot *snapshot, uint64_t now_us)
+{
+    return snapshot->retry_us > now_us;
+}
+
+static inline void snapshot_retry_now(struct snapshot *snapshot)
+{
+    snapshot->retry_us = 0;
+}
+
+/* Witness: a scrub answers snapshot_renew, and then ends the doubt. */
+static inline void snapshot_end_doubt(struct snapshot *snapshot)
+{
+    snapshot->renew = false;
+}
+
+static inline bool snapshot_is_in_doubt(const struct snapshot *snapshot)
+{
+    return snapshot->renew;
+}
+
+static inline uint64_t snapshot_wanted(const struct snapshot *snapshot)
+{
+    return snapshot->wanted;
+}
+
+static inline bool snapshot_is_idle(const struct snapshot *snapshot)
+{
+    return snapshot->state == SNAPSHOT_IDLE;
+}
+
+static inline bool snapshot_has_failed(const struct snapshot *snapshot)
+{
+    return snapshot->has_failed;
+}
+
+static inline struct discard *snapshot_discard(struct snapshot *snapshot)
+{
+    return &snapshot->discard;
+}
+
+static inline const struct discard *snapshot_discard_of(const struct snapshot *snapshot)
+{
+    return &snapshot->discard;
+}
+
 /* ---- functions of snapshot_load.c ---- */
 
-/* Replaces node->machine.kv by the state in the newest snapshot, and then calls `on_loaded`. If
+/* Replaces node_kv(node) by the state in the newest snapshot, and then calls `on_loaded`. If
  * there is a state already, use snapshot_load_again, and call it in each turn until node->load.kv
  * is set. */
 void snapshot_load_again(struct kvapp_node *node, void (*on_loaded)(struct kvapp_node *node));
@@ -113,5 +174,10 @@ void snapshot_load_begin(struct kvapp_node *node, void (*on_loaded)(struct kvapp
 void snapshot_load_done(struct kvapp_node *node);
 /* Returns the bytes of the state that is being loaded. */
 uint64_t snapshot_load_memory(const struct snapshot_load *load);
+
+static inline bool snapshot_is_loading(const struct snapshot_load *load)
+{
+    return load->kv != NULL;
+}
 
 #endif

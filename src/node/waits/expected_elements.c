@@ -36,7 +36,7 @@ static uint64_t drop_applied(const struct kvapp_node *node, struct waited_key *k
     const struct expected_write *writes = (const void *)key->expected.data;
     const size_t count = key->expected.size / sizeof *writes;
     size_t dropped = 0;
-    while (dropped < count && writes[dropped].index <= kv_applied_index(node->machine.kv)) {
+    while (dropped < count && writes[dropped].index <= kv_applied_index(node_kv(node))) {
         key->expected_count -= writes[dropped++].count;
     }
     const uint64_t oldest = dropped < count ? writes[dropped].index : 0;
@@ -153,7 +153,7 @@ void wait_queue_staged(struct kvapp_node *node, uint64_t index, struct slice com
         queue->opaque_index = index;
         return;
     }
-    if (queue->opaque_index > kv_applied_index(node->machine.kv)) {
+    if (queue->opaque_index > kv_applied_index(node_kv(node))) {
         return;
     }
     struct command_iterator commands = command_iterator_of(&entry);

@@ -146,7 +146,7 @@ static void begin(struct kvapp_node *node, struct stream_wait *wait)
     struct command command;
     struct command_keys keys;
     struct slice key;
-    wait_fix_stream_ids(kv_store(node->machine.kv), buf_slice(&wait->command), &fixed);
+    wait_fix_stream_ids(kv_store(node_kv(node)), buf_slice(&wait->command), &fixed);
     buf_done(&wait->command);
     wait->command = fixed;
     CHECK(command_decode(buf_slice(&wait->command), &command) == 0);
@@ -274,7 +274,7 @@ static void on_read(struct caller *caller, const struct request *request,
     } else if (!is_nothing) {
         finish(waits, wait, result);
     } else if (wait->state == STREAM_LAST_READ) {
-        const struct result nothing = waits_nothing(node->machine.kv);
+        const struct result nothing = waits_nothing(node_kv(node));
         finish(waits, wait, &nothing);
     } else {
         waits->blocked_count += !wait->found_nothing;
@@ -354,7 +354,7 @@ static void mark_all_ready(struct stream_waits *waits)
  * read in vain. */
 static void take_written(struct kvapp_node *node)
 {
-    struct reader reader = reader_of(kv_journal_take(node->machine.kv, JOURNAL_STREAMS));
+    struct reader reader = reader_of(kv_journal_take(node_kv(node), JOURNAL_STREAMS));
     while (reader.left > 0) {
         const uint8_t database = reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
@@ -380,7 +380,7 @@ static void take_written(struct kvapp_node *node)
 /* The state machine is another one: this server has begun, or loaded a snapshot. */
 static void take_state(struct kvapp_node *node)
 {
-    node->waits.streams.kv = node->machine.kv;
+    node->waits.streams.kv = node_kv(node);
     node->waits.streams.notes_written = false;
     mark_all_ready(&node->waits.streams);
 }
@@ -400,10 +400,10 @@ static bool read_key(struct kvapp_node *node, struct stream_wait *wait, size_t p
     const size_t room = least(memory_reply_room(&node->memory), LOCAL_REPLY_SIZE_MAX);
     char sentence[160];
     if (wait->request.takes_stream && room >= REPLY_ROOM_MIN) {
-        node->machine.loans.first_number = node->machine.loans.next_number;
-        kv_stream_reply(node->machine.kv);
+        state_machine_begin_loans(&node->machine);
+        kv_stream_reply(node_kv(node));
     }
-    kv_query_lending(node->machine.kv, &command, room, wait->request.takes_loans, &result.reply);
+    kv_query_lending(node_kv(node), &command, room, wait->request.takes_loans, &result.reply);
     if (result.reply.status == KV_ERR_REPLY_TOO_LARGE && room < LOCAL_REPLY_SIZE_MAX) {
         result = starved_reads_error(node, room, sentence, sizeof sentence);
     }
@@ -437,7 +437,7 @@ static void read_again(struct kvapp_node *node, struct stream_wait *wait)
         }
         enum group_state state;
         const size_t place =
-            wait_find_stream(kv_store(node->machine.kv), buf_slice(&wait->command), 0, &state);
+            wait_find_stream(kv_store(node_kv(node)), buf_slice(&wait->command), 0, &state);
         if (state == GROUP_HAS_ENTRIES) {
             (void)read_key(node, wait, place);
         }
@@ -475,7 +475,7 @@ static void pause_if_behind(struct kvapp_node *node)
 /* Under memory pressure, only handles the clients that have left or are refused. */
 static void end_abandoned(struct kvapp_node *node)
 {
-    const bool is_pressed = node->memory.pressure != PRESSURE_NONE;
+    const bool is_pressed = memory_is_pressed(&node->memory);
     for (struct list *at = node->waits.streams.ready.next;
          is_pressed && at != &node->waits.streams.ready;) {
         struct stream_wait *wait = CONTAINER_OF(at, struct stream_wait, ready);
@@ -502,12 +502,12 @@ void stream_waits_step(struct kvapp_node *node)
 {
     struct stream_waits *waits = &node->waits.streams;
     const bool is_used = !list_empty(&waits->all);
-    if (waits->kv != node->machine.kv) {
+    if (waits->kv != node_kv(node)) {
         take_state(node);
     }
     if (is_used != waits->notes_written) {
         waits->notes_written = is_used;
-        kv_journal_switch(node->machine.kv, JOURNAL_STREAMS, is_used);
+        kv_journal_switch(node_kv(node), JOURNAL_STREAMS, is_used);
     }
     if (!is_used) {
         return;

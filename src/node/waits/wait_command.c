@@ -11,7 +11,7 @@ enum { LEADER_TIME_MS = 1000 /* how long a client whose time is up waits for a l
 /* The client's time is up, and there is nothing for it. */
 static void finish_without_element(struct kvapp_node *node, struct own_wait *wait)
 {
-    const struct result nothing = waits_nothing(node->machine.kv);
+    const struct result nothing = waits_nothing(node_kv(node));
     own_wait_forget(node, wait);
     own_wait_finish(&node->waits, wait, &nothing);
 }
@@ -51,7 +51,7 @@ static bool send_command(struct kvapp_node *node, struct own_wait *wait)
     };
     const bool is_sent = submit_has_route(&request);
     if (is_sent) {
-        if (!view_is_leader(node)) {
+        if (!node_leads(node)) {
             request_note(&wait->request, STEP_FORWARDED, node->core.leader);
         }
         wait->state = WAIT_SENT;
@@ -78,7 +78,7 @@ void waits_send_unsent(struct kvapp_node *node)
         }
         struct own_wait *wait = CONTAINER_OF(waits->unsent.next, struct own_wait, link);
         list_remove(&wait->link);
-        const bool is_early = wait->awaited_revision > kv_revision(node->machine.kv);
+        const bool is_early = wait->awaited_revision > kv_revision(node_kv(node));
         is_reached = is_early || send_command(node, wait);
         sent += !is_early;
         if (is_early || !is_reached) {
@@ -182,13 +182,12 @@ static uint32_t find_key(struct kvapp_node *node, const struct own_wait *wait, u
     CHECK(command_decode(buf_slice(&wait->command), &command) == 0);
     const unsigned type = call_row(command.number)->waits_for;
     if (type == TYPE_STREAM) {
-        return (uint32_t)wait_find_stream(kv_store(node->machine.kv), buf_slice(&wait->command),
+        return (uint32_t)wait_find_stream(kv_store(node_kv(node)), buf_slice(&wait->command),
                                           cluster_clock_now_ms(node), ret_state);
     }
     for (command_keys_begin(&keys, &command); place < count; place++) {
         CHECK(command_keys_next(&keys, &key));
-        if (wait_element_count(kv_store(node->machine.kv), keys.database, key, type, &is_other) >
-            0) {
+        if (wait_element_count(kv_store(node_kv(node)), keys.database, key, type, &is_other) > 0) {
             *ret_state = GROUP_HAS_ENTRIES;
             break;
         }

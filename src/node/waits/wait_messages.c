@@ -91,7 +91,7 @@ void waits_offered(struct kvapp_node *node, const struct wait_offer *offer)
         wait->key = offer->key;
         wait->state = WAIT_UNSENT;
         /* The rights of the client may have changed before the element came. */
-        wait->awaited_revision = node->core.commit_index + kv_skipped_revisions(node->machine.kv);
+        wait->awaited_revision = node->core.commit_index + kv_skipped_revisions(node_kv(node));
         own_wait_move(&node->waits.unsent, wait);
     }
     node->shared.more_work = true;
@@ -169,7 +169,7 @@ void waits_tell_untold(struct kvapp_node *node)
         struct own_wait *wait = CONTAINER_OF(waits->untold.next, struct own_wait, link);
         list_remove(&wait->link);
         /* This server's state may be older than what the command has seen. */
-        if (waits->queue.is_local && wait->awaited_revision > kv_revision(node->machine.kv)) {
+        if (waits->queue.is_local && wait->awaited_revision > kv_revision(node_kv(node))) {
             list_push(&later, &wait->link);
         } else if (!tell(node, wait)) {
             list_push(&waits->untold, &wait->link);

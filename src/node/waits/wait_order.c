@@ -26,8 +26,8 @@ static struct slice bytes_of(const struct waited_key *key)
 
 uint64_t waited_key_count(struct kvapp_node *node, struct waited_key *key, bool *ret_is_other)
 {
-    const uint64_t count = wait_element_count(kv_store(node->machine.kv), key->database,
-                                              bytes_of(key), key->type, ret_is_other);
+    const uint64_t count = wait_element_count(kv_store(node_kv(node)), key->database, bytes_of(key),
+                                              key->type, ret_is_other);
     return *ret_is_other ? 0 : count + waited_key_expect(node, key);
 }
 
@@ -38,7 +38,7 @@ uint64_t wait_order_takes(struct kvapp_node *node, const struct queued_wait *wai
     if (to == NULL) {
         return wait->count;
     }
-    (void)wait_element_count(kv_store(node->machine.kv), to->database, bytes_of(to), TYPE_LIST,
+    (void)wait_element_count(kv_store(node_kv(node)), to->database, bytes_of(to), TYPE_LIST,
                              &is_other);
     return is_other || slice_equal(bytes_of(to), bytes_of(wait->keys[0].key)) ? 0 : 1;
 }

@@ -190,9 +190,9 @@ static void begin(struct kvapp_node *node)
 static void take_state(struct kvapp_node *node)
 {
     struct wait_queue *queue = &node->waits.queue;
-    queue->kv = node->machine.kv;
+    queue->kv = node_kv(node);
     queue->notes_written = false;
-    served_waits_reset(&queue->served, kv_applied_index(node->machine.kv));
+    served_waits_reset(&queue->served, kv_applied_index(node_kv(node)));
     struct list *next;
     for (struct list *at = queue->order.next; at != &queue->order; at = next) {
         struct queued_wait *wait = CONTAINER_OF(at, struct queued_wait, order);
@@ -242,11 +242,10 @@ void wait_queue_update(struct kvapp_node *node)
             open_queue(node, is_local);
         }
     }
-    if (queue->kv != node->machine.kv) {
+    if (queue->kv != node_kv(node)) {
         take_state(node);
     }
-    if (term != 0 && !queue->has_begun &&
-        kv_applied_index(node->machine.kv) >= queue->first_index) {
+    if (term != 0 && !queue->has_begun && kv_applied_index(node_kv(node)) >= queue->first_index) {
         begin(node);
     }
 }

@@ -217,7 +217,7 @@ static void serve_older_readers(struct kvapp_node *node, struct waited_key *key)
     for (struct list *at = key->waits.next; at != &key->waits; at = at->next) {
         struct queued_wait *wait = CONTAINER_OF(at, struct key_link, link)->wait;
         if (!wait->is_served &&
-            wait_can_read_group(kv_store(node->machine.kv), buf_slice(&wait->command),
+            wait_can_read_group(kv_store(node_kv(node)), buf_slice(&wait->command),
                                 cluster_clock_now_ms(node))) {
             serve(node, wait, key);
         }
@@ -243,8 +243,8 @@ static void serve_stream(struct kvapp_node *node, struct waited_key *key)
     }
     uint64_t pause_ms;
     enum group_state state =
-        wait_group_state(kv_store(node->machine.kv), &first->reader,
-                         slice_of(key->bytes, key->size), cluster_clock_now_ms(node), &pause_ms);
+        wait_group_state(kv_store(node_kv(node)), &first->reader, slice_of(key->bytes, key->size),
+                         cluster_clock_now_ms(node), &pause_ms);
     if (state == GROUP_HAS_NOTHING && waited_key_expect(node, key) > 0) {
         state = GROUP_HAS_ENTRIES;
     }
@@ -304,8 +304,7 @@ static bool has_element_for(struct kvapp_node *node, uint8_t database, unsigned 
                             struct slice bytes, const struct queued_wait *wait)
 {
     bool is_other = false;
-    uint64_t left =
-        wait_element_count(kv_store(node->machine.kv), database, bytes, type, &is_other);
+    uint64_t left = wait_element_count(kv_store(node_kv(node)), database, bytes, type, &is_other);
     const struct waited_key *key = waited_key_find(&node->waits.queue, database, type, bytes);
     if (is_other || key == NULL || wait != NULL || left > key->wanted) {
         return is_other || left > 0; /* The client of a key with another type gets an error. */
@@ -329,7 +328,7 @@ static bool finds_something(struct kvapp_node *node, const struct command *comma
         return true;
     }
     if (row->waits_for == TYPE_STREAM) {
-        return wait_can_read_group(kv_store(node->machine.kv), bytes, cluster_clock_now_ms(node));
+        return wait_can_read_group(kv_store(node_kv(node)), bytes, cluster_clock_now_ms(node));
     }
     size_t left = command_waited_keys(command);
     for (command_keys_begin(&keys, command); left > 0 && command_keys_next(&keys, &key); left--) {
@@ -404,11 +403,11 @@ bool wait_queue_answers(struct kvapp_node *node, const struct request *request, 
         return false;
     }
     struct queued_wait *wait = queued_wait_find(queue, (uint64_t)command.last);
-    if (!kv_is_suspended(node->machine.kv) && !finds_something(node, &command, bytes, wait)) {
+    if (!kv_is_suspended(node_kv(node)) && !finds_something(node, &command, bytes, wait)) {
         if (wait != NULL) {
             queued_wait_not_served(node, wait);
         }
-        const struct result nothing = waits_nothing(node->machine.kv);
+        const struct result nothing = waits_nothing(node_kv(node));
         request_finish(request, &nothing);
         return true;
     }
@@ -419,8 +418,8 @@ bool wait_queue_answers(struct kvapp_node *node, const struct request *request, 
 
 static bool is_stream_lost(struct kvapp_node *node, const struct waited_key *key)
 {
-    return !wait_has_type(kv_store(node->machine.kv), key->database,
-                          slice_of(key->bytes, key->size), TYPE_STREAM);
+    return !wait_has_type(kv_store(node_kv(node)), key->database, slice_of(key->bytes, key->size),
+                          TYPE_STREAM);
 }
 
 /* The next entry may create the stream again, so its consumers must learn now that it was deleted.
@@ -448,7 +447,7 @@ static bool has_something(struct kvapp_node *node, const struct waited_key *key)
 {
     bool is_other = false;
     return key->type == TYPE_STREAM ||
-           wait_element_count(kv_store(node->machine.kv), key->database,
+           wait_element_count(kv_store(node_kv(node)), key->database,
                               slice_of(key->bytes, key->size), key->type, &is_other) > 0;
 }
 
@@ -478,10 +477,10 @@ static bool is_served_from(const struct queued_wait *wait, const struct waited_k
 
 uint64_t wait_queue_written(struct kvapp_node *node, uint64_t index)
 {
-    struct reader reader = reader_of(kv_journal_take(node->machine.kv, JOURNAL_ELEMENTS));
+    struct reader reader = reader_of(kv_journal_take(node_kv(node), JOURNAL_ELEMENTS));
     const struct queued_wait *served =
         reader.left == 0 ? NULL
-                         : queued_wait_find(&node->waits.queue, kv_served_wait(node->machine.kv));
+                         : queued_wait_find(&node->waits.queue, kv_served_wait(node_kv(node)));
     const uint64_t cause = served != NULL && served->cause != NO_CAUSE ? served->cause : index;
     bool is_waited = false;
     while (reader.left > 0) {
@@ -573,7 +572,7 @@ void wait_queue_serve(struct kvapp_node *node)
     queue->has_expected = false;
     if (is_used != queue->notes_written) {
         queue->notes_written = is_used;
-        kv_journal_switch(node->machine.kv, JOURNAL_ELEMENTS, is_used);
+        kv_journal_switch(node_kv(node), JOURNAL_ELEMENTS, is_used);
     }
     if (!is_used) {
         queue->claim_ms = 0;

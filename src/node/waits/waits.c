@@ -244,7 +244,7 @@ bool waits_is_blocked(const struct caller *caller)
 uint64_t waits_applied(struct kvapp_node *node, uint64_t index, const struct reply *reply)
 {
     const uint64_t cause = node->waits.queue.notes_written ? wait_queue_written(node, index) : 0;
-    const uint64_t id = kv_served_wait(node->machine.kv);
+    const uint64_t id = kv_served_wait(node_kv(node));
     if (id == 0) {
         return cause;
     }
@@ -331,19 +331,19 @@ void waits_step(struct kvapp_node *node)
         end_late(node);
         waits_tell_forgotten(node);
     }
-    if (!kv_is_suspended(node->machine.kv)) {
+    if (!kv_is_suspended(node_kv(node))) {
         wait_queue_serve(node);
     }
     waits_send_unsent(node);
     held_replies_step(&node->waits.queue);
-    if (!kv_is_suspended(node->machine.kv)) {
+    if (!kv_is_suspended(node_kv(node))) {
         stream_waits_step(node);
     }
 }
 
 void waits_offer_expected(struct kvapp_node *node)
 {
-    if (node->waits.queue.has_expected && !kv_is_suspended(node->machine.kv)) {
+    if (node->waits.queue.has_expected && !kv_is_suspended(node_kv(node))) {
         wait_queue_serve(node);
         waits_send_unsent(node);
     }

@@ -79,4 +79,36 @@ void waits_stop(struct kvapp_node *node);
 /* Returns the null that a client gets when its time is up. */
 struct result waits_nothing(const struct kv *kv);
 
+static inline struct wait_queue *waits_queue(struct waits *waits)
+{
+    return &waits->queue;
+}
+
+/* Whether any write may end a wait. */
+static inline bool waits_follow_writes(const struct waits *waits)
+{
+    return waits->queue.notes_written || waits->streams.notes_written || waits->own.count > 0;
+}
+
+/* Leader: whether a client waits for an element of any key. */
+static inline bool waits_await_elements(const struct waits *waits)
+{
+    return waits->queue.notes_written;
+}
+
+static inline bool waits_hold_replies(const struct waits *waits)
+{
+    return !list_empty(&waits->queue.held.all);
+}
+
+static inline uint64_t waits_blocked_count(const struct waits *waits)
+{
+    return waits->blocked_count + waits->streams.blocked_count;
+}
+
+static inline bool waits_have_key(const struct waits *waits, uint8_t database, struct slice key)
+{
+    return wait_queue_has_key(&waits->queue, database, key);
+}
+
 #endif

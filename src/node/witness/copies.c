@@ -25,12 +25,13 @@ static void ask_if_space_is_short(struct kvapp_node *node)
 {
     const uint64_t newest = storage_snapshot_newest(node->core.storage);
     const uint64_t stored = node_stored_index(node);
-    if ((node->disk_full.is_full || node->small_disk.needs_snapshot) &&
-        node->snapshot.wanted <= newest && stored > newest &&
+    if ((disk_is_full(&node->disk_full) || small_disk_needs_snapshot(&node->small_disk)) &&
+        snapshot_wanted(&node->snapshot) <= newest && stored > newest &&
         storage_compact_frees(node->core.storage, stored)) {
         /* The leader may already have a snapshot that frees half of the log, or be taking one. */
         const uint64_t middle = stored - (stored - newest) / 2;
-        node->snapshot.wanted = storage_compact_frees(node->core.storage, middle) ? middle : stored;
+        snapshot_want(&node->snapshot,
+                      storage_compact_frees(node->core.storage, middle) ? middle : stored);
         node->witness.copies.request_ms = 0;
     }
 }
@@ -46,8 +47,8 @@ static struct copy_request next_request(const struct kvapp_node *node)
 {
     const struct storage *storage = node->core.storage;
     const uint64_t newest = storage_snapshot_newest(storage);
-    if (scrub_found_damage(node) || node->snapshot.wanted > newest) {
-        return (struct copy_request){.index = larger(node->snapshot.wanted, newest + 1),
+    if (scrub_found_damage(node) || snapshot_wanted(&node->snapshot) > newest) {
+        return (struct copy_request){.index = larger(snapshot_wanted(&node->snapshot), newest + 1),
                                      .is_urgent = true};
     }
     const uint64_t due_size =
@@ -58,7 +59,7 @@ static struct copy_request next_request(const struct kvapp_node *node)
 static void compact_after_copy(struct kvapp_node *node)
 {
     const uint64_t newest = storage_snapshot_newest(node->core.storage);
-    const uint64_t unreadable = node->compaction.unreadable;
+    const uint64_t unreadable = compaction_unreadable_index(&node->compaction);
     if (newest != node->witness.copies.compacted_index ||
         (unreadable > 0 && unreadable <= newest)) {
         node->witness.copies.compacted_index = newest;
@@ -124,9 +125,9 @@ bool copies_are_pending(const struct kvapp_node *node)
     }
     const bool has_response = copies->responder != 0 && copies->responder == node->core.leader;
     /* A restarted witness cannot ask until it learns what is committed. */
-    return node->snapshot.wanted > storage_snapshot_newest(node->core.storage)
+    return snapshot_wanted(&node->snapshot) > storage_snapshot_newest(node->core.storage)
                ? !is_blocked(node)
-               : node->small_disk.needs_snapshot && !has_response;
+               : small_disk_needs_snapshot(&node->small_disk) && !has_response;
 }
 
 /* ---- the leader ---- */
@@ -140,8 +141,9 @@ static bool can_provide(const struct kvapp_node *node, uint64_t index)
     }
     const uint64_t reachable =
         quarantine_is_active(&node->quarantine) ? node_progress(node) : node->core.commit_index;
-    return !node->snapshot.has_failed && (node->snapshot.state != SNAPSHOT_IDLE ||
-                                          (index <= reachable && snapshot_is_allowed(node)));
+    return !snapshot_has_failed(&node->snapshot) &&
+           (!snapshot_is_idle(&node->snapshot) ||
+            (index <= reachable && snapshot_is_allowed(node)));
 }
 
 int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice payload)
@@ -149,7 +151,7 @@ int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice pay
     struct copy_request request;
     const int err = copy_request_decode(payload, &request);
     struct send_buffer *out = shared_send_buffer(&node->shared, from);
-    if (err != 0 || !view_is_leader(node) || node->shared.state != NODE_SERVING ||
+    if (err != 0 || !node_leads(node) || node->shared.state != NODE_SERVING ||
         node_member(&node->core, from) == NULL) {
         return err;
     }
@@ -160,10 +162,10 @@ int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice pay
                 request.index <= storage_snapshot_newest(node->core.storage))) {
         (void)snapshot_offer_to(node, from, request.index);
     }
-    if (out != NULL && !node->load.has_dropped_state) {
+    if (out != NULL && !node->shared.has_dropped_state) {
         const struct copy_response response = {
-            .state_size = kv_memory(node->machine.kv),
-            .is_cache = node->memory.is_cache,
+            .state_size = kv_memory(node_kv(node)),
+            .is_cache = memory_is_cache(&node->memory),
             .is_blocked = request.is_urgent && !can_provide(node, request.index),
         };
         copy_response_encode(&response, send_buffer_begin(out));

@@ -52,7 +52,7 @@ static void read_next(struct kvapp_node *node)
     if (scrub->read.backend == NULL) {
         scrub->read.on_done = on_chunk;
         scrub->index = storage_snapshot_newest(node->core.storage);
-        node->snapshot.renew = false;
+        snapshot_end_doubt(&node->snapshot);
     }
     scrub->due_us = UINT64_MAX;
     storage_snapshot_read_next(node->core.storage, &scrub->read);
@@ -69,8 +69,8 @@ void scrub_step(struct kvapp_node *node)
     const struct snapshot_scrub *scrub = &node->witness.scrub;
     const uint64_t newest = storage_snapshot_newest(node->core.storage);
     /* A replaced file keeps its disk space until it has been read to the end. */
-    const bool is_urgent =
-        node->snapshot.renew || (scrub->read.backend != NULL && scrub->index != newest);
+    const bool is_urgent = snapshot_is_in_doubt(&node->snapshot) ||
+                           (scrub->read.backend != NULL && scrub->index != newest);
     if (newest > 0 && scrub->due_us != UINT64_MAX &&
         (is_urgent || io_now_us(node->io) >= scrub->due_us)) {
         read_next(node);

@@ -1,35 +1,16 @@
 #include "node/witness/witness.h"
 
-#include "node/health/health.h"
+#include "base/mutation.h"
 #include "node/node.h"
 
 #include <inttypes.h>
-
-bool member_is_witness(const struct kvapp_node *node, uint64_t id)
-{
-    struct peer_view peer;
-    if (id == node->config.id) {
-        return node->config.is_witness;
-    }
-    return shared_find_peer(&node->shared, id, &peer) && peer.is_witness;
-}
-
-size_t witness_voter_count(const struct kvapp_node *node)
-{
-    const struct raft_membership *membership = newest_members(node);
-    size_t count = 0;
-    for (size_t i = 0; i < membership->count; i++) {
-        count += membership->members[i].voter && member_is_witness(node, membership->members[i].id);
-    }
-    return count;
-}
 
 /* While a witness catches up, the entry that raises the level may still be on its way. */
 bool witness_level_is_too_low(const struct kvapp_node *node)
 {
     return level_of(newest_members(node)) < LEVEL_WITNESS && !node->level.founding &&
            raft_last_index(node->core.raft) > 0 &&
-           (node->core.leader == 0 || health_is_caught_up(node));
+           (node->core.leader == 0 || node_is_caught_up(node));
 }
 
 /* A low level is no reason to exit: the entry that raises it may not have arrived yet. */
@@ -49,5 +30,27 @@ void witness_log_start(struct kvapp_node *node)
               ", and servers below level %d refuse a witness: upgrade all servers, and run `kvapp "
               "client upgrade finish`",
               level_of(newest_members(node)), LEVEL_WITNESS);
+    }
+}
+
+/* It tries the data members in turn, since one may be unable to campaign. A held member first gets
+ * the snapshot that it needs. */
+void witness_hand_over_step(struct kvapp_node *node)
+{
+    if (!leadership_may_pass(node)) {
+        return;
+    }
+    const struct raft *raft = node->core.raft;
+    const struct raft_membership *membership = newest_members(node);
+    for (size_t i = 0; i < membership->count && !MUTATION(witness_keeps_leading); i++) {
+        const size_t at = (node->witness.next_position + i) % membership->count;
+        const struct raft_member *member = &membership->members[at];
+        if (leadership_could_pass_to(node, member) &&
+            !quarantine_has_snapshot_for(node, member->id) &&
+            raft_match_index(raft, member->id) == raft_last_index(raft)) {
+            node->witness.next_position = at + 1;
+            (void)leadership_pass_to(node, member->id);
+            return;
+        }
     }
 }

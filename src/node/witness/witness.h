@@ -8,7 +8,7 @@
  *   - It copies snapshots from the leader (copies.c), and never deletes its only one. Nothing loads
  *     them, so it verifies them daily (scrub.c).
  *   - It campaigns like any voter, because it may be the only survivor with a committed entry. As
- *     leader it only replicates its log, and then hands over (node/members/leadership_transfer.c).
+ *     leader it only replicates its log, and then hands over.
  *     Meanwhile `core.leader` is 0 on all servers, so requests wait as they do in an election.
  */
 #ifndef NODE_WITNESS_WITNESS_H
@@ -45,17 +45,15 @@ struct snapshot_scrub {
 struct witness {
     struct snapshot_copies copies;
     struct snapshot_scrub scrub;
+    size_t next_position; /* where in the membership to look for a successor first */
 };
 
 /* ---- witness.c ---- */
 
-/* Whether a server, which may be this one, is a witness. A server that has not connected since this
- * one started counts as a data member. */
-bool member_is_witness(const struct kvapp_node *node, uint64_t id);
-/* Returns the number of voters for which member_is_witness holds. */
-size_t witness_voter_count(const struct kvapp_node *node);
 /* Witness: whether the cluster's feature level does not support witnesses. */
 bool witness_level_is_too_low(const struct kvapp_node *node);
+/* Witness: transfers leadership as soon as a data member has its whole log. */
+void witness_hand_over_step(struct kvapp_node *node);
 /* Logs that the witness has started. */
 void witness_log_start(struct kvapp_node *node);
 
@@ -79,5 +77,10 @@ void scrub_step(struct kvapp_node *node);
 uint64_t scrub_next_us(struct kvapp_node *node);
 /* Whether the newest snapshot is known to be damaged. */
 bool scrub_found_damage(const struct kvapp_node *node);
+
+static inline bool witness_leader_is_cache(const struct witness *witness)
+{
+    return witness->copies.leader.is_cache;
+}
 
 #endif

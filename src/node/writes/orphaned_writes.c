@@ -11,10 +11,10 @@ struct orphaned_write {
 void orphaned_writes_add(struct kvapp_node *node, uint64_t index, const struct request *request)
 {
     struct orphaned_write write = {.index = index, .request = *request};
-    write.request.deadline_ms =
-        leader_deadline_ms(node, shared_now_ms(&node->shared)) - node->machine.busy_ms;
+    write.request.deadline_ms = leader_deadline_ms(node, shared_now_ms(&node->shared)) -
+                                state_machine_busy_ms(&node->machine);
     if (orphaned_writes_none(&node->orphaned_writes)) {
-        node->orphaned_writes.skips = node->apply.skips;
+        node->orphaned_writes.skips = node->core.skip_count;
     }
     buf_append(&node->orphaned_writes.writes, &write, sizeof write);
 }
@@ -48,7 +48,7 @@ void orphaned_writes_applied(struct kvapp_node *node, const struct entry *entry,
     struct orphaned_writes *orphans = &node->orphaned_writes;
     while (!orphaned_writes_none(orphans)) {
         const struct orphaned_write first = first_of(orphans);
-        if (orphans->skips != node->apply.skips) {
+        if (orphans->skips != node->core.skip_count) {
             /* Its entry may have been among those that a snapshot replaced. */
             end_unknown(orphans);
         } else if (first.request.term == entry->term && first.index == entry->index) {

@@ -155,7 +155,6 @@ void pending_writes_lose_leadership(struct kvapp_node *node, uint64_t first)
     pending_writes_cap_deadlines(writes,
                                  state_machine_request_ms(&node->machine) + LAST_REPLIES_MS);
     /* Later reads need not see entries that may be truncated. */
-    node->proposer.purge_index = 0;
     for (struct list *at = node->callers.next; at != &node->callers; at = at->next) {
         CONTAINER_OF(at, struct caller, link)->write_index = 0;
     }

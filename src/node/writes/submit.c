@@ -35,7 +35,7 @@ bool node_is_overloaded(const struct kvapp_node *node)
 static bool must_forward(const struct request *request)
 {
     const struct kvapp_node *node = request->caller->node;
-    if (view_is_leader(node) || node->config.is_witness) {
+    if (node_leads(node) || node->config.is_witness) {
         return false;
     }
     if (!request->is_read) {
@@ -58,7 +58,7 @@ bool submit_has_route(const struct request *request)
 void submit_anywhere(struct request request, struct slice command)
 {
     struct kvapp_node *node = request.caller->node;
-    if (request.is_read && !view_is_leader(node) && reads_kind(node, request.reads) != READ_STALE) {
+    if (request.is_read && !node_leads(node) && reads_kind(node, request.reads) != READ_STALE) {
         request.reads = KVAPP_READS_LINEARIZABLE; /* Only the leader has a lease. */
     }
     request.fails_if_behind |= request.read_place != READ_HERE;
@@ -67,7 +67,7 @@ void submit_anywhere(struct request request, struct slice command)
     node->shared.more_work = true;
     if (!request.is_forwarded) {
         submit_here(&request, command);
-    } else if (!node->shared.callbacks->forward(&request, command, node->user_changes.checked)) {
+    } else if (!node->shared.callbacks->forward(&request, command, node->shared.checked_users)) {
         request_fail(&request, KV_ERR_NO_LEADER, NULL);
     }
 }
@@ -130,7 +130,7 @@ enum retry_verdict retry_after(struct retry *retry, const struct request *reques
     /* A follower that is behind may catch up soon, unless its disk is full. */
     const bool is_behind = status == KV_ERR_NOT_LEADER && request->fails_if_behind &&
                            request->read_place == READ_HERE && reads_need_leader(node);
-    if (is_behind && node->disk_full.has_ignored_entries) {
+    if (is_behind && disk_full_drops_entries(&node->disk_full)) {
         return RETRY_BEHIND;
     }
     const bool moves = moves_read(retry, request, status);
@@ -153,18 +153,7 @@ enum retry_verdict retry_after(struct retry *retry, const struct request *reques
     return is_behind ? RETRY_BEHIND : is_safe ? RETRY_TOO_LATE : RETRY_NEVER;
 }
 
-/* ---- operators ---- */
-
-void submit_admin(const struct request *request, const struct admin_request *admin, bool at_leader)
-{
-    struct kvapp_node *node = request->caller->node;
-    node->shared.more_work = true;
-    if (!at_leader || view_is_leader(node) || node->config.is_witness) {
-        admin_submit(node, request, admin);
-    } else if (!node->shared.callbacks->forward_admin(request, admin)) {
-        request_fail(request, KV_ERR_NO_LEADER, NULL);
-    }
-}
+/* ---- snapshots ---- */
 
 uint64_t submit_snapshot(struct kvapp_node *node)
 {

@@ -111,9 +111,9 @@ void write_phases_step(struct kvapp_node *node)
     const struct write_batch *first =
         (const struct write_batch *)(phases->batches.data + phases->passed[WRITE_PHASE_APPLY]);
     if (phases->passed[WRITE_PHASE_APPLY] < phases->batches.size &&
-        first->last_index <= kv_applied_index(node->machine.kv)) {
+        first->last_index <= kv_applied_index(node_kv(node))) {
         /* Applying takes a part of the turn, so the time at its beginning would not do. */
-        end_phase(phases, WRITE_PHASE_APPLY, kv_applied_index(node->machine.kv),
+        end_phase(phases, WRITE_PHASE_APPLY, kv_applied_index(node_kv(node)),
                   io_clock_us(node->io));
     }
     remove_finished(phases);
@@ -188,4 +188,23 @@ bool write_phases_look_up(const struct kvapp_node *node, uint64_t index, struct 
         timeline_add(timeline, steps.at[i].kind, steps.at[i].server, steps.at[i].after_us);
     }
     return true;
+}
+
+void request_look_up(const struct request *request, uint64_t now_us, struct timeline *timeline)
+{
+    const struct kvapp_node *node = request->caller->node;
+    if (request->is_read) {
+        reads_look_up(node, timeline);
+    } else if (request->index != 0 && write_phases_look_up(node, request->index, timeline)) {
+        timeline_add(timeline, STEP_APPLIED, node->config.id, now_us);
+    }
+}
+
+void write_phases_put_stats(const struct write_phases *phases, struct view_stats *stats)
+{
+    stats->write_durations = phases->writes;
+    stats->batch_entries = phases->entries;
+    for (size_t i = 0; i < WRITE_PHASES; i++) {
+        stats->phase_durations[i] = phases->durations[i];
+    }
 }

@@ -113,10 +113,10 @@ static bool is_idle(const struct cluster *cluster, const struct kvapp_node *node
         node->shared.waiting_bytes != 0 || node->snapshot.state != SNAPSHOT_IDLE ||
         node->snapshot.releasing != NULL ||
         node->peers->snapshot_receive.state != SNAPSHOT_RECEIVE_IDLE || node->load.kv != NULL ||
-        node->load.has_dropped_state || node->peers->inbox.size != 0 ||
-        request_queue_size(&node->proposer.writes) > 0 ||
-        request_queue_size(&node->proposer.scripts) > 0 ||
-        !list_empty(&node->front->clients->stuck) || !list_empty(&node->front->clients->clogged)) {
+        node->shared.has_dropped_state || node->peers->inbox.size != 0 ||
+        request_queue_size(&node->queue.writes) > 0 ||
+        request_queue_size(&node->queue.scripts) > 0 || !list_empty(&node->front->clients->stuck) ||
+        !list_empty(&node->front->clients->clogged)) {
         return false;
     }
     for (size_t i = 0; i < node->peers->outbound_count; i++) {
@@ -304,7 +304,7 @@ static uint64_t terms_with_slow_disks(const struct cluster *cluster, uint64_t el
         const struct kvapp_node *node = cluster->servers[i].node;
         if (node != NULL && node->core.raft != NULL &&
             !internals_term_is_durable(node->core.raft)) {
-            terms += 1 + 1000 * node->apply.stall.limit_ms / election_us;
+            terms += 1 + 1000 * node->quarantine.stall.limit_ms / election_us;
         }
     }
     return terms;

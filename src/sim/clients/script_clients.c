@@ -294,7 +294,7 @@ static bool applied(void *state, const struct client_entry *entry)
  * delivered a later message before the log brought the earlier ones. */
 static uint64_t gaps_of(const struct kvapp_node *node)
 {
-    return node->apply.skips + node->front->redis->pubsub.scripts.early_count;
+    return node->core.skip_count + node->front->redis->pubsub.scripts.early_count;
 }
 
 static void listener_next(struct redis_link *link)
