@@ -27,7 +27,6 @@ struct core {
     enum raft_role role;
     uint64_t leader;        /* the id of the leader; 0: none is known, or a witness leads */
     uint64_t leaderless_ms; /* when this server last lost its leader */
-    uint64_t appended_ms;   /* when it last received an append or a heartbeat of that leader */
     uint64_t commit_index;
     uint64_t wake_ms;     /* when the Raft core has to be told the time next */
     uint64_t leader_term; /* the newest term whose leader was known here */

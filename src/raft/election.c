@@ -105,9 +105,7 @@ void election_timer(struct raft *raft, bool abstains)
     }
     if (disk_is_stalled(raft, raft->now_ms)) {
         /* It could not make its vote durable, and as leader it would soon step down again. */
-        TRACE_STEP(raft, "starts no election after term %" PRIu64 ": its disk is stalled",
-                   raft->term);
-        election_reset_timer(raft);
+        role_stay_follower(raft, TRACE_DEBUG, "its disk is stalled");
         return;
     }
     role_start_pre_vote(raft);

@@ -134,9 +134,6 @@ int inputs_message(struct kvapp_node *node, const struct raft_message *message,
     const int err = step_handle(node, &event, entries);
     if (err == 0 && message->type == RAFT_APPEND_REQUEST) {
         replay_note_append(node, message);
-        if (message->from == node->core.leader) {
-            node->core.appended_ms = event.now_ms;
-        }
     }
     return err;
 }

@@ -54,13 +54,6 @@ uint64_t view_leader(const struct kvapp_node *node)
     return node->core.leader;
 }
 
-bool view_hears_leader(const struct kvapp_node *node)
-{
-    const uint64_t silent_ms = shared_now_ms(&node->shared) - node->core.appended_ms;
-    return node->core.leader != 0 &&
-           (node->core.role == RAFT_LEADER || silent_ms < node->config.timing.election_max_ms);
-}
-
 const char *view_outage(const struct kvapp_node *node)
 {
     return dispute_is_open(node) ? dispute_sentence : NULL;

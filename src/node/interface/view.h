@@ -61,9 +61,6 @@ bool view_is_serving(const struct kvapp_node *node);
 /* A witness serves no requests, so it never counts as the leader here. */
 bool view_is_leader(const struct kvapp_node *node);
 uint64_t view_leader(const struct kvapp_node *node); /* its id; 0: none is known */
-/* Whether this server leads, or its leader has sent a heartbeat within an election timeout. A
- * follower with a stalled disk cannot campaign, so it may know a leader that is long gone. */
-bool view_hears_leader(const struct kvapp_node *node);
 /* If this server refuses all reads and writes even when it has a leader, returns the reason as a
  * static string. Otherwise returns NULL. */
 const char *view_outage(const struct kvapp_node *node);

@@ -89,10 +89,6 @@ static const struct lesson lessons[] = {
      "The server is currently not allowed to start an election, so it waits for a leader.", false},
     {"leader * silent for *: starts no election*", "§5.2", "role_stay_follower", "src/raft/role.c",
      "The server has lost its leader, but is currently not allowed to start an election.", false},
-    {"starts no election after *", "§5.2", "election_timer", "src/raft/election.c",
-     "The server's disk is not responding. It could not store anything as a leader, so it does not "
-     "run for election.",
-     false},
     /* a leader that loses its place */
     {"leader -> follower: no quorum *", "thesis 6.2", "role_lose_quorum", "src/raft/role.c",
      "The leader has not heard from a majority for an election timeout. It cannot commit anything, "

@@ -24,7 +24,7 @@ bool outage_is_led_since(const struct outage *outage, const struct front *front,
 
 bool outage_step(struct outage *outage, const struct front *front)
 {
-    if (!view_hears_leader(front->node) || view_outage(front->node) != NULL) {
+    if (view_leader(front->node) == 0 || view_outage(front->node) != NULL) {
         return false;
     }
     const uint64_t now_ms = front_now_ms(front);

@@ -1,6 +1,6 @@
 /*
- * Detects outages: times in which this server heard from no leader, or did not run. Clients may
- * not have been able to renew their leases then, so the leader restarts them (lease_expiry.c).
+ * Detects outages: times in which this server had no leader, or did not run. Clients may not have
+ * been able to renew their leases then, so the leader restarts them (lease_expiry.c).
  *
  * A server that has just started cannot tell for how long there was no leader, and assumes an
  * outage. A follower remembers an outage too, because the first leader may immediately transfer its
