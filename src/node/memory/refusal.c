@@ -16,7 +16,8 @@ enum {
     ADVICE_SIZE = 100,
     LOW_PARTS = 10,    /* Memory is low when less than this part of the state's room is left. */
     SPARED_PARTS = 40, /* of a full member's limit are for uploads that may free memory, */
-    SPARED_MIN = 4 * 1024 * 1024, /* or at least so many bytes */
+    SPARED_MIN = 4 * 1024 * 1024,         /* or at least so many bytes */
+    REPORTED_US = 2 * MEMORY_INTERVAL_US, /* Health reports a refusal for this long. */
     RECOVERED_US = 10 * MEMORY_INTERVAL_US,
 };
 
@@ -209,8 +210,10 @@ enum memory_left memory_look(const struct memory_account *account, uint64_t *ret
 {
     const struct memory_report *nearest = &account->members.nearest;
     const uint64_t state = kv_memory(node_kv(account->node));
+    const bool has_refused = account->refused_us != 0 &&
+                             io_now_us(account->node->io) < account->refused_us + REPORTED_US;
     /* A full cache is healthy, unless etcd's history has pushed most of its keys out. */
-    const bool is_cache = memory_can_evict(account) && account->refused_us == 0 &&
+    const bool is_cache = memory_can_evict(account) && !has_refused &&
                           account->usage.bytes[MEMORY_ETCD_HISTORY] <= state / 2;
     if (nearest->memory.state_max == UINT64_MAX || is_cache ||
         minus(nearest->memory.state_max, state) > nearest->memory.state_max / LOW_PARTS) {
@@ -218,8 +221,7 @@ enum memory_left memory_look(const struct memory_account *account, uint64_t *ret
     }
     char cause[CAUSE_SIZE];
     char advice[ADVICE_SIZE];
-    const bool refuses =
-        account->refused_us != 0 || (memory_is_full(account) && !memory_can_evict(account));
+    const bool refuses = has_refused || (memory_is_full(account) && !memory_can_evict(account));
     put_cause(account, cause, sizeof cause);
     const char *hint = put_advice(account, advice);
     (void)snprintf(text, size, "%s: writes %s; %s%s", cause,
