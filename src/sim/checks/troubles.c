@@ -75,6 +75,17 @@ static bool is_troubled_now(const struct troubles *troubles, const struct server
     return server != NULL && troubles->server_us[server->number] == now_us;
 }
 
+/* A leader takes no writes during a transfer, and a client may have chosen a target that lags. */
+static bool transfers_on_request(const struct server *leader)
+{
+    for (size_t i = 0; leader != NULL && i < ADMIN_WAITING_MAX; i++) {
+        if (leader->node->admin.waits[i].state == ADMIN_TRANSFERRING) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void troubles_update(struct troubles *troubles, struct simulation *simulation)
 {
     const uint64_t now_us = sim_world_now(simulation->world);
@@ -92,7 +103,7 @@ void troubles_update(struct troubles *troubles, struct simulation *simulation)
     const uint64_t brief_faults = faults[SIM_FAULT_ACCEPT_ERROR] + faults[SIM_FAULT_CLOCK_RATE];
     if (brief_faults != troubles->brief_faults || is_troubled_now(troubles, previous, now_us) ||
         is_troubled_now(troubles, leader, now_us) || !operator_is_idle(simulation->operators) ||
-        crash_faults_have_bug(simulation->crashes) ||
+        transfers_on_request(leader) || crash_faults_have_bug(simulation->crashes) ||
         memory_faults_have_victim(simulation->memory) ||
         (leader != NULL && leader->node->eviction.waits_since_ms != 0)) {
         troubles->all_us = now_us;
