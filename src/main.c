@@ -10,6 +10,7 @@
 #include "tools/config/config_check.h"
 #include "tools/inspect/inspect.h"
 #include "tools/migrate/migrate.h"
+#include "tools/probe/probe.h"
 #include "tools/recovery/recover.h"
 #include "tools/recovery/reset_admin.h"
 #include "tools/recovery/restore.h"
@@ -66,7 +67,7 @@ static int run_subcommand(const struct options *options)
     }
     switch (options->subcommand->owner) {
     case OWNER_SERVER:
-        return server_main(options);
+        return options_given(options, OPTION_PROBE) ? probe_main(options) : server_main(options);
     case OWNER_CLIENT:
         return cli_client_main(options, &backup_functions);
     case OWNER_BENCH:

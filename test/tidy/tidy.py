@@ -29,6 +29,13 @@ FOR_FRONTS = ["node/interface/%s.h" % name
                            "migration", "log_reader", "indexes")] + [
     "node/requests/request.h", "node/config.h", "node/latency_monitor.h", "node/tls.h",
     "node/memory/account.h", "peers/messages.h", "peers/reports.h"]
+FOR_TOOLS = [
+    "client", "command", "config", "history", "node", "program", "protocol", "server",
+    "server/configuration", "state/access", "state/commands", "state/etcd", "state/machine",
+    "state/rdb", "state/tree", "state/types", "state/values", "storage", "io/address.h",
+    "io/crash.h", "io/io.h", "io/memory_wait.h", "io/request_file.h", "io/tls.h", "kvapp/raft.h",
+    "state/scripts/library.h", "state/search"]
+HISTORY_USERS = ["tools/inspect", "tools/recovery", "tools/rewind", "tools/undo"]
 
 # Who may include whom: directories, or single headers. A file belongs to the deepest directory that
 # has a row. Everybody may include base and kvapp/err.h. The public headers count as headers of the
@@ -95,20 +102,19 @@ ARROWS = {
         "state/commands/admin/users.h", "state/commands/call.h", "state/commands/check.h",
         "state/machine/compaction.h"],
     "server/configuration": ["config", "server", "kvapp/node.h", "state/commands/admin/settings.h"],
+    "program": ["config", "storage/identity.h"],
     "server/process": [
-        "config", "node", "server/configuration", "state/commands", "tools", "io/io.h"],
+        "config", "node", "program", "server/configuration", "state/commands", "io/io.h"],
     "history": [
         "state/machine", "node/decisions.h", "protocol/native/log.h",
         "state/etcd/keyspace.h", "storage/entry.h", "storage/snapshot_format.h"],
     "client": ["command", "io", "protocol", "state/commands", "state/access/user.h"],
-    "tools": [
-        "client", "command", "config", "history", "node", "protocol", "server",
-        "server/configuration", "state/access", "state/commands", "state/etcd", "state/machine",
-        "state/rdb", "state/tree", "state/types", "state/values", "storage", "io/address.h",
-        "io/crash.h", "io/io.h", "io/memory_wait.h", "io/request_file.h", "io/tls.h",
-        "kvapp/raft.h", "state/scripts/library.h", "state/search"],
+    "tools": FOR_TOOLS,
+    "tools/history": FOR_TOOLS + ["tools"],
+    **{user: FOR_TOOLS + ["tools", "tools/history"] for user in HISTORY_USERS},
     "tools/config": [
-        "config", "server", "server/configuration", "server/process", "tools", "io/tls.h"],
+        "config", "program", "server", "server/configuration", "server/process", "tools",
+        "io/tls.h"],
     "sim": [
         "client", "command", "front", "history", "io", "node", "peers", "protocol", "raft",
         "server", "state/commands", "state/machine", "state/redis", "state/values", "storage",
@@ -116,10 +122,10 @@ ARROWS = {
         "state/etcd/keyspace.h", "state/rdb/write.h", "state/search/definitions/catalog.h",
         "state/types/stream/stream.h", "state/tree/tree_memory.h"],
     "sim/viewer": ["command", "protocol", "sim", "state/commands", "storage", "io/sim.h"],
-    "sim/viewer/server": ["front/web/pages", "protocol", "sim/viewer", "tools", "io/io.h"],
-    "sim/command": ["config", "sim", "sim/viewer", "sim/viewer/server", "tools"],
+    "sim/viewer/server": ["front/web/pages", "protocol", "sim/viewer", "program", "io/io.h"],
+    "sim/command": ["config", "sim", "sim/viewer", "sim/viewer/server", "program"],
     # main.c
-    "": ["server/process", "sim/command", "tools", "tools/config", "io/io.h"],
+    "": ["server/process", "sim/command", "tools", "tools/config", "io/io.h"] + HISTORY_USERS,
 }
 PUBLIC = {
     "kvapp/err.h": "base",
@@ -169,8 +175,8 @@ SYSTEM = """open openat creat close read write pread pwrite readv writev preadv 
     epoll_wait getaddrinfo gethostbyname pipe pipe2 eventfd timerfd_create signalfd fork execv
     execve execvp kill signal sigaction time clock gettimeofday clock_gettime nanosleep usleep sleep
     getrandom getentropy getenv setenv""".split()
-PROGRAM_FOLDERS = ("", "config", "tools", "tools/config", "server/process", "sim/command",
-                   "sim/viewer/server")
+PROGRAM_FOLDERS = ("", "config", "program", "tools", "tools/config", "tools/history",
+                   *HISTORY_USERS, "server/process", "sim/command", "sim/viewer/server")
 SYSTEM_FOLDERS = ("io",) + PROGRAM_FOLDERS
 
 # Only where kvapp talks to a person.

@@ -3,8 +3,8 @@
 #define SERVER_PROCESS_CLUSTER_OPTIONS_H
 
 #include "kvapp/node.h"
+#include "program/password.h"
 #include "state/commands/admin/settings.h"
-#include "tools/common/password.h"
 
 struct cluster_options {
     struct kvapp_setting settings[CLUSTER_SETTINGS];

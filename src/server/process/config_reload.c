@@ -1,6 +1,6 @@
 #include "server/process/config_reload.h"
 
-#include "tools/common/clock.h"
+#include "program/clock.h"
 
 #include <errno.h>
 #include <poll.h>

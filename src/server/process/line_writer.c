@@ -1,7 +1,7 @@
 #include "server/process/line_writer.h"
 
 #include "base/memory.h"
-#include "tools/common/clock.h"
+#include "program/clock.h"
 
 #include <errno.h>
 #include <poll.h>

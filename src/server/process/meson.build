@@ -10,10 +10,10 @@ process_lib = static_library(
     'settings.c',
     include_directories: inc,
     implicit_include_directories: false,
-    dependencies: [base, config, server, server_configuration, storage, io, jansson, openssl],
+    dependencies: [base, config, program, server, server_configuration, storage, io, jansson, openssl],
 )
 process = declare_dependency(
     link_with: process_lib,
     include_directories: inc,
-    dependencies: [base, config, server, server_configuration, storage, io, jansson, openssl],
+    dependencies: [base, config, program, server, server_configuration, storage, io, jansson, openssl],
 )

@@ -5,6 +5,7 @@
 #include "base/secret.h"
 #include "config/config_file.h"
 #include "io/io.h"
+#include "program/data_record.h"
 #include "server/configuration/server_check.h"
 #include "server/configuration/server_options.h"
 #include "server/process/audit.h"
@@ -12,8 +13,6 @@
 #include "server/process/log.h"
 #include "server/process/service_manager.h"
 #include "server/process/settings.h"
-#include "tools/common/data_record.h"
-#include "tools/probe/probe.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -224,9 +223,6 @@ static int run(const struct options *options, struct log_style *style)
 
 int server_main(const struct options *options)
 {
-    if (options_given(options, OPTION_PROBE)) {
-        return probe_main(options);
-    }
     ignore_signals();
     tune_heap();
     struct log_style style = {

@@ -1,7 +1,7 @@
 #include "server/process/service_manager.h"
 
 #include "node/node.h"
-#include "tools/common/clock.h"
+#include "program/clock.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,12 +3,12 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "node/node.h"
+#include "program/config_save.h"
 #include "server/configuration/server_check.h"
 #include "server/configuration/server_options.h"
 #include "server/process/cluster_options.h"
 #include "server/process/config_reload.h"
 #include "server/process/service_manager.h"
-#include "tools/common/config_save.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -8,11 +8,11 @@ sim_command_lib = static_library(
     '../viewer/server/web.c',
     include_directories: inc,
     implicit_include_directories: false,
-    dependencies: [base, config, sim, viewer, pages, protocol, jansson],
+    dependencies: [base, config, program, sim, viewer, pages, protocol, jansson],
     override_options: cold_options,
 )
 sim_command = declare_dependency(
     link_with: sim_command_lib,
     include_directories: inc,
-    dependencies: [base, config, sim, viewer, pages, protocol, jansson],
+    dependencies: [base, config, program, sim, viewer, pages, protocol, jansson],
 )

@@ -4,7 +4,7 @@
  */
 #include "sim/command/sim.h"
 
-#include "tools/common/destination.h"
+#include "program/destination.h"
 
 #include <errno.h>
 #include <limits.h>

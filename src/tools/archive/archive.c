@@ -9,12 +9,11 @@
 #include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "client/log.h"
+#include "program/clock.h"
 #include "state/commands/admin/archives.h"
 #include "tools/archive/archiver.h"
 #include "tools/archive/scrub.h"
 #include "tools/backup/notes.h"
-#include "tools/common/clock.h"
-#include "tools/common/interrupt.h"
 
 #include <errno.h>
 #include <stdlib.h>

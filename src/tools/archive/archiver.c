@@ -7,9 +7,8 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "io/memory_wait.h"
+#include "program/clock.h"
 #include "tools/archive/chain_writer.h"
-#include "tools/common/clock.h"
-#include "tools/common/interrupt.h"
 
 #include <errno.h>
 #include <pthread.h>

@@ -1,9 +1,9 @@
 #include "tools/archive/scrub.h"
 
 #include "base/amounts.h"
+#include "program/clock.h"
 #include "tools/archive/checks.h"
 #include "tools/archive/ranges.h"
-#include "tools/common/clock.h"
 
 enum {
     DIRECTORY_STEP_BYTES = 16 * 1024 * 1024,

@@ -1,8 +1,8 @@
 #include "tools/backup/commands_backup.h"
 
+#include "program/interrupt.h"
 #include "tools/backup/job.h"
 #include "tools/backup/notes.h"
-#include "tools/common/interrupt.h"
 
 #include <stdlib.h>
 #include <unistd.h>

@@ -7,7 +7,7 @@
 #include "tools/backup/job.h"
 
 #include "base/fixed_text.h"
-#include "tools/common/clock.h"
+#include "program/clock.h"
 #include "tools/common/spool.h"
 
 #include <errno.h>

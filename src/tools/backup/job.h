@@ -2,8 +2,8 @@
 #ifndef TOOLS_BACKUP_JOB_H
 #define TOOLS_BACKUP_JOB_H
 
+#include "program/destination.h"
 #include "tools/backup/notes.h"
-#include "tools/common/destination.h"
 #include "tools/shell/commands.h"
 
 struct backup_job {

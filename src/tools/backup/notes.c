@@ -2,8 +2,8 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "program/clock.h"
 #include "state/commands/admin/backups.h"
-#include "tools/common/clock.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

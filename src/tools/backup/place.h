@@ -14,8 +14,8 @@
 #ifndef TOOLS_BACKUP_PLACE_H
 #define TOOLS_BACKUP_PLACE_H
 
+#include "program/destination.h"
 #include "tools/backup/s3/s3.h"
-#include "tools/common/destination.h"
 
 #include <time.h>
 

@@ -10,10 +10,9 @@
 
 #include "base/amounts.h"
 #include "base/number.h"
+#include "program/clock.h"
 #include "tools/backup/job.h"
 #include "tools/backup/notes.h"
-#include "tools/common/clock.h"
-#include "tools/common/interrupt.h"
 
 #include <stdlib.h>
 

@@ -15,9 +15,9 @@
  */
 #include "tools/bench/bench.h"
 
+#include "program/clock.h"
+#include "program/interrupt.h"
 #include "tools/common/cli.h"
-#include "tools/common/clock.h"
-#include "tools/common/interrupt.h"
 #include "tools/shell/status/status.h"
 
 #include "base/limits.h"

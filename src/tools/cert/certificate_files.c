@@ -1,7 +1,7 @@
 #include "tools/cert/certificate_files.h"
 
 #include "kvapp/err.h"
-#include "tools/common/destination.h"
+#include "program/destination.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -4,7 +4,7 @@
 
 #include "base/limits.h"
 #include "kvapp/client.h"
-#include "tools/common/password.h"
+#include "program/password.h"
 
 struct backup_place;
 struct backup_plan;

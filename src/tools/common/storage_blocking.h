@@ -8,7 +8,7 @@
 #include "storage/identity.h"
 #include "storage/snapshot.h"
 #include "storage/snapshot_walk.h"
-#include "tools/transfer/progress.h"
+#include "tools/common/progress.h"
 
 struct backup_facts;
 struct kv;

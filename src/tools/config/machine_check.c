@@ -14,7 +14,7 @@
 #include "server/options.h"
 #include "server/process/audit.h"
 #include "server/process/cluster_options.h"
-#include "tools/inspect/inspect.h"
+#include "tools/inspection/inspection.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-# `kvapp config` runs the checks of `kvapp server`, which in turn uses the other tools.
+# `kvapp config` runs the checks of `kvapp server`.
 tools_config_lib = static_library(
     'tools_config',
     'config_check.c',

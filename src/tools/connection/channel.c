@@ -1,7 +1,7 @@
 #include "tools/connection/channel.h"
 
+#include "program/interrupt.h"
 #include "protocol/resp/resp_client.h"
-#include "tools/common/interrupt.h"
 
 #include <inttypes.h>
 #include <stdio.h>

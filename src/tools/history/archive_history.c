@@ -12,8 +12,8 @@
 #include "tools/archive/checks.h"
 #include "tools/archive/downloads.h"
 #include "tools/archive/ranges.h"
+#include "tools/common/progress.h"
 #include "tools/history/history_place.h"
-#include "tools/transfer/progress.h"
 
 #include <inttypes.h>
 #include <stdio.h>

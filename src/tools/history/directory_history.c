@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "state/machine/kv.h"
 #include "tools/history/history_place.h"
-#include "tools/inspect/inspect.h"
+#include "tools/inspection/inspection.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

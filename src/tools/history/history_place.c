@@ -3,10 +3,11 @@
 #include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "base/number.h"
+#include "tools/common/exit_status.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/common/time_text.h"
 #include "tools/history/directory_history.h"
-#include "tools/inspect/inspect.h"
+#include "tools/inspection/inspection.h"
 
 #include <ctype.h>
 #include <errno.h>

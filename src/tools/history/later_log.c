@@ -1,12 +1,12 @@
 #include "tools/history/later_log.h"
 
 #include "base/memory.h"
+#include "program/clock.h"
 #include "tools/backup/place.h"
-#include "tools/common/clock.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
 #include "tools/history/archive_history.h"
-#include "tools/inspect/logged_writes.h"
+#include "tools/inspection/logged_writes.h"
 
 #include <inttypes.h>
 #include <libgen.h>

@@ -11,7 +11,7 @@
 #include "history/moment.h"
 #include "io/crash.h"
 #include "protocol/peer/quarantine.h"
-#include "tools/transfer/progress.h"
+#include "tools/common/progress.h"
 
 enum { SKIPPED_RANGES_MAX = 64 };
 

@@ -9,13 +9,13 @@
 
 #include "base/amounts.h"
 #include "base/glob.h"
+#include "tools/common/progress.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
 #include "tools/history/history_place.h"
-#include "tools/inspect/logged_writes.h"
 #include "tools/inspect/suggestion.h"
+#include "tools/inspection/logged_writes.h"
 #include "tools/shell/output.h"
-#include "tools/transfer/progress.h"
 
 #include <inttypes.h>
 

@@ -7,7 +7,7 @@
 
 #include "config/options.h"
 #include "history/history.h"
-#include "tools/inspect/logged_writes.h"
+#include "tools/inspection/logged_writes.h"
 
 struct suspect_writes {
     uint64_t first; /* 0: there are none */

@@ -1,7 +1,6 @@
 /* kvapp verify: reads every byte of a data directory, a backup or an archive, and reports what is
  * wrong and what a server would do about it. */
 #include "state/machine/kv.h"
-#include "tools/archive/verify_archive.h"
 #include "tools/backup/backup_file.h"
 #include "tools/backup/place.h"
 #include "tools/common/exit_status.h"
@@ -10,6 +9,7 @@
 #include "tools/history/directory_history.h"
 #include "tools/history/log_replay.h"
 #include "tools/inspect/inspect.h"
+#include "tools/inspect/verify_archive.h"
 
 #include <inttypes.h>
 #include <stdio.h>

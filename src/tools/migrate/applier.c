@@ -1,7 +1,7 @@
 #include "tools/migrate/applier.h"
 
 #include "base/escape.h"
-#include "tools/common/interrupt.h"
+#include "program/interrupt.h"
 
 #include <inttypes.h>
 

@@ -11,7 +11,7 @@
  */
 #include "tools/migrate/follow.h"
 
-#include "tools/common/destination.h"
+#include "program/destination.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 #include "tools/migrate/migrate.h"
 
+#include "program/interrupt.h"
 #include "tools/common/exit_status.h"
-#include "tools/common/interrupt.h"
 #include "tools/migrate/etcd/etcd.h"
 #include "tools/migrate/redis/source.h"
 

@@ -25,7 +25,7 @@ struct migration {
     struct target target;
 };
 
-/* Returns the exit status. SIGINT, SIGTERM and SIGHUP are held: see tools/common/interrupt.h. */
+/* Returns the exit status. SIGINT, SIGTERM and SIGHUP are held: see program/interrupt.h. */
 int migrate_main(const struct options *options);
 
 /* Creates the io, the target and the TLS context, which belong to one thread. Another thread opens

@@ -4,7 +4,7 @@
 #define TOOLS_MIGRATE_URL_H
 
 #include "base/address_list.h"
-#include "tools/common/password.h"
+#include "program/password.h"
 
 struct source_url {
     bool is_etcd;

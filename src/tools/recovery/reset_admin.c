@@ -1,7 +1,7 @@
 #include "tools/recovery/reset_admin.h"
 
+#include "program/password.h"
 #include "tools/common/exit_status.h"
-#include "tools/common/password.h"
 
 #include "io/request_file.h"
 #include "server/admin_reset.h"

@@ -5,9 +5,9 @@
 #include "base/text_encoding.h"
 #include "config/config_file.h"
 #include "config/lookalike.h"
-#include "tools/common/clock.h"
+#include "program/clock.h"
+#include "program/interrupt.h"
 #include "tools/common/cluster_note.h"
-#include "tools/common/interrupt.h"
 #include "tools/shell/command_help.h"
 #include "tools/shell/commands.h"
 #include "tools/shell/keyspace/keyspace.h"
@@ -330,6 +330,21 @@ static bool is_interrupted(void *context)
 {
     const struct cli *cli = context;
     return interrupt_pending() || (cli->give_up_ns != 0 && clock_now_ns() >= cli->give_up_ns);
+}
+
+bool cli_wait_until(struct cli *cli, uint64_t until_ns)
+{
+    enum { NS_PER_MS = 1000000, NAP_MS = 100 /* how often to look for Ctrl-C */ };
+    while (!cli_is_interrupted(cli) && clock_now_ns() < until_ns) {
+        const uint64_t left_ms = (until_ns - clock_now_ns()) / NS_PER_MS;
+        const uint32_t nap_ms = left_ms < NAP_MS ? (uint32_t)left_ms + 1 : NAP_MS;
+        if (cli->client != NULL) {
+            (void)kvapp_client_run(cli->client, nap_ms);
+        } else {
+            (void)usleep(nap_ms * 1000);
+        }
+    }
+    return !cli_is_interrupted(cli);
 }
 
 static void use_client(struct cli *cli, struct kvapp_client *client)

@@ -53,6 +53,9 @@ static inline bool cli_is_interrupted(const struct cli *cli)
     return cli->interrupted != NULL && cli->interrupted();
 }
 
+/* Waits until clock_now_ns reaches `until_ns`. Returns false after Ctrl-C. */
+bool cli_wait_until(struct cli *cli, uint64_t until_ns);
+
 /* For long-running commands: replaces the client if the password file or a TLS file has changed. If
  * the new files are unusable, prints a note and keeps the old client. */
 void cli_read_login_again(struct cli *cli);

@@ -1,9 +1,9 @@
 #include "tools/shell/commands_login.h"
 
 #include "base/memory.h"
+#include "program/clock.h"
+#include "program/config_save.h"
 #include "state/commands/call.h"
-#include "tools/common/clock.h"
-#include "tools/common/config_save.h"
 #include "tools/common/shell_quote.h"
 #include "tools/setup/cluster_directory.h"
 #include "tools/setup/running_options.h"

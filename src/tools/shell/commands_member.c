@@ -19,8 +19,8 @@
 
 #include "base/address_list.h"
 #include "config/wrap.h"
+#include "program/clock.h"
 #include "tools/common/cli.h"
-#include "tools/common/clock.h"
 #include "tools/setup/host_list.h"
 #include "tools/shell/member_output.h"
 #include "tools/shell/new_member.h"

@@ -2,7 +2,7 @@
 #include "tools/shell/commands.h"
 
 #include "base/memory.h"
-#include "tools/common/clock.h"
+#include "program/clock.h"
 #include "tools/shell/command_help.h"
 #include "tools/shell/flush_prompt.h"
 #include "tools/shell/keyspace/keyspace.h"

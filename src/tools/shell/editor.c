@@ -5,8 +5,8 @@
  */
 #include "tools/shell/editor.h"
 
-#include "tools/common/destination.h"
-#include "tools/common/interrupt.h"
+#include "program/destination.h"
+#include "program/interrupt.h"
 #include "tools/shell/completion.h"
 #include "tools/shell/line.h"
 

@@ -1,7 +1,7 @@
 #include "tools/shell/flush_prompt.h"
 
+#include "program/interrupt.h"
 #include "tools/common/cluster_note.h"
-#include "tools/common/interrupt.h"
 
 #include <unistd.h>
 

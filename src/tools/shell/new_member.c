@@ -2,8 +2,8 @@
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
-#include "tools/common/clock.h"
-#include "tools/common/config_save.h"
+#include "program/clock.h"
+#include "program/config_save.h"
 #include "tools/common/shell_quote.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"

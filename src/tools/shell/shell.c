@@ -7,10 +7,10 @@
  */
 #include "tools/shell/shell.h"
 
+#include "program/clock.h"
+#include "program/interrupt.h"
+#include "program/line_input.h"
 #include "tools/common/advice.h"
-#include "tools/common/clock.h"
-#include "tools/common/interrupt.h"
-#include "tools/common/line_input.h"
 #include "tools/shell/completion.h"
 #include "tools/shell/editor.h"
 #include "tools/shell/keyspace/keyspace.h"

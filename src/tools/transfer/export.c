@@ -14,6 +14,8 @@
 #include "tools/transfer/transfer.h"
 
 #include "io/io.h"
+#include "program/destination.h"
+#include "program/interrupt.h"
 #include "state/etcd/keyspace.h"
 #include "state/machine/kv.h"
 #include "state/rdb/format.h"
@@ -21,12 +23,10 @@
 #include "state/values/value_kind.h"
 #include "tools/backup/backup_file.h"
 #include "tools/common/cli.h"
-#include "tools/common/destination.h"
 #include "tools/common/exit_status.h"
-#include "tools/common/interrupt.h"
+#include "tools/common/progress.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/transfer/export_file.h"
-#include "tools/transfer/progress.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 #include "tools/transfer/export_file.h"
 
+#include "program/destination.h"
 #include "state/commands/dump/dump_file.h"
-#include "tools/common/destination.h"
 
 #include <errno.h>
 #include <time.h>

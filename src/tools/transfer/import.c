@@ -4,17 +4,18 @@
  *     file ──► rdb_read_file ──► on_key ──► import_key ──► the cluster
  *                                  └──────► import_leave_out: expired, too large, of a module ...
  */
+#include "tools/common/progress.h"
 #include "tools/transfer/import_indexes.h"
 #include "tools/transfer/import_keys.h"
 #include "tools/transfer/import_lz4.h"
 #include "tools/transfer/missing_types.h"
-#include "tools/transfer/progress.h"
 #include "tools/transfer/transfer.h"
 
 #include "base/amounts.h"
 #include "base/escape.h"
 #include "base/memory.h"
 #include "io/io.h"
+#include "program/interrupt.h"
 #include "state/commands/dump/index_record.h"
 #include "state/commands/functions.h"
 #include "state/rdb/foreign.h"
@@ -22,7 +23,6 @@
 #include "storage/snapshot_format.h"
 #include "tools/common/cli.h"
 #include "tools/common/exit_status.h"
-#include "tools/common/interrupt.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,10 +3,10 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "program/clock.h"
+#include "program/interrupt.h"
 #include "state/commands/call.h"
 #include "state/rdb/module.h"
-#include "tools/common/clock.h"
-#include "tools/common/interrupt.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #ifndef TOOLS_UNDO_MISTAKE_H
 #define TOOLS_UNDO_MISTAKE_H
 
-#include "tools/inspect/logged_writes.h"
+#include "tools/inspection/logged_writes.h"
 #include "tools/undo/key_value.h"
 
 STATIC_CHECK(STORED_DATABASES <= 32, "each database has a bit");

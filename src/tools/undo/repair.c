@@ -1,7 +1,7 @@
 #include "tools/undo/repair.h"
 
 #include "base/amounts.h"
-#include "tools/common/interrupt.h"
+#include "program/interrupt.h"
 #include "tools/common/time_text.h"
 #include "tools/shell/status/info.h"
 

@@ -2,13 +2,13 @@
 #include "tools/undo/undo.h"
 
 #include "base/amounts.h"
+#include "program/interrupt.h"
 #include "tools/common/cli.h"
 #include "tools/common/exit_status.h"
-#include "tools/common/interrupt.h"
 #include "tools/common/time_text.h"
 #include "tools/history/cluster_log.h"
 #include "tools/history/history_place.h"
-#include "tools/history/kept_history.h"
+#include "tools/undo/kept_history.h"
 #include "tools/undo/repair.h"
 #include "tools/undo/report.h"
 

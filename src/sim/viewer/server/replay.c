@@ -14,7 +14,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "tools/common/destination.h"
+#include "program/destination.h"
 
 #include <errno.h>
 #include <inttypes.h>

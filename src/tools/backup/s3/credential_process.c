@@ -6,8 +6,8 @@
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
+#include "program/clock.h"
 #include "tools/backup/s3/config_file.h"
-#include "tools/common/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 #include "tools/backup/s3/download.h"
 
+#include "program/destination.h"
 #include "tools/backup/s3/failure.h"
-#include "tools/common/destination.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,11 +1,11 @@
 #include "tools/backup/s3/request.h"
 
 #include "base/fixed_text.h"
+#include "program/clock.h"
 #include "tools/backup/s3/credentials.h"
 #include "tools/backup/s3/exchange.h"
 #include "tools/backup/s3/failure.h"
 #include "tools/backup/s3/xml.h"
-#include "tools/common/clock.h"
 
 #include <inttypes.h>
 #include <unistd.h>

@@ -8,7 +8,7 @@
  */
 #include "tools/migrate/redis/source.h"
 
-#include "tools/common/interrupt.h"
+#include "program/interrupt.h"
 #include "tools/migrate/redis/fence.h"
 #include "tools/migrate/redis/mirror.h"
 #include "tools/migrate/redis/one_way.h"

@@ -1,8 +1,8 @@
 #include "tools/migrate/redis/feed.h"
 
+#include "program/destination.h"
 #include "state/commands/dump/index_record.h"
 #include "state/values/value_kind.h"
-#include "tools/common/destination.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 #include "tools/migrate/redis/follower.h"
 
-#include "tools/common/interrupt.h"
+#include "program/interrupt.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 #include "tools/migrate/redis/mirror.h"
 
+#include "program/interrupt.h"
 #include "state/values/value_kind.h"
-#include "tools/common/interrupt.h"
 #include "tools/migrate/redis/index_copy.h"
 #include "tools/migrate/redis/indexes.h"
 #include "tools/migrate/redis/position.h"

@@ -8,8 +8,8 @@
  */
 #include "tools/shell/range/commands_watch.h"
 
-#include "tools/common/clock.h"
-#include "tools/common/interrupt.h"
+#include "program/clock.h"
+#include "program/interrupt.h"
 #include "tools/shell/redis/multi.h"
 #include "tools/shell/redis/notes.h"
 

@@ -1,9 +1,8 @@
 #include "tools/shell/status/commands_health.h"
 
+#include "program/clock.h"
 #include "tools/common/advice.h"
 #include "tools/common/cli.h"
-#include "tools/common/clock.h"
-#include "tools/common/interrupt.h"
 #include "tools/shell/status/overview.h"
 #include "tools/shell/status/status.h"
 #include "tools/shell/status/unlisted.h"

@@ -1,7 +1,7 @@
 #include "tools/shell/top/top.h"
 
-#include "tools/common/clock.h"
-#include "tools/common/interrupt.h"
+#include "program/clock.h"
+#include "program/interrupt.h"
 #include "tools/shell/redis/notes.h"
 #include "tools/shell/top/top_output.h"
 

@@ -1,6 +1,6 @@
 /* kvapp verify for an archive: reads every backup and every log object. */
-#ifndef TOOLS_ARCHIVE_VERIFY_ARCHIVE_H
-#define TOOLS_ARCHIVE_VERIFY_ARCHIVE_H
+#ifndef TOOLS_INSPECT_VERIFY_ARCHIVE_H
+#define TOOLS_INSPECT_VERIFY_ARCHIVE_H
 
 #include "config/options.h"
 

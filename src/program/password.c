@@ -1,10 +1,10 @@
-#include "tools/common/password.h"
+#include "program/password.h"
 
 #include "base/fixed_text.h"
 #include "config/config_file.h"
 #include "config/lookalike.h"
-#include "tools/common/interrupt.h"
-#include "tools/common/line_input.h"
+#include "program/interrupt.h"
+#include "program/line_input.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,6 @@
 /* The monotonic clock, for timeouts and measurements. */
-#ifndef TOOLS_COMMON_CLOCK_H
-#define TOOLS_COMMON_CLOCK_H
+#ifndef PROGRAM_CLOCK_H
+#define PROGRAM_CLOCK_H
 
 #include <stdint.h>
 #include <time.h>

@@ -3,14 +3,12 @@
  * for it where they wait. So a command can finish in an orderly way and needs no global variable.
  * When SIGINT is unblocked at the end, the process dies of the signal, as its parent expects.
  */
-#ifndef TOOLS_COMMON_INTERRUPT_H
-#define TOOLS_COMMON_INTERRUPT_H
+#ifndef PROGRAM_INTERRUPT_H
+#define PROGRAM_INTERRUPT_H
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-
-struct cli;
 
 /* Blocks SIGINT, also in threads that are created from now on. */
 void interrupt_hold(void);
@@ -30,8 +28,5 @@ void interrupt_forget(void);
 /* Reads a line from a terminal, without its line break. Returns false, with an empty line, after
  * Ctrl-C or at the end of the input. */
 bool interrupt_read_line(int terminal, char *line, size_t line_size);
-
-/* Waits until clock_now_ns (clock.h) reaches `until_ns`. Returns false after Ctrl-C. */
-bool cli_wait_until(struct cli *cli, uint64_t until_ns);
 
 #endif

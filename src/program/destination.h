@@ -3,8 +3,8 @@
  * to directly. A regular file is replaced by renaming, so that its name never refers to an
  * incomplete file.
  */
-#ifndef TOOLS_COMMON_DESTINATION_H
-#define TOOLS_COMMON_DESTINATION_H
+#ifndef PROGRAM_DESTINATION_H
+#define PROGRAM_DESTINATION_H
 
 #include "base/bytes.h"
 

@@ -1,7 +1,7 @@
 /* Reads and decompresses every snapshot with the same checks as a server, and determines which
  * snapshot a server would use (src/storage/data_dir.h). */
 #include "tools/common/storage_blocking.h"
-#include "tools/inspect/inspect.h"
+#include "tools/inspection/inspection.h"
 
 #include "base/memory.h"
 #include "io/io.h"

@@ -1,4 +1,4 @@
-#include "tools/archive/verify_archive.h"
+#include "tools/inspect/verify_archive.h"
 
 #include "tools/archive/catalog.h"
 #include "tools/common/exit_status.h"

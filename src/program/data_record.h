@@ -8,8 +8,8 @@
  * from the node id. A server whose file names an absolute path, or belongs to a service of the
  * package, needs no record.
  */
-#ifndef TOOLS_COMMON_DATA_RECORD_H
-#define TOOLS_COMMON_DATA_RECORD_H
+#ifndef PROGRAM_DATA_RECORD_H
+#define PROGRAM_DATA_RECORD_H
 
 #include "config/options.h"
 

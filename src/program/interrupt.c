@@ -1,12 +1,10 @@
-#include "tools/common/interrupt.h"
-
-#include "tools/common/clock.h"
-#include "tools/shell/commands.h"
+#include "program/interrupt.h"
 
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stddef.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -64,21 +62,6 @@ void interrupt_forget(void)
     const sigset_t set = interrupt();
     const struct timespec at_once = {0};
     (void)sigtimedwait(&set, NULL, &at_once);
-}
-
-bool cli_wait_until(struct cli *cli, uint64_t until_ns)
-{
-    enum { NS_PER_MS = 1000000, NAP_MS = 100 /* how often to look for Ctrl-C */ };
-    while (!cli_is_interrupted(cli) && clock_now_ns() < until_ns) {
-        const uint64_t left_ms = (until_ns - clock_now_ns()) / NS_PER_MS;
-        const uint32_t nap_ms = left_ms < NAP_MS ? (uint32_t)left_ms + 1 : NAP_MS;
-        if (cli->client != NULL) {
-            (void)kvapp_client_run(cli->client, nap_ms);
-        } else {
-            (void)usleep(nap_ms * 1000);
-        }
-    }
-    return !cli_is_interrupted(cli);
 }
 
 bool interrupt_read_line(int terminal, char *line, size_t line_size)

@@ -1,6 +1,6 @@
 /* Finds the entries to show by reading the log again, and describes them in words. Leaves out
  * entries that a later batch has replaced. */
-#include "tools/inspect/inspect.h"
+#include "tools/inspection/inspection.h"
 
 #include "base/escape.h"
 #include "command/command_iterator.h"

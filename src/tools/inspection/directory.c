@@ -4,7 +4,7 @@
  * Opens every file read-only. To detect a running server, it takes a shared lock and releases it
  * immediately, because a server cannot start while the lock is held.
  */
-#include "tools/inspect/inspect.h"
+#include "tools/inspection/inspection.h"
 
 #include "base/amounts.h"
 #include "base/escape.h"
@@ -19,6 +19,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>

@@ -3,8 +3,8 @@
  * KVAPP_PASSWORD, from the client's configuration file, or from the terminal. There is no option
  * with the password itself, because other users of the machine can see command lines.
  */
-#ifndef TOOLS_COMMON_PASSWORD_H
-#define TOOLS_COMMON_PASSWORD_H
+#ifndef PROGRAM_PASSWORD_H
+#define PROGRAM_PASSWORD_H
 
 #include "config/options.h"
 

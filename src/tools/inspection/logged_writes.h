@@ -5,8 +5,8 @@
  *
  * A request that was logged in parts is reassembled. Only such requests use memory.
  */
-#ifndef TOOLS_INSPECT_LOGGED_WRITES_H
-#define TOOLS_INSPECT_LOGGED_WRITES_H
+#ifndef TOOLS_INSPECTION_LOGGED_WRITES_H
+#define TOOLS_INSPECTION_LOGGED_WRITES_H
 
 #include "command/command.h"
 #include "storage/entry.h"

@@ -1,4 +1,4 @@
-#include "tools/common/destination.h"
+#include "program/destination.h"
 
 #include "base/fixed_text.h"
 #include "base/memory.h"

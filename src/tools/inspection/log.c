@@ -9,7 +9,7 @@
  * refers to a later VOTE record. The second read is reliable, because a batch is written only after
  * the previous batch has been synced.
  */
-#include "tools/inspect/inspect.h"
+#include "tools/inspection/inspection.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"

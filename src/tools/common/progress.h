@@ -1,8 +1,8 @@
 /* The progress line that an import or export shows on a terminal. */
-#ifndef TOOLS_TRANSFER_PROGRESS_H
-#define TOOLS_TRANSFER_PROGRESS_H
+#ifndef TOOLS_COMMON_PROGRESS_H
+#define TOOLS_COMMON_PROGRESS_H
 
-#include "tools/common/clock.h"
+#include "program/clock.h"
 
 #include <stdbool.h>
 #include <stdio.h>

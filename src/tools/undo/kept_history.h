@@ -4,8 +4,8 @@
  * undo-REVISION, which servers ignore. A later run uses that copy if the server's history no longer
  * reaches back to the mistake.
  */
-#ifndef TOOLS_HISTORY_KEPT_HISTORY_H
-#define TOOLS_HISTORY_KEPT_HISTORY_H
+#ifndef TOOLS_UNDO_KEPT_HISTORY_H
+#define TOOLS_UNDO_KEPT_HISTORY_H
 
 #include "tools/undo/start.h"
 

@@ -1,4 +1,4 @@
-#include "tools/inspect/logged_writes.h"
+#include "tools/inspection/logged_writes.h"
 
 #include "base/fixed_text.h"
 #include "base/glob.h"
@@ -9,7 +9,7 @@
 #include "state/commands/large/uploads.h"
 #include "state/etcd/calls.h"
 #include "state/etcd/messages.h"
-#include "tools/inspect/inspect.h"
+#include "tools/inspection/inspection.h"
 
 #include <ctype.h>
 #include <stdlib.h>

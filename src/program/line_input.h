@@ -3,8 +3,8 @@
  * a script can write a command and wait for the reply. The text may be UTF-8, or UTF-16 with a byte
  * order mark, and may use any system's line endings.
  */
-#ifndef TOOLS_COMMON_LINE_INPUT_H
-#define TOOLS_COMMON_LINE_INPUT_H
+#ifndef PROGRAM_LINE_INPUT_H
+#define PROGRAM_LINE_INPUT_H
 
 #include "base/text_encoding.h"
 

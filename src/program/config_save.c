@@ -1,6 +1,6 @@
-#include "tools/common/config_save.h"
+#include "program/config_save.h"
 
-#include "tools/common/destination.h"
+#include "program/destination.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
 /* Writes changed options into the configuration file. */
-#ifndef TOOLS_COMMON_CONFIG_SAVE_H
-#define TOOLS_COMMON_CONFIG_SAVE_H
+#ifndef PROGRAM_CONFIG_SAVE_H
+#define PROGRAM_CONFIG_SAVE_H
 
 #include "config/config_file.h"
 

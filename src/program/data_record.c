@@ -1,11 +1,11 @@
-#include "tools/common/data_record.h"
+#include "program/data_record.h"
 
 #include "base/fixed_text.h"
 #include "base/hash.h"
 #include "config/config_file.h"
+#include "program/config_save.h"
+#include "program/destination.h"
 #include "storage/identity.h"
-#include "tools/common/config_save.h"
-#include "tools/common/destination.h"
 
 #include <errno.h>
 #include <inttypes.h>

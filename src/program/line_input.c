@@ -1,4 +1,4 @@
-#include "tools/common/line_input.h"
+#include "program/line_input.h"
 
 #include "base/utf8.h"
 

@@ -1,10 +1,10 @@
-#include "tools/history/kept_history.h"
+#include "tools/undo/kept_history.h"
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
-#include "tools/common/destination.h"
+#include "program/destination.h"
 #include "tools/history/history_place.h"
-#include "tools/inspect/inspect.h"
+#include "tools/inspection/inspection.h"
 
 #include <dirent.h>
 #include <errno.h>
