@@ -6,6 +6,7 @@
 #include "base/decimal.h"
 
 #include "base/amounts.h"
+#include "base/double_bits.h"
 #include "base/pause.h"
 
 #include <math.h>
@@ -144,9 +145,7 @@ static double round_to_double(uint64_t number, int twos)
     /* The hidden bit, and a carry from rounding, add to the exponent field. */
     const uint64_t bits =
         ((uint64_t)(twos + dropped - TWOS_MIN) << FRACTION_BITS) + kept + rounds_up;
-    double result;
-    memcpy(&result, &bits, sizeof result);
-    return result;
+    return double_from_bits(bits);
 }
 
 double decimal_to_double(uint64_t digits, int exponent)
@@ -385,8 +384,7 @@ static uint8_t *write_exponent(int exponent, uint8_t *at)
 
 size_t decimal_format(double number, uint8_t text[DECIMAL_TEXT_SIZE_MAX])
 {
-    uint64_t bits;
-    memcpy(&bits, &number, sizeof bits);
+    uint64_t bits = double_to_bits(number);
     text[0] = '-';
     uint8_t *at = text + (bits >> 63);
     bits &= INT64_MAX;

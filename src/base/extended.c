@@ -7,6 +7,7 @@
 #include "base/extended.h"
 
 #include "base/assert.h"
+#include "base/double_bits.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -348,8 +349,7 @@ bool extended_parse(struct slice text, struct extended *ret_value)
 struct extended extended_of_double(double value)
 {
     enum { FRACTION_BITS = 52, HIDDEN_EXPONENT = 1075 };
-    uint64_t bits;
-    memcpy(&bits, &value, sizeof bits);
+    const uint64_t bits = double_to_bits(value);
     const uint64_t fraction = bits & ((UINT64_C(1) << FRACTION_BITS) - 1);
     const int exponent = (int)(bits >> FRACTION_BITS & 2047);
     const uint64_t hidden = exponent == 0 ? 0 : UINT64_C(1) << FRACTION_BITS;

@@ -144,7 +144,7 @@ void *memory_grow(void *memory, size_t size)
     return memory_resize(memory, 0, size);
 }
 
-static bool has_ulimit(void)
+bool memory_has_ulimit(void)
 {
     struct rlimit limit;
     return getrlimit(RLIMIT_DATA, &limit) != 0 || limit.rlim_cur != RLIM_INFINITY ||
@@ -156,7 +156,7 @@ static bool has_ulimit(void)
 void *memory_grow_mapped(void *memory, size_t size)
 {
     if (size >= MAPPED_SIZE_MIN && size < FREED_KEPT_MAX && pausing.allocations > 0 &&
-        !has_ulimit()) {
+        !memory_has_ulimit()) {
         observe(memory, 0);
         void *mapped = realloc(memory, FREED_KEPT_MAX);
         if (mapped != NULL) {
@@ -179,7 +179,7 @@ void memory_tune_heap(uint64_t size)
 {
     const uint64_t part = least(size / FREED_KEPT_PARTS, FREED_KEPT_MAX);
     const int kept = part < FREED_KEPT_MIN ? FREED_KEPT_MIN : (int)part;
-    (void)mallopt(M_MMAP_THRESHOLD, has_ulimit() ? ULIMIT_MAPPED_SIZE_MIN : kept / 2);
+    (void)mallopt(M_MMAP_THRESHOLD, memory_has_ulimit() ? ULIMIT_MAPPED_SIZE_MIN : kept / 2);
     (void)mallopt(M_TRIM_THRESHOLD, kept);
     (void)prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
 }

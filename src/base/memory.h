@@ -20,6 +20,9 @@ void *memory_grow(void *memory, size_t size);
 /* The same for a block of `old_size` bytes, so that only its growth has to be free. */
 void *memory_resize(void *memory, size_t old_size, size_t size);
 
+/* Whether `ulimit -v` or -d limits the process, so that an allocation can fail. */
+bool memory_has_ulimit(void);
+
 /* As memory_grow, for a long-lived array that keeps growing. Copying a large array blocks the
  * thread for about a millisecond per megabyte, so it is remapped instead, except under `ulimit`. */
 void *memory_grow_mapped(void *memory, size_t size);

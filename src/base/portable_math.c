@@ -9,6 +9,7 @@
 #include "base/portable_math.h"
 
 #include "base/assert.h"
+#include "base/double_bits.h"
 
 #include <float.h>
 #include <math.h>
@@ -93,9 +94,7 @@ static struct pair divide(struct pair a, struct pair b)
 static double power_of_two(int exponent)
 {
     const uint64_t bits = (uint64_t)(exponent + EXPONENT_BIAS) << FRACTION_BITS;
-    double number;
-    memcpy(&number, &bits, sizeof number);
-    return number;
+    return double_from_bits(bits);
 }
 
 /* Returns number * 2^exponent. Two steps reach the subnormal numbers and infinity. */
@@ -110,8 +109,7 @@ static struct pair precise_log(double x)
 {
     const int boost = x < DBL_MIN ? FRACTION_BITS : 0;
     const double normal = x * power_of_two(boost);
-    uint64_t bits;
-    memcpy(&bits, &normal, sizeof bits);
+    const uint64_t bits = double_to_bits(normal);
     int exponent = (int)(bits >> FRACTION_BITS) - EXPONENT_BIAS - boost;
     exponent += scale(x, -exponent) > M_SQRT2;
     const double m = scale(x, -exponent);

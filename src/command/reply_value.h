@@ -13,6 +13,7 @@
 #define COMMAND_REPLY_VALUE_H
 
 #include "base/bytes.h"
+#include "base/double_bits.h"
 #include "command/command.h"
 
 enum reply_value_kind {
@@ -96,10 +97,8 @@ static inline void reply_put_null_array(struct buf *out)
 
 static inline void reply_put_number(struct buf *out, enum reply_value_kind kind, double number)
 {
-    uint64_t bits;
-    memcpy(&bits, &number, sizeof bits);
     buf_put_u8(out, (uint8_t)kind);
-    buf_put_u64(out, bits);
+    buf_put_u64(out, double_to_bits(number));
 }
 
 static inline void reply_put_double(struct buf *out, double number)
@@ -161,8 +160,7 @@ static inline bool reply_value_next(struct reader *reader, struct reply_value *r
                result.kind == VALUE_CHUNK) {
         result.bytes = reader_sized(reader);
     } else if (result.kind == VALUE_DOUBLE || result.kind == VALUE_COORDINATE) {
-        const uint64_t bits = reader_u64(reader);
-        memcpy(&result.number, &bits, sizeof bits);
+        result.number = double_from_bits(reader_u64(reader));
     } else if ((result.kind >= VALUE_ARRAY && result.kind <= VALUE_PAIRS) ||
                result.kind == VALUE_TABLE || result.kind == VALUE_LONG_BYTES) {
         result.integer = reader_u32(reader);

@@ -1,6 +1,7 @@
 io_lib = static_library(
     'io',
     'address.c',
+    'background_thread.c',
     'dial.c',
     'fiber.c',
     'task.c',
@@ -8,7 +9,6 @@ io_lib = static_library(
     'libuv.c',
     'libuv_listen.c',
     'libuv_stream.c',
-    'memory_wait.c',
     'name_cache.c',
     'owner.c',
     'port_owner.c',

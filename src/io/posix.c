@@ -119,35 +119,6 @@ void posix_ignore_sigpipe(void)
     }
 }
 
-static int start_thread(const pthread_attr_t *attributes, void *(*run)(void *context),
-                        void *context, pthread_t *ret_thread)
-{
-    sigset_t all;
-    sigset_t before;
-    (void)sigfillset(&all);
-    int err = pthread_sigmask(SIG_SETMASK, &all, &before);
-    CHECK(err == 0);
-    const int failed = pthread_create(ret_thread, attributes, run, context);
-    err = pthread_sigmask(SIG_SETMASK, &before, NULL);
-    CHECK(err == 0);
-    return -failed;
-}
-
-int posix_start_thread(void *(*run)(void *context), void *context, pthread_t *ret_thread)
-{
-    return start_thread(NULL, run, context, ret_thread);
-}
-
-int posix_start_small_thread(void *(*run)(void *context), void *context, pthread_t *ret_thread)
-{
-    pthread_attr_t attributes;
-    (void)pthread_attr_init(&attributes);
-    (void)pthread_attr_setstacksize(&attributes, 256 * 1024);
-    const int err = start_thread(&attributes, run, context, ret_thread);
-    (void)pthread_attr_destroy(&attributes);
-    return err;
-}
-
 /* ---- sockets ---- */
 
 /*

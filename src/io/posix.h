@@ -25,11 +25,6 @@ size_t posix_threads_for(const char *root, uint64_t cores);
 /* Returns the CPU time that this process may use, in thousandths of a core. */
 uint64_t posix_millicores(void);
 
-/* Starts a thread that blocks all signals, so that the program's own threads handle them. */
-int posix_start_thread(void *(*run)(void *context), void *context, pthread_t *ret_thread);
-/* The same with a small stack, since stacks count against RLIMIT_DATA. */
-int posix_start_small_thread(void *(*run)(void *context), void *context, pthread_t *ret_thread);
-
 /* Ignores SIGPIPE, so that a closed connection does not kill the process. An existing handler is
  * left in place. */
 void posix_ignore_sigpipe(void);

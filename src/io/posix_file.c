@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "io/background_thread.h"
 #include "io/posix.h"
 #include "io/posix_groups.h"
 
@@ -89,13 +90,10 @@ void posix_file_close(struct io *io, struct io_file *file)
 {
     (void)io;
     struct stat status;
-    pthread_t thread;
     void *fd = (void *)(intptr_t)file->fd;
     uring_direct_done(&file->direct);
-    if (fstat(file->fd, &status) == 0 && status.st_nlink == 0 &&
-        posix_start_small_thread(close_file, fd, &thread) == 0) {
-        (void)pthread_detach(thread);
-    } else {
+    if (fstat(file->fd, &status) != 0 || status.st_nlink != 0 ||
+        background_thread_detach(THREAD_STACK_SMALL, close_file, fd) != 0) {
         (void)close_file(fd);
     }
     free(file);

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "io/address.h"
+#include "io/background_thread.h"
 #include "io/posix.h"
 #include "kvapp/err.h"
 
@@ -145,14 +146,11 @@ static int start_thread(struct request *request)
     if (!count_thread()) {
         return -EAGAIN;
     }
-    pthread_t thread;
-    const int err = posix_start_thread(run, request, &thread);
+    const int err = background_thread_detach(THREAD_STACK_NORMAL, run, request);
     if (err != 0) {
         uncount_thread();
-        return err;
     }
-    (void)pthread_detach(thread);
-    return 0;
+    return err;
 }
 
 /* Starts a thread that resolves the name. Returns the descriptor that will receive the result, or

@@ -4,7 +4,7 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "io/backend.h"
-#include "io/memory_wait.h"
+#include "io/background_thread.h"
 #include "io/posix.h"
 
 #include <sched.h>
@@ -25,7 +25,7 @@ struct io_worker {
 
     int done_fd; /* -1: there is no thread */
     struct io_watch watch;
-    pthread_t thread;
+    struct background_thread thread;
     sem_t wake;
     struct io_job *_Atomic order; /* NULL when the thread wakes: it exits */
     _Atomic uint64_t busy_us;     /* the CPU time of the last job */
@@ -34,8 +34,6 @@ struct io_worker {
 static void *run_thread(void *context)
 {
     struct io_worker *worker = context;
-    struct memory_wait wait;
-    memory_wait_begin(&wait);
     /* With this policy, a new job does not preempt the thread that has started it. */
     (void)sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0});
     for (;;) {
@@ -43,7 +41,6 @@ static void *run_thread(void *context)
         }
         struct io_job *job = atomic_exchange(&worker->order, NULL);
         if (job == NULL) {
-            pause_end();
             return NULL;
         }
         const uint64_t begin_us = io_busy_us();
@@ -100,12 +97,12 @@ struct io_worker *io_worker_new(struct io *io)
     if (worker->done_fd < 0) {
         return worker;
     }
-    if (posix_start_small_thread(run_thread, worker, &worker->thread) != 0) {
+    if (background_thread_start(&worker->thread, THREAD_STACK_SMALL, run_thread, worker) != 0) {
         (void)close(worker->done_fd);
         worker->done_fd = -1;
         return worker;
     }
-    (void)pthread_setname_np(worker->thread, "kvapp-worker");
+    (void)pthread_setname_np(worker->thread.id, "kvapp-worker");
     worker->millicores = larger(posix_millicores(), 1);
     io->calls->watch_start(io, &worker->watch, worker->done_fd);
     return worker;
@@ -132,7 +129,7 @@ void io_worker_free(struct io_worker *worker)
     io_timer_cancel(worker->io, &worker->delay);
     if (worker->done_fd >= 0) {
         wake_thread(worker, NULL);
-        const int err = pthread_join(worker->thread, NULL);
+        const int err = pthread_join(worker->thread.id, NULL);
         CHECK(err == 0);
         worker->io->calls->watch_stop(worker->io, &worker->watch);
         (void)close(worker->done_fd);

@@ -33,8 +33,8 @@ FOR_TOOLS = [
     "client", "command", "config", "history", "node", "program", "protocol", "server",
     "server/configuration", "state/access", "state/commands", "state/etcd", "state/machine",
     "state/rdb", "state/tree", "state/types", "state/values", "storage", "io/address.h",
-    "io/crash.h", "io/io.h", "io/memory_wait.h", "io/request_file.h", "io/tls.h", "kvapp/raft.h",
-    "state/scripts/library.h", "state/search"]
+    "io/background_thread.h", "io/crash.h", "io/io.h", "io/request_file.h", "io/tls.h",
+    "kvapp/raft.h", "state/scripts/library.h", "state/search"]
 HISTORY_USERS = ["tools/inspect", "tools/recovery", "tools/rewind", "tools/undo"]
 
 # Who may include whom: directories, or single headers. A file belongs to the deepest directory that
@@ -104,7 +104,8 @@ ARROWS = {
     "server/configuration": ["config", "server", "kvapp/node.h", "state/commands/admin/settings.h"],
     "program": ["config", "storage/identity.h"],
     "server/process": [
-        "config", "node", "program", "server/configuration", "state/commands", "io/io.h"],
+        "config", "node", "program", "server/configuration", "state/commands",
+        "io/background_thread.h", "io/io.h"],
     "history": [
         "state/machine", "node/decisions.h", "protocol/native/log.h",
         "state/etcd/keyspace.h", "storage/entry.h", "storage/snapshot_format.h"],

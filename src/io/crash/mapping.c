@@ -15,6 +15,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "io/background_thread.h"
 #include "io/posix.h"
 #include "io/posix_file.h"
 #include "io/posix_groups.h"
@@ -44,7 +45,7 @@ struct mirror {
     int memory;
     char *path;
     char memory_path[64];
-    pthread_t thread;
+    struct background_thread thread;
     sem_t wake;
     atomic_int seal; /* enum seal */
     atomic_bool is_stopping;
@@ -228,9 +229,10 @@ int posix_map(struct io *io, const char *path, size_t size, struct io_mapping *r
                                  mirror->memory, 0);
         }
     }
-    const int err = mapping.bytes == MAP_FAILED
-                        ? -errno
-                        : posix_start_small_thread(run_mirror, mirror, &mirror->thread);
+    const int err =
+        mapping.bytes == MAP_FAILED
+            ? -errno
+            : background_thread_start(&mirror->thread, THREAD_STACK_SMALL, run_mirror, mirror);
     if (err != 0) {
         (void)unlink(path);
         mirror_free(mirror, mapping.bytes);
@@ -246,6 +248,6 @@ void posix_unmap(struct io *io, struct io_mapping *mapping)
     struct mirror *mirror = mapping->backend;
     mirror->is_stopping = true;
     (void)sem_post(&mirror->wake);
-    (void)pthread_join(mirror->thread, NULL);
+    (void)pthread_join(mirror->thread.id, NULL);
     mirror_free(mirror, mapping->bytes);
 }

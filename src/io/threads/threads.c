@@ -13,7 +13,6 @@
 #include "io/threads/threads.h"
 
 #include "base/memory.h"
-#include "io/memory_wait.h"
 #include "io/posix.h"
 #include "io/process.h"
 
@@ -69,8 +68,6 @@ static void *run_thread(void *context)
 {
     struct network_thread *thread = context;
     struct io *io = thread->io;
-    struct memory_wait wait;
-    memory_wait_begin(&wait);
     while (!thread->has_ended) {
         bool may_wait = call_queue_run(&thread->orders) == 0;
         if (may_wait) {
@@ -85,7 +82,6 @@ static void *run_thread(void *context)
     }
     io->calls->watch_stop(io, &thread->bell.watch);
     io_free(io);
-    pause_end();
     return NULL;
 }
 
@@ -190,7 +186,7 @@ static void stop_threads(struct io_threads *all)
     }
     threads_submit(all);
     for (size_t i = 0; i < all->count; i++) {
-        const int err = pthread_join(all->threads[i].id, NULL);
+        const int err = pthread_join(all->threads[i].background.id, NULL);
         CHECK(err == 0);
         (void)close(all->threads[i].bell.fd);
         network_thread_done(&all->threads[i]);
@@ -214,10 +210,10 @@ static bool start_thread(struct io_threads *all, char *reason, size_t reason_siz
     int err = bell_open(&thread->bell, io);
     if (err == 0) {
         failed = "pthread_create";
-        err = posix_start_thread(run_thread, thread, &thread->id);
+        err = background_thread_start(&thread->background, THREAD_STACK_NORMAL, run_thread, thread);
     }
     if (err == 0) {
-        (void)pthread_setname_np(thread->id, "kvapp-network");
+        (void)pthread_setname_np(thread->background.id, "kvapp-network");
         all->count++;
         return true;
     }
@@ -266,7 +262,7 @@ uint64_t io_threads_busy_us(const struct io *io)
     for (size_t i = 0; i < io_threads_count(io) && !io->threads->is_simulated; i++) {
         clockid_t clock;
         struct timespec time;
-        if (pthread_getcpuclockid(io->threads->threads[i].id, &clock) == 0 &&
+        if (pthread_getcpuclockid(io->threads->threads[i].background.id, &clock) == 0 &&
             clock_gettime(clock, &time) == 0) {
             busy_us += (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_nsec / 1000;
         }

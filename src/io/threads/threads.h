@@ -6,9 +6,8 @@
 #define IO_THREADS_THREADS_H
 
 #include "io/backend.h"
+#include "io/background_thread.h"
 #include "io/threads/call_queue.h"
-
-#include <pthread.h>
 
 /* Wakes a thread that waits in its io for calls. */
 struct bell {
@@ -21,7 +20,7 @@ struct bell {
 struct network_thread {
     struct io_threads *all;
     struct io *io; /* Only this thread uses it. */
-    pthread_t id;
+    struct background_thread background;
     struct bell bell;
     struct call_queue orders;  /* from the main thread */
     struct call_queue reports; /* to the main thread */

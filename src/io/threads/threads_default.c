@@ -2,11 +2,11 @@
 #include "io/posix.h"
 
 #include "base/amounts.h"
+#include "base/memory.h"
 #include "io/posix_groups.h"
 
 #include <sched.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 enum {
@@ -60,18 +60,11 @@ size_t posix_threads_for(const char *root, uint64_t cores)
     return cores < CORES_MIN ? 0 : least(cores / 2, THREADS_MAX);
 }
 
-static bool memory_is_limited(void)
-{
-    struct rlimit limit;
-    return (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY) ||
-           (getrlimit(RLIMIT_DATA, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY);
-}
-
 size_t io_threads_default(void)
 {
     /* Under `ulimit -v` or -d an allocation can fail, and only the main thread has a reserve. The C
      * library also takes 72 MiB of addresses for each thread. */
-    if (memory_is_limited()) {
+    if (memory_has_ulimit()) {
         return 0;
     }
     return least(posix_threads_for("", allowed_cores()),

@@ -300,7 +300,7 @@ bool eviction_admits_write(struct kvapp_node *node, struct slice command)
     struct eviction *eviction = &node->eviction;
     const struct map *map = kv_map(node_kv(node));
     const uint64_t growth =
-        bitop_growth(map, command) + (map == NULL ? 0 : kv_kept_size(map, command));
+        result_growth(map, command) + (map == NULL ? 0 : kv_kept_size(map, command));
     const uint64_t before = eviction->growth;
     eviction->growth = growth < size_to_keep(node) ? growth : 0; /* Else no eviction helps. */
     if (has_room(node) || !write_needs_space(command) ||

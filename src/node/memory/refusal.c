@@ -293,7 +293,7 @@ static uint64_t needed_to_join(const struct kvapp_node *node, const struct reque
         return 0;
     }
     /* This is the sender's estimate, plus half of it for a temporary copy of the new data. */
-    const uint64_t estimated = bitop_growth(NULL, write) / 2 * 3;
+    const uint64_t estimated = result_growth(NULL, write) / 2 * 3;
     /* Light commands such as MSET ignore the budget. Their values take the upload's place, unless
      * it is kept for a retry (state/machine/join.c). */
     const bool keeps_upload =

@@ -137,7 +137,7 @@ static uint64_t unbudgeted_growth(const struct kvapp_node *node, struct slice co
         return 0;
     }
     const struct map *map = kv_map(node_kv(node));
-    return least(bitop_growth(map, command), STRING_SIZE_MAX) + transaction_growth(map, command);
+    return least(result_growth(map, command), STRING_SIZE_MAX) + transaction_growth(map, command);
 }
 
 /* Returns the size of a write's result, if that may be much more than one value. */
@@ -145,7 +145,7 @@ static uint64_t growth_of(const struct kvapp_node *node, struct slice command, u
 {
     const struct map *map = kv_map(node_kv(node));
     return kept_max > ETCD_REQUEST_SIZE_MAX ? kv_kept_size(map, command)
-                                            : bitop_growth(map, command);
+                                            : result_growth(map, command);
 }
 
 /* Leader: whether the first request of the queue needs no log entry. This function passes a read on

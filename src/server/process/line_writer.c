@@ -1,6 +1,7 @@
 #include "server/process/line_writer.h"
 
 #include "base/memory.h"
+#include "io/background_thread.h"
 #include "program/clock.h"
 
 #include <errno.h>
@@ -20,7 +21,7 @@ enum {
 
 struct line_writer {
     struct line_target target;
-    pthread_t thread;
+    struct background_thread thread;
     pthread_mutex_t mutex; /* protects everything below */
     pthread_cond_t changed;
     struct buf queue;      /* lines, each with its NUL */
@@ -122,18 +123,6 @@ static void *run(void *context)
 
 /* ---- the server ---- */
 
-/* The thread blocks all signals, so that the server's own thread handles them. */
-static int start(struct line_writer *writer)
-{
-    sigset_t all;
-    sigset_t before;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    const int err = pthread_create(&writer->thread, NULL, run, writer);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return err;
-}
-
 static void release(struct line_writer *writer)
 {
     (void)pthread_cond_destroy(&writer->changed);
@@ -158,7 +147,7 @@ struct line_writer *line_writer_new(const struct line_target *target)
     (void)pthread_cond_init(&writer->changed, &clock);
     (void)pthread_condattr_destroy(&clock);
     (void)pthread_mutex_init(&writer->mutex, NULL);
-    if (start(writer) != 0) {
+    if (background_thread_start(&writer->thread, THREAD_STACK_NORMAL, run, writer) != 0) {
         writer->target.free = keep;
         release(writer);
         return NULL;
@@ -218,11 +207,11 @@ uint64_t line_writer_free(struct line_writer *writer)
     const uint64_t unwritten = writer->unwritten;
     (void)pthread_mutex_unlock(&writer->mutex);
     if (has_ended) {
-        (void)pthread_join(writer->thread, NULL);
+        (void)pthread_join(writer->thread.id, NULL);
         release(writer);
     } else {
         /* The thread still uses the writer, until the process ends. */
-        (void)pthread_detach(writer->thread);
+        (void)pthread_detach(writer->thread.id);
     }
     return unwritten;
 }

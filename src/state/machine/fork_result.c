@@ -122,12 +122,9 @@ struct fork_result *fork_result_take(struct kv *fork)
 
 void fork_result_free(struct fork_result *result)
 {
-    struct elements_garbage garbage = {0};
-    size_t nodes = SIZE_MAX;
     for (unsigned i = 0; i < result->database_count; i++) {
-        elements_drop(result->databases[i].items.elements.root, &garbage);
+        elements_release(result->databases[i].items.elements.root);
     }
-    (void)elements_free_step(&garbage, &nodes);
     buf_done(&result->records);
     buf_done(&result->outputs);
     free(result);

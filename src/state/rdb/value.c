@@ -1,5 +1,6 @@
 #include "state/rdb/value.h"
 
+#include "base/double_bits.h"
 #include "state/rdb/foreign.h"
 #include "state/rdb/module.h"
 #include "state/rdb/packed.h"
@@ -97,12 +98,10 @@ enum rdb_kind rdb_open_value(struct rdb_input *input, uint8_t type)
 /* The score of a member: NaN, which no sorted set has, is an error. */
 static struct slice score_bytes(struct rdb_input *input, double score, uint8_t bytes[8])
 {
-    uint64_t bits;
     if (isnan(score)) {
         rdb_fail(input, "the score of a member is not a number");
     }
-    memcpy(&bits, &score, sizeof bits);
-    put_u64(bytes, bits);
+    put_u64(bytes, double_to_bits(score));
     return slice_of(bytes, 8);
 }
 
@@ -111,9 +110,7 @@ static double read_score(struct rdb_input *input, uint8_t type)
     double score = 0;
     char text[255];
     if (type == RDB_SORTED_SET) {
-        const uint64_t bits = rdb_read_u64(input);
-        memcpy(&score, &bits, sizeof score);
-        return score;
+        return double_from_bits(rdb_read_u64(input));
     }
     const uint8_t size = rdb_read_u8(input);
     if (size >= 253) {

@@ -5,6 +5,8 @@
  */
 #include "state/scripts/lua_internal.h"
 
+#include "base/double_bits.h"
+
 #include <lauxlib.h>
 #include <lualib.h>
 #include <math.h>
@@ -223,8 +225,7 @@ static int to_hex(lua_State *lua)
     if (lua_isnumber(lua, 2) != 0) {
         static const double shift = 6755399441055744.0; /* 2^52 + 2^51 */
         const double shifted = lua_tonumber(lua, 2) + shift;
-        uint64_t bits;
-        memcpy(&bits, &shifted, sizeof bits);
+        const uint64_t bits = double_to_bits(shifted);
         const int32_t digits = (int32_t)(uint32_t)bits;
         lua_pushinteger(lua, digits < -8 ? -8 : digits);
         lua_replace(lua, 2);

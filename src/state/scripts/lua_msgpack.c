@@ -5,6 +5,8 @@
  */
 #include "state/scripts/lua_internal.h"
 
+#include "base/double_bits.h"
+
 #include <lauxlib.h>
 #include <math.h>
 
@@ -67,9 +69,8 @@ static void pack_number(lua_State *lua, lua_Number number)
     }
     const float narrow = (float)number;
     uint32_t narrow_bits;
-    uint64_t bits;
     memcpy(&narrow_bits, &narrow, sizeof narrow_bits);
-    memcpy(&bits, &number, sizeof bits);
+    const uint64_t bits = double_to_bits(number);
     if ((lua_Number)narrow == number) {
         put(lua, 0xca, narrow_bits, sizeof narrow_bits);
     } else {
@@ -206,10 +207,8 @@ static void unpack_float(lua_State *lua, struct reader *reader, bool is_narrow)
     const uint64_t bits = take(lua, reader, is_narrow ? 4 : 8);
     const uint32_t narrow_bits = (uint32_t)bits;
     float narrow;
-    double wide;
     memcpy(&narrow, &narrow_bits, sizeof narrow);
-    memcpy(&wide, &bits, sizeof wide);
-    lua_pushnumber(lua, is_narrow ? (lua_Number)narrow : wide);
+    lua_pushnumber(lua, is_narrow ? (lua_Number)narrow : double_from_bits(bits));
 }
 
 /* Reads a signed number of `size` bytes. */

@@ -13,6 +13,8 @@
  */
 #include "state/scripts/lua_internal.h"
 
+#include "base/double_bits.h"
+
 #include <ctype.h>
 #include <lauxlib.h>
 #include <limits.h>
@@ -157,9 +159,8 @@ static void put_float(const struct format *format, lua_Number number, size_t siz
 {
     const float narrow = (float)number;
     uint32_t narrow_bits;
-    uint64_t bits;
     memcpy(&narrow_bits, &narrow, sizeof narrow_bits);
-    memcpy(&bits, &number, sizeof bits);
+    const uint64_t bits = double_to_bits(number);
     put_integer(format, size == sizeof narrow ? narrow_bits : bits, size);
 }
 
@@ -228,10 +229,8 @@ static lua_Number float_value(uint64_t bits, size_t size)
 {
     const uint32_t narrow_bits = (uint32_t)bits;
     float narrow;
-    double wide;
     memcpy(&narrow, &narrow_bits, sizeof narrow);
-    memcpy(&wide, &bits, sizeof wide);
-    return size == sizeof narrow ? (lua_Number)narrow : wide;
+    return size == sizeof narrow ? (lua_Number)narrow : double_from_bits(bits);
 }
 
 static void check_size(lua_State *lua, struct slice data, size_t offset, size_t size)

@@ -103,7 +103,7 @@ void script_state_exceed(struct script_state *state, struct slice text)
 {
     if (state->stop == STOP_NONE) {
         state->stop = STOP_LIMIT;
-        state->is_limit_of_memory = false;
+        state->limit_code = "ERR";
         buf_clear(&state->limit_text);
         buf_append_slice(&state->limit_text, text);
     }
@@ -122,7 +122,7 @@ void script_state_put_stop(const struct script_state *state, size_t memory_max,
             "ERR %s: it took more than %u ms. Do less in one script, or raise --script-time-limit",
             stopped, state->time.limit_ms);
     } else if (state->stop == STOP_LIMIT) {
-        resp_error(writer, "%s %s: %.*s", state->is_limit_of_memory ? "OOM" : "ERR", stopped,
+        resp_error(writer, "%s %s: %.*s", state->limit_code, stopped,
                    SLICE_ARGS(state->limit_text));
     } else {
         resp_error(writer,
@@ -141,7 +141,8 @@ static void stop_with_error(struct script_state *state, const struct resp_writer
     if (state->stop == STOP_NONE) {
         script_state_exceed(state,
                             slice_of(writer->out->data + from, writer->out->size - from - 2));
-        state->is_limit_of_memory = memcmp(writer->out->data + begin, oom, strlen(oom)) == 0;
+        state->limit_code =
+            memcmp(writer->out->data + begin, oom, strlen(oom)) == 0 ? "OOM" : "ERR";
     }
 }
 

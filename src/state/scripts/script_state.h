@@ -72,9 +72,9 @@ struct script_state {
     bool has_ended; /* Only its changes remain to be logged, so it cannot be killed. */
     enum script_stop stop;
     struct buf limit_text;
-    bool is_limit_of_memory; /* The error for `limit_text` begins with OOM, not ERR. */
-    struct slice running;    /* the request of the script that runs (script.h); empty: none */
-    uint64_t begun_us;       /* when it began */
+    const char *limit_code; /* "ERR" or "OOM": the first word of the error for `limit_text` */
+    struct slice running;   /* the request of the script that runs (script.h); empty: none */
+    uint64_t begun_us;      /* when it began */
     uint64_t (*clock_us)(const struct script_state *state); /* times calls; may be NULL */
     /* Called after each permitted request of the script, with `database` as it is then. May be
      * NULL. */

@@ -115,6 +115,22 @@ bool words_next(struct slice *text, struct buf *word, struct slice *ret_original
     return true;
 }
 
+bool tags_take(struct slice *text, uint8_t separator, struct slice *ret_tag)
+{
+    const uint8_t *end =
+        separator == 0 || text->size == 0 ? NULL : memchr(text->data, separator, text->size);
+    struct slice tag = end == NULL ? *text : slice_of(text->data, (size_t)(end - text->data));
+    *text = end == NULL ? slice_of(NULL, 0) : slice_of(end + 1, text->size - tag.size - 1);
+    while (separator != 0 && tag.size > 0 && ascii_is_space(tag.data[0])) {
+        tag = slice_of(tag.data + 1, tag.size - 1);
+    }
+    while (separator != 0 && tag.size > 0 && ascii_is_space(tag.data[tag.size - 1])) {
+        tag.size--;
+    }
+    *ret_tag = tag;
+    return end != NULL;
+}
+
 static void add_stop_word(struct analyzer *analyzer, struct slice text)
 {
     struct stop_word *word = arena_new(&analyzer->arena, 1, sizeof *word);

@@ -32,6 +32,10 @@ void words_lowercase(struct slice text, struct buf *out);
  * without escapes. `ret_original` is its place in the text. Returns false at the end. May pause. */
 bool words_next(struct slice *text, struct buf *word, struct slice *ret_original);
 
+/* Takes the next tag from `text`, without the white space around it. A `separator` of 0 takes the
+ * whole text unchanged. Returns whether another tag follows, which may be empty. */
+bool tags_take(struct slice *text, uint8_t separator, struct slice *ret_tag);
+
 /* An analyzer has the stop words of an index, and its stemmers. */
 struct analyzer *analyzer_new(const struct schema *schema);
 void analyzer_free(struct analyzer *analyzer);

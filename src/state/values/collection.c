@@ -152,7 +152,8 @@ void collection_check(const struct item *item)
     uint8_t room[RUN_SIZE_MAX];
     struct slice run;
     if (second_tree == SECOND_TREE_STORED) {
-        /* The digest covers both trees, so neither can check it. */
+        /* One digest sums the elements of both trees. Check it here, and keep elements_check from
+         * comparing it with a single tree. */
         CHECK(collection.elements.digest == recompute_digest(&collection));
         collection.elements.has_digest = false;
         collection.members.has_digest = false;

@@ -1,5 +1,6 @@
 #include "state/values/settings.h"
 
+#include "base/feature_level.h"
 #include "base/number.h"
 #include "state/values/map.h"
 
@@ -15,6 +16,7 @@ static const struct setting_row {
     int64_t min; /* of a number */
     int64_t max;
     const char *choices; /* "a, b, c" */
+    uint32_t level;      /* the feature level that added it, if later than LEVEL_SETTINGS */
 } rows[SETTINGS] = {
     [SETTING_CHANGES_STREAM] = {"changes-stream", "", .kind = KIND_TEXT},
     [SETTING_CHANGES_STREAM_LENGTH] = {"changes-stream-length", "100000", KIND_NUMBER, .min = 1,
@@ -28,8 +30,10 @@ static const struct setting_row {
                                              "allkeys-random, noeviction"},
     [SETTING_MAXMEMORY_SAMPLES] = {"maxmemory-samples", "5", KIND_NUMBER, .min = 1,
                                    .max = INT32_MAX},
-    [SETTING_SEARCH_DIALECT] = {"search-default-dialect", "1", KIND_NUMBER, .min = 1, .max = 4},
-    [SETTING_SEARCH_TIMEOUT] = {"search-timeout", "5000", KIND_NUMBER, .max = INT32_MAX},
+    [SETTING_SEARCH_DIALECT] = {"search-default-dialect", "1", KIND_NUMBER, .min = 1, .max = 4,
+                                .level = LEVEL_SEARCH_SETTINGS},
+    [SETTING_SEARCH_TIMEOUT] = {"search-timeout", "5000", KIND_NUMBER, .max = INT32_MAX,
+                                .level = LEVEL_SEARCH_SETTINGS},
 };
 
 enum setting_id setting_find(struct slice name)
@@ -44,6 +48,12 @@ enum setting_id setting_find(struct slice name)
 const char *setting_name(enum setting_id id)
 {
     return rows[id].name;
+}
+
+uint32_t setting_level(struct slice name)
+{
+    const enum setting_id id = setting_find(name);
+    return id < SETTINGS && rows[id].level != 0 ? rows[id].level : LEVEL_SETTINGS;
 }
 
 /* ---- values ---- */

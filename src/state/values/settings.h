@@ -50,6 +50,8 @@ struct setting {
 /* Looks up a setting by name, ignoring case. Returns SETTINGS if there is none. */
 enum setting_id setting_find(struct slice name);
 const char *setting_name(enum setting_id id);
+/* Returns the feature level that KV.CONFIG needs for the setting of this name. */
+uint32_t setting_level(struct slice name);
 
 /* Parses a value from a client. If it is invalid, returns false with Redis's error text. */
 bool setting_parse(enum setting_id id, struct slice text, struct setting *ret_setting,

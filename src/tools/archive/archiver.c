@@ -6,7 +6,7 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
-#include "io/memory_wait.h"
+#include "io/background_thread.h"
 #include "program/clock.h"
 #include "tools/archive/chain_writer.h"
 
@@ -25,7 +25,7 @@ enum {
 
 struct archiver {
     const struct backup_plan *plan;
-    pthread_t thread;
+    struct background_thread thread;
     atomic_bool is_hurried;
 
     /* Only the thread uses these. */
@@ -122,8 +122,6 @@ static void *run(void *context)
     struct archiver *archiver = context;
     struct cli *cli = &archiver->cli;
     const uint64_t every_ms = archiver->plan->log_every_ms;
-    struct memory_wait wait;
-    memory_wait_begin(&wait);
     while (!cli_is_interrupted(cli)) {
         uint64_t next_ns = clock_now_ns() + every_ms * NS_PER_MS;
         if (!run_round(archiver)) {
@@ -139,7 +137,6 @@ static void *run(void *context)
     }
     close_place(archiver);
     cli_copy_done(cli);
-    pause_end();
     return NULL;
 }
 
@@ -152,10 +149,10 @@ struct archiver *archiver_new(const struct cli *cli, const struct backup_plan *p
     archiver->writer.every_ms = plan->log_every_ms;
     cli_copy_init(&archiver->cli, &archiver->connection, cli);
     (void)pthread_mutex_init(&archiver->mutex, NULL);
-    const int number = pthread_create(&archiver->thread, NULL, run, archiver);
-    if (number != 0) {
+    const int err = background_thread_start(&archiver->thread, THREAD_STACK_NORMAL, run, archiver);
+    if (err != 0) {
         free(archiver);
-        errno = number;
+        errno = -err;
         return NULL;
     }
     return archiver;
@@ -163,7 +160,7 @@ struct archiver *archiver_new(const struct cli *cli, const struct backup_plan *p
 
 void archiver_free(struct archiver *archiver)
 {
-    (void)pthread_join(archiver->thread, NULL);
+    (void)pthread_join(archiver->thread.id, NULL);
     (void)pthread_mutex_destroy(&archiver->mutex);
     free(archiver);
 }

@@ -47,18 +47,31 @@ static bool is_permitted(const struct map *map, const struct renew_request *requ
     return error == ETCD_OK;
 }
 
+void renewal_check_enqueue(struct renewals *renewals, uint64_t from,
+                           const struct renew_request *request)
+{
+    buf_put_u64(&renewals->requests, from);
+    buf_append(&renewals->requests, request, sizeof *request);
+    buf_append_slice(&renewals->requests, request->caller);
+}
+
+static struct renew_request dequeue(struct reader *requests, uint64_t *ret_from)
+{
+    struct renew_request request;
+    *ret_from = reader_u64(requests);
+    memcpy(&request, reader_bytes(requests, sizeof request).data, sizeof request);
+    request.caller = reader_bytes(requests, request.caller.size);
+    return request;
+}
+
 /* Appends an answer for each request that the applied state allows. */
 static void check_state(struct renewals *renewals, const struct map *map, uint64_t round)
 {
     const uint64_t revision = (uint64_t)etcd_revision(map);
     for (struct reader requests = reader_of(buf_slice(&renewals->requests)); requests.left > 0;) {
-        const uint64_t from = reader_u64(&requests);
-        struct renew_request request;
+        uint64_t from;
+        const struct renew_request request = dequeue(&requests, &from);
         struct etcd_lease lease;
-        request.tag = reader_u64(&requests);
-        request.asked_ms = reader_u64(&requests);
-        request.lease = reader_u64(&requests);
-        request.caller = reader_sized(&requests);
         if (etcd_lease_find(map, (int64_t)request.lease, &lease) && is_permitted(map, &request)) {
             const struct renewal_answer answer = {
                 .to = from,

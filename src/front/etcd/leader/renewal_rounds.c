@@ -272,13 +272,9 @@ void renewals_step(struct front *front, const struct map *map)
 
 static void take_request(struct front *front, uint64_t from, const struct renew_request *request)
 {
-    struct buf *requests = &renewals_of(front)->requests;
-    if (leads(front) && requests->size < WAITING_SIZE_MAX) {
-        buf_put_u64(requests, from);
-        buf_put_u64(requests, request->tag);
-        buf_put_u64(requests, request->asked_ms);
-        buf_put_u64(requests, request->lease);
-        buf_put_sized(requests, request->caller);
+    struct renewals *renewals = renewals_of(front);
+    if (leads(front) && renewals->requests.size < WAITING_SIZE_MAX) {
+        renewal_check_enqueue(renewals, from, request);
     }
 }
 

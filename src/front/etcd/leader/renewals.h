@@ -66,7 +66,7 @@ struct renewals {
     struct buf set;        /* struct renewal */
     bool has_unlogged;
     bool has_duplicates; /* The set has grown since it was sorted. */
-    struct buf requests; /* for the next round: the sender u64, and the fields of the request */
+    struct buf requests; /* for the next round; see renewal_check_enqueue */
     struct buf answers;  /* struct renewal_answer, by round */
     uint64_t round_ms;   /* when the last round began */
     struct renewal_reply {
@@ -100,6 +100,8 @@ bool renewals_cover(const struct front *front, uint64_t lease);
 
 /* ---- renewal_check.c ---- */
 
+void renewal_check_enqueue(struct renewals *renewals, uint64_t from,
+                           const struct renew_request *request);
 /* Leader: checks the requests. Each one that passes joins the set, and its response waits until a
  * quorum has this round. */
 void renewal_check_requests(struct front *front, const struct map *map, uint64_t round);

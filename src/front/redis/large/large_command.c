@@ -47,7 +47,7 @@ static uint64_t growth_of(const struct map *map, struct slice bytes)
     for (struct command command; command_next(&commands, &command);) {
         growth += growth_of_members(&command);
     }
-    return growth + (map == NULL ? 0 : bitop_growth(map, bytes));
+    return growth + (map == NULL ? 0 : result_growth(map, bytes));
 }
 
 static void put_join(struct redis_uploads *uploads, const struct front *front, struct slice command)

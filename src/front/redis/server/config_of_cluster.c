@@ -45,7 +45,7 @@ static void add_for_cluster(struct split *split, const struct kv *kv, struct sli
         split->is_wrong |= id != SETTINGS && setting_find(split->write->words[i]) == id;
     }
     add_pair(split->write->words, &split->count, name, value);
-    split->level = (uint32_t)larger(split->level, cluster_setting_level(name));
+    split->level = (uint32_t)larger(split->level, setting_level(name));
     if (id == SETTINGS) {
         split->is_wrong |=
             slice_is_word(name, setting_notify_name) && !event_classes_parse(value, &classes);

@@ -35,17 +35,10 @@ size_t cluster_setting_find(struct slice name)
     return id;
 }
 
-uint32_t cluster_setting_level(struct slice name)
-{
-    const enum setting_id id = setting_find(name);
-    const bool is_for_search = id == SETTING_SEARCH_DIALECT || id == SETTING_SEARCH_TIMEOUT;
-    return is_for_search ? LEVEL_SEARCH_SETTINGS : LEVEL_SETTINGS;
-}
-
 bool names_search_setting(struct reader pairs)
 {
     for (; pairs.left > 0 && !pairs.failed; (void)reader_sized(&pairs)) {
-        if (cluster_setting_level(reader_sized(&pairs)) == LEVEL_SEARCH_SETTINGS) {
+        if (setting_level(reader_sized(&pairs)) == LEVEL_SEARCH_SETTINGS) {
             return true;
         }
     }
@@ -55,7 +48,7 @@ bool names_search_setting(struct reader pairs)
 /* An entry with an older call number failed if it named a search setting, and must fail again. */
 static bool is_too_new(const struct store *store, struct slice name)
 {
-    return !store->is_newer && cluster_setting_level(name) == LEVEL_SEARCH_SETTINGS;
+    return !store->is_newer && setting_level(name) == LEVEL_SEARCH_SETTINGS;
 }
 
 static void format_classes(uint32_t classes, char ret_text[SETTING_SIZE_MAX])

@@ -25,9 +25,6 @@ extern const char setting_password_name[];
 size_t cluster_setting_find(struct slice name);
 const char *cluster_setting_name(size_t id);
 
-/* Returns the feature level that KV.CONFIG needs for a setting. */
-uint32_t cluster_setting_level(struct slice name);
-
 /* Whether these names and values need the newer call number of KV.CONFIG or KV.CONFIGURE. */
 bool names_search_setting(struct reader pairs);
 

@@ -2,6 +2,7 @@
 #include "state/search/aggregate/datum.h"
 
 #include "base/amounts.h"
+#include "base/double_bits.h"
 #include "base/pause.h"
 
 #include <math.h>
@@ -100,8 +101,7 @@ uint8_t *datum_encode(const struct datum *datum, uint8_t *out)
     if (datum->kind == DATUM_NUMBER) {
         /* Adding 0 turns -0 into 0. */
         const double number = isnan(datum->number) ? (double)NAN : datum->number + 0.0;
-        uint64_t bits;
-        memcpy(&bits, &number, sizeof bits);
+        const uint64_t bits = double_to_bits(number);
         put_u64(out, bits);
         out += sizeof bits;
     } else if (datum_has_value(datum)) {
@@ -115,8 +115,7 @@ struct datum datum_decode(struct reader *reader)
     const uint8_t tag = reader_u8(reader);
     struct datum datum = {.kind = (enum datum_kind)(tag & ~HAS_SHOWN)};
     if (datum.kind == DATUM_NUMBER) {
-        const uint64_t bits = reader_u64(reader);
-        memcpy(&datum.number, &bits, sizeof bits);
+        datum.number = double_from_bits(reader_u64(reader));
     } else if (datum_has_value(&datum)) {
         datum.bytes = reader_sized(reader);
     }

@@ -1,7 +1,7 @@
 /* The index does not record which terms a hit has matched, so they are found in its document. */
 #include "state/search/aggregate/step.h"
 
-#include "base/utf8.h"
+#include "state/search/words.h"
 
 enum { TERMS_MAX = 100, WORK_WORD = 400 };
 
@@ -19,16 +19,8 @@ static bool next_tag(const struct schema_field *field, struct slice *text, struc
     if (text->size == 0) {
         return false;
     }
-    const uint8_t *separator =
-        field->separator == 0 ? NULL : memchr(text->data, field->separator, text->size);
-    struct slice tag =
-        separator == NULL ? *text : slice_of(text->data, (size_t)(separator - text->data));
-    *text =
-        separator == NULL ? slice_of(NULL, 0) : slice_of(separator + 1, text->size - tag.size - 1);
-    while (field->separator != 0 && tag.size > 0 &&
-           (ascii_is_space(tag.data[0]) || ascii_is_space(tag.data[tag.size - 1]))) {
-        tag = slice_of(tag.data + ascii_is_space(tag.data[0]), tag.size - 1);
-    }
+    struct slice tag;
+    (void)tags_take(text, field->separator, &tag);
     buf_clear(word);
     if ((field->flags & FIELD_CASESENSITIVE) != 0) {
         buf_append_slice(word, tag);

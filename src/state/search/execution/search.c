@@ -34,8 +34,7 @@ static bool begin(struct search *search, const struct catalog_entry *entry,
     search->name = entry->name;
     search->schema = schema;
     search->work_before = store->work.spent;
-    const int64_t timeout_ms = store->map.settings[SETTING_SEARCH_TIMEOUT].number;
-    set_timeout(search, timeout_ms == 0 ? UINT32_MAX : (uint32_t)timeout_ms);
+    set_timeout(search, query_timeout_of(store->map.settings[SETTING_SEARCH_TIMEOUT].number));
     return catalog_may_read(store->user, schema, &search->error);
 }
 

@@ -24,22 +24,6 @@ static bool put_term(struct search_index *index, struct buf *cells, const struct
     return true;
 }
 
-static bool is_space(uint8_t byte)
-{
-    return byte == ' ' || (byte >= '\t' && byte <= '\r');
-}
-
-static struct slice trim(struct slice text)
-{
-    while (text.size > 0 && is_space(text.data[0])) {
-        text = slice_of(text.data + 1, text.size - 1);
-    }
-    while (text.size > 0 && is_space(text.data[text.size - 1])) {
-        text.size--;
-    }
-    return text;
-}
-
 static bool put_tag(struct search_index *index, struct record_scratch *scratch,
                     const struct schema_field *field, struct slice tag)
 {
@@ -58,18 +42,14 @@ static bool put_tag(struct search_index *index, struct record_scratch *scratch,
 static bool put_tags(struct search_index *index, struct record_scratch *scratch,
                      const struct schema_field *field, struct slice text)
 {
-    if (field->separator == 0) {
-        return put_tag(index, scratch, field, text);
-    }
-    for (const uint8_t *end;
-         text.size > 0 && (end = memchr(text.data, field->separator, text.size)) != NULL;) {
-        const size_t size = (size_t)(end - text.data);
-        if (!put_tag(index, scratch, field, trim(slice_of(text.data, size)))) {
+    for (bool has_more = true; has_more;) {
+        struct slice tag;
+        has_more = tags_take(&text, field->separator, &tag);
+        if (!put_tag(index, scratch, field, tag)) {
             return false;
         }
-        text = slice_of(end + 1, text.size - size - 1);
     }
-    return put_tag(index, scratch, field, trim(text));
+    return true;
 }
 
 /* Returns how much one occurrence of a word counts. */

@@ -10,6 +10,7 @@
 #define STATE_SEARCH_INDEX_SORTED_LIST_H
 
 #include "base/bytes.h"
+#include "base/double_bits.h"
 
 /* It is never empty. Its sizes count integers, not entries. */
 struct sorted_block {
@@ -86,9 +87,8 @@ void *counted_resize(void *block, size_t size, size_t new_size, uint64_t *memory
 /* Returns an integer with the same order as the number, which is not NaN. */
 static inline uint64_t ordered_of_double(double number)
 {
-    uint64_t bits;
     number += 0.0; /* turns -0 into 0 */
-    memcpy(&bits, &number, sizeof bits);
+    const uint64_t bits = double_to_bits(number);
     return bits >> 63 != 0 ? ~bits : bits | UINT64_C(1) << 63;
 }
 

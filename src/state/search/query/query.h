@@ -126,4 +126,10 @@ struct query {
     uint32_t timeout_ms;  /* 0: the default */
 };
 
+/* Converts a timeout that a user has given, for whom 0 means no limit. */
+static inline uint32_t query_timeout_of(int64_t ms)
+{
+    return ms == 0 || ms > UINT32_MAX ? UINT32_MAX : (uint32_t)ms;
+}
+
 #endif

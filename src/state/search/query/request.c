@@ -113,7 +113,7 @@ bool query_options_take(struct query_options *options, struct slice word, struct
         options->payload = option_take_value("PAYLOAD", arguments, error);
     } else if (slice_is_word(word, "timeout")) {
         const int64_t ms = option_take_integer("TIMEOUT", 0, INT64_MAX, arguments, error);
-        options->timeout_ms = ms == 0 ? UINT32_MAX : (uint32_t)least((uint64_t)ms, UINT32_MAX);
+        options->timeout_ms = query_timeout_of(ms);
     } else if (slice_is_word(word, "verbatim")) {
         options->is_verbatim = true;
     } else if (slice_is_word(word, "nostopwords")) {

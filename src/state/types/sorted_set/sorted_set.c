@@ -1,6 +1,7 @@
 #include "state/types/sorted_set/sorted_set.h"
 
 #include "base/assert.h"
+#include "base/double_bits.h"
 #include "base/memory.h"
 #include "base/prefault.h"
 
@@ -15,18 +16,15 @@ static const uint64_t SIGN = UINT64_C(1) << 63;
 /* Returns a number that sorts as the score does. There is only one zero. */
 static uint64_t order_of(double score)
 {
-    uint64_t bits;
     score = score == 0 ? 0 : score;
-    memcpy(&bits, &score, sizeof bits);
+    const uint64_t bits = double_to_bits(score);
     return (bits & SIGN) != 0 ? ~bits : bits | SIGN;
 }
 
 static double score_of(uint64_t order)
 {
     const uint64_t bits = (order & SIGN) != 0 ? order & ~SIGN : ~order;
-    double score;
-    memcpy(&score, &bits, sizeof score);
-    return score;
+    return double_from_bits(bits);
 }
 
 struct scored_member sorted_set_decode(const struct element *element)

@@ -1,4 +1,5 @@
 /* Dumps sorted sets in Redis's format, and loads them with KV.LOAD. */
+#include "base/double_bits.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/pause.h"
@@ -65,11 +66,9 @@ static void dump_sorted_set(const struct collection *set, struct buf *out)
     elements_walk_begin(&set->elements, count, true, walk);
     while (elements_walk_next(walk, &element)) {
         const struct scored_member member = sorted_set_decode(&element);
-        uint64_t bits;
-        memcpy(&bits, &member.score, sizeof bits);
         pause_point(DUMP_ELEMENT_WORK);
         rdb_put_string(out, member.member);
-        buf_put_u64(out, bits);
+        buf_put_u64(out, double_to_bits(member.score));
     }
     free(walk);
 }
@@ -84,9 +83,7 @@ void sorted_set_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type
 
 static double score_of(struct slice bytes)
 {
-    const uint64_t bits = get_u64(bytes.data);
-    double score;
-    memcpy(&score, &bits, sizeof score);
+    const double score = double_from_bits(get_u64(bytes.data));
     return score == 0 ? 0 : score; /* There is no -0. */
 }
 

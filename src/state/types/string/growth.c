@@ -45,7 +45,7 @@ static bool has_large_strings(const struct map *map)
     return count > 0;
 }
 
-uint64_t bitop_growth(const struct map *map, struct slice write)
+uint64_t result_growth(const struct map *map, struct slice write)
 {
     const unsigned operation = write.data[0];
     if (operation == OPERATION_JOIN) {

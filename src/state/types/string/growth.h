@@ -10,11 +10,11 @@
 struct map;
 
 /*
- * Returns how much memory the largest BITOP result in an encoded write or batch will take, if that
- * is a large string. `map` is NULL while the keys cannot be read; then the result is UINT64_MAX if
- * there is any BITOP. A JOIN carries the prediction of the server that uploaded its commands.
+ * Returns how much memory the large string that an encoded write or batch creates will take: the
+ * largest BITOP result, or for a JOIN, the prediction of the server that uploaded its commands.
+ * `map` is NULL while the keys cannot be read; then any BITOP yields UINT64_MAX.
  */
-uint64_t bitop_growth(const struct map *map, struct slice write);
+uint64_t result_growth(const struct map *map, struct slice write);
 
 /* Returns how much an encoded write adds by COPY and by writes at an offset, such as SETBIT. Below
  * LEVEL_BUDGETS nothing else limits these. `map` may be NULL. */

@@ -7,20 +7,11 @@
 enum { VALUE_SIZE = 64 };
 
 /* INFO has the policy even if CONFIG is forbidden. A value that cannot be read has the type 0. */
-static struct response policy_in(struct response info)
+static struct response policy_in(struct response info, const char *name)
 {
+    (void)name; /* INFO spells it with an underscore. */
     const struct slice policy = info_field(info.text, "maxmemory_policy");
     return (struct response){.type = policy.size > 0 ? '$' : 0, .text = policy};
-}
-
-static struct response events_in(struct response reply)
-{
-    return response_field(reply, "notify-keyspace-events");
-}
-
-static struct response dialect_in(struct response reply)
-{
-    return response_field(reply, "search-default-dialect");
 }
 
 static bool is_same(const char *cluster, const char *source)
@@ -42,7 +33,7 @@ struct compared_setting {
     const char *name;
     const char *initial;
     const char *const *request;
-    struct response (*value_in)(struct response reply);
+    struct response (*value_in)(struct response reply, const char *name);
     bool (*is_met)(const char *cluster, const char *source);
 };
 
@@ -54,15 +45,15 @@ static bool compare(struct source *source, const struct compared_setting *settin
     if (!shard_call(&source->shards[0], setting->request, &reply)) {
         return false;
     }
-    if (setting->value_in(reply).type != '$') {
+    if (setting->value_in(reply, setting->name).type != '$') {
         return true;
     }
-    text_copy(theirs, sizeof theirs, setting->value_in(reply).text);
+    text_copy(theirs, sizeof theirs, setting->value_in(reply, setting->name).text);
     if (!target_call(&source->migration->target, setting->request, &reply)) {
         return migrate_fail_at_target(source->migration);
     }
-    text_copy(ours, sizeof ours, setting->value_in(reply).text);
-    if (setting->value_in(reply).type != '$' || setting->is_met(ours, theirs)) {
+    text_copy(ours, sizeof ours, setting->value_in(reply, setting->name).text);
+    if (setting->value_in(reply, setting->name).type != '$' || setting->is_met(ours, theirs)) {
         return true;
     }
     const bool is_initial = strcmp(ours, setting->initial) == 0;
@@ -98,10 +89,10 @@ static bool compare_all(struct source *source, bool copies)
                                             WORDS("INFO", "memory"), policy_in, is_same};
     const struct compared_setting events = {"notify-keyspace-events", "",
                                             WORDS("CONFIG", "GET", "notify-keyspace-events"),
-                                            events_in, has_events};
+                                            response_field, has_events};
     const struct compared_setting dialect = {"search-default-dialect", "1",
                                              WORDS("CONFIG", "GET", "search-default-dialect"),
-                                             dialect_in, is_same};
+                                             response_field, is_same};
     return compare(source, &policy, copies) && compare(source, &events, copies) &&
            compare(source, &dialect, copies);
 }

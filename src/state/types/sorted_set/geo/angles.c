@@ -5,6 +5,7 @@
 #include "state/types/sorted_set/geo/angles.h"
 
 #include "base/assert.h"
+#include "base/double_bits.h"
 
 #include <math.h>
 #include <stdbool.h>
@@ -42,8 +43,7 @@ static struct precise precise_of(wide value, int exponent)
 static struct precise of_double(double value)
 {
     enum { FRACTION_BITS = 52, EXPONENT_OF_ONE = 1023 };
-    uint64_t bits;
-    memcpy(&bits, &value, sizeof bits);
+    const uint64_t bits = double_to_bits(value);
     const int exponent = (int)(bits >> FRACTION_BITS) - EXPONENT_OF_ONE - 63;
     return value == 0 ? ZERO : (struct precise){bits << 11 | UINT64_C(1) << 63, exponent};
 }
