@@ -112,10 +112,11 @@ static bool start(struct task *task, int64_t budget)
 static bool resume(struct task *task, int64_t budget)
 {
     const bool is_cancelled = task_is_cancelled(task);
-    const int64_t extra = is_cancelled && budget < LAST_SLICE ? LAST_SLICE - budget : 0;
+    const bool is_last = is_cancelled && !MUTATION(ignore_cancellation);
+    const int64_t extra = is_last && budget < LAST_SLICE ? LAST_SLICE - budget : 0;
     task->pauser.budget = budget + extra;
+    task->pauser.is_cancelled = is_last;
     pause_begin(&task->pauser);
-    pausing.is_cancelled &= !MUTATION(ignore_cancellation);
     const bool has_ended = fiber_resume(task->fiber);
     pause_end();
     task->pauser.budget -= extra;
