@@ -139,8 +139,13 @@ bool troubles_is_calm(const struct troubles *troubles, const struct server *serv
 {
     const struct cluster *cluster = server->cluster;
     const uint32_t calm = calm_servers(troubles, cluster, since_us);
+    const struct reference_log *log = cluster->simulation->reference_log;
+    /* A leader counts by its newest membership, even if a forced change is not committed yet. */
+    const struct record *newest =
+        troubles->leader == NULL ? NULL : quorums_newest_membership(log, troubles->leader);
     return (calm & 1u << server->number) != 0 && !server->is_witness &&
-           quorums_has_majority(cluster->simulation->reference_log->membership->membership, calm);
+           quorums_has_majority(log->membership->membership, calm) &&
+           (newest == NULL || quorums_has_majority(newest->membership, calm));
 }
 
 const struct server *troubles_find_member(const struct troubles *troubles,

@@ -372,7 +372,8 @@ static void inject_membership(struct operators *operators)
         draw_edits(operators, &command->request);
         if (is_safe(operators, &command->request)) {
             char text[MEMBERSHIP_TEXT_SIZE];
-            SIMULATION_TRACE(simulation, "operator", "requests the membership %s",
+            SIMULATION_TRACE(simulation, "operator", "%s the membership %s",
+                             command->request.force ? "forces" : "requests",
                              membership_text(&operators->wanted, text));
             send_command(command);
             return;
