@@ -53,9 +53,10 @@ enum redis_mode {
 struct sent_batch {
     struct batch_command command;
     struct retry retry;
-    size_t alone_count;   /* requests to send one by one, after the whole batch was refused */
-    uint64_t found_count; /* blocking commands that have found elements in a row */
-    const char *obstacle; /* why it cannot be sent although there is a leader; or NULL */
+    uint64_t users_digest; /* of the users by which the last attempt was checked */
+    size_t alone_count;    /* requests to send one by one, after the whole batch was refused */
+    uint64_t found_count;  /* blocking commands that have found elements in a row */
+    const char *obstacle;  /* why it cannot be sent although there is a leader; or NULL */
 };
 
 /* MULTI and WATCH: cmd_transactions.c. */

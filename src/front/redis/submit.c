@@ -34,11 +34,14 @@ bool redis_sent_write(const struct redis_connection *redis)
 
 /* ---- waiting for a leader ---- */
 
+/* A leader refuses a batch that was checked by older users. Once they are current, a pause would
+ * gain nothing. */
 static bool may_try_again(struct client_connection *connection)
 {
-    const struct retry *retry = &redis_of(connection)->sent.retry;
+    const struct sent_batch *sent = &redis_of(connection)->sent;
     const uint64_t now_ms = front_now_ms(connection->front);
-    return now_ms >= retry->due_ms || now_ms >= retry->deadline_ms;
+    return now_ms >= sent->retry.due_ms || now_ms >= sent->retry.deadline_ms ||
+           sent->users_digest != connection->front->users->accounts.digest;
 }
 
 static void try_again(struct client_connection *connection)
@@ -194,6 +197,7 @@ static void send_command(struct client_connection *connection, struct slice comm
 static void send_batch(struct client_connection *connection)
 {
     struct redis_connection *redis = redis_of(connection);
+    redis->sent.users_digest = connection->front->users->accounts.digest;
     if (!features_may_use_batch(connection)) {
         return;
     }
