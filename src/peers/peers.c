@@ -105,6 +105,19 @@ static void leave(struct kvapp_node *node, size_t slot)
     }
 }
 
+/* A connected peer sends no further Hello, so the address in its last one must not be forgotten:
+ * a server that catches up adopts old memberships, whose addresses may be outdated. */
+static void keep_reported_address(struct outbound *outbound, const char *new_address)
+{
+    if (outbound->reported_address[0] == '\0') {
+        memcpy(outbound->reported_address, outbound->member_address, ADDRESS_SIZE_MAX);
+    }
+    if (!inbound_is_connected(outbound->node->peers, outbound->id) ||
+        strcmp(outbound->reported_address, new_address) == 0) {
+        outbound->reported_address[0] = '\0';
+    }
+}
+
 /* Notes the address in the membership. If it is new, the next connection uses it. */
 static void set_address(struct outbound *outbound, const char *address)
 {
@@ -113,8 +126,8 @@ static void set_address(struct outbound *outbound, const char *address)
     }
     TRACE(&outbound->node->trace, TRACE_INFO, "node %" PRIu64 " has moved from %s to %s",
           outbound->id, outbound->member_address, address);
+    keep_reported_address(outbound, address);
     (void)snprintf(outbound->member_address, sizeof outbound->member_address, "%s", address);
-    outbound->reported_address[0] = '\0';
     if (strcmp(outbound->address, address) == 0) {
         return; /* This address is already in use. */
     }
