@@ -1,5 +1,6 @@
 #include "sim/clients/redis_clients.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "sim/checks/reference_log.h"
 #include "sim/checks/service.h"
@@ -42,7 +43,8 @@ static void end_pipeline(struct redis_client *client)
     /* A client that pauses after WATCH is not waiting for its server. */
     if (link->server != NULL && link->server->starts == link->server_start &&
         !heap_holds(&client->resume.node)) {
-        service_check_requests(simulation->service, link->server, client->sent_us, pipeline->error);
+        const uint64_t asked_us = larger(client->sent_us, link->chosen_us);
+        service_check_requests(simulation->service, link->server, asked_us, pipeline->error);
     }
     sim_world_cancel(simulation->world, &client->resume);
     const bool moves = simulation_chance(simulation, pipeline->trouble ? 70 : 10);

@@ -141,6 +141,7 @@ static void begin_connect(struct redis_link *link)
     } else {
         link->server = draw_server(link->simulation);
         link->server_start = link->server->starts;
+        link->chosen_us = sim_world_now(link->simulation->world);
         CHECK(address_add_port(link->server->address, REDIS_PORT_OFFSET, text) == 0);
     }
     link->is_from_faults = !link->simulation->healed;

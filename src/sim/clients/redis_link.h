@@ -38,6 +38,7 @@ struct redis_link {
     char moved[64];        /* address for the next connection, from a MOVED error; "": any server */
     struct server *server; /* to which the link is or was connected; NULL: not known */
     uint64_t server_start; /* server->starts when the link connected */
+    uint64_t chosen_us;    /* when the link chose that server */
     bool is_from_faults;   /* The connection was made before the faults ended. */
     struct buf in;
     struct buf out;               /* what waits to be sent */
