@@ -253,6 +253,9 @@ struct sim_link {
  * faults. */
 const struct sim_link *sim_link_get(const struct sim_host *from, const struct sim_host *to);
 void sim_link_set(struct sim_host *from, struct sim_host *to, const struct sim_link *link);
+/* Whether a lost or clogged segment is still on its way. Retransmissions back off, so it can delay
+ * its connection for 15 seconds after the link was repaired. */
+bool sim_link_is_late(const struct sim_host *from, const struct sim_host *to);
 /* Blocks or opens one direction. All other settings stay. */
 void sim_link_block(struct sim_host *from, struct sim_host *to, bool blocked);
 /* Resets every connection between two hosts. Both ends notice it. */

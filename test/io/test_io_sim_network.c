@@ -139,7 +139,9 @@ static void lost_segments_come_late(void **state)
         process_send(from, "x", 1);
         cluster_run(cluster, 50 * 1000);
         late += to->got.size == before;
+        assert_int_equal(sim_link_is_late(from->host, to->host), to->got.size == before);
         cluster_run(cluster, 20 * (uint64_t)SECOND);
+        assert_false(sim_link_is_late(from->host, to->host));
         assert_int_equal(to->got.size, before + 1);
     }
     assert_true(late > 10 && late < 45);

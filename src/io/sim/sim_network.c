@@ -118,6 +118,11 @@ const struct sim_link *sim_link_get(const struct sim_host *from, const struct si
     return &from->routes[to->number].link;
 }
 
+bool sim_link_is_late(const struct sim_host *from, const struct sim_host *to)
+{
+    return from->routes[to->number].late_until_us > from->world->now_us;
+}
+
 void sim_route_open(struct sim_world *world, struct sim_route *route)
 {
     for (struct list *node = list_pop(&route->parked); node != NULL;

@@ -155,8 +155,10 @@ static uint64_t arrival_draw(struct sim_pipe *pipe)
 {
     struct sim_world *world = pipe->connection->world;
     struct prng *chance = &world->chance;
-    const struct sim_link *link = &route_of(pipe)->link;
-    uint64_t at_us = delay_end(pipe);
+    struct sim_route *route = route_of(pipe);
+    const struct sim_link *link = &route->link;
+    const uint64_t usual_us = delay_end(pipe);
+    uint64_t at_us = usual_us;
     for (unsigned i = 0; i < RETRANSMITS_MAX && sim_chance(chance, link->loss_ppm); i++) {
         at_us += prng_between(chance, RETRANSMIT_US_MIN, RETRANSMIT_US_MAX) << i;
         sim_fault(world, sender_of(pipe), SIM_FAULT_LOSS);
@@ -164,6 +166,9 @@ static uint64_t arrival_draw(struct sim_pipe *pipe)
     if (sim_chance(chance, link->clog_ppm)) {
         at_us += prng_between(chance, 0, link->clog_max_us);
         sim_fault(world, sender_of(pipe), SIM_FAULT_CLOG);
+    }
+    if (at_us > usual_us && at_us > route->late_until_us) {
+        route->late_until_us = at_us;
     }
     return at_us;
 }

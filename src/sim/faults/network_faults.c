@@ -351,16 +351,17 @@ static void accept_again(struct sim_event *event)
     }
 }
 
-static bool is_faulty(const struct sim_link *link)
+static bool is_faulty(const struct sim_host *from, const struct sim_host *to)
 {
-    return link->blocked || link->delay_max_us > HEALTHY_DELAY_US_MAX ||
+    const struct sim_link *link = sim_link_get(from, to);
+    return sim_link_is_late(from, to) || link->blocked || link->delay_max_us > HEALTHY_DELAY_US_MAX ||
            (link->loss_ppm | link->clog_ppm | link->fragment_ppm | link->corrupt_ppm |
             link->cut_ppm | link->refuse_ppm) != 0;
 }
 
 bool network_faults_affect(const struct sim_host *a, const struct sim_host *b)
 {
-    return is_faulty(sim_link_get(a, b)) || is_faulty(sim_link_get(b, a));
+    return is_faulty(a, b) || is_faulty(b, a);
 }
 
 typedef void (*inject_fn)(struct network_faults *faults);
