@@ -24,7 +24,7 @@
 
 enum {
     INSTRUCTIONS_MAX = 10000,
-    RANGES_MAX = 30000, /* both of those that are stored and of those tested for one character */
+    RANGES_MAX = 30000, /* limits the stored ranges, and the range tests for one character */
     /* Instructions that may be moved or copied in all. Without this limit, nested operators would
      * take quadratic time. */
     COPIES_MAX = 100000,

@@ -64,7 +64,7 @@ static void put_changed(struct buf *out, const struct config_line *line, struct 
     buf_append(out, to, (size_t)(slice_end(line->whole) - to));
 }
 
-/* Appends the options that the file does not have, in lines that end as its others do. */
+/* Appends the options that the file lacks, with the file's own line endings. */
 static void put_new(struct buf *out, const struct config_change *changes, size_t count,
                     const bool *was_there, const char *line_end)
 {

@@ -160,7 +160,7 @@ void peers_update(struct kvapp_node *node)
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
         size_t slot = find_slot(node->peers, member->id);
-        /* A lost server has the address of the one that replaces it. */
+        /* While this server replaces a lost member, both have the same address. */
         if (member->id == node->config.id || strcmp(member->address, node->config.address) == 0) {
             continue;
         }

@@ -35,7 +35,7 @@ const struct redis_feature *const redis_features[FEATURES_MAX + 1] = {
     &sentinel_feature,       /* tells of a new leader */
     &tracking_feature,       /* CLIENT TRACKING */
     &transactions_feature,   /* MULTI; the features behind it check no request that is queued */
-    &pubsub_feature,         /* its step also sends what those before it have for clients */
+    &pubsub_feature,         /* its step also sends the earlier features' messages */
     &login_feature,          /* AUTH, HELLO, and what shows users */
     &scripts_feature,        /* SCRIPT KILL */
     &replicas_feature,       /* WAIT */

@@ -114,7 +114,7 @@ void pipeline_batch_move(struct pipeline_batch *to, struct pipeline_batch *queue
     pipeline_batch_clear(queued);
 }
 
-/* Returns the request behind this one and those that were queued for it. */
+/* Returns the index of the next request, skipping the requests that an EXEC at `index` runs. */
 static size_t next_of(const struct pipeline_batch *batch, size_t index)
 {
     return index + 1 + pipeline_batch_requests(batch)[index].queued_count;

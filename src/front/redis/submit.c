@@ -34,8 +34,8 @@ bool redis_sent_write(const struct redis_connection *redis)
 
 /* ---- waiting for a leader ---- */
 
-/* A leader refuses a batch that was checked by older users. Once they are current, a pause would
- * gain nothing. */
+/* The leader refuses a batch whose permissions were checked against outdated users. Such a batch is
+ * retried as soon as this server has applied the change to the users. */
 static bool may_try_again(struct client_connection *connection)
 {
     const struct sent_batch *sent = &redis_of(connection)->sent;

@@ -64,7 +64,7 @@ static bool must_pause(const struct kvapp_node *node)
     if (node->small_disk.pauses_log) {
         return true;
     }
-    if (memory_is_ample(&node->memory) && !node->config.is_witness) {
+    if (memory_is_far_from_pressure(&node->memory) && !node->config.is_witness) {
         return false;
     }
     struct storage_stats stats;

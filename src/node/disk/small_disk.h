@@ -79,7 +79,7 @@ static inline uint64_t small_disk_older_size(const struct small_disk *disk)
     return disk->older_size;
 }
 
-/* Returns the disk as a limit of the state. Its `state_max` is 0 if it is none. */
+/* Returns how the disk limits the state's size. `state_max` is 0 if it does not. */
 static inline struct peer_memory small_disk_limit(const struct small_disk *disk)
 {
     return (struct peer_memory){.kind = PEER_MEMORY_DISK,

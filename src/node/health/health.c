@@ -161,7 +161,7 @@ void health_hide_protections(struct health *health, uint64_t own_id)
 
 /* ---- this server ---- */
 
-/* Returns why another server has refused this one since it lost its leader; NULL: none has. */
+/* Returns the reason of any peer's refusal since this server last had a leader, or NULL. */
 static const char *refusal(const struct kvapp_node *node)
 {
     return membership_refusal(&node->membership, node->core.leaderless_ms);
@@ -235,7 +235,7 @@ static void check_memory(const struct kvapp_node *node, struct health *health)
     if (left != MEMORY_ENOUGH) {
         health_add(health, left == MEMORY_FULL ? HEALTH_MEMORY_FULL : HEALTH_MEMORY_LOW, member,
                    "%s", text);
-    } else if (memory_is_pressed(memory) &&
+    } else if (memory_was_pressed(memory) &&
                io_now_us(node->io) >= memory_pressed_since_us(memory) + 1000 * PRESSED_MS) {
         memory_advise(MEMORY_CLIENTS, memory_of_clients(memory), text, sizeof text);
         health_add(
@@ -432,11 +432,11 @@ static void check_serving(struct kvapp_node *node, struct health *health)
         check_members(node, health);
     }
     witness_problems_find(node, health);
-    if (view_is_leader(node)) {
+    if (node_leads(node)) {
         backup_problems_find(node, health);
         check_migration(node, health);
     }
-    if (view_is_leader(node) && user_changes_lack_admin(&node->user_changes)) {
+    if (node_leads(node) && user_changes_lack_admin(&node->user_changes)) {
         health_add(health, HEALTH_NO_ADMIN, node->config.id, "%s", no_admin_sentence);
     }
     char text[NODE_TLS_TEXT_SIZE];

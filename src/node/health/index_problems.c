@@ -40,7 +40,7 @@ static bool has_problem(const struct kvapp_node *node, const struct index_view *
         return is_building(index) && since_ms != 0 &&
                shared_now_ms(&node->shared) >= since_ms + BUILDING_MS;
     default: /* All servers have the same invalid keys, so only the leader reports them. */
-        return index->counts.invalid_keys > 0 && view_is_leader(node);
+        return index->counts.invalid_keys > 0 && node_leads(node);
     }
 }
 

@@ -133,7 +133,7 @@ void witness_problems_find(const struct kvapp_node *node, struct health *health)
     const size_t witness_count = witness_voter_count(node);
     if (node->config.is_witness) {
         check_on_witness(node, health);
-    } else if (witness_count > 0 && view_is_leader(node)) {
+    } else if (witness_count > 0 && node_leads(node)) {
         check_on_leader(node, witness_count, health);
     } else if (witness_count > 0) {
         check_on_follower(node, health);

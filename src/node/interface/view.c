@@ -207,7 +207,7 @@ bool view_is_quorum(const struct kvapp_node *node, const uint64_t *ids, size_t c
 
 struct space view_space(const struct kvapp_node *node)
 {
-    const bool leads = view_is_leader(node) && node->core.storage != NULL;
+    const bool leads = node_leads(node) && node->core.storage != NULL;
     return (struct space){
         .is_full = leads && disk_full_is_reached(node),
         .expiry_us = leads ? disk_full_expiry_us(node) : 0,

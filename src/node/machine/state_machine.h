@@ -186,7 +186,7 @@ static inline uint64_t state_machine_entry_index(const struct state_machine *mac
     return machine->is_query ? 0 : machine->index;
 }
 
-static inline const struct command *state_machine_read(const struct state_machine *machine)
+static inline const struct command *state_machine_command(const struct state_machine *machine)
 {
     return &machine->command;
 }

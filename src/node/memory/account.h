@@ -318,7 +318,8 @@ static inline bool memory_is_cache(const struct memory_account *memory)
     return memory->is_cache;
 }
 
-static inline bool memory_is_pressed(const struct memory_account *memory)
+/* Unlike memory_pressure, it never takes a new reading. */
+static inline bool memory_was_pressed(const struct memory_account *memory)
 {
     return memory->pressure != PRESSURE_NONE;
 }
@@ -328,7 +329,7 @@ static inline uint64_t memory_pressed_since_us(const struct memory_account *memo
     return memory->pressed_us;
 }
 
-static inline bool memory_is_ample(const struct memory_account *memory)
+static inline bool memory_is_far_from_pressure(const struct memory_account *memory)
 {
     return memory->free >= 2 * memory->kept;
 }
@@ -338,7 +339,7 @@ static inline bool memory_has_holes(const struct memory_account *memory)
     return memory->holes > 0;
 }
 
-/* If not, memory_holds_writes is false. */
+/* A quick test for the request path: memory_holds_writes can be true only if this is. */
 static inline bool memory_had_large_reply(const struct memory_account *memory)
 {
     return memory->large_reply_us != 0;

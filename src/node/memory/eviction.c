@@ -336,7 +336,7 @@ uint64_t eviction_room_max(const struct kvapp_node *node)
 void eviction_make_room(struct kvapp_node *node, uint64_t bytes)
 {
     struct eviction *eviction = &node->eviction;
-    /* Most writes know their size. One that fails again learns it only as it goes. */
+    /* A write that fails a second time did not know its full size, so it gets a larger margin. */
     const uint64_t wanted = bytes + (eviction->reserved == 0 ? bytes / 8 : bytes / 2);
     if (bytes > eviction->reserved) {
         eviction->reserved = larger(eviction->reserved, least(wanted, eviction_room_max(node)));

@@ -384,7 +384,7 @@ static bool scripts_see_all(const struct kvapp_node *node)
 
 void propose_batch(struct kvapp_node *node)
 {
-    write_queue_delay(&node->queue)->until_us = 0;
+    write_delay_clear_timer(write_queue_delay(&node->queue));
     node->proposer.waits_for_sizes = false;
     if (other_cluster_refuses_writes(node)) {
         char sentence[HEALTH_SENTENCE_SIZE];

@@ -42,7 +42,7 @@ static void answer(struct kvapp_node *node, const struct request *request, struc
 {
     state_machine_count_keys(&node->machine, true);
     uint8_t stat[KEY_STAT_SIZE];
-    if (operation_returns_stat(state_machine_read(&node->machine)->operation) &&
+    if (operation_returns_stat(state_machine_command(&node->machine)->operation) &&
         reply.status == 0) {
         reply.data = key_stat_later(reply.data, cluster_clock_now_ms(node), stat);
     }
@@ -98,12 +98,12 @@ static void end_read(struct kvapp_node *node, const struct request *request, str
                      struct reply reply)
 {
     const size_t room = state_machine_reply_size_max(&node->machine);
-    if (room >= reply_size_max(request, state_machine_read(&node->machine))) {
+    if (room >= reply_size_max(request, state_machine_command(&node->machine))) {
         answer(node, request, reply);
         return;
     }
     if (!reply.is_continued &&
-        starved_reads_lacked_room(state_machine_read(&node->machine), &reply, room)) {
+        starved_reads_lacked_room(state_machine_command(&node->machine), &reply, room)) {
         state_machine_end_loans(&node->machine);
         memory_release_reply(node);
         starved_reads_add(node, request, bytes, node->reads.room);

@@ -475,7 +475,7 @@ static void pause_if_behind(struct kvapp_node *node)
 /* Under memory pressure, only handles the clients that have left or are refused. */
 static void end_abandoned(struct kvapp_node *node)
 {
-    const bool is_pressed = memory_is_pressed(&node->memory);
+    const bool is_pressed = memory_was_pressed(&node->memory);
     for (struct list *at = node->waits.streams.ready.next;
          is_pressed && at != &node->waits.streams.ready;) {
         struct stream_wait *wait = CONTAINER_OF(at, struct stream_wait, ready);

@@ -132,7 +132,7 @@ static struct waited_key *offer_in_order(struct kvapp_node *node, const struct k
 {
     const uint64_t from = link->wait->from;
     if (from != node->config.id && shared_send_buffer(&node->shared, from) == NULL) {
-        return NULL; /* It gets no offer from any key, so it must not hold this one back. */
+        return NULL; /* The client's server is disconnected, so the key must not wait for it. */
     }
     struct waited_key *preferred = wait_order_preferred(node, link);
     if (wait_order_follows_move(&node->waits.queue, link) ||

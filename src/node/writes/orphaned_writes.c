@@ -49,7 +49,7 @@ void orphaned_writes_applied(struct kvapp_node *node, const struct entry *entry,
     while (!orphaned_writes_none(orphans)) {
         const struct orphaned_write first = first_of(orphans);
         if (orphans->skips != node->core.skip_count) {
-            /* Its entry may have been among those that a snapshot replaced. */
+            /* A snapshot may have replaced the write's entry. */
             end_unknown(orphans);
         } else if (first.request.term == entry->term && first.index == entry->index) {
             const struct result result = {.reply = *reply};

@@ -68,6 +68,12 @@ void write_delay_batch_done(struct write_delay *delay, uint64_t now_us);
 /* Returns whether the queued writes should wait, and sets until_us. */
 bool write_delay_is_active(struct write_delay *delay, uint64_t now_us);
 
+/* Clears until_us, for a turn that may not call write_delay_is_active. */
+static inline void write_delay_clear_timer(struct write_delay *delay)
+{
+    delay->until_us = 0;
+}
+
 /* Returns how many clients the next batch waits for, or would wait for if it had a write. */
 size_t write_delay_missing_clients(const struct write_delay *delay);
 

@@ -53,6 +53,7 @@ static inline struct request_queue *write_queue_scripts(struct write_queue *queu
     return &queue->scripts;
 }
 
+/* For the functions of write_delay.h. */
 static inline struct write_delay *write_queue_delay(struct write_queue *queue)
 {
     return &queue->delay;

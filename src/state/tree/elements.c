@@ -389,8 +389,8 @@ void elements_walk_begin(const struct elements *elements, uint64_t rank, bool is
     }
 }
 
-/* Reads the elements before those that were read last. First it reads only one, and then more each
- * time, since many callers need only one. */
+/* Reads the next batch of a backward walk. Batches start with one element and grow, because many
+ * callers need only one. */
 static void read_ahead(struct elements_walk *walk)
 {
     size_t count = walk->ahead_count == 0 ? 1 : 4 * walk->ahead_count;

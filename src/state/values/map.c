@@ -202,8 +202,8 @@ static void store(struct map *map, struct item_place *place, struct item *item)
     items_put(&map->database->items, place, item, &map->garbage);
 }
 
-/* Counts a new value. It takes the place of the previous one only if this entry has allocated that
- * one, and if that one is freed immediately. */
+/* Adds a new value to `allocated`. The previous value is subtracted only if the same log entry
+ * allocated it and its memory is freed immediately. */
 static void count_allocated(struct map *map, const struct item_place *place,
                             const struct item *item)
 {

@@ -84,7 +84,7 @@ static int begin_chain(struct chain_writer *writer, const struct catalog *catalo
     struct archive_header *tail = &writer->tail;
     const bool joins = has_begun_chain(writer, catalog);
     if (!joins && tail->chain != 0 && tail->size == 0) {
-        return 0; /* This archiver has begun one, but the cluster could not log its note. */
+        return 0; /* This archiver has begun a chain, but the cluster could not record that. */
     }
     archive_header_begin(tail, mark);
     /* Archivers agree on the chain that began last, even if a clock was set back. */

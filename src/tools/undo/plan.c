@@ -59,7 +59,7 @@ static enum outcome decide_write(const struct plan *plan, struct planned_key *ke
                                 : OUTCOME_OVERWRITTEN;
 }
 
-/* Undo deletes no key but one that it has created itself. */
+/* Undo only deletes keys that it has created itself. */
 static enum outcome decide_without_value(const struct plan *plan, const struct planned_key *key)
 {
     if (key->present == NULL) {

@@ -171,8 +171,8 @@ static void send_output(struct reply_stream *stream)
         connection_mark_dirty(connection);
     }
     buf_clear(&stream->out);
-    stream->task.pauser.busy_ms =
-        0; /* For the watchdog, a command that makes progress is not stuck. */
+    /* For the watchdog, a command that makes progress is not stuck. */
+    stream->task.pauser.busy_ms = 0;
 }
 
 static void finish(struct front *front, struct reply_stream *stream)

@@ -62,7 +62,7 @@ void pubsub_queue(struct front *front, enum message_source source,
     pubsub_queue_message(front, &message);
 }
 
-/* Notes for a server that its messages up to this one were handed to clients. */
+/* Records that the messages of server `id` were delivered up to `position`. */
 static void note_progress(struct pubsub *pubsub, uint64_t id, uint64_t position)
 {
     for (struct list *at = pubsub->remotes.next; at != &pubsub->remotes; at = at->next) {

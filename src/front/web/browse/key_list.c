@@ -192,7 +192,7 @@ static bool visit(struct walk *walk, const struct item *item)
     return true;
 }
 
-/* Skips the keys that are certainly hidden like this one. */
+/* The user may not read `key`. Skips ahead to the first key that the user might read. */
 static void skip_hidden(struct walk *walk, struct slice key)
 {
     struct slice bound;

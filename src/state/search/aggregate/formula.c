@@ -181,7 +181,7 @@ static bool evaluate(const struct formula *formula, struct evaluation *evaluatio
         break;
     }
     *ret_result = result;
-    /* This pays for one pass over the result by the operator or function that takes it. */
+    /* The cost includes the enclosing operator's or function's pass over the result. */
     return is_valid && evaluation->on_cost(evaluation, WORK_OPERAND + 2 * result.bytes.size, 0);
 }
 

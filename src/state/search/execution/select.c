@@ -114,7 +114,7 @@ bool term_join_next(struct search *search, struct term_join *join)
     return false;
 }
 
-/* Adds those of `ids` to `found` that have one of the terms. */
+/* Adds to `found` each document in `ids` that contains any of the plan's terms. */
 static bool join_terms(struct search *search, const struct plan *plan, const struct id_list *ids,
                        struct id_list *found)
 {

@@ -56,7 +56,7 @@ static void choose(struct walk *walk, uint32_t base, struct rank_heap *candidate
             covered.at[covered.count++] = slot;
         }
     }
-    /* One neighbor can cover all others, such as a long vector under IP. */
+    /* Keep a minimum of links: with the IP metric, one long vector can cover every candidate. */
     for (size_t i = 0; i < covered.count && links->count < count_max / 2; i++) {
         links->at[links->count++] = covered.at[i];
     }

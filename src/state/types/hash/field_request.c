@@ -61,7 +61,7 @@ static bool parse_fields(struct store *store, struct reader *arguments, size_t w
     return true;
 }
 
-/* Says that a condition or an expiry excludes the one before it. */
+/* Replies with the error for a second condition or a second expiry in one request. */
 static bool fail_second(struct store *store, unsigned option, unsigned taken)
 {
     if ((option & CONDITIONS) != 0) {

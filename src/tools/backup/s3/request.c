@@ -44,8 +44,7 @@ static bool has_succeeded(struct s3 *s3, struct s3_request *request)
                    s3->settings.address, request->result);
 }
 
-/* Changes a request that this server refuses into one that it may accept. Returns whether it has.
- */
+/* Adapts a refused request to the provider. Returns whether a retry may now succeed. */
 static bool adapt(struct s3 *s3, struct s3_request *request)
 {
     const unsigned status = request->response.status;
