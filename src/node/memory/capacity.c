@@ -382,12 +382,14 @@ struct index_room memory_index_room(struct memory_account *memory)
     const uint64_t holes =
         memory_reusable(memory, memory->system.used, memory->trees) - memory->holes;
     const int64_t room = difference(memory->free + holes, memory->kept / 2 + memory->allocated);
+    /* Large buffers may have filled the holes. If not, the next reading shows as much free. */
+    const int64_t certain = difference(memory->free, memory->kept / 4 + memory->allocated);
     const int64_t capacity_left =
         difference(memory->own.state_max, kv_memory(node_kv(memory->node)) + memory->indexes) +
         SCAN_SHARES * (int64_t)memory_share(memory, UINT32_MAX);
     const int64_t system_left = room - (int64_t)least(memory->kept / 4, UINT32_MAX);
     return (struct index_room){
-        .update = room,
+        .update = room < certain ? room : certain,
         .scan = capacity_left < system_left ? capacity_left : system_left,
         .may_grow = memory->held > 0 || (memory->is_cache && memory_can_evict(memory)),
     };

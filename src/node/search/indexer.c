@@ -33,12 +33,19 @@ static size_t reply_room(void *context)
     return larger(memory_request_room(&node->memory) / REPLY_COPIES, REPLY_ROOM_MIN);
 }
 
+static int64_t current_room(void *context)
+{
+    struct kvapp_node *node = context;
+    return memory_index_room(&node->memory).update;
+}
+
 void indexer_init(struct kvapp_node *node, uint64_t seed)
 {
     node->indexer = memory_new(1, sizeof *node->indexer);
     state_machine_use_search(&node->machine, engine_new(seed));
     node_search(node)->is_suspect = is_suspect;
     node_search(node)->reply_room = reply_room;
+    node_search(node)->current_room = current_room;
     node_search(node)->context = node;
 }
 

@@ -85,6 +85,10 @@ static struct search_index *update_within_room(struct catch_up *run, struct sear
 {
     struct search_engine *engine = run->engine;
     struct store *store = run->store;
+    /* A fork indexes any number of keys in one turn, and its own writes take memory too. */
+    if (is_fork(store) && engine->current_room != NULL) {
+        engine->room = engine->current_room(engine->context);
+    }
     const uint64_t before = index_figures(index).memory;
     const uint64_t spent = store->work.spent;
     const uint64_t room =

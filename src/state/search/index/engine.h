@@ -45,6 +45,8 @@ struct search_engine {
     bool (*is_suspect)(void *context, const struct raw_request *update);
     /* Returns the largest reply for which memory is free now; or NULL. */
     size_t (*reply_room)(void *context);
+    /* Returns what `room` would be if it were set now; or NULL. */
+    int64_t (*current_room)(void *context);
     void *context;
 };
 
