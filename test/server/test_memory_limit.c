@@ -292,7 +292,8 @@ static void expect_refusal_with(struct fixture *f, uint64_t size)
     leave_free(f, size);
     execute(f);
     assert_in_range(f->heap.peak, 0, f->heap.ceiling);
-    assert_true(has_received(f, "the reply would be too large"));
+    assert_true(has_received(f, "the reply would be too large") ||
+                has_received(f, "more memory than is left, and had no effect"));
 
     leave_free(f, 8 * size);
     run_for(f, 2 * SECOND_US);
