@@ -170,7 +170,7 @@ def reads_do_not_stop_a_server_whose_ulimit_was_lowered_below_its_use(env):
         for first in range(0, 40000, 500):
             redis.ask("SADD", "set", *["%01000d" % (first + i) for i in range(500)])
         limit_memory(server, -10 * MIB)
-        for read in ("SORT", "set", "ALPHA"), ("SUNION", "set", "none"):
+        for read in ("SORT_RO", "set", "ALPHA"), ("SUNION", "set", "none"):
             reply = redis.ask(*read)  # The server notices the new limit within a second.
             expect(resp.is_oom(reply) or len(reply) == 40000, read[0], reply[:200])
         wait_until(lambda: resp.is_oom(redis.ask("SET", "k", "v")), 10, "writes are refused")
