@@ -66,6 +66,7 @@ static bool use_reserve(struct state_machine *machine, size_t size)
     }
     memory_reserve_done(&machine->reserve);
     kv_limit_reply(machine->kv, READ_REPLY_MAX);
+    machine->reply_size_max = least(machine->reply_size_max, READ_REPLY_MAX);
     pausing.allocations = INT64_MAX;
     return true;
 }
