@@ -252,7 +252,7 @@ static void wait_for_disks(struct memory_faults *faults)
     }
 }
 
-/* Returns a random running data member. Returns NULL if a member of an older version runs, which
+/* Returns a random running data voter. Returns NULL if a member of an older version runs, which
  * does not report its memory. */
 static const struct server *draw_member(struct memory_faults *faults)
 {
@@ -262,15 +262,15 @@ static const struct server *draw_member(struct memory_faults *faults)
     const size_t drawn = prng_between(&faults->chance, 0, members->count - 1);
     const struct server *chosen = NULL;
     for (size_t i = 0; i < members->count; i++) {
-        const uint64_t id = members->members[(drawn + i) % members->count].id;
-        const struct server *server = &cluster->servers[id - 1];
+        const struct raft_member *member = &members->members[(drawn + i) % members->count];
+        const struct server *server = &cluster->servers[member->id - 1];
         if (!server_is_sound(server) || server->node == NULL || server->is_witness) {
             continue;
         }
         if (server->node->level.understood < LEVEL_MEMORY) {
             return NULL;
         }
-        chosen = server;
+        chosen = member->voter ? server : chosen;
     }
     return chosen;
 }
