@@ -63,13 +63,17 @@ void codec_count(struct codec *codec, size_t *count, size_t max)
 void codec_flags(struct codec *codec, bool *one, bool *two, bool *four)
 {
     bool *const flags[] = {one, two, four};
-    enum { COUNT = sizeof flags / sizeof flags[0] };
+    codec_many_flags(codec, flags, sizeof flags / sizeof flags[0]);
+}
+
+void codec_many_flags(struct codec *codec, bool *const flags[], unsigned count)
+{
     uint32_t bits = 0;
-    for (unsigned i = 0; i < COUNT; i++) {
+    for (unsigned i = 0; i < count; i++) {
         bits |= flags[i] != NULL && *flags[i] ? 1U << i : 0;
     }
     codec_u32(codec, &bits);
-    for (unsigned i = 0; i < COUNT; i++) {
+    for (unsigned i = 0; i < count; i++) {
         if (flags[i] != NULL) {
             *flags[i] = (bits & 1U << i) != 0;
             bits &= ~(1U << i);

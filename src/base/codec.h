@@ -54,6 +54,8 @@ void codec_enum(struct codec *codec, uint32_t *value, uint32_t count);
 void codec_count(struct codec *codec, size_t *count, size_t max);
 /* A u32 with the flags 1, 2 and 4. Unused flags are NULL. All other bits must be zero. */
 void codec_flags(struct codec *codec, bool *one, bool *two, bool *four);
+/* The same for any number of flags, from the lowest bit on. */
+void codec_many_flags(struct codec *codec, bool *const flags[], unsigned count);
 /* Reserved bytes, which must be zero so that a later version can give them a meaning. */
 void codec_zeros(struct codec *codec, size_t size);
 

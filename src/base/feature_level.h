@@ -73,8 +73,13 @@ enum feature_level {
     LEVEL_SEARCH = 10,          /* Servers know search indexes. */
     LEVEL_MODULE_TYPES = 10,    /* Servers know JSON documents and Bloom filters. */
 
-    LEVEL_COMPACTION = 11, /* A member reports that it is compacting its memory. */
-    LEVEL_CAPACITY = 11,   /* An entry's budget has the capacity. */
+    LEVEL_COMPACTION = 11,  /* A member reports that it is compacting its memory. */
+    LEVEL_CAPACITY = 11,    /* An entry's budget has the capacity. */
+    LEVEL_OBSTACLES = 11,   /* The leader tells followers why it refuses writes. */
+    LEVEL_DISK_LIMITS = 11, /* A cache's member reports its disk beside its memory. */
+    LEVEL_CATCH_UP = 11,    /* A member that is too small asks for a snapshot: catch_up.h. */
+    LEVEL_ROLES = 11,       /* The membership says which members are witnesses. */
+    LEVEL_TRUST = 11,       /* Servers know certificates and protections: admin/trust.h. */
 
     LEVEL_NEWEST = 11,
     LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */

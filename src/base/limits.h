@@ -32,6 +32,8 @@ enum {
     STRING_SIZE_MAX = LIMIT(512 * 1024 * 1024, 64 * 1024),
     /* bytes of one encoded command, which is the payload of a log entry */
     COMMAND_SIZE_MAX = LIMIT(1280 * 1024, 8 * 1024),
+    KEY_HASH_SIZE = 32,       /* the SHA-256 of a certificate's public key */
+    REVOKED_KEYS_MAX = 10000, /* over a cluster's lifetime */
     /* bytes of one frame's payload on either port */
     FRAME_SIZE_MAX = 4 * 1024 * 1024,
     /* bytes of one reply's data */

@@ -17,6 +17,7 @@ base_sources = files(
     'extended.c',
     'glob.c',
     'hash.c',
+    'key_hash.c',
     'hash_avx2.c',
     'hash_table.c',
     'heap.c',

@@ -87,6 +87,10 @@ enum mutation {
     MUTATION_no_ceiling = 73,             /* entries allocate without regard to the free memory */
     MUTATION_ignore_cancellation = 74,    /* a cancelled task continues its work */
     MUTATION_log_waits_for_task = 75,     /* a script waits for a search, and holds up the log */
+    MUTATION_overlook_stall = 76,         /* a leader that commits nothing stays ready */
+    MUTATION_ignore_leader_obstacle = 77, /* a follower stays ready while writes are refused */
+    MUTATION_discard_unstored_log = 78,   /* discard entries that another voter has not stored */
+    MUTATION_vote_after_discard = 79,     /* vote before the discarded entries are replaced */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

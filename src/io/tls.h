@@ -8,7 +8,7 @@
 #ifndef IO_TLS_H
 #define IO_TLS_H
 
-#include "base/limits.h"
+#include "base/key_hash.h"
 #include "io/io.h"
 
 /* A certificate with its key, and the CAs that this side trusts. Shared by many streams. */
@@ -129,10 +129,24 @@ bool io_tls_is_ready(const struct io_stream *stream);
 /* Returns why TLS failed, as a sentence that names the cause; "" if it did not fail. Valid until
  * the stream is closed. */
 const char *io_tls_error(const struct io_stream *stream);
+enum { IO_TLS_PEER_SIZE = 128 };
 /* Returns the common name in the other side's certificate if that was verified; otherwise "". */
 const char *io_tls_peer(const struct io_stream *stream);
 /* Returns true if the other side's certificate was verified and is valid for this host name or IP
  * address. */
 bool io_tls_peer_has_name(const struct io_stream *stream, const char *name);
+
+struct io_tls_identity {
+    struct key_hash key;
+    uint64_t expires_ms; /* since 1970 */
+    uint64_t renew_ms;   /* from when on io_tls_is_old would report the certificate */
+};
+
+/* Describes the other side's certificate if that was verified; otherwise returns NULL. */
+const struct io_tls_identity *io_tls_peer_identity(const struct io_stream *stream);
+/* Returns the key of this side's certificate, which must exist. */
+struct key_hash io_tls_own_key(const struct io_tls *tls);
+/* Whether `tls` still has a CA of the chain with which the other side was verified. */
+bool io_tls_still_trusts(const struct io_tls *tls, const struct io_stream *stream);
 
 #endif

@@ -98,6 +98,24 @@ static uint64_t old_from_ms(uint64_t begins_ms, uint64_t ends_ms)
     return ends_ms - (quarter_ms < month_ms ? quarter_ms : month_ms);
 }
 
+struct key_hash tls_key_of(const X509 *certificate)
+{
+    struct key_hash key = {0};
+    unsigned size = 0;
+    (void)X509_pubkey_digest(certificate, EVP_sha256(), key.bytes, &size);
+    return key;
+}
+
+struct io_tls_identity tls_identity_of(const X509 *certificate)
+{
+    const uint64_t ends_ms = tls_time_ms(X509_get0_notAfter(certificate));
+    return (struct io_tls_identity){
+        .key = tls_key_of(certificate),
+        .expires_ms = ends_ms,
+        .renew_ms = old_from_ms(tls_time_ms(X509_get0_notBefore(certificate)), ends_ms),
+    };
+}
+
 /* Limits the verdict's time to that in which the certificate is valid. */
 static void narrow_validity(struct tls_verdict *verdict, X509 *certificate, bool is_authority)
 {

@@ -49,6 +49,9 @@ bool tls_has_name(X509 *certificate, const char *name);
  * `kvapp cert` writes them into every certificate. */
 bool tls_share_name(X509 *one, X509 *other);
 
+struct key_hash tls_key_of(const X509 *certificate);
+struct io_tls_identity tls_identity_of(const X509 *certificate);
+
 /* Writes "2026-03-01 08:30:00 UTC". */
 void tls_write_moment(uint64_t ms, char text[TLS_MOMENT_SIZE]);
 uint64_t tls_time_ms(const ASN1_TIME *time);

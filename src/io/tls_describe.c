@@ -79,3 +79,8 @@ void io_tls_list_names(const struct io_tls *tls, struct buf *out)
     }
     GENERAL_NAMES_free(names);
 }
+
+struct key_hash io_tls_own_key(const struct io_tls *tls)
+{
+    return tls_key_of(SSL_CTX_get0_certificate(tls_context(tls)));
+}

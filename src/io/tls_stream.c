@@ -118,37 +118,13 @@ static void fail(struct tls_stream *tls)
     tls->end_result = IO_ERR_TLS;
 }
 
-static void keep_peer(struct tls_stream *tls)
-{
-    X509 *certificate = SSL_get0_peer_certificate(tls->session);
-    tls->facts.certificate = certificate;
-    tls->facts.chain = SSL_get_peer_cert_chain(tls->session);
-    if (certificate == NULL || SSL_get_verify_result(tls->session) != X509_V_OK) {
-        return;
-    }
-    tls->facts.is_verified = true;
-    const X509_NAME *subject = X509_get_subject_name(certificate);
-    const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
-    unsigned char *text = NULL;
-    const int size =
-        at < 0 ? -1
-               : ASN1_STRING_to_UTF8(&text,
-                                     X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
-    /* A shortened name, or one with a zero byte, could be the name of another user. */
-    if (size > 0 && (size_t)size < sizeof tls->facts.peer &&
-        memchr(text, 0, (size_t)size) == NULL) {
-        memcpy(tls->facts.peer, text, (size_t)size);
-    }
-    OPENSSL_free(text);
-}
-
 static void shake_hands(struct tls_stream *tls)
 {
     ERR_clear_error();
     const int result = SSL_do_handshake(tls->session);
     if (result == 1) {
         tls->facts.is_ready = true;
-        keep_peer(tls);
+        tls_facts_read_peer(&tls->facts, tls->session);
     } else if (SSL_get_error(tls->session, result) != SSL_ERROR_WANT_READ) {
         fail(tls);
     } else if (tls->below_ended) {

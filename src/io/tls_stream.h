@@ -14,6 +14,8 @@ struct tls_stream;
 
 enum { TLS_ERROR_SIZE = 400 };
 
+enum { TLS_CHAIN_KEYS_MAX = 3 };
+
 /* The TLS state that the owner of a stream can query (tls_facts.c). */
 struct tls_facts {
     bool is_ready;     /* the handshake has succeeded */
@@ -21,7 +23,11 @@ struct tls_facts {
     X509 *certificate; /* of the other side; NULL: none. It and `chain` belong to the session. */
     STACK_OF(X509) * chain;
     char error[TLS_ERROR_SIZE];
-    char peer[128]; /* the common name in `certificate` */
+    char peer[IO_TLS_PEER_SIZE]; /* the common name in `certificate` */
+    struct io_tls_identity identity;
+    /* The last keys of the verified chain, which ends with a trusted CA. */
+    struct key_hash chain_keys[TLS_CHAIN_KEYS_MAX];
+    size_t chain_key_count;
 };
 
 /* Starts TLS on a backend stream. io_tls_accept or io_tls_connect has prepared `tls`. */
@@ -37,6 +43,9 @@ void tls_stream_free(struct tls_stream *tls);
 struct slice tls_encrypt_now(struct tls_stream *tls, struct slice bytes);
 
 /* ---- internal to tls*.c ---- */
+
+/* After the handshake: fills in what the other side's certificate says. */
+void tls_facts_read_peer(struct tls_facts *facts, const SSL *session);
 
 /* Writes the cause of a failed handshake to `text`, unless the check of the certificate has already
  * written a better one. Empties OpenSSL's queue of errors. */
