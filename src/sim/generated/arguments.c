@@ -341,6 +341,11 @@ static const struct rule {
     {"value", "kv.configure", .words = "stream0 changes 3 40 allkeys-lru"},
     {"hash", "kv.initadmin",
      .words = "#8c6976e5b5410415bde908bd4dee15dfb167a9c873fc4bb8a81f6f2ab448a918"},
+    {"hash", "kv.trust",
+     .words = "#8c6976e5b5410415bde908bd4dee15dfb167a9c873fc4bb8a81f6f2ab448a918"},
+    {"sha256", .words = "8c6976e5b5410415bde908bd4dee15dfb167a9c873fc4bb8a81f6f2ab448a918 "
+                        "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"},
+    {"text", "kv.trust", .words = "none"},
     {"classes", .words = "0 3 4095 KEA"},
     {"rule", .words = "on off nopass allkeys ~a* %R~b &c +@all -@write +get (~x) reset"},
 

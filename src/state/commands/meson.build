@@ -11,6 +11,7 @@ commands_row_sources = files(
     'admin/follow.c',
     'admin/settings.c',
     'admin/source.c',
+    'admin/trust.c',
     'admin/users.c',
     'dump/restore.c',
 )

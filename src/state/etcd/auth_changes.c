@@ -1,6 +1,7 @@
 /* Executes ETCD_CALL_AUTH: changes users and roles, and turns auth on and off. */
 #include "base/limits.h"
 #include "base/protobuf.h"
+#include "state/commands/admin/trust.h"
 #include "state/etcd/auth.h"
 #include "state/etcd/execute.h"
 #include "state/etcd/import.h"
@@ -310,6 +311,21 @@ enum etcd_error etcd_execute_auth(struct writer *writer, struct slice request)
         store_facts(&edit, offered);
     }
     return error;
+}
+
+void auth_restore_root(struct map *map, struct slice name, struct slice hash, struct buf *scratch)
+{
+    struct edit edit = {.map = map, .facts = auth_facts(auth_items(map)), .value = scratch};
+    if (edit.facts.enabled == 0) {
+        return;
+    }
+    edit.facts.revision++;
+    buf_clear(scratch);
+    protobuf_put_message(scratch, AUTH_LISTED, AUTH_ROOT);
+    protobuf_put_bytes(scratch, AUTH_USER_HASH, hash);
+    protobuf_put_number(scratch, AUTH_USER_STAMP, edit.facts.revision);
+    (void)store(&edit, AUTH_USER, name);
+    store_facts(&edit, slice_of(NULL, 0));
 }
 
 /* ---- during a migration ---- */

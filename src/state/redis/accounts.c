@@ -114,6 +114,7 @@ static void put_account(struct accounts *accounts, struct slice name,
         return;
     }
     if (stored == NULL) {
+        buf_put_sized(&accounts->deleted, name);
         memmove(accounts->all + place, accounts->all + place + 1,
                 (--accounts->count - place) * sizeof(struct account *));
     } else {
@@ -186,6 +187,7 @@ void accounts_init(struct accounts *accounts, const struct redis_index *index)
 
 void accounts_done(struct accounts *accounts)
 {
+    buf_done(&accounts->deleted);
     for (size_t i = 0; i < accounts->count; i++) {
         account_unref(accounts->all[i]);
     }

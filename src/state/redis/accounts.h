@@ -41,6 +41,7 @@ struct accounts {
     size_t admins[ADMIN_KINDS]; /* how many accounts have each admin_kind */
     struct items stored;        /* a frozen copy of the users from which they were made */
     struct list outdated;       /* connections whose account was replaced or deleted */
+    struct buf deleted;         /* the names of deleted accounts, sized; the caller clears it */
     uint64_t digest;            /* of the users in the state from which they were made */
     bool is_certain;            /* The users are at least as recent as this server's start. */
     bool is_known;              /* `is_certain`, or the server has finished its replay. */

@@ -10,12 +10,13 @@
 
 static const struct command_row rows[] = {
     {.name = "kv.etcd",
-     .arity = 1,
+     .arity = -1,
      .flags = ROW_ADMIN | ROW_NOSCRIPT,
      .group = "server",
      .since = "0.4",
      .complexity = "O(1)",
      .summary = "Not callable: its name is the ACL permission for the etcd API",
+     .syntax = "[KEYS]",
      .redis = REFUSED("the rule +kv.etcd lets a user log in with an etcd client, such as etcdctl")},
     {.name = "migrate",
      .arity = -6,

@@ -35,6 +35,7 @@ enum {
     ETCD_AUTH_DATABASE, /* state/etcd/auth.h */
     MIGRATION_DATABASE, /* state/values/links.h */
     INDEXES_DATABASE,   /* state/search/definitions/catalog.h */
+    TRUST_DATABASE,     /* state/commands/admin/trust.h */
     STORED_DATABASES,
 };
 

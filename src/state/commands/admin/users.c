@@ -1,6 +1,7 @@
 #include "state/commands/admin/users.h"
 
 #include "command/command_iterator.h"
+#include "state/commands/admin/trust.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
@@ -185,7 +186,31 @@ bool users_set_default_password(struct store *store, const char *rule)
     return is_set;
 }
 
-/* ---- KV.INITADMIN ---- */
+/* ---- administrators ---- */
+
+/* `rule` is "#" and the hash of a password. Returns false after it has put an error. */
+static bool parse_administrator(struct store *store, struct slice name, struct slice rule,
+                                struct administrator *ret_administrator)
+{
+    const char *problem =
+        rule.size == 0 || rule.data[0] != '#'
+            ? "the password must be given as # and its SHA-256"
+            : administrator_of(name, slice_of(rule.data + 1, rule.size - 1), ret_administrator);
+    return problem == NULL || fail_with(store, "ERR %s", problem);
+}
+
+bool users_set_administrator(struct store *store, struct slice name, struct slice rule)
+{
+    struct administrator administrator;
+    struct buf rules = {0};
+    if (!parse_administrator(store, name, rule, &administrator)) {
+        return false;
+    }
+    administrator_put_rules(&administrator, &rules);
+    const bool is_set = change_user(store, name, reader_of(buf_slice(&rules)));
+    buf_done(&rules);
+    return is_set;
+}
 
 static const char default_is_no_admin[] =
     "the user name must not be `default`, which gets disabled; use requirepass for that user";
@@ -209,17 +234,14 @@ static void execute_initadmin(struct store *store, struct reader *arguments, str
     const struct slice default_name = slice_of_string(user_default_name);
     const struct slice name = reader_sized(arguments);
     const struct slice rule = reader_sized(arguments);
-    const bool has_mark = rule.size > 0 && rule.data[0] == '#';
     struct administrator administrator;
     struct stored_user first;
     (void)reply;
-    const char *problem =
-        slice_equal(name, default_name) ? default_is_no_admin
-        : !has_mark
-            ? "the password must be given as # and its SHA-256"
-            : administrator_of(name, slice_of(rule.data + 1, rule.size - 1), &administrator);
-    if (problem != NULL) {
-        (void)fail_with(store, "ERR %s", problem);
+    if (slice_equal(name, default_name)) {
+        (void)fail_with(store, "ERR %s", default_is_no_admin);
+        return;
+    }
+    if (!parse_administrator(store, name, rule, &administrator)) {
         return;
     }
     if (user_next(&store->map, slice_of(NULL, 0), &first)) {
@@ -227,9 +249,7 @@ static void execute_initadmin(struct store *store, struct reader *arguments, str
         return;
     }
     struct buf rules = {0};
-    administrator_put_rules(&administrator, &rules);
-    CHECK(change_user(store, name, reader_of(buf_slice(&rules))));
-    buf_clear(&rules);
+    CHECK(users_set_administrator(store, name, rule));
     buf_put_sized(&rules, slice_of_string("off"));
     buf_put_sized(&rules, slice_of_string("resetpass")); /* `on` alone must not open the cluster. */
     CHECK(change_user(store, default_name, reader_of(buf_slice(&rules))));
@@ -250,14 +270,15 @@ static void execute_deluser(struct store *store, struct reader *arguments, struc
             return;
         }
     }
-    map_select(&store->map, USERS_DATABASE);
     int64_t count = 0;
     while (arguments->left > 0) {
         const struct slice name = reader_sized(arguments);
         struct item room;
+        map_select(&store->map, USERS_DATABASE);
         const struct item *item = map_find(&store->map, name, &room);
         if (item != NULL) {
             map_delete(&store->map, item);
+            trust_forget_user(store, name);
             count++;
         }
     }

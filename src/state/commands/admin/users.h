@@ -49,6 +49,10 @@ bool users_default_has_rule(const struct map *map, const char *rule);
 /* Replaces the passwords of `default` by such a rule. Returns false after it has put an error. */
 bool users_set_default_password(struct store *store, const char *rule);
 
+/* Creates or resets a user with all permissions. `rule` is "#" and the hash of its password.
+ * Returns false after it has put an error. */
+bool users_set_administrator(struct store *store, struct slice name, struct slice rule);
+
 /* Whether the command, or one in its batch, may change users. */
 bool users_are_changed_by(const struct command *command);
 

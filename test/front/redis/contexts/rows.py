@@ -114,6 +114,7 @@ EXAMPLES = {
     "kv.follow": "KV.FOLLOW START a REDIS a",
     "kv.initadmin": f"ACL SETUSER a; KV.INITADMIN b #{'0' * 64}",  # The cluster stays open.
     "kv.notify": "KV.NOTIFY Kt",
+    "kv.trust": "KV.TRUST ACCEPT",
     "kv.source": f"KV.SOURCE START {'a' * 40} ''",
     "latency|histogram": "LATENCY HISTOGRAM restore",
     "psubscribe": "PSUBSCRIBE a*",
