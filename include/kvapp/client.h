@@ -453,7 +453,8 @@ struct kvapp_peer {
     bool connected;
     uint32_t priority;
     uint64_t match; /* its match index; 0 unless the leader replied */
-    bool witness;   /* false until it has connected to the server that replied */
+    bool witness; /* below feature level 11: false until it has connected to the server that replied
+                   */
 };
 
 struct kvapp_peers {

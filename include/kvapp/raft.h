@@ -91,6 +91,7 @@ struct raft_member {
 
     /* These fields belong to the driver. The core stores them and treats a difference as a
      * membership change. */
+    bool witness;         /* it stores the log, but not the state */
     uint64_t incarnation; /* the random id of its data directory; 0: not known yet */
     char address[RAFT_ADDRESS_SIZE];
 };

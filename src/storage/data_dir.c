@@ -15,6 +15,8 @@ static const struct {
     {"IDENTITY", DATA_FILE_IDENTITY},
     {"VOTE", DATA_FILE_VOTE},
     {CRASH_RECORD_NAME, DATA_FILE_CRASH_RECORD},
+    {FACTS_NAME, DATA_FILE_FACTS},
+    {FACTS_WRITE_NAME, DATA_FILE_UNFINISHED},
     {SNAPSHOT_RECEIVE_NAME, DATA_FILE_PARTIAL_SNAPSHOT},
     {SNAPSHOT_WRITE_NAME, DATA_FILE_UNFINISHED},
     {SNAPSHOT_DISCARD_NAME, DATA_FILE_UNFINISHED},
@@ -144,6 +146,9 @@ static void take_name(struct data_dir *dir, const char *name)
         break;
     case DATA_FILE_VOTE:
         dir->has_vote = true;
+        break;
+    case DATA_FILE_FACTS:
+        dir->has_facts = true;
         break;
     case DATA_FILE_SEGMENT:
         dir->segments =

@@ -18,6 +18,8 @@
 /* ---- names ---- */
 
 #define CRASH_RECORD_NAME "CRASHES"
+#define FACTS_NAME "FACTS"
+#define FACTS_WRITE_NAME "FACTS.tmp"
 #define GRAPH_WRITE_NAME "graph.tmp"
 
 /* A name by value, so that it can be used in an expression: segment_name(7).text. */
@@ -35,6 +37,7 @@ enum data_file_kind {
     DATA_FILE_IDENTITY,
     DATA_FILE_VOTE,
     DATA_FILE_CRASH_RECORD,     /* node/quarantine/crash_record.h; storage does not read it */
+    DATA_FILE_FACTS,            /* facts.h; storage does not read it either */
     DATA_FILE_GRAPH,            /* node/search/graph_files.h; `number` identifies its index */
     DATA_FILE_SEGMENT,          /* `number` is the number of the segment, from 1 on */
     DATA_FILE_SNAPSHOT,         /* `number` is the index of the snapshot's last entry */
@@ -73,6 +76,7 @@ struct data_dir {
     struct buf names; /* sorted; a zero byte ends each name */
     bool has_identity;
     bool has_vote;
+    bool has_facts;
     const char *replacement;    /* a file of the kind DATA_FILE_REPLACEMENT, or NULL; points into
                                    `names` */
     uint64_t quarantine_newest; /* highest N of the directories damaged-N/ */

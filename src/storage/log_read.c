@@ -241,7 +241,8 @@ void storage_read_start(struct storage *storage, struct storage_read *read, uint
 {
     CHECK(first > 0);
     CHECK(first <= last);
-    bool cached = first >= storage->cache.first && first < storage->cache.next;
+    bool cached =
+        !read->skips_cache && first >= storage->cache.first && first < storage->cache.next;
     size_t position = cached ? storage->extents.count : extents_find(&storage->extents, first);
     if (first > storage->synced_last) {
         position = storage->extents.count;

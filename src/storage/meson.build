@@ -4,6 +4,7 @@ storage_lib = static_library(
     'cache.c',
     'data_dir.c',
     'entry.c',
+    'facts.c',
     'extent.c',
     'identity.c',
     'log_read.c',

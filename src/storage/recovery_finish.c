@@ -207,6 +207,7 @@ static void rename_damaged(struct storage_recovery *recovery, const char *name)
 void recovery_finish_start(struct storage_recovery *recovery)
 {
     const char *name;
+    recovery->storage->has_facts = recovery->dir.has_facts;
     while ((name = data_dir_next(&recovery->dir.names, &recovery->name_at)) != NULL) {
         const struct data_file file = data_file_of(name);
         if (file.kind == DATA_FILE_SNAPSHOT &&

@@ -320,6 +320,7 @@ void storage_recovered(struct storage *storage, struct storage_recovered *ret_re
         .decisions = storage->decisions.at,
         .decision_count = storage->decisions.count,
         .is_new = storage->is_new,
+        .has_facts = storage->has_facts,
         .lost_until = storage->vote.wanted.lost_until,
         .lost_term = storage->vote.wanted.lost_term,
         .term = storage->staged_vote.term,

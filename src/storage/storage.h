@@ -113,8 +113,9 @@ struct storage_recovered {
     size_t membership_count;
     const struct storage_payload *decisions; /* the same for all ENTRY_DECISION in the log */
     size_t decision_count;
-    bool is_new;   /* This start has created the directory's identity. */
-    uint64_t term; /* the server's term; at least that of the last entry */
+    bool is_new;    /* This start has created the directory's identity. */
+    bool has_facts; /* The directory has a file FACTS. */
+    uint64_t term;  /* the server's term; at least that of the last entry */
     uint64_t voted_for;
     const struct log_terms *terms; /* the terms of all entries; valid until the next call */
     uint64_t first_index;   /* index of the log's first entry: 1, or at most snapshot_index + 1 */
@@ -270,6 +271,7 @@ struct storage_read {
      */
     void (*on_done)(struct storage_read *read, int err, struct slice entries, uint64_t count,
                     const char *sentence);
+    bool skips_cache; /* The entries must be durable. They are then read from the disk. */
 };
 
 /* Reads the entries from `first` to `last`, but stops after about size_max bytes. */

@@ -86,6 +86,7 @@ struct storage {
     struct payload_list memberships; /* the memberships that recovery has found in the log */
     struct payload_list decisions;   /* the same for the quarantine's decisions */
     bool is_new;                     /* see storage_recovered */
+    bool has_facts;
     struct segments segments;
     struct vote_file vote;
     struct segment_prealloc prealloc;

@@ -91,6 +91,9 @@ enum frame_type {
     FRAME_COPY_REQUEST = 54,
     FRAME_COPY_RESPONSE = 55,
     FRAME_DISPUTE_NOTICE = 56, /* Between servers: protocol/peer/dispute.h. */
+    /* Between servers: protocol/peer/peer.h. */
+    FRAME_OBSTACLE_NOTICE = 57,
+    FRAME_REVOKED_KEYS = 58,
 };
 
 struct frame {

@@ -32,12 +32,19 @@ enum health_problem {
     HEALTH_INDEX_BUILDING,  /* A search index has been incomplete for a while. */
     HEALTH_INDEX_KEYS,      /* Some keys cannot be indexed, so no query finds them. */
     HEALTH_DIVERGED,        /* Two states differ, and no third one shows which is right. */
+    HEALTH_WRITES_BLOCKED,  /* No quorum stores writes. On a follower also: the leader refuses them.
+                             */
+    HEALTH_EARLY_EVICTION,  /* leader: a disk, or one small member, makes a cache evict keys */
+    HEALTH_TOO_SMALL, /* A learner, or a former witness, has too little memory for the data. */
+    HEALTH_CLIENT_CERTIFICATE, /* A user's certificate expires soon. */
+    HEALTH_PROTECTIONS_LOST,   /* A restored cluster has weaker protections than its backup. */
+    HEALTH_ETCD_TAKEOVER,      /* leader: an application's user may manage etcd's users */
     /* only in clusters with a witness */
     HEALTH_NO_REDUNDANCY,   /* leader: one more failure would cause an outage */
     HEALTH_ONE_DATA_VOTER,  /* leader: all other voters are witnesses */
     HEALTH_SLOW_FAILOVER,   /* leader: the data members that could take over are behind */
     HEALTH_WITNESS_LEADS,   /* Requests wait until a data member has caught up. */
-    HEALTH_WITNESS_DAMAGED, /* witness: its newest snapshot is damaged */
+    HEALTH_WITNESS_DAMAGED, /* witness: its newest snapshot or its log is damaged */
     HEALTH_WITNESS_DISK,    /* witness: the next snapshot does not fit on its disk */
     HEALTH_WITNESS_LEVEL,   /* witness: the cluster's feature level is too low for it */
     HEALTH_PROBLEM_COUNT,

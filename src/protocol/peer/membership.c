@@ -36,11 +36,13 @@ void membership_address_field(struct codec *codec, char address[RAFT_ADDRESS_SIZ
     }
 }
 
-static void member_fields(struct codec *codec, struct raft_member *member)
+static void member_fields(struct codec *codec, uint32_t level, struct raft_member *member)
 {
+    bool *const flags[] = {&member->voter, &member->voter_old, &member->keep_learner,
+                           level >= LEVEL_ROLES ? &member->witness : NULL};
     codec_u64(codec, &member->id);
     codec_u64(codec, &member->incarnation);
-    codec_flags(codec, &member->voter, &member->voter_old, &member->keep_learner);
+    codec_many_flags(codec, flags, sizeof flags / sizeof flags[0]);
     membership_address_field(codec, member->address);
     codec_require(codec, member->address[0] != '\0');
 }
@@ -56,7 +58,7 @@ void membership_encode(const struct raft_membership *membership, struct buf *out
     struct codec codec = codec_encoder(out);
     for (size_t i = 0; i < membership->count; i++) {
         struct raft_member member = membership->members[i];
-        member_fields(&codec, &member);
+        member_fields(&codec, membership->level, &member);
     }
 }
 
@@ -98,7 +100,7 @@ int membership_decode(struct slice payload, struct raft_membership *ret_membersh
     struct codec codec = {.in = reader};
     uint64_t id = 0;
     for (size_t i = 0; i < count; i++) {
-        member_fields(&codec, &membership.members[i]);
+        member_fields(&codec, level, &membership.members[i]);
         codec_require(&codec, membership.members[i].id > id);
         id = membership.members[i].id;
     }

@@ -148,9 +148,36 @@ static void copy_response_fields(struct codec *codec, struct copy_response *resp
 {
     codec_u64(codec, &response->state_size);
     codec_flags(codec, &response->is_cache, &response->is_blocked, NULL);
+    response->has_limits = codec_has_more(codec, response->has_limits);
+    if (response->has_limits) {
+        codec_flags(codec, &response->is_learner, NULL, NULL);
+        codec_u64(codec, &response->snapshot_size);
+        codec_u64(codec, &response->peak_size);
+        codec_u64(codec, &response->state_max);
+        codec_u64(codec, &response->stored_index);
+    }
 }
 
 DEFINE_MESSAGE(copy_response, FRAME_COPY_RESPONSE)
+
+/* ---- health and trust ---- */
+
+static void obstacle_notice_fields(struct codec *codec, struct obstacle_notice *notice)
+{
+    codec_flags(codec, &notice->is_stall, NULL, NULL);
+    codec_rest(codec, &notice->text);
+}
+
+DEFINE_MESSAGE(obstacle_notice, FRAME_OBSTACLE_NOTICE)
+
+static void revoked_keys_fields(struct codec *codec, struct revoked_keys *keys)
+{
+    codec_rest(codec, &keys->hashes);
+    codec_require(codec, keys->hashes.size % KEY_HASH_SIZE == 0 &&
+                             keys->hashes.size / KEY_HASH_SIZE <= REVOKED_KEYS_MAX);
+}
+
+DEFINE_MESSAGE(revoked_keys, FRAME_REVOKED_KEYS)
 
 /* ---- digests ---- */
 

@@ -125,22 +125,45 @@ int snapshot_bytes_decode(struct slice payload, struct snapshot_bytes *ret_piece
 void snapshot_status_encode(const struct snapshot_status *status, struct buf *out);
 int snapshot_status_decode(struct slice payload, struct snapshot_status *ret_status);
 
-/* A witness asks the leader for a snapshot: node/witness/copies.c. */
+/* A member asks the leader for a snapshot: node/witness/copies.c, node/snapshots/catch_up.h. */
 struct copy_request {
     uint64_t index; /* an entry that the snapshot must cover; 0: it needs no snapshot */
     bool is_urgent; /* The leader takes a snapshot if it has none with that entry. */
 };
 
 struct copy_response {
-    uint64_t state_size; /* in the leader's memory; its next snapshot is no larger */
-    bool is_cache;       /* The cluster has an eviction policy. */
-    bool is_blocked;     /* The urgent snapshot has failed, or needs a further commit. */
+    uint64_t state_size;    /* in the leader's memory; its next snapshot is no larger */
+    bool is_cache;          /* The cluster has an eviction policy. */
+    bool is_blocked;        /* The urgent snapshot has failed, or needs a further commit. */
+    bool has_limits;        /* LEVEL_CATCH_UP: the following fields are sent. */
+    bool is_learner;        /* The member does not vote. */
+    uint64_t snapshot_size; /* an estimate for the leader's next snapshot */
+    uint64_t peak_size;     /* the largest state_size since the leader's older snapshot */
+    uint64_t state_max;     /* the largest state that the data voters allow */
+    uint64_t stored_index;  /* Every other voter has stored the log up to here. */
 };
 
 void copy_request_encode(const struct copy_request *request, struct buf *out);
 int copy_request_decode(struct slice payload, struct copy_request *ret_request);
 void copy_response_encode(const struct copy_response *response, struct buf *out);
 int copy_response_decode(struct slice payload, struct copy_response *ret_response);
+
+/* Why the leader refuses writes or cannot commit them: node/health/write_obstacle.h. */
+struct obstacle_notice {
+    bool is_stall;     /* see node/writes/commit_stall.h */
+    struct slice text; /* empty: the obstacle is gone */
+};
+
+void obstacle_notice_encode(const struct obstacle_notice *notice, struct buf *out);
+int obstacle_notice_decode(struct slice payload, struct obstacle_notice *ret_notice);
+
+/* All revoked keys that the sender knows: peers/revocations.c. */
+struct revoked_keys {
+    struct slice hashes; /* KEY_HASH_SIZE bytes each */
+};
+
+void revoked_keys_encode(const struct revoked_keys *keys, struct buf *out);
+int revoked_keys_decode(struct slice payload, struct revoked_keys *ret_keys);
 
 /* The digest of the leader's state (kv.h) after a committed entry. A follower whose digest differs
  * at that index has diverged. */

@@ -57,6 +57,7 @@ void membership_text(const struct raft_membership *membership, struct buf *out)
         NUMBER(member, voter);
         NUMBER(member, voter_old);
         NUMBER(member, keep_learner);
+        NUMBER(member, witness);
         STRING(member, address);
     }
 }
@@ -645,6 +646,28 @@ static void copy_text(const struct message *message, struct buf *out)
         NUMBER(&message->copy_answer, is_cache);
         NUMBER(&message->copy_answer, is_blocked);
     }
+    if (message->kind == MESSAGE_COPY_RESPONSE && message->copy_answer.has_limits) {
+        NUMBER(&message->copy_answer, is_learner);
+        NUMBER(&message->copy_answer, snapshot_size);
+        NUMBER(&message->copy_answer, peak_size);
+        NUMBER(&message->copy_answer, state_max);
+        NUMBER(&message->copy_answer, stored_index);
+    }
+}
+
+static void notice_text(const struct message *message, struct buf *out)
+{
+    if (message->kind == MESSAGE_COPY_REQUEST || message->kind == MESSAGE_COPY_RESPONSE) {
+        copy_text(message, out);
+    } else if (message->kind == MESSAGE_DISPUTE_NOTICE) {
+        NUMBER(&message->dispute, index);
+        NUMBER(&message->dispute, kind);
+    } else if (message->kind == MESSAGE_OBSTACLE_NOTICE) {
+        NUMBER(&message->obstacle, is_stall);
+        BYTES(&message->obstacle, text);
+    } else {
+        BYTES(&message->revoked, hashes);
+    }
 }
 
 void message_text(const struct message *message, struct buf *out)
@@ -711,11 +734,10 @@ void message_text(const struct message *message, struct buf *out)
         return;
     case MESSAGE_COPY_REQUEST:
     case MESSAGE_COPY_RESPONSE:
-        copy_text(message, out);
-        return;
     case MESSAGE_DISPUTE_NOTICE:
-        NUMBER(&message->dispute, index);
-        NUMBER(&message->dispute, kind);
+    case MESSAGE_OBSTACLE_NOTICE:
+    case MESSAGE_REVOKED_KEYS:
+        notice_text(message, out);
         return;
     case MESSAGE_LOG_REQUEST:
         log_request_text(&message->log, out);

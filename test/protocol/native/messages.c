@@ -17,7 +17,7 @@ STATIC_CHECK((int)MESSAGE_WAIT_OFFER == (int)FRAME_WAIT_OFFER, "kinds are frame 
 STATIC_CHECK((int)MESSAGE_REPORT_RESPONSE == (int)FRAME_REPORT_RESPONSE, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_TIMELINE == (int)FRAME_TIMELINE, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_LOG_RESPONSE == (int)FRAME_LOG_RESPONSE, "kinds are frame types");
-STATIC_CHECK((int)MESSAGE_DISPUTE_NOTICE == (int)FRAME_DISPUTE_NOTICE, "kinds are frame types");
+STATIC_CHECK((int)MESSAGE_REVOKED_KEYS == (int)FRAME_REVOKED_KEYS, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_ADMISSION_RESPONSE == (int)FRAME_ADMISSION_RESPONSE,
              "kinds are frame types");
 
@@ -208,6 +208,21 @@ static void any_port(struct prng *prng, char ret_address[ADDRESS_SIZE_MAX])
     static const char *const hosts[] = {"127.0.0.1", "[::1]", "a", "kvapp.example.org"};
     (void)snprintf(ret_address, ADDRESS_SIZE_MAX, "%s:%u", hosts[prng_between(prng, 0, 3)],
                    (unsigned)prng_between(prng, 1, 65535));
+}
+
+static void any_copy_response(struct prng *prng, struct copy_response *response)
+{
+    response->state_size = any_u64(prng);
+    response->is_cache = any_bool(prng);
+    response->is_blocked = any_bool(prng);
+    response->has_limits = any_bool(prng);
+    if (response->has_limits) {
+        response->is_learner = any_bool(prng);
+        response->snapshot_size = any_u64(prng);
+        response->peak_size = any_u64(prng);
+        response->state_max = any_u64(prng);
+        response->stored_index = any_u64(prng);
+    }
 }
 
 static void any_membership(struct prng *prng, struct raft_membership *membership)
@@ -699,6 +714,10 @@ static void any_log_response(struct prng *prng, struct buf *arena, struct log_re
         *numbers[i] = any_u64(prng);
     }
     any_membership(prng, &mark->membership);
+    mark->membership.level = any_bool(prng) ? LEVEL_ROLES : 0;
+    for (size_t i = 0; i < mark->membership.count; i++) {
+        mark->membership.members[i].witness = mark->membership.level != 0 && any_bool(prng);
+    }
     memset(note->place, 'p', prng_between(prng, 0, ARCHIVE_PLACE_SIZE - 1));
 }
 
@@ -741,9 +760,14 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
         message->copy.is_urgent = any_bool(prng) && message->copy.index != 0;
         return;
     case MESSAGE_COPY_RESPONSE:
-        message->copy_answer.state_size = any_u64(prng);
-        message->copy_answer.is_cache = any_bool(prng);
-        message->copy_answer.is_blocked = any_bool(prng);
+        any_copy_response(prng, &message->copy_answer);
+        return;
+    case MESSAGE_OBSTACLE_NOTICE:
+        message->obstacle.is_stall = any_bool(prng);
+        message->obstacle.text = any_bytes(prng, arena, 0, 200);
+        return;
+    case MESSAGE_REVOKED_KEYS:
+        message->revoked.hashes = any_bytes(prng, arena, 2 * KEY_HASH_SIZE, 2 * KEY_HASH_SIZE);
         return;
     case MESSAGE_DISPUTE_NOTICE:
         message->dispute.index = any_u64(prng);
@@ -963,6 +987,10 @@ static void encode_newest(const struct message *message, struct buf *out)
         copy_request_encode(&message->copy, out);
     } else if (message->kind == MESSAGE_COPY_RESPONSE) {
         copy_response_encode(&message->copy_answer, out);
+    } else if (message->kind == MESSAGE_OBSTACLE_NOTICE) {
+        obstacle_notice_encode(&message->obstacle, out);
+    } else if (message->kind == MESSAGE_REVOKED_KEYS) {
+        revoked_keys_encode(&message->revoked, out);
     } else if (message->kind == MESSAGE_DISPUTE_NOTICE) {
         dispute_notice_encode(&message->dispute, out);
     } else if (message->kind == MESSAGE_ADMISSION_REQUEST) {
@@ -1112,6 +1140,10 @@ static int decode_peer_message(const struct frame *frame, struct message *ret_me
         return copy_request_decode(frame->payload, &ret_message->copy);
     case MESSAGE_COPY_RESPONSE:
         return copy_response_decode(frame->payload, &ret_message->copy_answer);
+    case MESSAGE_OBSTACLE_NOTICE:
+        return obstacle_notice_decode(frame->payload, &ret_message->obstacle);
+    case MESSAGE_REVOKED_KEYS:
+        return revoked_keys_decode(frame->payload, &ret_message->revoked);
     case MESSAGE_DISPUTE_NOTICE:
         return dispute_notice_decode(frame->payload, &ret_message->dispute);
     case MESSAGE_REPORT_REQUEST:

@@ -82,6 +82,8 @@ enum message_kind {
     MESSAGE_COPY_REQUEST,
     MESSAGE_COPY_RESPONSE,
     MESSAGE_DISPUTE_NOTICE,
+    MESSAGE_OBSTACLE_NOTICE,
+    MESSAGE_REVOKED_KEYS,
     MESSAGE_KIND_COUNT,
 };
 
@@ -129,6 +131,8 @@ struct message {
         struct copy_request copy;
         struct copy_response copy_answer;
         struct dispute_notice dispute;
+        struct obstacle_notice obstacle;
+        struct revoked_keys revoked;
         uint64_t report_tag;
         struct report_response report;
         struct peer_key_uses key_uses;

@@ -545,8 +545,19 @@ static void record_snapshot(struct buf *out)
     record(out, "protections", "a server requires TLS", &message);
     message = (struct message){.kind = MESSAGE_COPY_REQUEST, .copy = {1000, true}};
     record(out, "copy_request", "a witness urgently needs a snapshot with entry 1000", &message);
-    message = (struct message){.kind = MESSAGE_COPY_RESPONSE, .copy_answer = {4096, false, true}};
+    message = (struct message){
+        .kind = MESSAGE_COPY_RESPONSE,
+        .copy_answer = {.state_size = 4096, .is_cache = false, .is_blocked = true}};
     record(out, "copy_response", "the state takes 4 KiB, and the snapshot is coming", &message);
+    message.copy_answer =
+        (struct copy_response){4096, false, false, true, true, 1024, 8192, 65536, 1000};
+    record(out, "copy_response_limits", "to a learner; the other voters have entry 1000", &message);
+    message = (struct message){.kind = MESSAGE_OBSTACLE_NOTICE};
+    message.obstacle = (struct obstacle_notice){true, slice_of_string("node 3 has a full disk")};
+    record(out, "obstacle_notice", "the leader commits nothing", &message);
+    message = (struct message){.kind = MESSAGE_REVOKED_KEYS};
+    message.revoked.hashes = slice_of_string("0123456789abcdefghijklmnopqrstuv");
+    record(out, "revoked_keys", "one key is revoked", &message);
     message = (struct message){.kind = MESSAGE_DISPUTE_NOTICE, .dispute = {1000, DISPUTE_AGREES}};
     record(out, "dispute_notice", "a follower has the leader's digest at entry 1000", &message);
     static const uint8_t use[] = {6, 0x40, 0x42, 0x0f, 0x78, 0x56, 0x34, 0x12};

@@ -287,6 +287,8 @@ static bool ends_open(const struct message *message)
            (message->kind == MESSAGE_PUBSUB_PROGRESS && message->progress.applied != 0) ||
            (message->kind == MESSAGE_MEMORY && message->memory.disk != PEER_DISK_HAS_SPACE) ||
            (message->kind == MESSAGE_MEMORY && message->memory.system_free != 0) ||
+           (message->kind == MESSAGE_COPY_RESPONSE && message->copy_answer.has_limits) ||
+           message->kind == MESSAGE_OBSTACLE_NOTICE || message->kind == MESSAGE_REVOKED_KEYS ||
            (message->kind == MESSAGE_READ_INDEX_REQUEST && message->question.term != 0) ||
            (message->kind == MESSAGE_APPEND_REQUEST && message->entries.size > 0);
 }
