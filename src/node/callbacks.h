@@ -46,6 +46,8 @@ struct node_callbacks {
     /* Returns the buffer for messages to a server. NULL: the server is not connected, or has not
      * read earlier messages. */
     struct send_buffer *(*send_buffer)(struct peers *peers, uint64_t id);
+    /* The same for a small message that must not be dropped, however much is unread. */
+    struct send_buffer *(*reply_buffer)(struct peers *peers, uint64_t id);
     /* Whether this server must not campaign now, and whether it must ignore the message. Both
      * prevent a new, empty cluster from forming while another server has data. */
     bool (*must_abstain)(struct kvapp_node *node);

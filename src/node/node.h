@@ -23,6 +23,8 @@
 #include "node/disk/disk_full.h"
 #include "node/disk/small_disk.h"
 #include "node/health/alarm.h"
+#include "node/health/trust_problems.h"
+#include "node/health/write_obstacle.h"
 #include "node/inputs/inputs.h"
 #include "node/interface/submit.h"
 #include "node/known_members.h"
@@ -40,6 +42,7 @@
 #include "node/memory/eviction.h"
 #include "node/memory/key_uses.h"
 #include "node/memory/refusal.h"
+#include "node/own_facts.h"
 #include "node/propose/propose.h"
 #include "node/propose/user_changes.h"
 #include "node/quarantine/quarantine.h"
@@ -47,6 +50,7 @@
 #include "node/reads/searches.h"
 #include "node/scripts/script_runner.h"
 #include "node/shared.h"
+#include "node/snapshots/catch_up.h"
 #include "node/snapshots/compaction.h"
 #include "node/snapshots/retention.h"
 #include "node/snapshots/snapshots.h"
@@ -55,6 +59,7 @@
 #include "node/tls.h"
 #include "node/waits/waits.h"
 #include "node/witness/witness.h"
+#include "node/writes/commit_stall.h"
 #include "node/writes/orphaned_writes.h"
 #include "node/writes/pending_writes.h"
 #include "node/writes/write_phases.h"
@@ -100,8 +105,12 @@ struct kvapp_node {
     struct trace trace;
     struct log log;
     struct alarms alarms;
+    struct write_obstacle write_obstacle;
+    struct trust_problems trust_problems;
+    struct own_facts facts;
 
     struct core core;
+    struct commit_marks commit_marks;
     struct membership_state membership;
     struct other_cluster other_cluster;
     struct leadership_transfer transfer;
@@ -112,6 +121,7 @@ struct kvapp_node {
     struct retention retention;
     struct snapshot snapshot;
     struct snapshot_load load;
+    struct catch_up catch_up;
     struct witness witness;
 
     struct state_machine machine;
@@ -135,6 +145,7 @@ struct kvapp_node {
     struct staging staging;
     struct script_runner *scripts;
     struct pending_writes pending_writes;
+    struct commit_stall commit_stall;
     struct orphaned_writes orphaned_writes;
     struct write_phases write_phases;
     struct reads reads;

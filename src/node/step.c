@@ -246,7 +246,7 @@ int step_transfer(struct kvapp_node *node, uint64_t to)
 
 int step_change_members(struct kvapp_node *node, const struct raft_membership *wanted)
 {
-    /* An operator may promote a learner before membership_log_incarnations has seen it. */
+    /* An operator may promote a learner before membership_log_facts has seen it. */
     struct raft_membership known = *wanted;
     for (size_t i = 0; i < known.count; i++) {
         struct raft_member *member = &known.members[i];

@@ -55,6 +55,27 @@ static void ask_again(struct node_tls *own, const struct io_tls_members *members
     }
 }
 
+/* ---- trust ---- */
+
+static bool is_revoked(const struct node_tls *own, struct key_hash key)
+{
+    return key_set_has(buf_slice(&own->facts->revoked), key_hash_slice(&key));
+}
+
+const char *node_tls_distrust(const struct node_tls *own, const struct io_stream *stream)
+{
+    const struct io_tls_identity *identity = io_tls_peer_identity(stream);
+    if (identity == NULL) {
+        return NULL;
+    }
+    if (is_revoked(own, identity->key)) {
+        return "the certificate has been revoked";
+    }
+    return own->tls == NULL || own->authorities == NULL || io_tls_still_trusts(own->tls, stream)
+               ? NULL
+               : "the CA of the certificate is no longer trusted";
+}
+
 /* ---- the end of the certificate ---- */
 
 static uint64_t seconds_until(const struct node_tls *own, uint64_t end_ms)
@@ -102,6 +123,13 @@ bool node_tls_explain(const struct node_tls *own, char *text, size_t size)
     if ((flaws & IO_TLS_NOT_NOW) != 0 || (flaws != 0 && has_members(own))) {
         return true;
     }
+    if (own->tls != NULL && own->facts->revoked.size > 0 &&
+        is_revoked(own, io_tls_own_key(own->tls))) {
+        (void)snprintf(text, size,
+                       "the certificate in %s has been revoked: install one with a new key",
+                       own->certificate);
+        return true;
+    }
     if (own->refused[0] != '\0') {
         (void)snprintf(text, size, "%s; the server keeps using its current certificate",
                        own->refused);
@@ -129,15 +157,18 @@ static void read_again(struct node_tls *own, bool is_retry)
     struct io_tls_members members;
     uint64_t ids[MEMBERS_MAX];
     own->retry_us = io_now_us(own->shared->io) + RETRY_US;
+    own->awaits_members = false;
     own->version++; /* Even a refused reload may take over new CAs. */
     if (io_tls_reload(own->tls, find_members(own, &members, ids), reason, sizeof reason) != 0) {
         memcpy(own->refused, reason, sizeof reason);
-        own->retry_us = members.lack_authority ? UINT64_MAX : own->retry_us; /* until SIGHUP */
+        own->awaits_members = members.lack_authority;
+        own->retry_us = members.lack_authority ? UINT64_MAX : own->retry_us;
         if (!is_retry) {
             /* A member that is asked again may have a new certificate. Then the next attempt
              * succeeds, and there is nothing to warn of. */
             const bool may_pass = members.refused < members.count;
             ask_again(own, &members, ids);
+            own->retry_us = may_pass ? 0 : own->retry_us;
             own->next_warning_ms =
                 may_pass ? io_wall_ms(own->shared->io) + (RETRY_US + CHECK_US) / 1000 : 0;
             warn(own);
@@ -193,6 +224,7 @@ static void use_files(struct node_tls *own, const struct kvapp_node_options *opt
     set_text(&own->key, options->tls_key);
     set_text(&own->authorities, options->tls_authorities);
     own->refused[0] = '\0';
+    own->awaits_members = false;
     own->next_warning_ms = 0;
     own->check.on_done = on_check_due;
     if (tls == NULL) {

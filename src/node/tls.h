@@ -13,6 +13,7 @@ enum { NODE_TLS_TEXT_SIZE = 1024 };
 struct node_tls {
     const struct shared *shared;
     const struct core *core;
+    const struct own_facts *facts;
     struct io_tls *tls;          /* NULL: every connection is plain */
     enum kvapp_tls mode;         /* off without a certificate */
     enum io_tls_clients clients; /* whether clients need a certificate */
@@ -20,6 +21,7 @@ struct node_tls {
     char *key;
     char *authorities;
     char refused[768];        /* why the current files were rejected; "": they are in use */
+    bool awaits_members;      /* They were rejected because the members may not trust their CA. */
     uint64_t retry_us;        /* when to read refused files again */
     struct io_timer check;    /* for the next check of the files */
     uint64_t next_warning_ms; /* wall clock: when to warn again that the certificate is expiring */
@@ -33,6 +35,10 @@ int node_tls_change(struct node_tls *own, const struct kvapp_node_options *optio
 /* Reloads the files. If peers would reject them, warns and keeps the previous ones. */
 void node_tls_reload(struct node_tls *own);
 void node_tls_done(struct node_tls *own);
+
+/* Returns why the certificate that the other side of a stream has shown is no longer trusted: a
+ * static sentence, or NULL. */
+const char *node_tls_distrust(const struct node_tls *own, const struct io_stream *stream);
 
 /* Returns the seconds until the certificate or a CA in its chain expires; 0: one has expired;
  * UINT64_MAX: there is no certificate. */

@@ -235,8 +235,7 @@ static void the_member_with_the_least_memory_decides(void **context)
 {
     (void)context;
     struct memory_account account = {0};
-    const struct raft_membership members = {.count = 3,
-                                            .members = {{.id = 1}, {.id = 2}, {.id = 3}}};
+    struct limiting_voters members = {.count = 3, .at = {{1, true}, {2, true}, {3, true}}};
     memory_init(&account, NULL);
     say(&account, SECOND_US, 1, 700);
     say(&account, SECOND_US, 2, 300);
@@ -245,11 +244,37 @@ static void the_member_with_the_least_memory_decides(void **context)
     memory_reports_compare(&account.members, 2 * SECOND_US, &members);
     assert_int_equal(account.members.nearest.id, 2);
     assert_int_equal(account.members.nearest.memory.state_max, 300);
+    members.at[1].limits_memory = false; /* It is behind. */
+    memory_reports_compare(&account.members, 2 * SECOND_US, &members);
+    assert_int_equal(account.members.nearest.id, 3);
+    members.at[1].limits_memory = true;
     /* Server 2 is gone, and puts do not wait for it for ever. */
     say(&account, 12 * SECOND_US, 1, 700);
     say(&account, 12 * SECOND_US, 3, 500);
     memory_reports_compare(&account.members, 12 * SECOND_US, &members);
     assert_int_equal(account.members.nearest.id, 3);
+}
+
+static void disks_limit_a_cache_to_what_a_majority_has_room_for(void **context)
+{
+    (void)context;
+    struct memory_account account = {0};
+    struct limiting_voters voters = {.count = 3, .at = {{1, true}, {2, true}, {3, true}}};
+    memory_init(&account, NULL);
+    for (uint64_t id = 1; id <= 3; id++) {
+        say(&account, SECOND_US, id, 700);
+    }
+    const uint64_t expected[] = {700, 200, 200};
+    for (uint64_t id = 1; id <= 3; id++) {
+        const struct peer_memory disk = {.kind = PEER_MEMORY_DISK, .state_max = 100 * id};
+        memory_reports_hear(&account.members, SECOND_US, id, &disk);
+        voters.is_cache = true;
+        memory_reports_compare(&account.members, SECOND_US, &voters);
+        assert_int_equal(account.members.nearest.memory.state_max, expected[id - 1]);
+        voters.is_cache = false;
+        memory_reports_compare(&account.members, SECOND_US, &voters);
+        assert_int_equal(account.members.nearest.memory.state_max, 700);
+    }
 }
 
 /* Returns the pressure in a container of `size` MiB whose clients hold `buffers` MiB. */
@@ -303,6 +328,7 @@ int main(void)
         cmocka_unit_test(a_small_server_stops_before_a_large_machine_has_nothing_left),
         cmocka_unit_test(without_known_limits_there_is_no_limit),
         cmocka_unit_test(the_member_with_the_least_memory_decides),
+        cmocka_unit_test(disks_limit_a_cache_to_what_a_majority_has_room_for),
         cmocka_unit_test(clients_are_slowed_down_before_they_are_disconnected),
         cmocka_unit_test(clients_cannot_make_a_cache_evict_all_its_keys),
         cmocka_unit_test(small_clients_are_served_while_other_programs_use_all_memory),

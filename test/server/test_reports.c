@@ -11,7 +11,7 @@ static bool all_are_connected(struct cluster *cluster)
 {
     for (size_t i = 0; i < SERVERS; i++) {
         for (uint64_t id = 1; id <= SERVERS; id++) {
-            if (id != i + 1 && !health_takes_part(&cluster->nodes[i]->shared, id)) {
+            if (id != i + 1 && !member_takes_part(&cluster->nodes[i]->shared, id)) {
                 return false;
             }
         }
@@ -225,9 +225,9 @@ static void a_data_member_that_applies_late_reports_a_slow_failover(void **state
     (void)state;
     (void)start_with_witness(&cluster);
     struct kvapp_node *follower = cluster.nodes[leader_of(&cluster) == 0 ? 1 : 0];
-    follower->alarms.overdue_index = node_progress(follower);
+    follower->commit_marks.overdue_index = node_progress(follower);
     assert_false(has_problem(follower, HEALTH_SLOW_FAILOVER));
-    follower->alarms.overdue_index++;
+    follower->commit_marks.overdue_index++;
     assert_true(has_problem(follower, HEALTH_SLOW_FAILOVER));
     cluster_done(&cluster);
 }

@@ -14,7 +14,7 @@
  *     key should have expired, since they must not show it.
  *   - A follower takes no more entries than it can store. The leader sends them again, and answers
  *     the reads of the follower's clients.
- *   - If the disks of a majority are full, the leader rejects the same writes, even if its own disk
+ *   - If no connected majority has space, the leader rejects the same writes, even if its own disk
  *     has space.
  *   - Each server takes a snapshot as soon as the disk has room for one, and gives up its older one
  *     if it must. That frees segments, and the log reuses them (compaction.c). A follower
@@ -39,6 +39,8 @@ static const uint64_t PAUSE_MAX_US = 300ULL * 1000 * 1000;
 
 /* The age from which the report of another server is ignored. */
 static const uint64_t REPORT_US_MAX = 10ULL * 1000 * 1000;
+/* How long after receiving a snapshot a member may still report its disk as full. */
+static const uint64_t RECOVERY_US = 2ULL * 1000 * 1000;
 
 enum {
     RESERVE_SHARE = 8,         /* of a segment */
@@ -142,27 +144,58 @@ enum peer_disk disk_full_report(const struct disk_full *full)
                                                                      : PEER_DISK_FULL;
 }
 
-static enum peer_disk report_of(const struct kvapp_node *node, uint64_t id)
+enum peer_disk disk_full_of_member(const struct kvapp_node *node, uint64_t id)
 {
     for (size_t i = 0; i < MEMBERS_MAX && id != node->config.id; i++) {
         const struct memory_report *report = &memory_reports(&node->memory)->all[i];
         if (report->id == id && io_now_us(node->io) - report->heard_us < REPORT_US_MAX) {
-            return report->memory.disk;
+            return report->disk;
         }
     }
     return id == node->config.id ? disk_full_report(&node->disk_full) : PEER_DISK_HAS_SPACE;
 }
 
-/* Returns the best state that the disks of a majority have. */
-static enum peer_disk look_at_quorum(const struct kvapp_node *node)
+static bool is_away(const struct kvapp_node *node, uint64_t id)
+{
+    return id != node->config.id && !member_takes_part(&node->shared, id);
+}
+
+/* A voter that gets a snapshot is making room, so writes wait for it instead of failing. */
+static bool awaits_recovery(struct kvapp_node *node)
+{
+    const struct raft_membership *membership = newest_members(node);
+    const uint64_t now_us = io_now_us(node->io);
+    for (size_t i = 0; i < membership->count; i++) {
+        struct peer_view peer;
+        if (membership->members[i].voter &&
+            shared_find_peer(&node->shared, membership->members[i].id, &peer) &&
+            peer.is_connected && peer.has_transfer) {
+            node->disk_full.recovery_us = now_us + RECOVERY_US;
+        }
+    }
+    return now_us < node->disk_full.recovery_us;
+}
+
+/* Returns the best state that the disks of a connected majority have. */
+static enum peer_disk look_at_quorum(struct kvapp_node *node)
 {
     const struct raft_membership *membership = newest_members(node);
     size_t voters = 0;
     size_t counts[PEER_DISK_COUNT] = {0};
     for (size_t i = 0; i < membership->count; i++) {
         if (membership->members[i].voter) {
-            counts[report_of(node, membership->members[i].id)]++;
+            counts[disk_full_of_member(node, membership->members[i].id)]++;
             voters++;
+        }
+    }
+    if (counts[PEER_DISK_HAS_SPACE] == voters) {
+        return PEER_DISK_HAS_SPACE;
+    }
+    const bool counts_away = awaits_recovery(node);
+    for (size_t i = 0; i < membership->count && !counts_away; i++) {
+        const uint64_t id = membership->members[i].id;
+        if (membership->members[i].voter && is_away(node, id)) {
+            counts[disk_full_of_member(node, id)]--;
         }
     }
     const size_t quorum = MUTATION(refuse_for_minority) ? voters : voters / 2 + 1;
@@ -228,7 +261,8 @@ void disk_full_refuse(struct disk_full *full, const struct request *request)
     request_fail(request, KV_ERR_FULL,
                  full->is_full ? "the leader's disk is full, so even deletes are refused (reads "
                                  "still work): free some disk space"
-                               : "the disks of a majority are full, so even deletes are refused "
+                               : "the disks of a majority are full or their servers are down, so "
+                                 "even deletes are refused "
                                  "(reads still work): free some space on them");
 }
 
@@ -269,10 +303,12 @@ bool disk_full_rejects(struct kvapp_node *node, const struct request *request, s
         memory_refuse(&node->memory, request);
         return true;
     }
-    request_fail(request, KV_ERR_FULL,
-                 !node->disk_full.is_full ? "the disks of a majority are full: writes are refused "
-                                            "until space is freed; reads and deletes still work"
-                                          : "the leader's disk is full: writes are refused until "
-                                            "space is freed; reads and deletes still work");
+    request_fail(
+        request, KV_ERR_FULL,
+        !node->disk_full.is_full
+            ? "the disks of a majority are full or their servers are down: writes are refused "
+              "until space is freed; reads and deletes still work"
+            : "the leader's disk is full: writes are refused until "
+              "space is freed; reads and deletes still work");
     return true;
 }

@@ -13,7 +13,8 @@ struct disk_full {
     bool is_full;             /* The next segment, or a snapshot that is needed, has no room. */
     bool has_ignored_entries; /* This server had to ignore entries of the leader. */
     bool has_free_segment;    /* A whole segment is free. */
-    enum peer_disk quorum;    /* leader: the best state that the disks of a majority have */
+    enum peer_disk quorum;    /* leader: the best disk state that a connected majority has */
+    uint64_t recovery_us;     /* leader: until when a full voter is expected to make room */
     uint64_t room;            /* bytes that this turn's writes may add to the log */
     uint64_t since_us;        /* when it became full */
     uint64_t expiry_us;       /* see disk_full_expiry_us */
@@ -40,6 +41,9 @@ bool disk_full_ignores(struct kvapp_node *node, size_t size);
 /* Returns the disk state that this server reports to the leader. */
 enum peer_disk disk_full_report(const struct disk_full *full);
 
+/* Leader: returns the disk state that a member has last reported. */
+enum peer_disk disk_full_of_member(const struct kvapp_node *node, uint64_t id);
+
 /* Rejects a write that does not fit even in the current segment. */
 void disk_full_refuse(struct disk_full *full, const struct request *request);
 /* Rejects a write if it needs disk space or memory that is not available. Returns false if the
@@ -58,6 +62,11 @@ bool disk_full_is_reached(const struct kvapp_node *node);
 static inline bool disk_is_full(const struct disk_full *full)
 {
     return full->is_full;
+}
+
+static inline bool disk_full_pauses_log(const struct disk_full *full)
+{
+    return full->is_paused;
 }
 
 static inline enum peer_disk disk_full_quorum(const struct disk_full *full)

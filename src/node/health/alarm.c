@@ -26,8 +26,6 @@ enum {
     LEADERLESS_MS = 10 * 1000,
     SILENT_MS = 60 * 1000,
     ELECTIONS = 20, /* Each of the two limits above is at least this many election timeouts. */
-    MARK_MS = 2 * 1000,
-    MARK_ELECTIONS = 2, /* election timeouts that are added to MARK_MS */
     AGAIN_MS = 3600 * 1000,
     ROLLOUT_MS = 60 * 1000, /* Operators change an option on one server after the other. */
     JOINED_MS = 2 * 1000,
@@ -123,7 +121,7 @@ static void watch_members(struct kvapp_node *node, uint64_t now_ms)
         const struct raft_member *member = &membership->members[i];
         struct alarm *alarm = &node->alarms.silent[i];
         bool well = node->core.role != RAFT_LEADER || member->id == node->config.id ||
-                    health_takes_part(&node->shared, member->id);
+                    member_takes_part(&node->shared, member->id);
         if (!well && alarm->id != member->id) {
             begin(alarm, member->id, now_ms, limit_ms(node, SILENT_MS));
         }
@@ -214,23 +212,12 @@ static void watch_protections(struct kvapp_node *node, uint64_t now_ms)
     }
 }
 
-/* Sets the entry that every member should have by now. */
-static void mark_commit(struct kvapp_node *node, uint64_t now_ms)
-{
-    if (now_ms >= node->alarms.mark_ms) {
-        node->alarms.mark_ms =
-            now_ms + MARK_MS + MARK_ELECTIONS * node->config.timing.election_max_ms;
-        node->alarms.overdue_index = node->alarms.mark_index;
-        node->alarms.mark_index = node->core.commit_index;
-    }
-}
-
 void alarm_step(struct kvapp_node *node)
 {
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (now_ms >= node->alarms.look_ms) {
         node->alarms.look_ms = now_ms + LOOK_MS;
-        mark_commit(node, now_ms);
+        commit_marks_step(node);
         watch_leader(node, now_ms);
         watch_members(node, now_ms);
         watch_audit(node, now_ms);

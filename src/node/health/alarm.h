@@ -20,9 +20,6 @@ struct alarms {
     bool openness_checked;    /* The startup security check has run. */
     bool new_cluster_refused; /* src/peers has logged its refusal to start a new cluster. */
     uint64_t look_ms;         /* when to check all conditions next */
-    uint64_t mark_ms;         /* when to set mark_index next */
-    uint64_t mark_index;
-    uint64_t overdue_index; /* the previous mark_index: a member without it is behind */
     struct alarm leaderless;
     struct alarm audit;     /* The audit log cannot be written. */
     uint64_t audit_missing; /* missing audit lines that the server log has reported */

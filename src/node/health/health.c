@@ -5,6 +5,7 @@
 #include "io/address.h"
 #include "node/health/backup_problems.h"
 #include "node/health/index_problems.h"
+#include "node/health/memory_problems.h"
 #include "node/health/witness_problems.h"
 #include "node/interface/migration.h"
 #include "node/node.h"
@@ -19,11 +20,7 @@
 /* A low cache hit rate is not among the problems: it is a matter of sizing, and only the sum over
  * all members is meaningful. */
 
-enum {
-    SETTLE_MS = 2000,
-    UNWRITTEN_MS = 2000,
-    PRESSED_MS = 1000, /* Shorter memory pressure is ordinary backpressure. */
-};
+enum { UNWRITTEN_MS = 2000 };
 
 void health_add(struct health *health, enum health_problem problem, uint64_t member,
                 const char *format, ...)
@@ -41,12 +38,6 @@ void health_add(struct health *health, enum health_problem problem, uint64_t mem
 }
 
 /* ---- members ---- */
-
-bool health_takes_part(const struct shared *shared, uint64_t id)
-{
-    struct peer_view peer;
-    return shared_find_peer(shared, id, &peer) && peer.is_reached && peer.is_connected;
-}
 
 /* Returns why TLS with a member fails; NULL: it does not, or is not used. */
 static const char *tls_error(const struct node_tls *tls, uint64_t id)
@@ -69,7 +60,7 @@ size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
         if (votes(member) && member->id != node->config.id &&
-            !health_takes_part(&node->shared, member->id)) {
+            !member_takes_part(&node->shared, member->id)) {
             const char *error = tls_error(&node->tls, member->id);
             int more = snprintf(text + used, size - used, "%snode %" PRIu64 " at %s%s%s%s",
                                 count == 0 ? "" : ", ", member->id, member->address,
@@ -82,29 +73,29 @@ size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size
     return count;
 }
 
-/* A new leader first has to hear from its followers how much they have stored. */
-bool health_is_behind(const struct kvapp_node *node, uint64_t match)
-{
-    return match < node->alarms.overdue_index &&
-           shared_now_ms(&node->shared) >= node->core.led_since_ms + SETTLE_MS;
-}
-
 static void check_member(const struct kvapp_node *node, const struct raft_member *member,
                          struct health *health)
 {
     const uint64_t match = raft_match_index(node->core.raft, member->id);
     const char *error = tls_error(&node->tls, member->id);
-    if (!health_takes_part(&node->shared, member->id) && error != NULL) {
+    if (!member_takes_part(&node->shared, member->id) && error != NULL) {
         health_add(health, HEALTH_MEMBER_AWAY, member->id,
                    "node %" PRIu64
                    " at %s is running but is not connected, because TLS with it fails: %s",
                    member->id, member->address, error);
-    } else if (!health_takes_part(&node->shared, member->id)) {
+    } else if (!member_takes_part(&node->shared, member->id)) {
         health_add(health, HEALTH_MEMBER_AWAY, member->id,
                    "node %" PRIu64
                    " at %s is not connected: start it, or replace it if its disk is lost",
                    member->id, member->address);
-    } else if (health_is_behind(node, match)) {
+    } else if (member_is_behind(node, match) &&
+               disk_full_of_member(node, member->id) != PEER_DISK_HAS_SPACE) {
+        health_add(health, HEALTH_MEMBER_BEHIND, member->id,
+                   "node %" PRIu64 " at %s is %" PRIu64
+                   " entries behind, because its disk is full: it catches up automatically once "
+                   "the data fits",
+                   member->id, member->address, node->core.commit_index - match);
+    } else if (member_is_behind(node, match)) {
         health_add(
             health, HEALTH_MEMBER_BEHIND, member->id,
             "node %" PRIu64 " at %s is %" PRIu64
@@ -171,7 +162,7 @@ static const char *refusal(const struct kvapp_node *node)
 static bool reaches_leader(const struct kvapp_node *node)
 {
     return node->core.leader != 0 && (node->core.leader == node->config.id ||
-                                      health_takes_part(&node->shared, node->core.leader));
+                                      member_takes_part(&node->shared, node->core.leader));
 }
 
 static void check_leader(const struct kvapp_node *node, struct health *health)
@@ -216,33 +207,6 @@ static void check_start(const struct kvapp_node *node, struct health *health)
                    "node %" PRIu64 " has not caught up since its start: it has applied %" PRIu64
                    " of %" PRIu64 " log entries",
                    node->config.id, kvapp_node_applied_index(node), node->core.commit_index);
-    }
-}
-
-static void check_memory(const struct kvapp_node *node, struct health *health)
-{
-    char text[HEALTH_SENTENCE_SIZE];
-    uint64_t member = 0;
-    if (state_machine_lacks_memory(&node->machine)) {
-        health_add(health, HEALTH_MEMORY_FULL, node->config.id,
-                   "node %" PRIu64 " does not have enough memory to apply log entry %" PRIu64
-                   ": add memory; the server then resumes automatically or after a restart",
-                   node->config.id, kv_applied_index(node_kv(node)) + 1);
-        return;
-    }
-    const enum memory_left left = memory_look(&node->memory, &member, text, sizeof text);
-    const struct memory_account *memory = &node->memory;
-    if (left != MEMORY_ENOUGH) {
-        health_add(health, left == MEMORY_FULL ? HEALTH_MEMORY_FULL : HEALTH_MEMORY_LOW, member,
-                   "%s", text);
-    } else if (memory_was_pressed(memory) &&
-               io_now_us(node->io) >= memory_pressed_since_us(memory) + 1000 * PRESSED_MS) {
-        memory_advise(MEMORY_CLIENTS, memory_of_clients(memory), text, sizeof text);
-        health_add(
-            health, HEALTH_MEMORY_LOW, node->config.id,
-            "node %" PRIu64
-            " does not have enough memory for large requests and replies, so they are delayed; %s",
-            node->config.id, text);
     }
 }
 
@@ -380,6 +344,24 @@ static void check_indexes(const struct kvapp_node *node, struct health *health)
     }
 }
 
+static void check_trust(const struct kvapp_node *node, struct health *health)
+{
+    const struct trust_problems *problems = &node->trust_problems;
+    const struct {
+        enum health_problem problem;
+        const char *sentence;
+    } all[] = {
+        {HEALTH_CLIENT_CERTIFICATE, problems->client_certificate},
+        {HEALTH_PROTECTIONS_LOST, problems->protections_lost},
+        {HEALTH_ETCD_TAKEOVER, problems->etcd_takeover},
+    };
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+        if (all[i].sentence[0] != '\0') {
+            health_add(health, all[i].problem, node->config.id, "%s", all[i].sentence);
+        }
+    }
+}
+
 static void check_serving(struct kvapp_node *node, struct health *health)
 {
     char sentence[HEALTH_SENTENCE_SIZE];
@@ -425,12 +407,13 @@ static void check_serving(struct kvapp_node *node, struct health *health)
         health_add(health, HEALTH_QUARANTINE, node->config.id, "%s", sentence);
     }
     if (!node->config.is_witness) {
-        check_memory(node, health);
+        memory_problems_find(node, health);
     }
     check_lines(&node->shared, health);
     if (node->core.role == RAFT_LEADER) {
         check_members(node, health);
     }
+    write_obstacle_find(node, health);
     witness_problems_find(node, health);
     if (node_leads(node)) {
         backup_problems_find(node, health);
@@ -439,6 +422,7 @@ static void check_serving(struct kvapp_node *node, struct health *health)
     if (node_leads(node) && user_changes_lack_admin(&node->user_changes)) {
         health_add(health, HEALTH_NO_ADMIN, node->config.id, "%s", no_admin_sentence);
     }
+    check_trust(node, health);
     char text[NODE_TLS_TEXT_SIZE];
     if (node_tls_explain(&node->tls, text, sizeof text)) {
         health_add(health, HEALTH_CERTIFICATE, node->config.id, "%s", text);
@@ -515,13 +499,14 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
                            (reaches_leader(node) || MUTATION(ready_without_leader)) &&
                            !health->has[HEALTH_NO_MEMBER] && !health->has[HEALTH_HELD] &&
                            !health->has[HEALTH_DIVERGED] && !health->has[HEALTH_STARTING] &&
-                           !state_machine_lacks_memory(&node->machine);
+                           !state_machine_lacks_memory(&node->machine) &&
+                           !catch_up_awaits_snapshot(node);
     health->takes_clients = health->serves_reads && !other_cluster_refuses_writes(node);
     health->serves_writes = health->takes_clients && !health->has[HEALTH_MEMORY_FULL] &&
                             !(MUTATION(unready_for_minority) && health->has[HEALTH_MEMBER_AWAY]) &&
                             !quarantine_blocks_maintenance(&node->quarantine) &&
-                            !(leads && (health->has[HEALTH_DISK_FULL] ||
-                                        disk_full_quorum(&node->disk_full) != PEER_DISK_HAS_SPACE));
+                            !health->has[HEALTH_WRITES_BLOCKED] &&
+                            !(leads && health->has[HEALTH_DISK_FULL]);
     for (size_t i = 0; detail != HEALTH_WITH_KEYS && i < health->count; i++) {
         struct health_finding *finding = &health->findings[i];
         if (finding->problem == HEALTH_HELD || finding->problem == HEALTH_QUARANTINE) {

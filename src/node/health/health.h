@@ -8,7 +8,6 @@ struct kvapp_node;
 struct kvapp_node_options;
 struct kvapp_unwritten;
 struct node_tls;
-struct shared;
 struct kv;
 
 /* Adds a finding about a member. HEALTH_FINDINGS_MAX limits how often a problem may be added. */
@@ -23,11 +22,6 @@ bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_
 /* Replaces the findings about protections with one that names no option and no other member. */
 void health_hide_protections(struct health *health, uint64_t own_id);
 
-/* Leader: whether a member with this match index lacks entries that were committed seconds ago. */
-bool health_is_behind(const struct kvapp_node *node, uint64_t match);
-
-/* Whether this server and server `id` are connected in both directions. */
-bool health_takes_part(const struct shared *shared, uint64_t id);
 /* Writes "node 2 at 10.0.0.2:8080, node 3 at ..." of the voters that do not take part, and returns
  * their number. */
 size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size);

@@ -30,7 +30,7 @@ static struct voters count_voters(const struct kvapp_node *node)
         if (!member->is_voter || !(is_self || member->takes_part)) {
             continue;
         }
-        if (is_self || !health_is_behind(node, member->match_index)) {
+        if (is_self || !member_is_behind(node, member->match_index)) {
             voters.ready++;
             voters.ready_data += !member->is_witness;
         } else if (!member->is_witness) {
@@ -71,7 +71,7 @@ static void check_on_leader(const struct kvapp_node *node, size_t witness_count,
 /* The leader knows only how much a follower has stored, not how much it has applied. */
 static void check_on_follower(const struct kvapp_node *node, struct health *health)
 {
-    if (node_progress(node) >= node->alarms.overdue_index ||
+    if (node_progress(node) >= node->commit_marks.overdue_index ||
         !view_of_member(node, node->config.id).is_voter) {
         return;
     }
@@ -102,6 +102,18 @@ static void check_on_witness(const struct kvapp_node *node, struct health *healt
                    ", a witness, is damaged, so a data member could not catch up from it: do not "
                    "stop the leader until it has sent a new one, and check the witness's disk",
                    id);
+    } else if (compaction_unreadable_index(&node->compaction) >
+               storage_snapshot_newest(node->core.storage)) {
+        health_add(health, HEALTH_WITNESS_DAMAGED, id,
+                   "the log of node %" PRIu64
+                   ", a witness, is damaged, so a data member cannot catch up from it: keep or "
+                   "start the data member that led last, which repairs it, and check the witness's "
+                   "disk. If that member is lost, run `kvapp recover` on another one",
+                   id);
+    }
+    char text[HEALTH_SENTENCE_SIZE];
+    if (role_explain(node, text, sizeof text)) {
+        health_add(health, HEALTH_TOO_SMALL, id, "%s", text);
     }
     if (lacks_room(node)) {
         health_add(

@@ -31,8 +31,9 @@ static void stop_if_unreadable(struct kvapp_node *node, uint64_t now_ms)
  * it: then the quarantine needs a leader. */
 static bool cannot_lead(const struct kvapp_node *node)
 {
-    return state_machine_lacks_memory(&node->machine) &&
-           !quarantine_blocks_cluster(&node->quarantine);
+    return (state_machine_lacks_memory(&node->machine) &&
+            !quarantine_blocks_cluster(&node->quarantine)) ||
+           discard_forbids_votes(node);
 }
 
 bool inputs_time(struct kvapp_node *node)
@@ -46,7 +47,7 @@ bool inputs_time(struct kvapp_node *node)
                                                                                 : RAFT_TICKED,
     };
     CHECK(step_event(node, event) == 0);
-    membership_log_incarnations(node);
+    membership_log_facts(node);
     stop_if_unreadable(node, now_ms);
     return true;
 }
@@ -106,6 +107,8 @@ int inputs_message(struct kvapp_node *node, const struct raft_message *message,
     }
     if ((message->type == RAFT_TIMEOUT_NOW && cannot_lead(node)) ||
         node->shared.callbacks->must_ignore(node, message) ||
+        (message->type == RAFT_VOTE_REQUEST && discard_forbids_votes(node)) ||
+        (entries.size > 0 && catch_up_awaits_snapshot(node)) ||
         disk_full_ignores(node, entries.size)) {
         return 0;
     }

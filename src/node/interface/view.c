@@ -13,6 +13,7 @@ struct group_view view_of(const struct kvapp_node *node)
         .has_keys =
             node_kv(node) != NULL && !node->shared.has_dropped_state && !node->config.is_witness,
         .is_witness = node->config.is_witness,
+        .has_stalled = commit_stall_refuses(node),
         .cluster_id = node->cluster_id,
         .leader_changes = node->core.leader_change_count,
         .leaderless_ms = node->core.leaderless_ms,

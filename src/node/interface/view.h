@@ -32,6 +32,7 @@ struct group_view {
     bool is_recovered; /* Until then, `role` is NULL, and terms and indexes are 0. */
     bool has_keys;     /* The keys are loaded, and have not been dropped for a snapshot. */
     bool is_witness;   /* It never has keys. */
+    bool has_stalled;  /* Writes are refused, because the leader commits nothing. */
     const char *role;
     uint8_t role_code; /* as in a status response of the native protocol */
     uint64_t cluster_id;
@@ -158,7 +159,7 @@ struct member_view {
     const char *address; /* for peers, borrowed; NULL: the server is not a member */
     bool has_started;    /* The membership records its data directory. */
     bool is_voter;
-    bool is_witness;      /* not known while `level` is 0 */
+    bool is_witness;
     bool is_learner;      /* a permanent one, which is never promoted */
     bool takes_part;      /* This server and the member are connected in both directions. */
     bool is_reachable;    /* peer_is_reachable */

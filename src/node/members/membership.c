@@ -1,7 +1,7 @@
 /*
  * The members of the cluster. The Raft core decides who votes. This file passes it the memberships
- * recovered at startup, and uses the address and the incarnation of each member, which the core
- * stores.
+ * recovered at startup, and uses the address, the incarnation and the role of each member, which
+ * the core stores.
  *
  *     --cluster, at the first start ─► initial members in the data directory ─┐
  *     memberships in the snapshot and the log ────────────────────────────────┴─► Raft
@@ -96,6 +96,13 @@ int membership_restore(const struct node_config *config, const struct storage_re
     /* A server that has served alone may have keys, so it goes on: other_cluster.c. */
     known = known || (memberships->initial.count == 1 && restored->last_index > 0);
     return known ? 0 : check_list(config, restored, &memberships->initial, error, error_size);
+}
+
+const struct raft_membership *membership_newest(const struct restored_memberships *memberships)
+{
+    return memberships->count > 0 ? &memberships->logged[memberships->count - 1].membership
+           : memberships->snapshot.count > 0 ? &memberships->snapshot
+                                             : &memberships->initial;
 }
 
 void membership_initial(const struct node_config *config, struct buf *out)
@@ -220,9 +227,22 @@ bool membership_is_removed(const struct core *core, uint64_t id, uint64_t its_in
            newest->index <= core->commit_index && node_member(core, id) == NULL;
 }
 
-/* ---- incarnations ---- */
+/* ---- incarnations and roles ---- */
 
-void membership_log_incarnations(struct kvapp_node *node)
+/* Returns how many roles have changed. */
+static size_t update_roles(const struct kvapp_node *node, struct raft_membership *membership)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < membership->count && level_of(membership) >= LEVEL_ROLES; i++) {
+        struct raft_member *member = &membership->members[i];
+        const bool is_witness = member_is_witness(node, member->id);
+        count += member->witness != is_witness;
+        member->witness = is_witness;
+    }
+    return count;
+}
+
+void membership_log_facts(struct kvapp_node *node)
 {
     const struct raft_membership *present = newest_members(node);
     if (node->core.role != RAFT_LEADER || present->joint) {
@@ -248,13 +268,16 @@ void membership_log_incarnations(struct kvapp_node *node)
                                                level_understood(node, present) == 0);
     uint64_t now_ms = shared_now_ms(&node->shared);
     uint64_t wait_ms = node->config.timing.election_max_ms;
-    if (found == 0 || (is_incomplete && now_ms < node->core.led_since_ms + wait_ms)) {
+    if (is_incomplete && now_ms < node->core.led_since_ms + wait_ms) {
         return;
     }
-    if (node->level.founding && unknown == 0) {
+    if (node->level.founding && found > 0 && unknown == 0) {
         /* The level never falls, even if a member that is away has not told its level. */
         uint32_t level = level_understood(node, &wanted);
         wanted.level = level > LEVEL_FIRST && level > wanted.level ? level : wanted.level;
+    }
+    if (found + update_roles(node, &wanted) == 0) {
+        return;
     }
     int err = step_change_members(node, &wanted);
     CHECK(err == 0 || err == KV_ERR_BUSY || err == KV_ERR_NOT_LEADER || err == KV_ERR_NO_MEMORY);

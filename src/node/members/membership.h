@@ -30,6 +30,15 @@ struct restored_memberships {
     size_t count;
 };
 
+/* Returns the newest of them. */
+const struct raft_membership *membership_newest(const struct restored_memberships *memberships);
+/* Whether `kvapp recover` has created the data directory. Only it stores a level with the initial
+ * members. */
+static inline bool membership_is_recovered(const struct restored_memberships *memberships)
+{
+    return memberships->initial.level != 0;
+}
+
 /* Appends the encoded initial members to `out`, or nothing if this server joins a cluster. */
 void membership_initial(const struct node_config *config, struct buf *out);
 /* Decodes what storage found. Returns 0; or an error, with a sentence for the user in `error`. */
@@ -54,8 +63,9 @@ void membership_end(struct kvapp_node *node);
 void membership_refused(struct kvapp_node *node, const struct peer_welcome *welcome);
 /* Whether the server was removed after `its_index`, the newest membership that it knows of. */
 bool membership_is_removed(const struct core *core, uint64_t id, uint64_t its_index);
-/* Leader: logs the incarnations of members that have connected for the first time. */
-void membership_log_incarnations(struct kvapp_node *node);
+/* Leader: logs the incarnations of members that have connected for the first time, and new
+ * roles. */
+void membership_log_facts(struct kvapp_node *node);
 
 static inline struct buf *membership_received(struct membership_state *membership)
 {

@@ -8,9 +8,10 @@
  *         and a server of another cluster wants or answers it       not OK   refused
  *     a member or a server in --cluster belongs to another cluster  not OK   go on
  *
- * The first row also matches a recovered server that has its old options, and a server whose other
- * members were removed before its last snapshot. Both must keep working. With --replace-lost, the
- * second row is a growing cluster whose new servers do not start their own, so writes continue.
+ * The first row also matches a server whose other members were removed before its last snapshot,
+ * which must keep working. With --replace-lost, the second row is a growing cluster whose new
+ * servers do not start their own, so writes continue. A recovered server is alone on purpose, so it
+ * keeps its old options, and only the last row applies.
  */
 #include "node/members/other_cluster.h"
 
@@ -106,7 +107,8 @@ void other_cluster_start(struct kvapp_node *node, const struct restored_membersh
 {
     struct other_cluster *other = &node->other_cluster;
     other->has_whole_log = has_whole_log;
-    other->is_alone = memberships->initial.count == 1 && memberships->snapshot.count <= 1;
+    other->is_alone = memberships->initial.count == 1 && memberships->snapshot.count <= 1 &&
+                      !membership_is_recovered(memberships);
     for (size_t i = 0; i < memberships->count; i++) {
         other->is_alone = other->is_alone && memberships->logged[i].membership.count == 1;
     }

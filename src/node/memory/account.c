@@ -18,7 +18,7 @@ void memory_init(struct memory_account *memory, struct kvapp_node *node)
     *memory = (struct memory_account){
         .node = node, .available_if_empty = UINT64_MAX, .used_idle = UINT64_MAX};
     slabs_init(&memory->slabs);
-    memory_reports_compare(&memory->members, 0, &(struct raft_membership){0});
+    memory_reports_compare(&memory->members, 0, &(struct limiting_voters){0});
     memory_judge_pressure(memory);
     memory_judge_capacity(memory, &memory->system, 0);
     memory_set_allowances(memory);

@@ -220,6 +220,15 @@ bool memory_report_is_due(const struct memory_account *memory, uint64_t now_us, 
 /* Call it after a member's report has changed. */
 void memory_compare_members(struct memory_account *memory);
 
+/* Returns the largest state that this server's memory holds. The second function estimates that
+ * before there is a state. */
+uint64_t memory_capacity(const struct memory_account *memory);
+uint64_t memory_capacity_at_start(const struct kvapp_node *node);
+
+/* Whether a member with this capacity cannot hold the state. One that is about as large as the
+ * voters always can, even if they are full. */
+bool memory_is_too_small(uint64_t capacity, uint64_t state_size, uint64_t voters_max);
+
 /* The part of a report that uses no other part of the node: sets `own` to the limit that
  * leaves the state the least room. */
 void memory_judge_capacity(struct memory_account *memory, const struct io_memory *system,

@@ -271,15 +271,6 @@ static uint64_t without_indexes(const struct memory_account *memory, uint64_t ca
     return (uint64_t)((double)keys + room * (double)sample / (double)(sample + indexes) + 0.5);
 }
 
-static struct peer_memory with_disk(struct peer_memory report, const struct small_disk *disk)
-{
-    const struct peer_memory limit = small_disk_limit(disk);
-    if (limit.state_max != 0) {
-        lower(&report, limit);
-    }
-    return report;
-}
-
 /* Whether a large request is in progress. Other members recognize one by its uploads. After `max`
  * has changed, this returns false until `overhead` has been measured once. */
 static bool has_large_request(struct memory_account *memory)
@@ -300,8 +291,8 @@ static void report_disk_if_due(struct memory_account *memory)
     memory->is_cache = witness_leader_is_cache(&node->witness);
     memory->share = WITNESS_BUFFER_SIZE;
     if (now_us >= memory->report_us) {
-        struct peer_memory report = with_disk(memory->own, &node->small_disk);
-        report.kind = PEER_MEMORY_DISK;
+        struct peer_memory report = small_disk_limit(&node->small_disk);
+        report.state_max = report.state_max != 0 ? report.state_max : UINT64_MAX;
         memory->report_us = now_us + MEMORY_INTERVAL_US;
         memory_reports_hear(&memory->members, now_us, node->config.id, &report);
     }
@@ -342,16 +333,41 @@ void memory_report_if_due(struct memory_account *memory)
         struct peer_memory report = memory->own;
         report.state_max = without_indexes(memory, report.state_max);
         report.is_compacting = memory->needs_compaction;
-        report = with_disk(report, &node->small_disk);
         memory_reports_hear(&memory->members, now_us, node->config.id, &report);
     }
+    const struct peer_memory disk = small_disk_limit(&node->small_disk);
+    if (disk.state_max != 0) {
+        memory_reports_hear(&memory->members, now_us, node->config.id, &disk);
+    }
     memory_compare_members(memory);
+}
+
+/* A follower only has its own report. It applies that even as a learner, for its own figures. */
+static void find_voters(const struct kvapp_node *node, struct limiting_voters *ret_voters)
+{
+    const struct raft_membership *membership = newest_members(node);
+    const bool leads = node->core.role == RAFT_LEADER;
+    ret_voters->count = 0;
+    ret_voters->is_cache = node->memory.is_cache;
+    for (size_t i = 0; i < membership->count; i++) {
+        const struct raft_member *member = &membership->members[i];
+        const bool is_self = member->id == node->config.id;
+        if (member->voter || member->voter_old || is_self) {
+            const bool is_behind =
+                leads && member_is_behind(node, raft_match_index(node->core.raft, member->id));
+            ret_voters->at[ret_voters->count].id = member->id;
+            /* A witness reports no memory. */
+            ret_voters->at[ret_voters->count++].limits_memory = is_self || !is_behind;
+        }
+    }
 }
 
 void memory_compare_members(struct memory_account *memory)
 {
     const struct kvapp_node *node = memory->node;
-    memory_reports_compare(&memory->members, io_now_us(node->io), newest_members(node));
+    struct limiting_voters voters;
+    find_voters(node, &voters);
+    memory_reports_compare(&memory->members, io_now_us(node->io), &voters);
     /* A report does not tell the member's reserve, so this assumes the largest that it may be. */
     const struct peer_memory *nearest = &memory->members.nearest.memory;
     if (!memory->is_exhausted && !is_exhausted(nearest, nearest->size / RESERVE_PARTS)) {
@@ -359,6 +375,33 @@ void memory_compare_members(struct memory_account *memory)
     } else if (memory->exhausted_weight == 0) {
         memory->exhausted_weight = larger(kv_weight(node_kv(node)), 1);
     }
+}
+
+/* ---- members that may be too small ---- */
+
+uint64_t memory_capacity(const struct memory_account *memory)
+{
+    const uint64_t state_max = memory->own.state_max;
+    return state_max == UINT64_MAX ? state_max : state_max + cost_of_frozen_roots(memory);
+}
+
+uint64_t memory_capacity_at_start(const struct kvapp_node *node)
+{
+    struct io_memory system;
+    io_memory(node->io, &system);
+    const uint64_t max = node->options.memory_max;
+    uint64_t capacity = max == 0 ? UINT64_MAX : minus(max, system.used);
+    for (size_t i = 0; i < system.limit_count; i++) {
+        const struct io_memory_limit *limit = &system.limits[i];
+        capacity = least(capacity, minus(limit->available, memory_reserve_of(limit->size)));
+    }
+    return capacity;
+}
+
+bool memory_is_too_small(uint64_t capacity, uint64_t state_size, uint64_t voters_max)
+{
+    return capacity < state_size - state_size / RESERVE_PARTS &&
+           capacity < voters_max - voters_max / RESERVE_PARTS;
 }
 
 /* ---- search indexes ---- */

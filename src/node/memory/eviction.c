@@ -359,6 +359,7 @@ struct slice eviction_take_command(struct kvapp_node *node, uint64_t index)
         return slice_of(NULL, 0);
     }
     eviction->index = index;
+    eviction->evicted_ms = shared_now_ms(&node->shared);
     buf_clear(&eviction->command);
     return command;
 }

@@ -35,6 +35,7 @@ struct eviction {
     struct prng chance;
     struct buf command;      /* evictions that are not staged yet */
     uint64_t index;          /* of the newest entry with evictions */
+    uint64_t evicted_ms;     /* when that entry was staged */
     uint64_t freeing;        /* bytes that the command or this entry will free */
     bool found_nothing;      /* The last search found no evictable key. */
     bool has_trimmed;        /* The first trim of the change stream has been logged. */
@@ -81,6 +82,12 @@ void eviction_make_room(struct kvapp_node *node, uint64_t bytes);
 struct slice eviction_take_command(struct kvapp_node *node, uint64_t index);
 
 void eviction_done(struct eviction *eviction);
+
+/* Returns when this server last evicted keys as the leader; 0: it has not. */
+static inline uint64_t eviction_last_ms(const struct eviction *eviction)
+{
+    return eviction->evicted_ms;
+}
 
 static inline bool eviction_is_active(const struct eviction *eviction)
 {

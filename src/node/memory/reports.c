@@ -19,7 +19,14 @@ void memory_reports_hear(struct memory_reports *reports, uint64_t now_us, uint64
         *place = (struct memory_report){.id = id};
     }
     place->heard_us = now_us;
-    place->memory = *memory;
+    place->disk = memory->disk;
+    if (memory->kind == PEER_MEMORY_DISK) {
+        place->disk_limit = *memory;
+        place->disk_limit_us = now_us;
+    } else {
+        place->memory = *memory;
+        place->memory_us = now_us;
+    }
 }
 
 void memory_reports_hear_held(struct memory_reports *reports, uint64_t now_us, uint64_t id,
@@ -42,29 +49,105 @@ void memory_reports_forget_options(struct memory_reports *reports)
     }
 }
 
+static bool is_recent(uint64_t heard_us, uint64_t now_us)
+{
+    return heard_us != 0 && now_us - heard_us <= FORGET_US;
+}
+
+static const struct memory_report *find(const struct memory_reports *reports, uint64_t id)
+{
+    static const struct memory_report none = {0};
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        if (reports->all[i].id == id) {
+            return &reports->all[i];
+        }
+    }
+    return &none;
+}
+
+uint64_t memory_reports_state_max(const struct memory_reports *reports, uint64_t now_us,
+                                  uint64_t id)
+{
+    const struct memory_report *report = find(reports, id);
+    return is_recent(report->memory_us, now_us) ? report->memory.state_max : UINT64_MAX;
+}
+
+static void apply_limit(struct memory_reports *reports, uint64_t now_us,
+                        const struct memory_report *report, const struct peer_memory *limit)
+{
+    if (limit->state_max < reports->nearest.memory.state_max) {
+        reports->nearest = *report;
+        reports->nearest.memory = *limit;
+    }
+    const uint64_t held = now_us - report->held_us <= MEMORY_INTERVAL_US ? report->held : 0;
+    reports->room = least(reports->room, minus(limit->state_max, held));
+    if (limit->kind != PEER_MEMORY_OPTION && limit->kind != PEER_MEMORY_DISK) {
+        reports->system_free = least(reports->system_free, limit->available);
+    } else if (limit->system_free != 0) {
+        reports->system_free = least(reports->system_free, limit->system_free);
+    }
+}
+
+/* Returns the voter with the smallest disk of the majority that has the largest disks. NULL: a
+ * majority has reported no limit. */
+static const struct memory_report *find_quorum_disk(const struct memory_reports *reports,
+                                                    uint64_t now_us,
+                                                    const struct limiting_voters *voters)
+{
+    const struct memory_report *ascending[MEMBERS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < voters->count; i++) {
+        const struct memory_report *report = find(reports, voters->at[i].id);
+        if (!is_recent(report->disk_limit_us, now_us)) {
+            continue;
+        }
+        size_t at = count++;
+        for (; at > 0 && ascending[at - 1]->disk_limit.state_max > report->disk_limit.state_max;
+             at--) {
+            ascending[at] = ascending[at - 1];
+        }
+        ascending[at] = report;
+    }
+    const size_t minority = (voters->count - 1) / 2;
+    return minority < count ? ascending[minority] : NULL;
+}
+
 void memory_reports_compare(struct memory_reports *reports, uint64_t now_us,
-                            const struct raft_membership *membership)
+                            const struct limiting_voters *voters)
 {
     reports->nearest = (struct memory_report){.memory = {.state_max = UINT64_MAX}};
     reports->room = reports->system_free = UINT64_MAX;
-    for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        const struct memory_report *report = &reports->all[i];
-        const struct peer_memory *memory = &report->memory;
-        if (report->id == 0 || now_us - report->heard_us > FORGET_US ||
-            raft_find_member(membership, report->id) == NULL) {
-            continue;
-        }
-        if (memory->state_max < reports->nearest.memory.state_max) {
-            reports->nearest = *report;
-        }
-        const uint64_t held = now_us - report->held_us <= MEMORY_INTERVAL_US ? report->held : 0;
-        reports->room = least(reports->room, minus(memory->state_max, held));
-        if (memory->kind != PEER_MEMORY_OPTION && memory->kind != PEER_MEMORY_DISK) {
-            reports->system_free = least(reports->system_free, memory->available);
-        } else if (memory->system_free != 0) {
-            reports->system_free = least(reports->system_free, memory->system_free);
+    for (size_t i = 0; i < voters->count; i++) {
+        const struct memory_report *report = find(reports, voters->at[i].id);
+        if (voters->at[i].limits_memory && is_recent(report->memory_us, now_us)) {
+            apply_limit(reports, now_us, report, &report->memory);
         }
     }
+    const struct memory_report *disk =
+        voters->is_cache ? find_quorum_disk(reports, now_us, voters) : NULL;
+    if (disk != NULL) {
+        apply_limit(reports, now_us, disk, &disk->disk_limit);
+    }
+}
+
+/* ---- messages ---- */
+
+static void send_limit(const struct kvapp_node *node, uint64_t to, struct peer_memory limit,
+                       struct send_buffer *out)
+{
+    const struct shared *shared = &node->shared;
+    limit.disk = level_is_spoken_by(shared, to, LEVEL_FULL_DISKS)
+                     ? disk_full_report(&node->disk_full)
+                     : PEER_DISK_HAS_SPACE;
+    if (limit.kind == PEER_MEMORY_DISK && !level_is_spoken_by(shared, to, LEVEL_SMALL_DISKS)) {
+        limit.kind = PEER_MEMORY_MACHINE;
+    }
+    if (level_is_spoken_by(shared, to, LEVEL_WORK) && !node->config.is_witness) {
+        limit.system_free = larger(node->memory.free, 1);
+    }
+    limit.is_compacting = limit.is_compacting && level_is_spoken_by(shared, to, LEVEL_COMPACTION);
+    peer_memory_encode(&limit, send_buffer_begin(out));
+    send_buffer_end(out);
 }
 
 void memory_reports_send(const struct kvapp_node *node, const struct raft_message *message,
@@ -74,27 +157,24 @@ void memory_reports_send(const struct kvapp_node *node, const struct raft_messag
         !level_is_spoken_by(&node->shared, message->to, LEVEL_MEMORY)) {
         return;
     }
-    for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        const struct memory_report *report = &node->memory.members.all[i];
-        if (report->id == node->config.id && report->heard_us != *told_us) {
-            *told_us = report->heard_us;
-            struct peer_memory memory = report->memory;
-            memory.disk = level_is_spoken_by(&node->shared, message->to, LEVEL_FULL_DISKS)
-                              ? disk_full_report(&node->disk_full)
-                              : PEER_DISK_HAS_SPACE;
-            if (memory.kind == PEER_MEMORY_DISK &&
-                !level_is_spoken_by(&node->shared, message->to, LEVEL_SMALL_DISKS)) {
-                memory.kind = PEER_MEMORY_MACHINE;
-            }
-            if (level_is_spoken_by(&node->shared, message->to, LEVEL_WORK) &&
-                !node->config.is_witness) {
-                memory.system_free = larger(node->memory.free, 1);
-            }
-            memory.is_compacting = memory.is_compacting &&
-                                   level_is_spoken_by(&node->shared, message->to, LEVEL_COMPACTION);
-            peer_memory_encode(&memory, send_buffer_begin(out));
-            send_buffer_end(out);
-        }
+    const struct memory_report *own = find(&node->memory.members, node->config.id);
+    if (own->heard_us == *told_us) {
+        return;
+    }
+    *told_us = own->heard_us;
+    bool has_memory = own->memory_us == own->heard_us && own->id != 0;
+    bool has_disk = own->disk_limit_us == own->heard_us && own->id != 0;
+    /* An older leader keeps one limit for each member. */
+    if (has_memory && has_disk &&
+        !level_is_spoken_by(&node->shared, message->to, LEVEL_DISK_LIMITS)) {
+        has_disk = own->disk_limit.state_max < own->memory.state_max;
+        has_memory = !has_disk;
+    }
+    if (has_memory) {
+        send_limit(node, message->to, own->memory, out);
+    }
+    if (has_disk) {
+        send_limit(node, message->to, own->disk_limit, out);
     }
 }
 

@@ -1,7 +1,10 @@
 /*
- * Each member reports to the leader how large a state it can hold, and the smallest value applies.
- * All members have the same state, so between two reports the size of the leader's state tells how
- * much the others have used.
+ * Each member reports to the leader how large a state it can hold. All members have the same state,
+ * so between two reports the size of the leader's state tells how much the others have used.
+ *
+ * The smallest memory of the data voters that have caught up limits the state. Disks limit a cache
+ * only to what a majority of the voters has room for. Any other member falls behind if the state
+ * does not fit, as if it were down (snapshots/catch_up.h).
  */
 #ifndef NODE_MEMORY_REPORTS_H
 #define NODE_MEMORY_REPORTS_H
@@ -16,7 +19,11 @@ struct send_buffer;
 struct memory_report {
     uint64_t id; /* 0: this slot is free */
     uint64_t heard_us;
+    enum peer_disk disk;
     struct peer_memory memory;
+    uint64_t memory_us;            /* when `memory` was heard; 0: never */
+    struct peer_memory disk_limit; /* of kind PEER_MEMORY_DISK */
+    uint64_t disk_limit_us;
     uint64_t held;    /* see struct memory_account */
     uint64_t held_us; /* when the member reported that */
 };
@@ -39,9 +46,22 @@ void memory_reports_hear_held(struct memory_reports *reports, uint64_t now_us, u
 /* Drops the reports that are based on `maxmemory` or --memory-max, after that limit changed. */
 void memory_reports_forget_options(struct memory_reports *reports);
 
-/* Sets `nearest`, `room` and `system_free` from the recent reports of members. */
+struct limiting_voters {
+    size_t count;
+    struct {
+        uint64_t id;
+        bool limits_memory; /* It is not behind. */
+    } at[MEMBERS_MAX];
+    bool is_cache;
+};
+
+/* Sets `nearest`, `room` and `system_free` from the recent reports of the voters. */
 void memory_reports_compare(struct memory_reports *reports, uint64_t now_us,
-                            const struct raft_membership *membership);
+                            const struct limiting_voters *voters);
+
+/* Returns the largest state that a member's memory holds; UINT64_MAX: unknown, or no limit. */
+uint64_t memory_reports_state_max(const struct memory_reports *reports, uint64_t now_us,
+                                  uint64_t id);
 
 /* Call it before a message to a member is encoded: a new report precedes a reply to the leader.
  * *told_us is the time of the report that the member got last. */

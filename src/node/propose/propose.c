@@ -391,6 +391,11 @@ void propose_batch(struct kvapp_node *node)
         CHECK(other_cluster_explain(node, sentence));
         reject_writes(node, KV_ERR_REFUSED, sentence); /* Keys still expire, by the batch below. */
     }
+    if (node_leads(node) && commit_stall_refuses(node)) {
+        char sentence[HEALTH_SENTENCE_SIZE];
+        CHECK(commit_stall_explain(node, sentence, sizeof sentence));
+        reject_writes(node, KV_ERR_BUSY, sentence);
+    }
     if (!node_leads(node)) {
         reject_writes(node, KV_ERR_NOT_LEADER, NULL);
     } else if (dispute_is_open(node)) {

@@ -2,6 +2,7 @@
 
 #include "base/mutation.h"
 #include "node/node.h"
+#include "state/commands/admin/trust.h"
 #include "state/commands/admin/users.h"
 
 static void tell_leader(struct kvapp_node *node, uint64_t index)
@@ -17,11 +18,11 @@ bool user_changes_applied(struct kvapp_node *node, uint64_t index)
 {
     const struct map *map = kv_map(node_kv(node));
     const uint64_t digest = users_digest(map);
-    const uint64_t etcd_digest = kv_etcd_users_digest(map);
-    if (digest == node->user_changes.digest && etcd_digest == node->user_changes.etcd_digest) {
+    const uint64_t other_digest = kv_etcd_users_digest(map) + trust_digest(map);
+    if (digest == node->user_changes.digest && other_digest == node->user_changes.other_digest) {
         return false;
     }
-    node->user_changes.etcd_digest = etcd_digest;
+    node->user_changes.other_digest = other_digest;
     node->user_changes.digest = digest;
     if (node->core.role == RAFT_LEADER) {
         reads_announce_commit(node, index);

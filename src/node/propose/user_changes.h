@@ -8,8 +8,8 @@
  *
  * The leader waits for a second at most, and does not wait for unreachable servers. Such a server
  * still has the old users, but cannot use them for keys: its reads wait for the change, and the
- * leader refuses its writes (user_changes_are_known). Changes of etcd's users are held in the same
- * way.
+ * leader refuses its writes (user_changes_are_known). Changes of etcd's users and revocations are
+ * held in the same way.
  */
 #ifndef NODE_PROPOSE_USER_CHANGES_H
 #define NODE_PROPOSE_USER_CHANGES_H
@@ -19,7 +19,7 @@
 
 struct user_changes {
     uint64_t digest;        /* users_digest after the last applied entry */
-    uint64_t etcd_digest;   /* the same for etcd's users */
+    uint64_t other_digest;  /* the same for etcd's users and for certificates */
     bool has_initial_admin; /* This server has --initial-admin; set by src/server. */
     bool lacks_admin;       /* No user can manage users; set by src/server. */
     struct held_replies held;

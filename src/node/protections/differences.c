@@ -138,19 +138,39 @@ static void add_member(const struct raft_member *member, struct slice payload,
     }
 }
 
-void differences_find(const struct kvapp_node *node, struct differences *ret_differences)
+static void collect(const struct kvapp_node *node, struct member_values columns[PROTECTION_COUNT])
 {
     const struct raft_membership *membership = newest_members(node);
-    struct member_values columns[PROTECTION_COUNT] = {0};
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
         add_member(member, node->shared.callbacks->protections_of(node->peers, member->id),
                    columns);
     }
+}
+
+void differences_find(const struct kvapp_node *node, struct differences *ret_differences)
+{
+    struct member_values columns[PROTECTION_COUNT] = {0};
+    collect(node, columns);
     ret_differences->count = 0;
     for (size_t row = 0; row < PROTECTION_COUNT; row++) {
         if (columns[row].count > 1) {
             compare(&protection_table[row], &columns[row], ret_differences);
         }
     }
+}
+
+bool differences_are_absent(const struct kvapp_node *node)
+{
+    struct differences differences;
+    differences_find(node, &differences);
+    return differences.count == 0;
+}
+
+bool differences_share_authorities(const struct kvapp_node *node)
+{
+    struct member_values columns[PROTECTION_COUNT] = {0};
+    collect(node, columns);
+    const struct member_values *values = &columns[protection_named("tls-ca") - protection_table];
+    return values->count == newest_members(node)->count && group_of(values, 0) == everyone(values);
 }

@@ -239,6 +239,16 @@ const struct protection protection_table[PROTECTION_COUNT] = {
      .remedy = "Replace * in http-names with the names that clients use"},
 };
 
+const struct protection *protection_named(const char *option)
+{
+    size_t row = 0;
+    while (strcmp(protection_table[row].option, option) != 0) {
+        row++;
+        CHECK(row < PROTECTION_COUNT);
+    }
+    return &protection_table[row];
+}
+
 void protections_encode(const struct kvapp_node *node, struct buf *out)
 {
     STATIC_CHECK((int)PROTECTION_COUNT <= (int)PEER_PROTECTIONS_MAX, "a message holds them all");

@@ -30,6 +30,9 @@ struct protection {
 
 extern const struct protection protection_table[PROTECTION_COUNT];
 
+/* The option must be in the table. */
+const struct protection *protection_named(const char *option);
+
 struct member_value {
     uint64_t id;
     const char *address; /* borrowed */

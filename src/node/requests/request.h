@@ -92,6 +92,7 @@ struct caller {
     /* The bytes of the caller's writes remain valid until `on_done`, so the queue does not copy
      * them. */
     bool keeps_writes;
+    bool needs_no_login;   /* The server itself has authorized the requests. */
     bool has_many_clients; /* The caller submits writes of many clients, so batch delays do not
                               count it as a client. */
     bool is_maintenance;   /* The server submits these requests itself, as for lease expiry. */

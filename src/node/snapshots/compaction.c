@@ -155,8 +155,10 @@ void compaction_bridge(struct kvapp_node *node, uint64_t index, const char *sent
 {
     struct compaction *compaction = &node->compaction;
     if (compaction->unreadable == 0) {
-        TRACE(&node->trace, TRACE_WARN,
-              "%s; taking a snapshot for the members that need these entries", sentence);
+        TRACE(&node->trace, TRACE_WARN, "%s; %s", sentence,
+              node->config.is_witness
+                  ? "requesting a snapshot from the leader to replace them"
+                  : "taking a snapshot for the members that need these entries");
     }
     compaction->unreadable = index > compaction->unreadable ? index : compaction->unreadable;
     (void)snapshot_ask(node);

@@ -110,14 +110,27 @@ static bool is_dispensable(const struct kvapp_node *node)
     return node->core.role != RAFT_LEADER && committed > raft_last_index(node->core.raft);
 }
 
-/* Whether this server could write a snapshot without further entries, should the leader die. */
-static bool has_whole_state(const struct kvapp_node *node, uint64_t index)
+/* Whether this server needs neither its snapshots nor the log up to `index` for itself. */
+static bool is_past(const struct kvapp_node *node, uint64_t index)
 {
     const struct kv *kv = node_kv(node);
     return node->load.kv == NULL && !node->shared.has_dropped_state && !kv_is_suspended(kv) &&
            !quarantine_is_active(&node->quarantine) && snapshot_is_allowed(node) &&
            index >= storage_snapshot_newest(node->core.storage) &&
+           index >= raft_base_index(node->core.raft) &&
            raft_membership_at(node->core.raft, index)->count > 0;
+}
+
+static bool others_have_log(const struct kvapp_node *node)
+{
+    return node->snapshot.discard.stored_by_others >= raft_last_index(node->core.raft) ||
+           MUTATION(discard_unstored_log);
+}
+
+bool discard_forbids_votes(const struct kvapp_node *node)
+{
+    return node->snapshot.discard.needs_leader && storage_snapshot_is_missing(node->core.storage) &&
+           !MUTATION(vote_after_discard);
 }
 
 void discard_step(struct kvapp_node *node)
@@ -136,8 +149,7 @@ void discard_step(struct kvapp_node *node)
         return;
     }
     discard->check_us = io_now_us(node->io) + CHECK_US;
-    const uint64_t index =
-        least(kv_applied_index(node_kv(node)), raft_durable_index(node->core.raft));
+    const uint64_t index = least(node_progress(node), raft_durable_index(node->core.raft));
     discard->room = room_after(node, index, free);
     discard->needed = size > discard->room ? size : 0;
     if (storage_snapshot_is_missing(storage)) {
@@ -148,8 +160,10 @@ void discard_step(struct kvapp_node *node)
         }
         return;
     }
+    const bool needs_leader =
+        node->config.is_witness || small_disk_snapshot_size(node) > discard->room;
     if (size <= free + small_disk_older_size(&node->small_disk) || size > discard->room ||
-        index < raft_base_index(node->core.raft) || !has_whole_state(node, index)) {
+        !is_past(node, index) || (needs_leader && !others_have_log(node))) {
         return;
     }
     if (!is_dispensable(node)) {
@@ -161,6 +175,7 @@ void discard_step(struct kvapp_node *node)
           "entry %" PRIu64 ", which a quorum of other servers has stored",
           index);
     step_discarded(node, index);
+    discard->needs_leader = needs_leader;
     discard->attempt_us = node->snapshot.began_us;
     node->snapshot.retry_us = 0;
 }

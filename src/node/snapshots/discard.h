@@ -19,8 +19,11 @@
  * from time to time a follower *stands aside*: it ignores entries for a moment, and has the leader
  * log an empty write, which the others may commit without it.
  *
- * Nothing is discarded unless the snapshot would fit afterwards. A witness never discards, because
- * it has no state from which to write a snapshot.
+ * Nothing is discarded unless the snapshot would fit afterwards.
+ *
+ * A witness cannot write a snapshot of its own, nor can a follower whose state is too large for its
+ * disk (catch_up.h). They depend on the leader's snapshot, so two more conditions apply: every
+ * other voter has stored their whole log, and they do not vote until that snapshot is durable.
  */
 #ifndef NODE_SNAPSHOTS_DISCARD_H
 #define NODE_SNAPSHOTS_DISCARD_H
@@ -31,11 +34,13 @@
 struct kvapp_node;
 
 struct discard {
-    uint64_t aside_us;      /* until when this server stands aside */
-    uint64_t next_aside_us; /* when it does so again */
-    uint64_t pause_us;      /* the last pause between those times; 0: it has not stood aside */
-    uint64_t committed;     /* the highest index that a leader has reported as committed */
-    uint64_t offer_size;    /* of the leader's snapshot, if it found no room; else 0 */
+    uint64_t aside_us;         /* until when this server stands aside */
+    uint64_t next_aside_us;    /* when it does so again */
+    uint64_t pause_us;         /* the last pause between those times; 0: it has not stood aside */
+    uint64_t committed;        /* the highest index that a leader has reported as committed */
+    uint64_t stored_by_others; /* see `stored_index` in struct copy_response */
+    bool needs_leader;         /* Only the leader's snapshot can replace what was discarded last. */
+    uint64_t offer_size;       /* of the leader's snapshot, if it found no room; else 0 */
     uint64_t offer_term;
     uint64_t offer_us;   /* when it was last offered */
     uint64_t check_us;   /* when to consider discarding next */
@@ -53,6 +58,14 @@ bool discard_allows_snapshot(const struct kvapp_node *node);
 
 /* Whether this server ignores all entries for a moment. */
 bool discard_stands_aside(const struct kvapp_node *node);
+
+/* Whether this server must neither vote nor campaign. */
+bool discard_forbids_votes(const struct kvapp_node *node);
+
+static inline void discard_note_stored(struct discard *discard, uint64_t index)
+{
+    discard->stored_by_others = index;
+}
 
 /* A leader says that the log is committed up to `index`. */
 void discard_note_commit(struct discard *discard, uint64_t index);

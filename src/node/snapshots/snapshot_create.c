@@ -53,8 +53,7 @@ static bool log_is_long(const struct kvapp_node *node)
 {
     uint64_t share = (written_bytes(node) - node->snapshot.log_start) / LOG_SIZE_SHARE;
     uint64_t bytes = share > node->snapshot.log_bytes ? share : node->snapshot.log_bytes;
-    return bytes >= node->options.snapshot_bytes &&
-           bytes >= larger(node->snapshot.memory_peak, node->snapshot.older_memory_peak);
+    return bytes >= node->options.snapshot_bytes && bytes >= snapshot_state_peak(&node->snapshot);
 }
 
 bool snapshot_is_allowed(const struct kvapp_node *node)

@@ -111,6 +111,12 @@ static inline void snapshot_want(struct snapshot *snapshot, uint64_t index)
     snapshot->wanted = larger(snapshot->wanted, index);
 }
 
+/* Returns the largest size that the state has had since the older snapshot began. */
+static inline uint64_t snapshot_state_peak(const struct snapshot *snapshot)
+{
+    return larger(snapshot->memory_peak, snapshot->older_memory_peak);
+}
+
 /* Counts an applied entry toward the next snapshot. */
 static inline void snapshot_count_entry(struct snapshot *snapshot, size_t size)
 {

@@ -19,6 +19,8 @@
 /* The log after the newest snapshot stays below this size, since its index takes memory. */
 static const uint64_t LOG_SIZE_MAX = 48ULL * 1024 * 1024 * 1024;
 
+enum { RENEW_MS = 10 * 1000 }; /* Each renewal costs the leader a snapshot. */
+
 /* ---- the witness ---- */
 
 static void ask_if_space_is_short(struct kvapp_node *node)
@@ -47,6 +49,11 @@ static struct copy_request next_request(const struct kvapp_node *node)
 {
     const struct storage *storage = node->core.storage;
     const uint64_t newest = storage_snapshot_newest(storage);
+    if (storage_snapshot_is_missing(storage)) {
+        const uint64_t next = raft_last_index(node->core.raft) + 1;
+        return (struct copy_request){.index = larger(snapshot_wanted(&node->snapshot), next),
+                                     .is_urgent = true};
+    }
     if (scrub_found_damage(node) || snapshot_wanted(&node->snapshot) > newest) {
         return (struct copy_request){.index = larger(snapshot_wanted(&node->snapshot), newest + 1),
                                      .is_urgent = true};
@@ -106,15 +113,38 @@ void copies_step(struct kvapp_node *node)
     }
 }
 
+/* The leader's newest snapshot has found no room here, but the data has shrunk since. */
+static void renew_if_smaller(struct kvapp_node *node)
+{
+    struct snapshot_copies *copies = &node->witness.copies;
+    const struct discard *discard = snapshot_discard_of(&node->snapshot);
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    if (discard->needed != 0 && copies->leader.has_limits &&
+        copies->leader.snapshot_size <= discard->room && now_ms >= copies->renew_ms) {
+        copies->renew_ms = now_ms + RENEW_MS;
+        snapshot_want(&node->snapshot, discard->committed);
+    }
+}
+
 int copies_take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     struct snapshot_copies *copies = &node->witness.copies;
-    const int err = copy_response_decode(payload, &copies->leader);
-    if (err == 0) {
-        copies->responder = from;
-        copies->response_index = raft_last_index(node->core.raft);
+    struct copy_response response;
+    const int err = copy_response_decode(payload, &response);
+    if (err != 0) {
+        return err;
     }
-    return err;
+    discard_note_stored(snapshot_discard(&node->snapshot), response.stored_index);
+    if (!node->config.is_witness) {
+        catch_up_hear(node, &response);
+        return 0;
+    }
+    copies->leader = response;
+    copies->responder = from;
+    copies->response_index = raft_last_index(node->core.raft);
+    renew_if_smaller(node);
+    role_note_sizes(node, &response);
+    return 0;
 }
 
 bool copies_are_pending(const struct kvapp_node *node)
@@ -146,13 +176,29 @@ static bool can_provide(const struct kvapp_node *node, uint64_t index)
             (index <= reachable && snapshot_is_allowed(node)));
 }
 
+/* Returns the last entry that all voters except `id` have stored. */
+static uint64_t stored_by_others(const struct kvapp_node *node, uint64_t id)
+{
+    const struct raft_membership *membership = newest_members(node);
+    uint64_t index = raft_durable_index(node->core.raft);
+    for (size_t i = 0; i < membership->count; i++) {
+        const struct raft_member *member = &membership->members[i];
+        if ((member->voter || member->voter_old) && member->id != id &&
+            member->id != node->config.id) {
+            index = least(index, raft_match_index(node->core.raft, member->id));
+        }
+    }
+    return least(index, node->core.commit_index);
+}
+
 int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     struct copy_request request;
     const int err = copy_request_decode(payload, &request);
-    struct send_buffer *out = shared_send_buffer(&node->shared, from);
-    if (err != 0 || !node_leads(node) || node->shared.state != NODE_SERVING ||
-        node_member(&node->core, from) == NULL) {
+    /* The send buffer of a member that takes no entries may be full. */
+    struct send_buffer *out = node->shared.callbacks->reply_buffer(node->peers, from);
+    const struct raft_member *member = node_member(&node->core, from);
+    if (err != 0 || !node_leads(node) || node->shared.state != NODE_SERVING || member == NULL) {
         return err;
     }
     if (request.is_urgent && request.index > raft_last_index(node->core.raft)) {
@@ -167,6 +213,12 @@ int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice pay
             .state_size = kv_memory(node_kv(node)),
             .is_cache = memory_is_cache(&node->memory),
             .is_blocked = request.is_urgent && !can_provide(node, request.index),
+            .has_limits = level_is_spoken_by(&node->shared, from, LEVEL_CATCH_UP),
+            .is_learner = !member->voter && !member->voter_old,
+            .snapshot_size = small_disk_snapshot_size(node),
+            .peak_size = snapshot_state_peak(&node->snapshot),
+            .state_max = memory_reports(&node->memory)->nearest.memory.state_max,
+            .stored_index = stored_by_others(node, from),
         };
         copy_response_encode(&response, send_buffer_begin(out));
         send_buffer_end(out);

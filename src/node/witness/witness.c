@@ -19,11 +19,6 @@ void witness_log_start(struct kvapp_node *node)
     TRACE(&node->trace, TRACE_INFO,
           "running as a witness at %s: this server votes and stores the log, but serves no clients",
           node->config.address);
-    if (newest_members(node)->count == 1 && witness_voter_count(node) == 1) {
-        TRACE(&node->trace, TRACE_WARN,
-              "this witness is the only member, as after `kvapp recover`, so no server can serve "
-              "clients or add members: restart it without --witness");
-    }
     if (witness_level_is_too_low(node)) {
         TRACE(&node->trace, TRACE_WARN,
               "the cluster was last at feature level %" PRIu32

@@ -1,12 +1,13 @@
 /*
  * A witness is a member that votes and stores the log and snapshots, but never loads the state. Its
- * data directory is an ordinary one, and Raft does not know the role: a server announces it in its
- * handshake. Other members are called data members.
+ * data directory is an ordinary one, and Raft does not know the role: a server chooses it at
+ * startup (role.c), and announces it in its handshake. The leader logs it in the membership, so
+ * that the role of a server that is down is known too. Other members are called data members.
  *
  *   - It runs only the parts of a turn that need no state (server/parts.c). Its state machine stays
  *     empty, and no reply may depend on that.
  *   - It copies snapshots from the leader (copies.c), and never deletes its only one. Nothing loads
- *     them, so it verifies them daily (scrub.c).
+ *     them, so it verifies them daily (scrub.c), and its log too (log_scrub.c).
  *   - It campaigns like any voter, because it may be the only survivor with a committed entry. As
  *     leader it only replicates its log, and then hands over.
  *     Meanwhile `core.leader` is 0 on all servers, so requests wait as they do in an election.
@@ -29,6 +30,7 @@ enum {
 struct snapshot_copies {
     struct copy_response leader; /* the newest one; zeroed until there is one */
     uint64_t request_ms;         /* when to send the next request */
+    uint64_t renew_ms;           /* the earliest time to ask for a smaller snapshot */
     uint64_t response_index;     /* the log's last entry when `leader` arrived */
     uint64_t compacted_index;    /* of the snapshot after which the log was last compacted */
     uint64_t responder;          /* the id of the server that last responded; 0: none */
@@ -42,7 +44,25 @@ struct snapshot_scrub {
     uint64_t damaged_index; /* of the last snapshot that was found damaged; 0: none */
 };
 
+struct log_scrub {
+    struct storage_read read;
+    bool is_reading;
+    uint64_t next;      /* the next entry to verify; 0: no pass is in progress */
+    uint64_t last;      /* of this pass */
+    uint64_t read_last; /* of the chunk that is being read */
+    uint64_t began_us;  /* of the last pass */
+    uint64_t due_us;    /* of the next chunk, or when to consider another pass */
+};
+
+struct witness_role {
+    bool lacks_memory; /* The server is a witness without the option. */
+    uint64_t capacity; /* the largest state that it could hold */
+    uint64_t save_ms;  /* the earliest time to save the leader's sizes again */
+};
+
 struct witness {
+    struct witness_role role;
+    struct log_scrub log_scrub;
     struct snapshot_copies copies;
     struct snapshot_scrub scrub;
     size_t next_position; /* where in the membership to look for a successor first */
@@ -56,6 +76,15 @@ bool witness_level_is_too_low(const struct kvapp_node *node);
 void witness_hand_over_step(struct kvapp_node *node);
 /* Logs that the witness has started. */
 void witness_log_start(struct kvapp_node *node);
+
+/* ---- role.c ---- */
+
+/* At startup, before the state is loaded: sets `config.is_witness`. */
+void role_choose(struct kvapp_node *node, bool is_alone);
+/* Witness: remembers how large the state is, for the next start. */
+void role_note_sizes(struct kvapp_node *node, const struct copy_response *response);
+/* Writes why this server is a witness without the option. Returns false if it is not. */
+bool role_explain(const struct kvapp_node *node, char *text, size_t size);
 
 /* ---- copies.c ---- */
 
@@ -77,6 +106,11 @@ void scrub_step(struct kvapp_node *node);
 uint64_t scrub_next_us(struct kvapp_node *node);
 /* Whether the newest snapshot is known to be damaged. */
 bool scrub_found_damage(const struct kvapp_node *node);
+
+/* ---- log_scrub.c ---- */
+
+void log_scrub_step(struct kvapp_node *node);
+uint64_t log_scrub_next_us(struct kvapp_node *node);
 
 static inline bool witness_leader_is_cache(const struct witness *witness)
 {

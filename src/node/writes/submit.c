@@ -31,11 +31,11 @@ bool node_is_overloaded(const struct kvapp_node *node)
 /* ---- commands ---- */
 
 /* Chooses between this server and the leader. A follower answers reads itself, unless its state is
- * old. A witness cannot check permissions, so it forwards nothing. */
+ * old. A witness cannot check permissions, so it forwards no request of a client. */
 static bool must_forward(const struct request *request)
 {
     const struct kvapp_node *node = request->caller->node;
-    if (node_leads(node) || node->config.is_witness) {
+    if (node_leads(node) || (node->config.is_witness && !request->caller->needs_no_login)) {
         return false;
     }
     if (!request->is_read) {
@@ -67,7 +67,9 @@ void submit_anywhere(struct request request, struct slice command)
     node->shared.more_work = true;
     if (!request.is_forwarded) {
         submit_here(&request, command);
-    } else if (!node->shared.callbacks->forward(&request, command, node->shared.checked_users)) {
+    } else if (!node->shared.callbacks->forward(
+                   &request, command,
+                   request.caller->needs_no_login ? NULL : node->shared.checked_users)) {
         request_fail(&request, KV_ERR_NO_LEADER, NULL);
     }
 }
@@ -147,7 +149,10 @@ enum retry_verdict retry_after(struct retry *retry, const struct request *reques
         status == KV_ERR_REPLY_TOO_LARGE && request->is_behind && node->level.used >= LEVEL_WORK;
     const bool is_safe =
         retry_is_safe(status) || needs_stream || (retry->is_idempotent && is_unknown);
-    if (moves || (is_safe && now_ms < retry->deadline_ms)) {
+    /* A stall has lasted longer than an election already. */
+    const bool is_stalled =
+        status == KV_ERR_BUSY && !request->is_read && commit_stall_refuses(node);
+    if (moves || (is_safe && now_ms < retry->deadline_ms && !is_stalled)) {
         return RETRY_AGAIN;
     }
     return is_behind ? RETRY_BEHIND : is_safe ? RETRY_TOO_LATE : RETRY_NEVER;
