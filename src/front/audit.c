@@ -7,6 +7,7 @@
 #include "command/command_iterator.h"
 #include "command/reply_value.h"
 #include "front/front.h"
+#include "state/commands/admin/trust.h"
 #include "state/commands/call.h"
 
 #include <inttypes.h>
@@ -207,15 +208,19 @@ static void expect_users(struct client_connection *connection, const struct requ
     const bool has_rules = command_has(command, ROW_HAS_RULES);
     struct reader arguments = reader_of(command->arguments);
     const bool is_subcommand = strchr(command_name(command), '|') != NULL;
-    if (is_subcommand) {
-        (void)reader_sized(&arguments);
-    }
+    const bool has_action = command->number == TRUST_NUMBER;
+    const struct slice action =
+        is_subcommand || has_action ? reader_sized(&arguments) : slice_of(NULL, 0);
+    const bool has_many = (is_subcommand && !has_rules) || slice_is_word(action, "revoke");
     do {
         struct buf *record = audit_begin(connection, "user");
         audit_text(record, "command", slice_of_string(command_name(command)));
+        if (has_action) {
+            audit_text(record, "action", action);
+        }
         audit_text(record, "name", reader_sized(&arguments));
         expect(connection, request, place, true, record);
-    } while (is_subcommand && !has_rules && arguments.left > 0);
+    } while (has_many && arguments.left > 0);
 }
 
 static void expect_command(struct client_connection *connection, const struct request *request,

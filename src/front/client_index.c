@@ -122,6 +122,11 @@ void client_note_user(struct client_connection *connection, struct slice name)
     }
 }
 
+bool client_has_noted_users(const struct client_connection *connection)
+{
+    return connection->entry.users.size > 0;
+}
+
 const char *client_user(const struct client_connection *connection)
 {
     const struct client_index_entry *entry = &connection->entry;

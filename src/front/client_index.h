@@ -48,6 +48,9 @@ struct client_connection *client_index_next(const struct client_index *index,
  * has its own credentials, so that one connection can carry the requests of several users. */
 void client_note_user(struct client_connection *connection, struct slice name);
 
+/* Whether client_note_user was called. */
+bool client_has_noted_users(const struct client_connection *connection);
+
 /* Returns the name of the connection's most recent user. */
 const char *client_user(const struct client_connection *connection);
 

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "front/front.h"
 #include "front/protocol_choice.h"
+#include "front/users/certificates.h"
 #include "front/witness_gate.h"
 #include "protocol/native/frame_reader.h"
 
@@ -277,6 +278,11 @@ static bool begin(struct client_connection *connection, struct slice bytes)
         (connection->protocol->takes_plaintext == NULL ||
          !connection->protocol->takes_plaintext(connection))) {
         refuse(connection, "this server requires TLS (--tls require)");
+        return false;
+    }
+    const char *distrust = certificates_admit(connection);
+    if (distrust != NULL) {
+        refuse(connection, distrust);
         return false;
     }
     if (!witness_gate_admits(connection, bytes)) {

@@ -18,6 +18,7 @@ front_lib = static_library(
     'native/log.c',
     'native/native.c',
     'native/native_stats.c',
+    'users/certificates.c',
     'users/index_access.c',
     'users/keyspaces.c',
     'users/login.c',

@@ -231,6 +231,7 @@ int handshake_receive(struct inbound *inbound, const struct frame *frame)
     }
     const bool may_ask = hello.purpose == PEER_JOIN && hello.protocol_max >= LEVEL_ADMISSION;
     if (node->core.raft == NULL && !(may_ask && node->peers->admission.is_asking)) {
+        join_greeted(inbound, &hello);
         return FRAME_READER_RETRY; /* This server is still starting. */
     }
     char text[REFUSAL_TEXT_SIZE] = "";

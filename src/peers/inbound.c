@@ -111,7 +111,8 @@ void inbound_recheck_members(struct kvapp_node *node)
         };
         char text[REFUSAL_TEXT_SIZE];
         if (inbound->from != 0 && !inbound->closing &&
-            handshake_check_member(node, &hello, text) != 0) {
+            (handshake_check_member(node, &hello, text) != 0 ||
+             inbound_check_trust(inbound, inbound->from, text) != 0)) {
             TRACE(&node->trace, TRACE_WARN,
                   "closing the connection from a server that is no longer accepted: %s", text);
             start_close(inbound);

@@ -80,7 +80,8 @@ static int take_offer(struct kvapp_node *node, uint64_t from, struct slice paylo
         const bool needs_copy =
             offer.index <= node->core.commit_index &&
             (node->config.is_witness || quarantine_wants_snapshot(node, offer.index)) &&
-            offer.index > storage_snapshot_newest(node->core.storage);
+            offer.index > storage_snapshot_newest(node->core.storage) &&
+            offer.index >= raft_base_index(node->core.raft);
         snapshot_receive_offer(node, &offer, node->core.effects.snapshot_wanted || needs_copy);
     }
     return err;
@@ -113,6 +114,8 @@ static message_taker *const takers[UINT8_MAX + 1] = {
     [FRAME_COPY_RESPONSE] = copies_take_response,
     [FRAME_STATE_DIGEST] = state_digest_receive,
     [FRAME_DISPUTE_NOTICE] = dispute_received,
+    [FRAME_OBSTACLE_NOTICE] = write_obstacle_received,
+    [FRAME_REVOKED_KEYS] = revocations_received,
     [FRAME_CLOCK] = cluster_clock_received,
     [FRAME_MEMORY] = memory_reports_received,
     [FRAME_KEY_USES] = key_uses_received,

@@ -4,12 +4,17 @@
  * until it is added to the cluster and a leader sends it the log.
  *
  *     empty directory ──► cluster id from a member ──► data directory ──► wait for a leader
+ *
+ * All members connect to a server that was added. So if the member of --join is down, the id comes
+ * from the handshake of any other one.
  */
 #include "peers/peers.h"
 
 #include "node/node.h"
 
 #include <inttypes.h>
+
+enum { PATIENCE_US = 2 * 1000 * 1000 }; /* with the --join server */
 
 void join_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_node *node))
 {
@@ -22,6 +27,7 @@ void join_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_node *no
     }
     TRACE(&node->trace, TRACE_INFO, "asking the server at %s which cluster to join",
           node->config.join);
+    node->peers->join_began_us = larger(io_now_us(node->io), 1);
     outbound_init(&node->peers->join, node, 0, node->config.join, PEER_JOIN);
     outbound_connect(&node->peers->join);
 }
@@ -38,6 +44,31 @@ static void stop_asking(struct outbound *join)
 {
     join->is_leaving = true;
     outbound_close(join, NULL);
+}
+
+static void join(struct kvapp_node *node, uint64_t cluster_id)
+{
+    node->cluster_id = cluster_id;
+    node->peers->join_began_us = 0;
+    stop_asking(&node->peers->join);
+    node->peers->on_joined(node);
+}
+
+void join_greeted(struct inbound *inbound, const struct peer_hello *hello)
+{
+    struct kvapp_node *node = inbound->node;
+    const uint64_t began_us = node->peers->join_began_us;
+    if (began_us == 0 || io_now_us(node->io) < began_us + PATIENCE_US ||
+        node->shared.state != NODE_STARTING || hello->purpose != PEER_MESSAGES ||
+        hello->to != node->config.id || hello->cluster_id == 0 ||
+        (node->tls.mode == KVAPP_TLS_REQUIRE && !io_tls_is_on(inbound->stream))) {
+        return;
+    }
+    TRACE(&node->trace, TRACE_INFO,
+          "the server at %s does not reply: joining cluster %016" PRIx64 " of node %" PRIu64
+          ", which has connected to this server",
+          node->config.join, hello->cluster_id, hello->from);
+    join(node, hello->cluster_id);
 }
 
 void join_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome)
@@ -58,13 +89,11 @@ void join_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome)
         stop_asking(&node->peers->join);
         return;
     }
-    node->cluster_id = welcome->cluster_id;
     TRACE(&node->trace, TRACE_INFO,
           "joining cluster %016" PRIx64 " of node %" PRIu64
           " at %s; if this server is not a member yet, add it with `kvapp client --cluster %s "
           "member add %" PRIu64 "=%s`",
           welcome->cluster_id, welcome->id, node->config.join, node->config.join, node->config.id,
           node->config.address);
-    stop_asking(&node->peers->join);
-    node->peers->on_joined(node);
+    join(node, welcome->cluster_id);
 }

@@ -18,6 +18,7 @@ peers_lib = static_library(
     'peers.c',
     'protections.c',
     'replace_lost.c',
+    'revocations.c',
     'replies_ahead.c',
     'reports.c',
     'snapshot_pace.c',

@@ -146,6 +146,7 @@ static void set_up(struct outbound *outbound, const struct peer_welcome *welcome
     memcpy(transfer->outbound.member_address, outbound->address, sizeof outbound->address);
     snapshot_send_renew(transfer);
     protections_connected(outbound);
+    revocations_send(outbound);
     node->peers->events->on_connected(node->front, outbound->id);
 }
 
@@ -167,6 +168,11 @@ static int take_frame(void *context, const struct frame *frame)
     if (err != 0) {
         return err;
     }
+    const char *distrust = node_tls_distrust(&node->tls, outbound->stream);
+    if (distrust != NULL) {
+        (void)snprintf(outbound->tls_error, sizeof outbound->tls_error, "%s", distrust);
+        return KV_ERR_REFUSED;
+    }
     if (welcome.status != 0) {
         return take_refusal(outbound, &welcome);
     }
@@ -185,6 +191,9 @@ static int take_frame(void *context, const struct frame *frame)
 /* The most likely mistake is to name the other server's port for clients. */
 static const char *frame_error_sentence(const struct outbound *outbound, int err)
 {
+    if (err == KV_ERR_REFUSED && outbound->tls_error[0] != '\0') {
+        return outbound->tls_error;
+    }
     return outbound->state == OUTBOUND_HANDSHAKE && err == KV_ERR_MALFORMED
                ? "that is not a peer port; use the other server's --bind address, not its client "
                  "address"

@@ -135,6 +135,9 @@ void inbound_accept_tls(struct inbound *inbound);
 void inbound_uses_tls(const struct inbound *inbound);
 /* Whether the peer may claim this address: its certificate, if any, is valid for the host. */
 bool inbound_is_at(const struct inbound *inbound, const char *address);
+/* Returns 0, or an error and its explanation if the peer's certificate is no longer trusted. */
+int inbound_check_trust(const struct inbound *inbound, uint64_t from,
+                        char ret_text[REFUSAL_TEXT_SIZE]);
 /* Returns 0, or an error and its explanation if the peer lacks a required certificate for a
  * member's host. */
 int inbound_check_tls(const struct inbound *inbound, const struct peer_hello *hello,
@@ -257,8 +260,8 @@ void inbound_close(struct peers *peers, uint64_t from, enum peer_purpose purpose
 /* Closes a peer's message connections after a malformed or disallowed message. */
 void inbound_reject(struct kvapp_node *node, uint64_t from, const char *reason);
 
-/* The membership has changed: closes connections that the handshake would refuse now. The peers
- * learn the reason when they connect again. */
+/* The membership or the trust has changed: closes connections that the handshake would refuse now.
+ * The peers learn the reason when they connect again. */
 void inbound_recheck_members(struct kvapp_node *node);
 
 /* Closes connections that have been idle for a long time. */
@@ -312,6 +315,13 @@ int protections_received(struct inbound *inbound, struct slice payload);
 /* See node/callbacks.h. */
 struct slice protections_of(const struct peers *peers, uint64_t id);
 
+/* ---- revocations.c: keys that are no longer trusted ---- */
+
+void revocations_send(struct outbound *outbound);
+int revocations_received(struct kvapp_node *node, uint64_t from, struct slice payload);
+/* The revoked keys or the CAs have changed: closes the connections that are no longer trusted. */
+void revocations_apply(struct kvapp_node *node, bool has_new_keys);
+
 /* ---- snapshot_receive.c: a snapshot from the leader ---- */
 
 enum snapshot_receive_state {
@@ -350,6 +360,9 @@ void snapshot_receive_stop(struct kvapp_node *node);
 void join_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_node *node));
 /* If this server is its own cluster despite --join, asks the --join server for its cluster id. */
 void join_verify(struct kvapp_node *node);
+/* A server has connected before this one has a data directory. If the --join server does not reply,
+ * this one joins the cluster that expects it. */
+void join_greeted(struct inbound *inbound, const struct peer_hello *hello);
 void join_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome);
 
 /* ---- admission.c: a server with an empty data directory, with --replace-lost ---- */
@@ -431,6 +444,7 @@ struct peers {
     struct snapshot_receive snapshot_receive;
 
     struct outbound join;
+    uint64_t join_began_us; /* when this server began to ask; 0: it does not ask */
     void (*on_joined)(struct kvapp_node *node);
     struct admission admission;
     struct forwards forwards;

@@ -63,7 +63,7 @@ static bool ask(const struct reports *reports, uint64_t id)
     const struct shared *shared = &reports->node->shared;
     struct send_buffer *out = peers_send_buffer(shared->peers, id);
     const uint32_t level = reports->kind == REPORT_HISTORY ? LEVEL_HISTORY : LEVEL_REPORTS;
-    if (out == NULL || !health_takes_part(shared, id) || !level_is_spoken_by(shared, id, level)) {
+    if (out == NULL || !member_takes_part(shared, id) || !level_is_spoken_by(shared, id, level)) {
         return false;
     }
     report_request_encode(reports->tag, send_buffer_begin(out));

@@ -97,6 +97,10 @@ void snapshot_receive_offer(struct kvapp_node *node, const struct snapshot_offer
         return;
     }
     discard_note_commit(&node->snapshot.discard, offer->index);
+    if (catch_up_refuses_offer(node, offer->index)) {
+        send_status(inbound, SNAPSHOT_FAILED, 0, "the member has too little memory for it");
+        return;
+    }
     if (discard_refuses_offer(node, offer->size)) {
         send_status(inbound, SNAPSHOT_FAILED, 0, "the member's disk has no room for it");
         return;
@@ -163,7 +167,7 @@ void snapshot_receive_step(struct kvapp_node *node)
                                transfer->offer.time_ms);
         node->snapshot.received_count++;
         end(transfer, SNAPSHOT_INSTALLED, "");
-    } else if (dispute_is_open(node)) {
+    } else if (dispute_is_open(node) || catch_up_refuses_offer(node, transfer->offer.index)) {
         snapshot_receive_stop(node);
     }
 }

@@ -187,7 +187,12 @@ void snapshot_send_start(struct snapshot_send *transfer, const struct raft_messa
         transfer->report_us = io_now_us(node->io) + RETRY_US;
         return;
     }
-    bool resumes = snapshot_send_index(transfer) != 0 && !leaves_gap(transfer);
+    /* A member that has refused the file may have room for a newer one. */
+    const bool is_outdated =
+        transfer->was_refused &&
+        snapshot_send_index(transfer) < storage_snapshot_newest(node->core.storage);
+    const bool resumes =
+        snapshot_send_index(transfer) != 0 && !leaves_gap(transfer) && !is_outdated;
     if (resumes && !transfer->is_reading) {
         connect_to_member(transfer);
     } else {

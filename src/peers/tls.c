@@ -183,6 +183,18 @@ static bool names_a_member(const struct kvapp_node *node, const struct io_stream
     return members->count == 0;
 }
 
+int inbound_check_trust(const struct inbound *inbound, uint64_t from,
+                        char ret_text[REFUSAL_TEXT_SIZE])
+{
+    const char *distrust = node_tls_distrust(&inbound->node->tls, inbound->stream);
+    if (distrust == NULL) {
+        return 0;
+    }
+    (void)snprintf(ret_text, REFUSAL_TEXT_SIZE, "node %" PRIu64 " needs a new certificate: %s",
+                   from, distrust);
+    return KV_ERR_VERSION;
+}
+
 /* Refuses with KV_ERR_VERSION, which every released version knows. The refused server logs it and
  * tries again; after some other errors it would stop. */
 int inbound_check_tls(const struct inbound *inbound, const struct peer_hello *hello,
@@ -198,6 +210,10 @@ int inbound_check_tls(const struct inbound *inbound, const struct peer_hello *he
                        " connected without TLS",
                        node->config.id, hello->from);
         return KV_ERR_VERSION;
+    }
+    const int err = inbound_check_trust(inbound, hello->from, ret_text);
+    if (err != 0) {
+        return err;
     }
     /* A server that asks which cluster to join is no member yet. */
     if (hello->purpose == PEER_JOIN || names_a_member(node, inbound->stream)) {

@@ -5,6 +5,7 @@
 #include "io/request_file.h"
 #include "node/node.h"
 #include "server/server.h"
+#include "state/commands/admin/trust.h"
 #include "state/commands/call.h"
 
 #include <stdio.h>
@@ -27,13 +28,28 @@ static void put_call(const char *row, const struct administrator *administrator,
     buf_done(&arguments);
 }
 
-static void submit(struct admin_reset *reset)
+static void put_reset(const struct administrator *administrator, struct buf *batch)
+{
+    struct buf arguments = {0};
+    buf_put_sized(&arguments, slice_of_string("resetadmin"));
+    buf_put_sized(&arguments, slice_of_string(administrator->name));
+    buf_put_sized(&arguments, slice_of_string(administrator->password));
+    const struct command call = command_call(call_row(TRUST_NUMBER), 0, buf_slice(&arguments));
+    command_encode_into_batch(&call, batch);
+    buf_done(&arguments);
+}
+
+static void submit(struct admin_reset *reset, uint32_t level)
 {
     struct buf calls = {0};
-    if (strcmp(reset->administrator.name, user_default_name) != 0) { /* It cannot be deleted. */
-        put_call("acl|deluser", &reset->administrator, &calls);
+    if (level >= LEVEL_TRUST) {
+        put_reset(&reset->administrator, &calls);
+    } else {
+        if (strcmp(reset->administrator.name, user_default_name) != 0) { /* It cannot be deleted. */
+            put_call("acl|deluser", &reset->administrator, &calls);
+        }
+        put_call("acl|setuser", &reset->administrator, &calls);
     }
-    put_call("acl|setuser", &reset->administrator, &calls);
     const struct command batch = command_batch(buf_slice(&calls), true);
     submit_own((struct request){.caller = &reset->caller}, &batch);
     buf_done(&calls);
@@ -57,7 +73,7 @@ void admin_reset_step(struct kvapp_node *node)
         return;
     }
     const char *problem =
-        node->config.is_witness
+        node->config.is_witness && node->level.used < LEVEL_TRUST
             ? "this server is a witness; run the command on a data member"
             : administrator_parse(slice_of_string(request), &reset->administrator);
     if (problem != NULL) {
@@ -65,7 +81,7 @@ void admin_reset_step(struct kvapp_node *node)
         return;
     }
     reset->file = file;
-    submit(reset);
+    submit(reset, node->level.used);
 }
 
 /* ---- the outcome ---- */
@@ -130,6 +146,7 @@ void admin_reset_init(struct kvapp_node *node)
     struct admin_reset *reset = &node->server->admin_reset;
     caller_init(&reset->caller, node, on_done);
     reset->caller.has_many_clients = true;
+    reset->caller.needs_no_login = true;
 }
 
 void admin_reset_done(struct admin_reset *reset)

@@ -5,6 +5,7 @@ server_lib = static_library(
     'configured_settings.c',
     'defragment.c',
     'last_admin.c',
+    'trust.c',
     'observers.c',
     'options.c',
     'own_name.c',

@@ -102,6 +102,7 @@ static const struct part parts[] = {
     {.step = send_snapshots},
     {.step = compaction_step},
     {.step = discard_step},
+    {.step = catch_up_step},
     {.step = tick},
     {.step = cluster_clock_step},
     {.step = quarantine_step},
@@ -117,6 +118,8 @@ static const struct part parts[] = {
     {.step = leadership_transfer_step, .is_drained = leadership_transfer_is_over},
     {.step = leadership_priority_step},
     {.step = disk_full_step},
+    {.step = commit_stall_step},
+    {.step = write_obstacle_step},
     /* propose */
     {.step = waits_step, .wake_us = waits_next_us},
     {.step = user_changes_step, .stop = user_changes_stop},
@@ -141,6 +144,9 @@ static const struct part parts[] = {
     {.step = etcd_duties_step, .wake_us = etcd_duties_next_us},
     {.step = configured_settings_step},
     {.step = admin_reset_step},
+    {.step = trust_step},
+    {.step = trust_enforce_step},
+    {.step = own_facts_step, .is_drained = own_facts_are_saved},
     {.step = activity_step, .wake_us = activity_next_us},
     {.step = history_step},
     {.step = free_deleted},
@@ -181,6 +187,7 @@ static const struct part witness_parts[] = {
     /* maintain */
     {.step = send_snapshots},
     {.step = compaction_step},
+    {.step = discard_step},
     {.step = tick},
     {.step = cluster_clock_step},
     {.step = quarantine_step_witness},
@@ -190,8 +197,11 @@ static const struct part witness_parts[] = {
     {.step = memory_step},
     {.step = small_disk_step},
     {.step = copies_step},
-    {.step = admin_reset_step}, /* only refuses */
+    {.step = admin_reset_step},
+    {.step = trust_enforce_step},
+    {.step = own_facts_step, .is_drained = own_facts_are_saved},
     {.step = scrub_step, .wake_us = scrub_next_us},
+    {.step = log_scrub_step, .wake_us = log_scrub_next_us},
     {.step = admin_step, .is_drained = admin_is_drained},
     {.step = leadership_transfer_step, .is_drained = leadership_transfer_is_over},
     {.step = witness_hand_over_step},
@@ -204,6 +214,7 @@ static const struct part witness_parts[] = {
     {.step = start_io, .wake_us = peers_next_us},
     {.step = reads_reply_ready},
     {.step = reads_expire, .stop = reads_stop},
+    {.step = forward_expire, .stop = forward_stop}, /* for `kvapp reset-admin` */
     /* resume */
     {.step = client_buffers_step, .wake_us = client_buffers_next_us},
     {.step = front_resume, .wake_us = front_next_us, .is_drained = front_is_drained},
@@ -228,7 +239,7 @@ __attribute__((always_inline)) static inline void step_all(struct kvapp_node *no
                                                            struct table table)
 {
     /* A node that has failed may have a wrong state, so it must not answer reads from it. */
-#pragma GCC unroll 64
+#pragma GCC unroll 80
     for (size_t i = 0; i < table.count; i++) {
         if (table.parts[i].step != NULL && node->shared.state != NODE_CLOSING) {
             table.parts[i].step(node);
@@ -240,7 +251,7 @@ __attribute__((always_inline)) static inline uint64_t first_wake_us(struct kvapp
                                                                     struct table table)
 {
     uint64_t wake_us = UINT64_MAX;
-#pragma GCC unroll 64
+#pragma GCC unroll 80
     for (size_t i = 0; i < table.count; i++) {
         if (table.parts[i].wake_us != NULL) {
             wake_us = least(wake_us, table.parts[i].wake_us(node));

@@ -3,7 +3,7 @@
  * log after that snapshot. A new server with --join first asks which cluster it is joining.
  *
  *     storage_open ──► no directory yet ──► join_start ──► the cluster's id ──► storage_open
- *          └─► on_opened ──► snapshot_load_begin ──► on_loaded
+ *          └─► on_opened ──► FACTS ──► the role ──► snapshot_load_begin ──► on_loaded
  */
 #include "front/front.h"
 #include "front/redis/connection.h"
@@ -165,6 +165,40 @@ static void on_loaded(struct kvapp_node *node)
     front_start(node->front);
 }
 
+static bool is_only_member(const struct kvapp_node *node)
+{
+    struct storage_recovered restored;
+    struct restored_memberships memberships;
+    char error[sizeof node->error];
+    storage_recovered(node->core.storage, &restored);
+    const bool is_known =
+        membership_restore(&node->config, &restored, &memberships, error, sizeof error) == 0;
+    const struct raft_membership *newest = membership_newest(&memberships);
+    const bool is_alone =
+        is_known && newest->count == 1 && newest->members[0].id == restored.node_id;
+    free(memberships.logged);
+    return is_alone;
+}
+
+static void load_state(struct kvapp_node *node)
+{
+    if (node->shared.state != NODE_STARTING) {
+        return;
+    }
+    role_choose(node, is_only_member(node));
+    const bool has_snapshot = storage_snapshot_newest(node->core.storage) > 0;
+    if (has_snapshot && !node->config.is_witness) {
+        snapshot_load_begin(node, on_loaded);
+        return;
+    }
+    node->machine.kv = kv_new(&kv_options_default);
+    if (has_snapshot) {
+        scrub_start(node, on_loaded);
+    } else {
+        on_loaded(node);
+    }
+}
+
 static void on_opened(void *context, int err, const char *sentence)
 {
     struct kvapp_node *node = context;
@@ -182,16 +216,12 @@ static void on_opened(void *context, int err, const char *sentence)
     if (node->shared.state != NODE_STARTING) {
         return;
     }
-    const bool has_snapshot = storage_snapshot_newest(node->core.storage) > 0;
-    if (has_snapshot && !node->config.is_witness) {
-        snapshot_load_begin(node, on_loaded);
-        return;
-    }
-    node->machine.kv = kv_new(&kv_options_default);
-    if (has_snapshot) {
-        scrub_start(node, on_loaded);
+    struct storage_recovered restored;
+    storage_recovered(node->core.storage, &restored);
+    if (restored.has_facts) {
+        own_facts_load(node, load_state);
     } else {
-        on_loaded(node);
+        load_state(node);
     }
 }
 

@@ -195,6 +195,7 @@ static const struct node_callbacks callbacks = {
     .reconnect = peers_reconnect_to,
     .send = peers_send,
     .send_buffer = peers_send_buffer,
+    .reply_buffer = peers_reply_buffer,
     .protections_of = protections_of,
     .must_abstain = empty_log_abstains,
     .must_ignore = empty_log_ignores,
@@ -230,7 +231,8 @@ static void init_node(struct kvapp_node *node, const struct node_config *config,
     };
     node->cluster_id = config->replace_lost ? 0 : config->cluster_id;
     node->latency.shared = &node->shared;
-    node->tls = (struct node_tls){.shared = &node->shared, .core = &node->core};
+    node->tls =
+        (struct node_tls){.shared = &node->shared, .core = &node->core, .facts = &node->facts};
     node->level = (struct level){.understood = LEVEL_NEWEST, .used = LEVEL_FIRST};
     node->membership.own_index = PEER_NO_MEMBERSHIP;
     memory_init(&node->memory, node);
@@ -329,6 +331,7 @@ static void free_parts(struct kvapp_node *node)
     write_queue_done(&node->queue);
     staging_done(&node->staging);
     raft_free(node->core.raft);
+    own_facts_done(&node->facts);
     admin_reset_done(&node->server->admin_reset);
     defragment_done(node);
     snapshot_done(node);
@@ -413,6 +416,7 @@ int node_new_on(struct io *io, const struct kvapp_node_options *options, char *e
     init_rooms(node);
     configured_settings_init(node, options);
     admin_reset_init(node);
+    trust_init(node);
     err = node_tls_change(&node->tls, options, error, error_size);
     if (err == 0) {
         err = bind_ports(node, error, error_size);

@@ -10,6 +10,7 @@
 #include "server/configured_settings.h"
 #include "server/defragment.h"
 #include "server/readiness.h"
+#include "server/trust.h"
 
 struct kvapp_node_options;
 
@@ -33,6 +34,7 @@ struct server_state {
     struct caller embedder; /* the application that embeds this server: kvapp_node_propose */
     struct configured_settings configured;
     struct admin_reset admin_reset;
+    struct trust trust;
     struct defragment defragment;
     struct readiness readiness;
 };

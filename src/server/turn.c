@@ -73,7 +73,8 @@ static bool draining_timed_out(struct kvapp_node *node)
 static bool is_closed(const struct kvapp_node *node)
 {
     return node->core.storage == NULL && front_is_closed(node->front) &&
-           list_empty(&node->peers->inbound) && peers_closed(node->peers) && linker_is_closed(node);
+           list_empty(&node->peers->inbound) && peers_closed(node->peers) &&
+           linker_is_closed(node) && own_facts_are_closed(&node->facts);
 }
 
 void kvapp_node_stop(struct kvapp_node *node)

@@ -34,7 +34,7 @@ FOR_TOOLS = [
     "server/configuration", "state/access", "state/commands", "state/etcd", "state/machine",
     "state/rdb", "state/tree", "state/types", "state/values", "storage", "io/address.h",
     "io/background_thread.h", "io/crash.h", "io/io.h", "io/request_file.h", "io/tls.h",
-    "kvapp/raft.h", "state/scripts/library.h", "state/search"]
+    "io/tls_check.h", "kvapp/raft.h", "state/scripts/library.h", "state/search"]
 HISTORY_USERS = ["tools/inspect", "tools/recovery", "tools/rewind", "tools/undo"]
 
 # Who may include whom: directories, or single headers. A file belongs to the deepest directory that
@@ -53,7 +53,7 @@ ARROWS = {
     "state/rdb": ["state", "state/values"],
     "state/etcd": [
         "command", "state/tree", "state/values", "state/commands/admin/etcd_import.h",
-        "state/commands/internal_call.h", "state/commands/store.h"],
+        "state/commands/admin/trust.h", "state/commands/internal_call.h", "state/commands/store.h"],
     "state/commands": [
         "command", "state", "state/access", "state/rdb", "state/tree", "state/values"],
     "state/types": ["command", "state/commands", "state/rdb", "state/tree", "state/values"],
@@ -100,7 +100,7 @@ ARROWS = {
         "node", "peers", "config/option_table.h", "protocol/http/browser_ports.h",
         "state/access/administrator.h", "state/commands/admin/settings.h",
         "state/commands/admin/users.h", "state/commands/call.h", "state/commands/check.h",
-        "state/machine/compaction.h"],
+        "state/commands/admin/trust.h", "state/machine/compaction.h"],
     "server/configuration": ["config", "server", "kvapp/node.h", "state/commands/admin/settings.h"],
     "program": ["config", "storage/identity.h"],
     "server/process": [

@@ -16,7 +16,7 @@ STATIC_CHECK((int)USER_NAME_SIZE_MAX <= (int)AUTH_NAME_SIZE_MAX, "ACL users fit 
 bool etcd_rights_are_open(struct front *front)
 {
     const struct acl_rights rights = acl_rights_of(front, slice_of_string(user_default_name));
-    return rights.is_open && rights.may_use_etcd && rights.may_administer &&
+    return rights.is_open && rights.may_manage_etcd && rights.may_administer &&
            auth_facts(etcd_users(front)).enabled == 0;
 }
 
@@ -68,7 +68,7 @@ static enum etcd_error find_etcd_user(struct etcd_call *call, const struct items
     if (!exists) {
         return client->name.size == 0 ? ETCD_ERR_USER_EMPTY : etcd_client_refuse(call, client);
     }
-    client->is_root = auth_has_role(client->user, AUTH_ROOT);
+    client->is_root = client->manages_users = auth_has_role(client->user, AUTH_ROOT);
     client->administers = client->is_root && claim->facts.root_administers;
     return ETCD_OK;
 }
@@ -87,6 +87,7 @@ static enum etcd_error find_acl_user(struct etcd_call *call, struct token_claim 
         }
     }
     client->is_root = true;
+    client->manages_users = rights.may_manage_etcd;
     client->administers = rights.may_administer;
     return rights.may_use_etcd ? ETCD_OK : etcd_client_refuse(call, client);
 }

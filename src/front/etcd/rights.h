@@ -3,7 +3,8 @@
  * the common name of its certificate.
  *
  *     auth is enabled   It is one of etcd's users, and has the permissions of its roles.
- *     otherwise         It is an ACL user, by default `default`. With +kv.etcd it may use all keys.
+ *     otherwise         It is an ACL user, by default `default`. With +kv.etcd|keys it may use all
+ *                       keys. +kv.etcd also lets it manage etcd's users.
  *
  * Most functions return ETCD_OK or the reason for a refusal. They look at this server's state,
  * which may be stale. So calls of the state machine are checked again when they are executed
@@ -17,12 +18,13 @@
 
 /* Contains pointers into itself and into the state, so do not copy it or keep it. */
 struct etcd_client {
-    struct slice name; /* NUL-terminated */
-    bool is_of_etcd;   /* It is an etcd user, not an ACL user. */
-    bool is_root;      /* It may use all keys, and change etcd's users. */
-    bool administers;  /* It may change the members, and read the whole state. */
-    struct slice user; /* etcd users only: the result of auth_find */
-    uint64_t stamp;    /* etcd users only: the password's stamp; 0: identified by a certificate */
+    struct slice name;  /* NUL-terminated */
+    bool is_of_etcd;    /* It is an etcd user, not an ACL user. */
+    bool is_root;       /* It may use all keys. */
+    bool manages_users; /* It may see and change etcd's users. */
+    bool administers;   /* It may change the members, and read the whole state. */
+    struct slice user;  /* etcd users only: the result of auth_find */
+    uint64_t stamp;     /* etcd users only: the password's stamp; 0: identified by a certificate */
     char room[AUTH_NAME_SIZE_MAX + 1];
 };
 

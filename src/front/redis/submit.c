@@ -81,11 +81,13 @@ static void on_result(struct client_connection *connection, const struct request
     } else if (status != 0 && retry_after(&redis->sent.retry, request, status) == RETRY_AGAIN) {
         redis->sent.obstacle = view_outage(connection->front->node);
         redis_wait_for_leader(connection);
-    } else if ((status == KV_ERR_FULL || status == KV_ERR_REFUSED) &&
+    } else if ((status == KV_ERR_FULL || status == KV_ERR_REFUSED ||
+                (status == KV_ERR_BUSY && view_of(connection->front->node).has_stalled)) &&
                redis->sent.command.is_shared) {
-        /* On a full disk, reads and deletes still work. If a command needs a higher feature level
-         * than the cluster has, the other commands still work. The number doubles with each
-         * refusal, since sending the whole rest after each request would take quadratic time. */
+        /* On a full disk, reads and deletes still work, and in a stall reads do. If a command needs
+         * a higher feature level than the cluster has, the other commands still work. The number
+         * doubles with each refusal, since sending the whole rest after each request would take
+         * quadratic time. */
         redis->sent.alone_count = 1 + redis->batch.answered;
     } else if (redis_sent_write(redis) || !redis_is_from_store(status) ||
                features_may_use_batch(connection)) {

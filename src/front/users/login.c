@@ -220,6 +220,41 @@ static void renew_outdated(struct accounts *accounts)
     }
 }
 
+void login_close_deleted(struct front *front)
+{
+    struct buf *deleted = &front->users->accounts.deleted;
+    for (struct client_connection *connection = NULL;
+         deleted->size > 0 &&
+         (connection = client_index_next(&front->client_index, NULL, connection)) != NULL;) {
+        struct reader names = reader_of(buf_slice(deleted));
+        while (names.left > 0 && client_has_noted_users(connection) &&
+               connection_is_open(connection)) {
+            if (client_has_user(connection, reader_sized(&names))) {
+                connection_abort(connection);
+            }
+        }
+    }
+    buf_done(deleted);
+}
+
+void login_disconnect(struct front *front, struct slice name)
+{
+    for (struct client_connection *connection = NULL;
+         (connection = client_index_next(&front->client_index, NULL, connection)) != NULL;) {
+        if (!client_has_user(connection, name)) {
+            continue;
+        }
+        /* It may wait for the reply to this very command. */
+        if (connection->account != NULL && connection->protocol->user_changed != NULL &&
+            slice_equal(slice_of_string(connection->account->name), name)) {
+            connection_end(connection);
+            connection->protocol->user_changed(connection, false, true);
+        } else {
+            connection_abort(connection);
+        }
+    }
+}
+
 /* ---- the present users ---- */
 
 /*
@@ -313,12 +348,14 @@ void login_init(struct front *front, const struct redis_index *index)
     caller_init(&users->discovery.caller, front->node, on_discovered);
     users->discovery.caller.is_maintenance = true;
     caller_init(&users->discovery.leader_caller, front->node, on_leader_users);
+    certificates_init(front);
 }
 
 void login_done(struct front *front)
 {
     caller_done(&front->users->discovery.caller);
     caller_done(&front->users->discovery.leader_caller);
+    certificates_done(front);
     accounts_done(&front->users->accounts);
     acl_log_clear(&front->users->acl_log);
     free(front->users);

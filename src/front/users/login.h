@@ -7,6 +7,7 @@
 #define FRONT_USERS_LOGIN_H
 
 #include "front/connections.h"
+#include "front/users/certificates.h"
 #include "state/access/login_throttle.h"
 #include "state/redis/accounts.h"
 #include "state/redis/acl_log.h"
@@ -33,6 +34,7 @@ struct users {
     struct user_discovery discovery;
     struct acl_log acl_log;
     struct guesses guesses;
+    struct client_certificates certificates;
 };
 
 /* Resets the connection to its initial user: the one that its certificate names, or `default`. */
@@ -45,6 +47,13 @@ struct accounts *login_accounts(const struct client_connection *connection);
 /* Reloads the users if they have changed, updates the permissions of all connections, and ends the
  * connections of deleted users. Call it once per turn, and before a command reads the users. */
 void login_update(struct front *front);
+
+/* Closes the etcd and HTTP connections of users that were deleted. They log in with each request,
+ * so login_update does not end them. Call it between requests. */
+void login_close_deleted(struct front *front);
+
+/* Ends the user's connections, of all protocols. */
+void login_disconnect(struct front *front, struct slice name);
 
 /* Calls login_update, and returns the users. */
 const struct accounts *login_present_accounts(struct front *front);

@@ -47,7 +47,7 @@ static void change(struct etcd_call *call, struct slice request, struct slice ar
 {
     struct etcd_client client;
     if (!etcd_fail(call, etcd_client_of(call, &client)) &&
-        !etcd_fail(call, client.is_root ? ETCD_OK : etcd_client_refuse(call, &client))) {
+        !etcd_fail(call, client.manages_users ? ETCD_OK : etcd_client_refuse(call, &client))) {
         submit(call, &client, (enum auth_operation)call->method->operation,
                protobuf_bytes(request, ASKED_NAME), argument, etcd_pass_reply);
     }
@@ -116,7 +116,7 @@ static enum etcd_error may_see(struct etcd_call *call, enum auth_kind kind, stru
 {
     struct etcd_client client;
     const enum etcd_error error = etcd_client_of(call, &client);
-    if (error != ETCD_OK || client.is_root) {
+    if (error != ETCD_OK || client.manages_users) {
         return error;
     }
     const bool is_own =
