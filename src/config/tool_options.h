@@ -78,6 +78,9 @@ OPTION(DRY_RUN, "dry-run", OPTION_FLAG, NULL, OWNER_MEMBER | OWNER_QUARANTINE,
     .other_owners = OWNER_QUARANTINE,
     .other_help = "Show which entries would be voided and what could be lost, and change nothing.")
 
+OPTION(DISCONNECT, "disconnect", OPTION_FLAG, NULL, OWNER_USER,
+    .help = "With user password: also close the user's connections at every member.")
+
 OPTION(EVEN_IF_APPLIED, "even-if-applied", OPTION_FLAG, NULL, OWNER_QUARANTINE,
     .help = "Void the entry even if a member has already applied it.")
 
@@ -141,6 +144,22 @@ OPTION(DIR, "dir", OPTION_PATH, "DIR", OWNER_CERT | OWNER_INIT,
 OPTION(RENEW, "renew", OPTION_FLAG, NULL, OWNER_CERT,
     .help = "Renew all certificates that expire within 60 days, update the files of `kvapp init`, "
             "and list what remains to be done.")
+
+OPTION(DROP_OLD_CA, "drop-old-ca", OPTION_FLAG, NULL, OWNER_CERT,
+    .help = "As --renew, and keep only the first CA in ca.pem, the one that signs. This ends a "
+            "rotation of the CA: servers then refuse all certificates of the old one.")
+
+OPTION(RESTORE, "restore", OPTION_FLAG, NULL, OWNER_INIT,
+    .help = "Create files for servers on which a backup of the existing cluster will be restored. "
+            "They keep its CA, options and revoked keys.")
+
+OPTION(RECOVER, "recover", OPTION_FLAG, NULL, OWNER_INIT,
+    .help = "Recreate the lost directory of a running cluster, with a new CA. Reads the output of "
+            "`kvapp reset-admin --export` from standard input.")
+
+OPTION(EXPORT, "export", OPTION_FLAG, NULL, OWNER_RESET_ADMIN,
+    .help = "Print everything that `kvapp init --recover` needs, instead of only the password. "
+            "Needs --config.")
 
 OPTION(INSTALL, "install", OPTION_PATH, "FILE", OWNER_CERT,
     .help = "On a server, replace the certificates in this configuration file with those of the "

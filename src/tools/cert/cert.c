@@ -238,8 +238,10 @@ int cert_main(const struct options *options)
     for (const struct option_text *at = options->texts.warnings; at != NULL; at = at->next) {
         (void)fprintf(stderr, "kvapp cert: %s\n", at->text);
     }
+    const bool renews =
+        options_given(options, OPTION_RENEW) || options_given(options, OPTION_DROP_OLD_CA);
     const int exit_status = options_given(options, OPTION_INSTALL) ? install_main(options)
-                            : options_given(options, OPTION_RENEW) ? renew_main(options)
+                            : renews                               ? renew_main(options)
                                                                    : check_and_run(options);
     return fflush(stdout) == 0 ? exit_status
                                : tool_error("cert", EXIT_FAILED, "cannot write the output");

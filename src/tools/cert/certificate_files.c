@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 enum {
     AUTHORITY_DAYS = 3650,
@@ -288,6 +289,35 @@ int certificate_directory_add(struct certificate_directory *directory, const cha
 }
 
 /* ---- existing certificates ---- */
+
+/* The key goes first: alone, it would be used for the next certificate. */
+int certificate_directory_remove(struct certificate_directory *directory, const char *name)
+{
+    struct certificate_pair pair = {0};
+    int err = name_files(directory, name, &pair);
+    const char *const paths[] = {pair.key, pair.certificate};
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0] && err == 0; i++) {
+        if (unlink(paths[i]) != 0 && errno != ENOENT) {
+            err = refuse(directory, "%s cannot be deleted: %s", paths[i], strerror(errno));
+        }
+    }
+    return err;
+}
+
+int certificate_directory_trust(struct certificate_directory *directory, struct slice others)
+{
+    struct certificate_pair pair = {0};
+    BIO *text = BIO_new(BIO_s_mem());
+    int err = name_files(directory, "ca", &pair);
+    if (err == 0 &&
+        (text == NULL || PEM_write_bio_X509(text, directory->authority.certificate) != 1 ||
+         (others.size > 0 && BIO_write(text, others.data, (int)others.size) <= 0))) {
+        err = refuse_openssl(directory, pair.certificate);
+    }
+    err = err != 0 ? err : write_file(directory, pair.certificate, text, MODE_CERTIFICATE);
+    BIO_free(text);
+    return err;
+}
 
 int certificate_directory_read(struct certificate_directory *directory, const char *name,
                                X509 **ret_certificate)

@@ -50,6 +50,13 @@ int certificate_directory_add(struct certificate_directory *directory, const cha
                               const struct certificate_request *request,
                               struct certificate_pair *ret_pair);
 
+/* Deletes the pair with this name, if it exists. Returns 0 or a KV_ERR_*. */
+int certificate_directory_remove(struct certificate_directory *directory, const char *name);
+
+/* Rewrites ca.pem with the directory's own CA, followed by `others` in PEM format. Returns 0 or a
+ * KV_ERR_*. */
+int certificate_directory_trust(struct certificate_directory *directory, struct slice others);
+
 /* Reads the certificate NAME.pem. *ret_certificate is NULL if the file does not exist; otherwise
  * the caller frees it. Returns 0 or a KV_ERR_*. */
 int certificate_directory_read(struct certificate_directory *directory, const char *name,

@@ -178,6 +178,11 @@ void signer_name_server(const char *host, char ret_name[SIGNER_NAME_SIZE])
     }
 }
 
+void signer_name_client(const char *user, char ret_name[SIGNER_NAME_SIZE])
+{
+    (void)snprintf(ret_name, SIGNER_NAME_SIZE, "client-%s", user);
+}
+
 int signer_add_server(struct signer *signer, const char *host, struct slice previous,
                       struct certificate_pair *ret_pair)
 {
@@ -204,7 +209,7 @@ int signer_add_server(struct signer *signer, const char *host, struct slice prev
 int signer_add_client(struct signer *signer, const char *user, struct certificate_pair *ret_pair)
 {
     char name[SIGNER_NAME_SIZE];
-    (void)snprintf(name, sizeof name, "client-%s", user);
+    signer_name_client(user, name);
     const struct certificate_request request = {
         .kind = CERTIFICATE_CLIENT, .name = user, .days = signer->days};
     return certificate_directory_add(&signer->directory, name, &request, ret_pair);

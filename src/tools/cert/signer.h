@@ -30,8 +30,9 @@ bool signer_accepts_user(struct slice user);
 
 enum { SIGNER_NAME_SIZE = ADDRESS_SIZE_MAX + 16 };
 
-/* Writes the NAME of a host's files, NAME.pem and NAME-key.pem. */
+/* Write the NAME of a host's or a user's files, NAME.pem and NAME-key.pem. */
 void signer_name_server(const char *host, char ret_name[SIGNER_NAME_SIZE]);
+void signer_name_client(const char *user, char ret_name[SIGNER_NAME_SIZE]);
 
 /* Issues a host's certificate, or renews it if necessary. A new one also gets the names of the
  * server certificate in the PEM text `previous`, or the shared names if that is empty. */

@@ -114,7 +114,7 @@ const char *advice_for(int status, const char *detail, bool in_shell)
         return login_advice;
     case KV_ERR_FORBIDDEN:
         return strstr(detail, "etcdserver: ") != NULL
-                   ? "etcd's keys need `acl setuser NAME +kv.etcd`, or a role if etcd's own "
+                   ? "etcd's keys need `acl setuser NAME '+kv.etcd|keys'`, or a role if etcd's own "
                      "authentication is enabled"
                    : "an administrator can grant the permission with `acl setuser`";
     case KV_ERR_FULL: /* Some replies of servers already contain advice. */

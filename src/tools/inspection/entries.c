@@ -288,6 +288,7 @@ static void describe_member(const struct raft_member *member, bool joint, struct
                                               : "learner";
     buf_print(out, "%" PRIu64 "=", member->id);
     escape_text(slice_of_string(member->address), out);
+    buf_print(out, "%s", member->witness ? " as a witness" : "");
     bool known = member->incarnation != 0;
     if (role[0] == '\0' && !known) {
         return;

@@ -133,11 +133,10 @@ static int finish(struct recovery *recovery, const char *path)
            ".\nThe old files are in %s/before-recovery.\n",
            path, made.identity.node_id, made.identity.cluster_id, made.last_index, path);
     printf("If this directory is a copy, first replace the server's data directory with it.\n");
-    printf("Start the server with its usual options, including those for TLS, but without --join "
-           "or\n--witness, and with\n"
-           "    --cluster %" PRIu64 "=%s\n"
-           "Then add servers with new ids and empty directories: `kvapp client member add`.\n",
-           made.identity.node_id, made.membership.members[0].address);
+    printf("Start the server at %s with its usual options. It ignores the other servers in\n"
+           "--cluster, and --join. Then add servers with new ids and empty directories:\n"
+           "`kvapp client member add`.\n",
+           made.membership.members[0].address);
     return EXIT_DONE;
 }
 

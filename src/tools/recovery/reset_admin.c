@@ -2,6 +2,8 @@
 
 #include "program/password.h"
 #include "tools/common/exit_status.h"
+#include "tools/recovery/recover_candidates.h"
+#include "tools/setup/handover.h"
 
 #include "io/request_file.h"
 #include "server/admin_reset.h"
@@ -99,6 +101,22 @@ static int ask_server(const struct options *options, const char *request)
                : tool_error(tool, EXIT_FAILED, "the cluster has refused the change: %s", reply);
 }
 
+/* Finds the members before anything changes. */
+static int prepare_export(const struct options *options, struct recover_candidate *ret_server)
+{
+    if (options->file == NULL || options->file->key_line == 0) {
+        return tool_error(tool, EXIT_USAGE,
+                          "--export needs --config with the server's file from `kvapp init`; other "
+                          "clusters only need the new password");
+    }
+    recover_candidate_read(ret_server, options_string(options, OPTION_DATA_DIR));
+    return ret_server->has_membership
+               ? EXIT_DONE
+               : tool_error(tool, EXIT_FAILED, "the members cannot be read: %s",
+                            ret_server->unusable[0] != '\0' ? ret_server->unusable
+                                                            : "this server has not joined yet");
+}
+
 int reset_admin_main(const struct options *options)
 {
     if (options->argument_count > 1) {
@@ -126,9 +144,18 @@ int reset_admin_main(const struct options *options)
     }
     char request[REQUEST_LINE_SIZE];
     (void)snprintf(request, sizeof request, "%s:%s", administrator.name, hash);
-    const int exit_status = ask_server(options, request);
+    const bool exports = options_given(options, OPTION_EXPORT);
+    struct recover_candidate server;
+    int exit_status = exports ? prepare_export(options, &server) : EXIT_DONE;
+    exit_status = exit_status != EXIT_DONE ? exit_status : ask_server(options, request);
     if (exit_status != EXIT_DONE) {
         return exit_status;
+    }
+    if (exports) {
+        return handover_write(stdout, options->file, &server.membership, administrator.name,
+                              password)
+                   ? EXIT_DONE
+                   : tool_error(tool, EXIT_FAILED, "cannot print the export; run it again");
     }
     const char *path = options_string(options, OPTION_NEW_PASSWORD_FILE);
     if (path != NULL) {

@@ -26,6 +26,7 @@
 #include "server/configuration/server_check.h"
 #include "server/configuration/server_options.h"
 #include "server/options.h"
+#include "state/commands/admin/trust.h"
 #include "state/machine/kv.h"
 #include "tools/backup/backup_file.h"
 #include "tools/common/exit_status.h"
@@ -34,6 +35,7 @@
 #include "tools/inspection/inspection.h"
 #include "tools/recovery/data_dir_replace.h"
 #include "tools/recovery/new_revisions.h"
+#include "tools/recovery/restore_trust.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -44,6 +46,8 @@
 struct restoring {
     struct backup_file file;
     const char *directory;
+    const struct config_file *config_file; /* NULL: none */
+    struct buf protections;                /* that the backup records */
     struct node_config config;
     struct buf membership;
     struct snapshot_header header; /* the header of the backup */
@@ -132,6 +136,7 @@ static int fill(struct restoring *restoring, struct blocking_storage *store,
     struct buf members = {0};
     int err = blocking_storage_load(store, reading, &kv);
     if (err == 0) {
+        buf_append_slice(&restoring->protections, trust_protections(kv_map(kv)));
         err = renew_state(restoring, kv, buf_slice(&reading->walk.membership), &members);
         if (err != 0) {
             (void)snprintf(store->sentence, sizeof store->sentence,
@@ -283,7 +288,12 @@ static int restore(struct restoring *restoring)
         (!unfinished && make(restoring) != EXIT_DONE)) {
         return EXIT_FAILED;
     }
-    return finish(restoring);
+    const struct slice protections = buf_slice(&restoring->protections);
+    restore_protections(restoring->config_file, protections);
+    return restore_revocations(restoring->config_file, protections, restoring->directory) ==
+                   EXIT_DONE
+               ? finish(restoring)
+               : EXIT_FAILED;
 }
 
 /* The options of a server that has joined do not name the other members. Without a list, that
@@ -322,6 +332,7 @@ int restore_main(const struct options *options)
     kvapp_node_options_init(&node);
     struct restoring restoring = {
         .directory = options_string(options, OPTION_DATA_DIR),
+        .config_file = options->file,
         .asked_revision = options_number(options, OPTION_NEW_REVISION),
     };
     if (server_options_fill_member(options, &node, error, sizeof error) != 0 ||
@@ -343,6 +354,7 @@ int restore_main(const struct options *options)
     }
     buf_done(&warning);
     buf_done(&restoring.membership);
+    buf_done(&restoring.protections);
     backup_file_close(&restoring.file);
     return exit_status;
 }

@@ -62,6 +62,13 @@ bool cluster_directory_exists(const char *path)
            (has_file(path, OPTIONS_ADMIN_FILE) || next_server(path, 0) != 0);
 }
 
+bool cluster_directory_has_certificate(const char *path, const char *name)
+{
+    char file[sizeof CLUSTER_CERTIFICATES "/.pem" + SIGNER_NAME_SIZE];
+    (void)snprintf(file, sizeof file, CLUSTER_CERTIFICATES "/%s.pem", name);
+    return has_file(path, file);
+}
+
 static bool copy_if_exists(const char *path, char ret_path[CLUSTER_PATH_SIZE])
 {
     text_copy(ret_path, CLUSTER_PATH_SIZE, slice_of_string(path));
@@ -141,6 +148,7 @@ int cluster_directory_open(struct cluster_directory *directory)
 void cluster_directory_done(struct cluster_directory *directory)
 {
     signer_done(&directory->signer);
+    buf_done(&directory->server_comments);
 }
 
 void cluster_directory_admin_path(const struct cluster_directory *directory,
@@ -228,6 +236,7 @@ int cluster_directory_write_server(struct cluster_directory *directory,
     address_host(member->address, host);
     (void)cluster_directory_server_path(directory, member->id, path);
     format_server(member, options, &text);
+    buf_append_slice(&text, buf_slice(&directory->server_comments));
     int err = signer_add_server(&directory->signer, host, slice_of(NULL, 0), &pair);
     err = err != 0 ? err : write_with_pair(directory, path, &pair, &text);
     buf_done(&text);

@@ -3,6 +3,7 @@
  *
  *     admin.conf       the members, the administrator's login, and certificates
  *     server-ID.conf   everything that server ID needs
+ *     revoked.txt      the revoked keys (revoked_file.h)
  *     certs/           the CA, and the certificates that the files above embed (tools/cert)
  *
  * The file of a removed server stays, so that its id is not used again. Functions return 0, or a
@@ -27,12 +28,16 @@ struct cluster_directory {
     char path[CLUSTER_PATH_SIZE];
     char certificates[CLUSTER_FILE_SIZE];
     struct signer signer;
+    struct buf server_comments; /* for the end of new servers' files */
 };
 
 /* ---- finding it ---- */
 
 /* Whether `path` has the CA's key, and the administrator's or a server's file. */
 bool cluster_directory_exists(const char *path);
+
+/* Whether it has the certificate NAME.pem. */
+bool cluster_directory_has_certificate(const char *path, const char *name);
 
 /* Finds the cluster directory that contains the file `config`. `config` may be NULL. */
 bool cluster_directory_find(const char *config, char ret_path[CLUSTER_PATH_SIZE]);

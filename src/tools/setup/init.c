@@ -5,10 +5,13 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "io/address.h"
+#include "program/config_save.h"
 #include "server/configuration/server_check.h"
 #include "tools/common/exit_status.h"
+#include "tools/setup/handover.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"
+#include "tools/setup/revoked_file.h"
 
 #include <limits.h>
 #include <openssl/sha.h>
@@ -128,13 +131,10 @@ static int take_server_options(struct init *init, const struct options *options)
     return EXIT_DONE;
 }
 
-static void add_own_options(struct init *init)
+static void add_administrator(struct init *init)
 {
     uint8_t hash[SHA256_DIGEST_LENGTH];
     struct buf text = {0};
-    if (init->server.at[OPTION_DATA_DIR] == NULL) {
-        option_set_put(&init->server, OPTION_DATA_DIR, CONFIG_AUTO_DATA_DIR);
-    }
     cluster_password_new(init->password);
     (void)SHA256((const uint8_t *)init->password, strlen(init->password), hash);
     buf_print(&text, "%s:", admin_name);
@@ -143,7 +143,16 @@ static void add_own_options(struct init *init)
     }
     buf_put_u8(&text, 0);
     option_set_put(&init->server, OPTION_INITIAL_ADMIN, (const char *)text.data);
-    buf_clear(&text);
+    option_set_put(&init->admin, OPTION_USER, admin_name);
+    buf_done(&text);
+}
+
+static void add_own_options(struct init *init)
+{
+    struct buf text = {0};
+    if (init->server.at[OPTION_DATA_DIR] == NULL) {
+        option_set_put(&init->server, OPTION_DATA_DIR, CONFIG_AUTO_DATA_DIR);
+    }
     host_list_write(&init->members, &text);
     option_set_put(&init->server, OPTION_CLUSTER, (const char *)text.data);
     struct address_list listed = init->members;
@@ -157,7 +166,6 @@ static void add_own_options(struct init *init)
     option_set_put(&init->admin, OPTION_CLUSTER, (const char *)text.data);
     option_set_put(&init->admin, OPTION_CLIENT_PORT_OFFSET,
                    init->server.at[OPTION_CLIENT_PORT_OFFSET]);
-    option_set_put(&init->admin, OPTION_USER, admin_name);
     buf_done(&text);
 }
 
@@ -240,17 +248,34 @@ static int refuse_existing(const struct cluster_directory *directory)
     return EXIT_DONE;
 }
 
+/* Without a password, the administrator's file exists, and only gets the new members. */
+static int write_admin(struct init *init, const char *password)
+{
+    if (password != NULL) {
+        return cluster_directory_write_admin(&init->directory, &init->admin, password);
+    }
+    char path[CLUSTER_FILE_SIZE];
+    struct certificate_directory *errors = &init->directory.signer.directory;
+    const struct config_change change = {.option = &option_table[OPTION_CLUSTER],
+                                         .value = slice_of_string(init->admin.at[OPTION_CLUSTER])};
+    cluster_directory_admin_path(&init->directory, path);
+    return config_save(path, &change, 1, errors->error, sizeof errors->error);
+}
+
 /* The administrator's file comes last, because tools use the directory as soon as it exists. */
-static int write_files(struct init *init)
+static int write_files(struct init *init, const char *password, const char *old_authorities)
 {
     int err = cluster_directory_open(&init->directory);
+    if (err == 0 && old_authorities != NULL) {
+        err = certificate_directory_trust(&init->directory.signer.directory,
+                                          slice_of_string(old_authorities));
+    }
     for (size_t i = 0; i < init->members.count && err == 0; i++) {
         option_set_put_member(&init->server, &init->members.at[i]);
         option_set_put(&init->server, OPTION_WITNESS, is_witness(init, i) ? "yes" : NULL);
         err = cluster_directory_write_server(&init->directory, &init->members.at[i], &init->server);
     }
-    err = err != 0 ? err
-                   : cluster_directory_write_admin(&init->directory, &init->admin, init->password);
+    err = err != 0 ? err : write_admin(init, password);
     for (size_t i = 0; i < init->members.count && err != 0; i++) {
         char path[CLUSTER_FILE_SIZE];
         if (cluster_directory_server_path(&init->directory, init->members.at[i].id, path)) {
@@ -277,10 +302,20 @@ static bool is_found(const char *admin_path)
            cluster_directory_find(admin_path, paths[1]) && strcmp(paths[0], paths[1]) == 0;
 }
 
-static void print_result(const struct init *init)
+static struct instructions instructions_of(const struct init *init)
 {
-    (void)printf("Created the files of a new cluster in %s. Keep them secret, and back them "
-                 "up.\n\n",
+    return (struct instructions){
+        .out = stdout,
+        .directory = &init->directory,
+        .servers = init->members,
+        .share_machines = instructions_find_shared_machine(&init->members),
+        .data_dir = init->server.at[OPTION_DATA_DIR],
+    };
+}
+
+static void print_server_files(const struct init *init, const char *purpose)
+{
+    (void)printf("Created the files %s in %s. Keep them secret, and back them up.\n\n", purpose,
                  init->directory.path);
     for (size_t i = 0; i < init->members.count; i++) {
         char path[CLUSTER_FILE_SIZE];
@@ -288,18 +323,10 @@ static void print_result(const struct init *init)
         (void)printf("    %-16s options and certificate of %s%s\n", strrchr(path, '/') + 1,
                      init->members.at[i].address, is_witness(init, i) ? ", a witness" : "");
     }
-    (void)printf("    %-16s the password of the user %s\n"
-                 "    %-16s the CA, which stays on this machine\n",
-                 OPTIONS_ADMIN_FILE, admin_name, CLUSTER_CERTIFICATES "/");
-    const struct instructions instructions = {
-        .out = stdout,
-        .directory = &init->directory,
-        .servers = init->members,
-        .share_machines = instructions_find_shared_machine(&init->members),
-        .data_dir = init->server.at[OPTION_DATA_DIR],
-    };
-    instructions_print_start(&instructions);
-    (void)printf("\nThen, on this machine, create a user for your application:\n\n");
+}
+
+static void print_environment(const struct init *init)
+{
     char path[CLUSTER_FILE_SIZE];
     char absolute[PATH_MAX];
     cluster_directory_admin_path(&init->directory, path);
@@ -309,6 +336,18 @@ static void print_result(const struct init *init)
         (void)printf("    export KVAPP_CONFIG=%.*s\n", (int)word.size, (const char *)word.data);
         buf_done(&word);
     }
+}
+
+static void print_result(const struct init *init)
+{
+    print_server_files(init, "of a new cluster");
+    (void)printf("    %-16s the password of the user %s\n"
+                 "    %-16s the CA, which stays on this machine\n",
+                 OPTIONS_ADMIN_FILE, admin_name, CLUSTER_CERTIFICATES "/");
+    const struct instructions instructions = instructions_of(init);
+    instructions_print_start(&instructions);
+    (void)printf("\nThen, on this machine, create a user for your application:\n\n");
+    print_environment(init);
     (void)printf("    kvapp client user add app\n");
 }
 
@@ -334,32 +373,177 @@ static void print_warnings(const struct init *init)
     }
 }
 
-static int run(struct init *init, const struct options *options, const char *path)
+/* ---- a new cluster ---- */
+
+static int open_directory(struct init *init, const struct options *options, const char *path,
+                          const char *names)
+{
+    return cluster_directory_init(&init->directory, path,
+                                  (uint32_t)options_number(options, OPTION_DAYS), names) == 0
+               ? EXIT_DONE
+               : tool_error("init", EXIT_USAGE, "%s", cluster_directory_error(&init->directory));
+}
+
+static int take_servers(struct init *init, const struct options *options, const char *path)
 {
     char error[OPTIONS_ERROR_SIZE];
-    if (cluster_directory_init(&init->directory, path,
-                               (uint32_t)options_number(options, OPTION_DAYS),
-                               options_string(options, OPTION_NAMES)) != 0) {
-        return tool_error("init", EXIT_USAGE, "%s", cluster_directory_error(&init->directory));
+    if (open_directory(init, options, path, options_string(options, OPTION_NAMES)) != EXIT_DONE) {
+        return EXIT_USAGE;
     }
     if (options->argument_count == 0) {
         return tool_error("init", EXIT_USAGE, "%s", refusal_of(OPTION_CLUSTER));
     }
-    if (parse_servers(init, options, error, sizeof error) != 0) {
-        return tool_error("init", EXIT_USAGE, "%s", error);
-    }
-    int exit_status = check_addresses(&init->members, options);
+    return parse_servers(init, options, error, sizeof error) == 0
+               ? check_addresses(&init->members, options)
+               : tool_error("init", EXIT_USAGE, "%s", error);
+}
+
+static int create(struct init *init, const struct options *options, const char *path)
+{
+    int exit_status = take_servers(init, options, path);
     exit_status = exit_status != EXIT_DONE ? exit_status : take_server_options(init, options);
-    add_own_options(init);
-    exit_status = exit_status != EXIT_DONE ? exit_status : check_servers(init, options);
-    exit_status = exit_status != EXIT_DONE ? exit_status : refuse_existing(&init->directory);
-    exit_status = exit_status != EXIT_DONE ? exit_status : write_files(init);
     if (exit_status != EXIT_DONE) {
         return exit_status;
     }
-    print_warnings(init);
-    print_result(init);
-    return fflush(stdout) == 0 ? EXIT_DONE
+    add_administrator(init);
+    add_own_options(init);
+    exit_status = check_servers(init, options);
+    exit_status = exit_status != EXIT_DONE ? exit_status : refuse_existing(&init->directory);
+    exit_status = exit_status != EXIT_DONE ? exit_status : write_files(init, init->password, NULL);
+    if (exit_status == EXIT_DONE) {
+        print_warnings(init);
+        print_result(init);
+    }
+    return exit_status;
+}
+
+/* ---- --restore ---- */
+
+/* Takes the options of the newest data member, and gives the servers ids that no file has. */
+static int inherit_from_directory(struct init *init)
+{
+    char path[CLUSTER_FILE_SIZE];
+    char error[OPTIONS_ERROR_SIZE];
+    uint64_t highest = 0;
+    for (uint64_t id = 0; (id = cluster_directory_next_server(&init->directory, id)) != 0;) {
+        struct config_file *file = NULL;
+        highest = id;
+        (void)cluster_directory_server_path(&init->directory, id, path);
+        if (config_file_read_first(path, error, sizeof error, &file) > 0) {
+            config_file_free(file);
+            return tool_error("init", EXIT_FAILED, "%s", error);
+        }
+        if (file->settings[OPTION_WITNESS].number == 0) {
+            option_set_done(&init->server);
+            option_set_inherit(&init->server, file);
+        }
+        config_file_free(file);
+    }
+    bool is_taken = false;
+    for (size_t i = 0; i < init->members.count; i++) {
+        is_taken = is_taken || init->members.at[i].id <= highest;
+    }
+    for (size_t i = 0; i < init->members.count && is_taken; i++) {
+        init->members.at[i].id += highest;
+    }
+    struct revoked_file revoked;
+    cluster_directory_admin_path(&init->directory, path);
+    const bool is_read = revoked_file_open(&revoked, path);
+    revoked_put_comments(buf_slice(&revoked.keys), &init->directory.server_comments);
+    revoked_file_done(&revoked);
+    return is_read ? EXIT_DONE : tool_error("init", EXIT_FAILED, "%s", revoked.error);
+}
+
+static int prepare_restore(struct init *init, const struct options *options, const char *path)
+{
+    int exit_status = take_servers(init, options, path);
+    if (exit_status == EXIT_DONE && init->witnesses.count > 0) {
+        return tool_error("init", EXIT_USAGE,
+                          "a witness is not restored: list only the data members, and afterwards "
+                          "run `kvapp client member add --witness HOST`");
+    }
+    if (exit_status == EXIT_DONE && !cluster_directory_exists(init->directory.path)) {
+        return tool_error("init", EXIT_FAILED,
+                          "--restore needs the directory of the old cluster, with its CA, but %s "
+                          "is none. Specify it with --dir. If it is lost, omit --restore",
+                          init->directory.path);
+    }
+    exit_status = exit_status != EXIT_DONE ? exit_status : inherit_from_directory(init);
+    exit_status = exit_status != EXIT_DONE ? exit_status : take_server_options(init, options);
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
+    }
+    add_own_options(init);
+    exit_status = check_servers(init, options);
+    exit_status = exit_status != EXIT_DONE ? exit_status : write_files(init, NULL, NULL);
+    if (exit_status == EXIT_DONE) {
+        struct instructions instructions = instructions_of(init);
+        instructions.restores = true;
+        print_server_files(init, "for a restore");
+        instructions_print_start(&instructions);
+    }
+    return exit_status;
+}
+
+/* ---- --recover ---- */
+
+static int recover_from(struct init *init, const struct options *options, const char *path,
+                        struct handover *handover)
+{
+    const char *names = options_given(options, OPTION_NAMES) ? options_string(options, OPTION_NAMES)
+                                                             : handover->names;
+    int exit_status = open_directory(init, options, path, names);
+    exit_status = exit_status != EXIT_DONE ? exit_status : refuse_existing(&init->directory);
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
+    }
+    init->members = handover->members;
+    init->witnesses = handover->witnesses;
+    init->server = handover->options;
+    handover->options = (struct option_set){0};
+    option_set_put(&init->admin, OPTION_USER, handover->user);
+    add_own_options(init);
+    exit_status = write_files(init, handover->password, handover->authorities);
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
+    }
+    const struct instructions instructions = instructions_of(init);
+    print_server_files(init, "of the running cluster, with a new CA,");
+    (void)printf("\nFirst give the applications %s/ca.pem, which has both CAs.\n",
+                 init->directory.certificates);
+    instructions_print_update(&instructions);
+    (void)printf("\nThen issue new client certificates, if there are any, and stop trusting the "
+                 "old CA:\n\n");
+    print_environment(init);
+    (void)printf("    kvapp cert --drop-old-ca\n");
+    return EXIT_DONE;
+}
+
+static int recover(struct init *init, const struct options *options, const char *path)
+{
+    struct handover handover = {0};
+    const bool is_valid = options->argument_count == 0 && !options_given(options, OPTION_RESTORE) &&
+                          !isatty(STDIN_FILENO) && handover_read(stdin, &handover) &&
+                          signer_accepts_user(slice_of_string(handover.user));
+    const int exit_status =
+        is_valid ? recover_from(init, options, path, &handover)
+                 : tool_error("init", EXIT_USAGE,
+                              "--recover takes no servers, and reads the output of a server: `ssh "
+                              "db1 kvapp reset-admin --config kvapp.conf --export | kvapp init "
+                              "--recover`");
+    handover_done(&handover);
+    return exit_status;
+}
+
+/* ---- the subcommand ---- */
+
+static int run(struct init *init, const struct options *options, const char *path)
+{
+    const int exit_status = options_given(options, OPTION_RECOVER) ? recover(init, options, path)
+                            : options_given(options, OPTION_RESTORE)
+                                ? prepare_restore(init, options, path)
+                                : create(init, options, path);
+    return fflush(stdout) == 0 ? exit_status
                                : tool_error("init", EXIT_FAILED, "cannot write the output");
 }
 

@@ -103,6 +103,12 @@ static const char *data_dir_clause(const char *data_dir)
 void instructions_print_start(const struct instructions *instructions)
 {
     print_copies(instructions);
+    if (instructions->restores) {
+        (void)fputs(
+            "\nRestore the same backup for each server, with the file that it starts with:\n\n"
+            "    kvapp restore BACKUP --config FILE\n",
+            instructions->out);
+    }
     if (!have_own_machines(instructions)) {
         print_start_of_each(instructions);
         return;

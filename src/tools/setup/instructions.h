@@ -15,6 +15,7 @@ struct instructions {
     struct address_list servers; /* whose files are new */
     bool share_machines;         /* Two members of the cluster have the same host. */
     const char *data_dir;        /* in their files; NULL in those of version 0.7 */
+    bool restores;               /* They first get a backup. */
 };
 
 /* Whether two of the members have the same host. */

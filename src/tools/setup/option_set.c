@@ -22,6 +22,27 @@ void option_set_put_member(struct option_set *set, const struct listed_member *m
     option_set_put(set, OPTION_BIND, member->address);
 }
 
+bool option_identifies_server(enum option_id id)
+{
+    return id == OPTION_NODE_ID || id == OPTION_BIND || id == OPTION_CLUSTER || id == OPTION_JOIN ||
+           id == OPTION_TLS_CERT || id == OPTION_TLS_KEY || id == OPTION_TLS_CA ||
+           id == OPTION_WITNESS ||
+           id == OPTION_REQUIREPASS_FILE; /* The password itself is replicated. */
+}
+
+void option_set_inherit(struct option_set *set, const struct config_file *file)
+{
+    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        const struct config_setting *setting = &file->settings[id];
+        if (setting->line != 0 && !option_identifies_server(id)) {
+            option_set_put(set, id, (const char *)setting->text.data);
+        }
+    }
+    if (file->has_auto_data_dir) {
+        option_set_put(set, OPTION_DATA_DIR, CONFIG_AUTO_DATA_DIR);
+    }
+}
+
 void option_set_done(struct option_set *set)
 {
     for (enum option_id id = 0; id < OPTION_COUNT; id++) {

@@ -5,6 +5,8 @@
 #include "base/address_list.h"
 #include "config/option_table.h"
 
+struct config_file;
+
 struct option_set {
     char *at[OPTION_COUNT]; /* owned; NULL: not set */
 };
@@ -14,6 +16,12 @@ void option_set_put(struct option_set *set, enum option_id id, const char *value
 
 /* Sets node-id and bind. */
 void option_set_put_member(struct option_set *set, const struct listed_member *member);
+
+/* Whether an option belongs to one server, like its address and its certificate. */
+bool option_identifies_server(enum option_id id);
+
+/* Takes all other options from a server's file. */
+void option_set_inherit(struct option_set *set, const struct config_file *file);
 
 void option_set_done(struct option_set *set);
 

@@ -63,6 +63,18 @@ static bool has_authority(const char *directory)
            access(path, F_OK) == 0;
 }
 
+static int drop_old_authorities(struct signer *signer, const struct options *options)
+{
+    if (!options_given(options, OPTION_DROP_OLD_CA)) {
+        return 0;
+    }
+    const int err = certificate_directory_trust(&signer->directory, slice_of(NULL, 0));
+    if (err == 0) {
+        (void)printf("%-34s  updated  has only the new CA\n", signer->authority.certificate);
+    }
+    return err;
+}
+
 static int renew_plain(const struct options *options, const char *path)
 {
     if (!has_authority(path)) {
@@ -75,7 +87,9 @@ static int renew_plain(const struct options *options, const char *path)
     enum exit_status exit_status = EXIT_USAGE;
     if (signer_init(&signer, (uint32_t)options_number(options, OPTION_DAYS),
                     options_string(options, OPTION_NAMES)) == 0) {
-        exit_status = signer_open(&signer, path) == 0 ? EXIT_DONE : EXIT_FAILED;
+        exit_status = signer_open(&signer, path) == 0 && drop_old_authorities(&signer, options) == 0
+                          ? EXIT_DONE
+                          : EXIT_FAILED;
     }
     if (exit_status != EXIT_DONE) {
         (void)tool_error("cert", exit_status, "%s", signer.directory.error);
@@ -244,7 +258,8 @@ static int renew_cluster(struct renewal *renewal, const struct options *options,
                           "tls-ca, user and password; `kvapp reset-admin` replaces a lost password",
                           admin_path);
     }
-    if (cluster_directory_open(directory) != 0) {
+    if (cluster_directory_open(directory) != 0 ||
+        drop_old_authorities(&directory->signer, options) != 0) {
         return tool_error("cert", EXIT_FAILED, "%s", cluster_directory_error(directory));
     }
     const struct renewed renewed = renew_certificates(&directory->signer, true);

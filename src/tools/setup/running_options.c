@@ -11,19 +11,11 @@
 
 /* ---- one server ---- */
 
-static bool identifies_server(enum option_id id)
-{
-    return id == OPTION_NODE_ID || id == OPTION_BIND || id == OPTION_CLUSTER || id == OPTION_JOIN ||
-           id == OPTION_TLS_CERT || id == OPTION_TLS_KEY || id == OPTION_TLS_CA ||
-           id == OPTION_WITNESS ||
-           id == OPTION_REQUIREPASS_FILE; /* The password itself is replicated. */
-}
-
 static void add_option(void *context, const struct kvapp_option *reported)
 {
     const struct option *option = option_find(slice_of_string(reported->name));
     if (option != NULL && config_file_has(option) && reported->value[0] != '\0' &&
-        !identifies_server((enum option_id)(option - option_table))) {
+        !option_identifies_server((enum option_id)(option - option_table))) {
         option_set_put(context, (enum option_id)(option - option_table), reported->value);
     }
 }

@@ -374,10 +374,15 @@ enum exit_status cli_use_password(struct cli *cli, struct slice password)
     text_copy(connection->password, sizeof connection->password, password);
     connection->options.password = connection->password;
     connection->has_password_file = false;
+    return cli_reconnect(cli);
+}
+
+enum exit_status cli_reconnect(struct cli *cli)
+{
     struct kvapp_client *client;
-    const int err = kvapp_client_new(&connection->options, &client);
+    const int err = kvapp_client_new(&cli->connection->options, &client);
     if (err != 0) {
-        return output_error(&cli->output, err, connection->reason);
+        return output_error(&cli->output, err, cli->connection->reason);
     }
     replace_client(cli, client);
     return EXIT_DONE;

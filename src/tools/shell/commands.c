@@ -8,6 +8,7 @@
 #include "tools/shell/commands_keys.h"
 #include "tools/shell/commands_login.h"
 #include "tools/shell/commands_member.h"
+#include "tools/shell/commands_revoke.h"
 #include "tools/shell/commands_users.h"
 #include "tools/shell/keyspace/elsewhere.h"
 #include "tools/shell/keyspace/keyspace.h"
@@ -388,8 +389,24 @@ static const struct cli_command own_commands[] = {
                    "`acl` lists, changes and deletes users.",
         .arguments_min = 2,
         .arguments_max = SIZE_MAX,
+        .options = OWNER_USER,
         .has_subcommands = true,
         .run = commands_login_run,
+    },
+    {
+        .name = "revoke",
+        .arguments = "user NAME|server ID|file CERTIFICATE|reapply",
+        .help = "Revoke a leaked key, and close its connections at every member",
+        .details = "    revoke user NAME          revokes all of a user's certificates\n"
+                   "    revoke server ID          revokes a server's certificate\n"
+                   "    revoke file CERTIFICATE   revokes any certificate, also of your own CA\n"
+                   "    revoke reapply            revokes all keys in revoked.txt again\n"
+                   "In the directory of `kvapp init`, the first two also issue a new key. A "
+                   "revocation cannot be undone.",
+        .arguments_min = 1,
+        .arguments_max = 2,
+        .has_subcommands = true,
+        .run = commands_revoke_run,
     },
     {
         .name = "acl",

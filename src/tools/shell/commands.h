@@ -151,6 +151,8 @@ enum exit_status cli_run_auth(struct cli *cli, const struct cli_call *call);
 
 /* Replaces the client by one that logs in with the user's new password. */
 enum exit_status cli_use_password(struct cli *cli, struct slice password);
+/* Replaces the client by a new one, which reads the certificate files again. */
+enum exit_status cli_reconnect(struct cli *cli);
 
 /* Returns the path of the client's configuration file, or NULL if it uses none, or a server's. */
 const char *cli_config_path(const struct cli *cli);

@@ -7,7 +7,9 @@
 #include "tools/common/shell_quote.h"
 #include "tools/setup/cluster_directory.h"
 #include "tools/setup/running_options.h"
+#include "tools/shell/commands_revoke.h"
 #include "tools/shell/commands_users.h"
+#include "tools/shell/trust_calls.h"
 
 #include <stdlib.h>
 
@@ -37,12 +39,13 @@ static bool is_plain_name(struct slice name)
 }
 
 /* A new cluster gets its users when all members have connected once. The user may have started them
- * a moment ago, so this waits for a request timeout. */
+ * a moment ago, so this waits for a request timeout. It then also waits briefly for the feature
+ * level, on which a user's rules depend. */
 static enum exit_status wait_for_members(struct cli *cli)
 {
-    enum { POLL_MS = 100 };
+    enum { POLL_MS = 100, LEVEL_POLLS = 30 };
     const uint64_t deadline_ns = clock_now_ns() + cli->timeout_ms * 1000000ULL;
-    for (;;) {
+    for (unsigned level_polls = 0;;) {
         struct kvapp_levels levels;
         const struct kvapp_peer *missing = NULL;
         const bool is_new = kvapp_upgrade(cli->client, false, &levels) == 0 &&
@@ -50,10 +53,10 @@ static enum exit_status wait_for_members(struct cli *cli)
         for (size_t i = 0; is_new && i < levels.peers.count; i++) {
             missing = levels.understood[i] == 0 ? &levels.peers.at[i] : missing;
         }
-        if (missing == NULL) {
+        if (missing == NULL && (!is_new || ++level_polls == LEVEL_POLLS)) {
             return EXIT_DONE;
         }
-        if (clock_now_ns() >= deadline_ns || cli_is_interrupted(cli)) {
+        if (missing != NULL && (clock_now_ns() >= deadline_ns || cli_is_interrupted(cli))) {
             char message[ADDRESS_SIZE_MAX + 128];
             (void)snprintf(message, sizeof message,
                            "users can change once every member has connected; start node %llu at "
@@ -71,12 +74,17 @@ static int find_servers(struct cli *cli, struct login *login)
     const int status = kvapp_members(cli->client, &peers);
     const uint32_t offset = cli->connection->options.client_port_offset;
     for (size_t i = 0; status == 0 && i < peers.count; i++) {
+        /* The role of a new server is not known until it has connected. */
+        if (peers.at[i].witness || (!peers.at[i].voter && peers.at[i].incarnation == 0)) {
+            continue;
+        }
         struct listed_member *servers = login->servers.at;
-        (void)address_add_port(peers.at[i].address, offset, servers[i].address);
+        const size_t at = login->servers.count;
+        (void)address_add_port(peers.at[i].address, offset, servers[at].address);
         if (peers.at[i].id == peers.answered) {
             const struct listed_member first = servers[0];
-            servers[0] = servers[i];
-            servers[i] = first;
+            servers[0] = servers[at];
+            servers[at] = first;
             struct option_set options = {0};
             (void)running_options_read(cli->client, peers.at[i].address, &options);
             const char *rule = options.at[OPTION_TLS_CLIENTS];
@@ -120,6 +128,10 @@ static enum exit_status find_certificates(struct cli *cli, struct login *login)
         exit_status = output_refusal(&cli->output, "file", cluster_directory_error(&directory));
     }
     cluster_directory_done(&directory);
+    if (login->certificate.change != CERTIFICATE_KEPT && exit_status == EXIT_DONE &&
+        trust_calls_are_available(cli)) {
+        exit_status = trust_calls_certify(cli, login->user, login->certificate.certificate);
+    }
     return exit_status;
 }
 
@@ -151,7 +163,7 @@ static void print_commands(FILE *out, const struct login *login)
                   login->password, login->has_tls ? " --tls" : "");
     print_tls_options(out, login);
     if (login->lacks_etcd) {
-        (void)fputs("\n\netcd clients would also need the rule +kv.etcd.\n", out);
+        (void)fputs("\n\netcd clients would also need the rule '+kv.etcd|keys'.\n", out);
         return;
     }
     struct buf endpoints = {0};
@@ -201,14 +213,17 @@ static void set_path(json_t *object, const char *name, const char *path)
 static bool lacks_etcd(struct cli *cli, const char *user)
 {
     const struct slice words[] = {slice_of_string("acl"), slice_of_string("dryrun"),
-                                  slice_of_string(user), slice_of_string("kv.etcd")};
+                                  slice_of_string(user), slice_of_string("kv.etcd"),
+                                  slice_of_string("keys")};
     struct redis_link *link = redis_link_new(cli->client, NULL, 0);
     struct kvapp_reply reply;
     struct kvapp_value value;
     size_t cursor = 0;
-    const bool is_denied = redis_link_call_at(link, REDIS_TO_LEADER, 0, words, 4, &reply) == 0 &&
-                           kvapp_reply_value(&reply, &cursor, &value) &&
-                           !slice_is_word(slice_of(value.bytes, value.size), "ok");
+    const bool is_denied =
+        redis_link_call_at(link, REDIS_TO_LEADER, 0, words, trust_calls_are_available(cli) ? 5 : 4,
+                           &reply) == 0 &&
+        kvapp_reply_value(&reply, &cursor, &value) &&
+        !slice_is_word(slice_of(value.bytes, value.size), "ok");
     redis_link_free(link);
     return is_denied;
 }
@@ -271,10 +286,12 @@ static enum exit_status set_user(struct cli *cli, const struct login *login, con
 
 static enum exit_status add_user(struct cli *cli, const struct cli_call *call, struct login *login)
 {
-    /* Sentinel clients send ROLE. Both it and etcd's API are in the category @admin. */
+    /* Sentinel clients send ROLE. Both it and etcd's API are in the category @admin. Older servers
+     * have no rule for only etcd's keys. */
+    const char *etcd = trust_calls_are_available(cli) ? "+kv.etcd|keys" : "+kv.etcd";
     const struct slice usual[] = {slice_of_string("~*"),    slice_of_string("&*"),
                                   slice_of_string("+@all"), slice_of_string("-@admin"),
-                                  slice_of_string("+role"), slice_of_string("+kv.etcd")};
+                                  slice_of_string("+role"), slice_of_string(etcd)};
     const bool has_rules = call->count > 2;
     const enum exit_status exit_status =
         has_rules ? set_user(cli, login, "on", call->arguments + 2, call->count - 2)
@@ -325,19 +342,22 @@ static enum exit_status replace_other_password(struct cli *cli, struct login *lo
                                     : print_login(cli, login, "Replaced the password of");
 }
 
-static enum exit_status replace_password(struct cli *cli, struct login *login)
+static enum exit_status replace_password(struct cli *cli, struct login *login, bool disconnects)
 {
     const struct config_file *file = cli->connection->given->file;
     const bool is_own = cli_config_path(cli) != NULL && file->password.line != 0 &&
                         slice_equal(file->settings[OPTION_USER].text, slice_of_string(login->user));
-    const enum exit_status exit_status =
+    enum exit_status exit_status =
         is_own ? replace_own_password(cli, login, file->path) : replace_other_password(cli, login);
+    if (exit_status == EXIT_DONE && disconnects) {
+        exit_status = trust_calls_disconnect(cli, login->user);
+    }
     if (exit_status == EXIT_DONE && login->takes_certificates) {
         (void)fflush(cli->output.out);
         (void)fprintf(stderr,
                       "Note: a client certificate of %s still logs in without the password. If it "
-                      "has leaked too, rotate the CA\n",
-                      login->user);
+                      "has leaked too, run '%srevoke user %s'\n",
+                      login->user, output_program(&cli->output), login->user);
     }
     return exit_status;
 }
@@ -346,7 +366,8 @@ enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call
 {
     const struct slice name = call->arguments[1];
     const bool adds = slice_is_word(call->arguments[0], "add");
-    if (!adds && !(slice_is_word(call->arguments[0], "password") && call->count == 2)) {
+    const bool disconnects = options_given(call->options, OPTION_DISCONNECT);
+    if (adds ? disconnects : !slice_is_word(call->arguments[0], "password") || call->count != 2) {
         return cli_show_usage_with(cli, call->command, call->command->details);
     }
     if (!is_plain_name(name)) {
@@ -367,6 +388,10 @@ enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call
                        exists ? "replaces its password" : "creates it");
         return output_refusal(&cli->output, exists ? "exists" : "not_found", message);
     }
+    if (exit_status == EXIT_DONE && (adds || disconnects)) {
+        exit_status = adds ? commands_revoke_predecessor(cli, login.user)
+                           : trust_calls_require(cli, "--disconnect");
+    }
     if (exit_status != EXIT_DONE) {
         return exit_status;
     }
@@ -375,5 +400,5 @@ enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call
     if (status != 0) {
         return cli_show_error(cli, status);
     }
-    return adds ? add_user(cli, call, &login) : replace_password(cli, &login);
+    return adds ? add_user(cli, call, &login) : replace_password(cli, &login, disconnects);
 }

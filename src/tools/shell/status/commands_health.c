@@ -12,6 +12,7 @@
 
 #include <stdio.h>
 
+#define BLOCKED "writes_blocked"
 #define OTHER_CLUSTER "other_cluster"
 #define PROTECTIONS "protections_differ"
 #define UNCHECKED "member_unchecked"
@@ -164,7 +165,10 @@ void commands_health_collect(struct cli *cli, const struct kvapp_member *members
             continue;
         }
         for (size_t finding = 0; finding < server.count; finding++) {
-            add_finding(ret_health, &server.at[finding]);
+            /* Followers only repeat why the leader refuses writes. */
+            if (server.id == leader || strcmp(server.at[finding].problem, BLOCKED) != 0) {
+                add_finding(ret_health, &server.at[finding]);
+            }
         }
         if (server.id == leader || ret_health->backup_by[0] == '\0') {
             memcpy(ret_health->backup_by, server.backup_by, sizeof server.backup_by);
@@ -222,7 +226,8 @@ void commands_health_print(FILE *out, const struct cluster_health *health)
     for (size_t i = 0; i < health->count; i++) {
         const struct kvapp_finding *finding = &health->findings[i];
         (void)fprintf(out, "%s: ", finding->problem);
-        if (!names_member(finding) && strcmp(finding->problem, PROTECTIONS) != 0) {
+        if (!names_member(finding) && strcmp(finding->problem, PROTECTIONS) != 0 &&
+            strcmp(finding->problem, BLOCKED) != 0) {
             (void)fprintf(out, "node %llu: ", (unsigned long long)finding->member);
         }
         (void)fprintf(out, "%s\n", finding->sentence);

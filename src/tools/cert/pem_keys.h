@@ -1,0 +1,26 @@
+/* Finds the certificates in a PEM text, which may be a configuration file that embeds them. */
+#ifndef TOOLS_CERT_PEM_KEYS_H
+#define TOOLS_CERT_PEM_KEYS_H
+
+#include "base/bytes.h"
+#include "io/tls.h"
+
+enum pem_kind { PEM_AUTHORITIES, PEM_HOLDERS /* servers and users */ };
+
+/* Appends a file to `out`. Returns false, with errno set, if it cannot be read or is too large. */
+bool pem_read_file(const char *path, struct buf *out);
+
+/* Adds the keys of the certificates of that kind to a set (base/key_hash.h). Also accepts one
+ * certificate in DER format. */
+void pem_add_keys(struct slice text, enum pem_kind kind, struct buf *set);
+
+/* Describes the first certificate that is no CA's. Returns false if there is none. */
+bool pem_find_identity(struct slice text, struct io_tls_identity *ret_identity);
+
+/* Appends the certificates of the CAs, in PEM format. */
+void pem_put_authorities(struct slice text, struct buf *out);
+
+/* Appends the names that --names has added to a server's certificate, separated by commas. */
+void pem_put_more_names(struct slice text, struct buf *out);
+
+#endif

@@ -1,0 +1,439 @@
+#include "tools/shell/commands_revoke.h"
+
+#include "base/fixed_text.h"
+#include "tools/cert/pem_keys.h"
+#include "tools/setup/host_list.h"
+#include "tools/setup/instructions.h"
+#include "tools/setup/revoked_file.h"
+#include "tools/shell/commands_member.h"
+#include "tools/shell/commands_users.h"
+#include "tools/shell/member_output.h"
+#include "tools/shell/trust_calls.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+struct revocation {
+    struct cli *cli;
+    bool has_directory; /* of `kvapp init` */
+    struct cluster_directory directory;
+    bool has_file; /* The client has a configuration file, next to which `file` is. */
+    struct revoked_file file;
+    struct buf revoked; /* the keys that the cluster has revoked */
+    struct buf keys;    /* those that this command revokes */
+    struct certificate_pair renewed;
+    struct instructions servers; /* those with new certificates */
+};
+
+__attribute__((format(printf, 3, 4))) static enum exit_status
+refuse(struct revocation *revocation, const char *name, const char *format, ...)
+{
+    char message[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(message, sizeof message, format, arguments);
+    va_end(arguments);
+    return output_refusal(&revocation->cli->output, name, message);
+}
+
+static enum exit_status refuse_directory(struct revocation *revocation)
+{
+    return refuse(revocation, "file", "%s", cluster_directory_error(&revocation->directory));
+}
+
+/* ---- the steps ---- */
+
+static enum exit_status open_files(struct revocation *revocation)
+{
+    const char *config = cli_config_path(revocation->cli);
+    char path[CLUSTER_PATH_SIZE];
+    revocation->has_file = config != NULL;
+    revocation->has_directory = cluster_directory_find(config, path);
+    if (revocation->has_directory &&
+        (cluster_directory_init(&revocation->directory, path, 0, NULL) != 0 ||
+         cluster_directory_open(&revocation->directory) != 0)) {
+        return refuse_directory(revocation);
+    }
+    return config == NULL || revoked_file_open(&revocation->file, config)
+               ? EXIT_DONE
+               : refuse(revocation, "file", "%s", revocation->file.error);
+}
+
+static void revocation_done(struct revocation *revocation)
+{
+    cluster_directory_done(&revocation->directory);
+    revoked_file_done(&revocation->file);
+    buf_done(&revocation->revoked);
+    buf_done(&revocation->keys);
+}
+
+/* Takes the keys in a file, which may be missing. */
+static bool add_keys_of_file(struct revocation *revocation, const char *path)
+{
+    struct buf text = {0};
+    struct buf blocks = {0};
+    const bool is_read = pem_read_file(path, &text);
+    const int number = errno;
+    config_copy_blocks(buf_slice(&text), &blocks);
+    pem_add_keys(buf_slice(blocks.size > 0 ? &blocks : &text), PEM_HOLDERS, &revocation->keys);
+    buf_done(&blocks);
+    buf_done(&text);
+    errno = number;
+    return is_read;
+}
+
+/* Returns whether the directory has a certificate of that name. */
+static bool add_key_of_pair(struct revocation *revocation, const char *name)
+{
+    char path[CLUSTER_FILE_SIZE + SIGNER_NAME_SIZE + sizeof "/.pem"];
+    (void)snprintf(path, sizeof path, "%s/%s.pem", revocation->directory.certificates, name);
+    return revocation->has_directory && add_keys_of_file(revocation, path);
+}
+
+/* The file also gets the keys that other administrators have revoked. */
+static enum exit_status record(struct revocation *revocation)
+{
+    const bool is_saved = !revocation->has_file ||
+                          (revoked_file_add(&revocation->file, buf_slice(&revocation->keys)) &&
+                           revoked_file_add(&revocation->file, buf_slice(&revocation->revoked)));
+    return is_saved ? EXIT_DONE : refuse(revocation, "file", "%s", revocation->file.error);
+}
+
+/* Gives a server's or the administrator's file the certificate that is now in the directory. */
+static enum exit_status refresh(struct revocation *revocation, const char *path)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    struct config_file *file = NULL;
+    bool has_changed;
+    const enum exit_status exit_status =
+        config_file_read_first(path, error, sizeof error, &file) > 0
+            ? refuse(revocation, "file", "%s", error)
+        : cluster_directory_refresh(&revocation->directory, file, &has_changed) != 0
+            ? refuse_directory(revocation)
+            : EXIT_DONE;
+    config_file_free(file);
+    return exit_status;
+}
+
+static enum exit_status remove_pair(struct revocation *revocation, const char *name)
+{
+    return certificate_directory_remove(&revocation->directory.signer.directory, name) == 0
+               ? EXIT_DONE
+               : refuse_directory(revocation);
+}
+
+static enum exit_status tell_cluster(struct revocation *revocation)
+{
+    const enum exit_status exit_status =
+        trust_calls_revoke(revocation->cli, buf_slice(&revocation->keys));
+    if (exit_status != EXIT_DONE && revocation->has_file) {
+        (void)fprintf(stderr, "The keys are listed in %s; '%srevoke reapply' tries again\n",
+                      revocation->file.path, output_program(&revocation->cli->output));
+    }
+    return exit_status;
+}
+
+static json_t *list_keys(struct slice keys)
+{
+    json_t *array = json_array();
+    for (size_t at = 0; at < keys.size; at += KEY_HASH_SIZE) {
+        output_add(array,
+                   output_json_text(key_hash_text(slice_of(keys.data + at, KEY_HASH_SIZE)).text));
+    }
+    return array;
+}
+
+static void print_result(struct revocation *revocation)
+{
+    struct output *output = &revocation->cli->output;
+    const struct certificate_pair *pair = &revocation->renewed;
+    const size_t count = revocation->keys.size / KEY_HASH_SIZE;
+    if (output->json) {
+        json_t *object =
+            json_pack("{s:b, s:o}", "ok", 1, "revoked", list_keys(buf_slice(&revocation->keys)));
+        if (pair->key[0] != '\0') {
+            output_set(object, "cert", output_json_text(pair->certificate));
+            output_set(object, "key", output_json_text(pair->key));
+        }
+        output_json(output, object);
+        return;
+    }
+    (void)fprintf(output->out, "Revoked %zu %s, and closed the connections that used %s.\n", count,
+                  count == 1 ? "key" : "keys", count == 1 ? "it" : "them");
+    if (pair->key[0] != '\0') {
+        (void)fprintf(output->out, "\nThe user's new certificate and key:\n\n    %s\n    %s\n",
+                      pair->certificate, pair->key);
+    }
+    if (revocation->servers.servers.count > 0) {
+        instructions_print_update(&revocation->servers);
+    }
+    if (!revocation->has_file && count > 0) {
+        (void)fflush(output->out);
+        (void)fputs("Note: after a restore from an earlier backup, run this command again\n",
+                    stderr);
+    }
+}
+
+/* ---- users ---- */
+
+/* The client's own connection must not end with the old key. */
+static enum exit_status renew_user(struct revocation *revocation, const char *user,
+                                   const char *name)
+{
+    struct cli *cli = revocation->cli;
+    const struct config_file *own = cli->connection->given->file;
+    enum exit_status exit_status = remove_pair(revocation, name);
+    if (exit_status == EXIT_DONE &&
+        signer_add_client(&revocation->directory.signer, user, &revocation->renewed) != 0) {
+        return refuse_directory(revocation);
+    }
+    if (exit_status == EXIT_DONE && own->key_line != 0 &&
+        slice_equal(own->settings[OPTION_USER].text, slice_of_string(user))) {
+        exit_status = refresh(revocation, own->path);
+        exit_status = exit_status != EXIT_DONE ? exit_status : cli_reconnect(cli);
+    }
+    return exit_status;
+}
+
+static enum exit_status revoke_user(struct revocation *revocation, const char *user)
+{
+    struct cli *cli = revocation->cli;
+    char name[SIGNER_NAME_SIZE];
+    bool exists = false;
+    signer_name_client(user, name);
+    const bool has_pair =
+        signer_accepts_user(slice_of_string(user)) && add_key_of_pair(revocation, name);
+    enum exit_status exit_status =
+        trust_calls_read(cli, user, &revocation->revoked, &revocation->keys);
+    if (exit_status == EXIT_DONE && revocation->keys.size == 0) {
+        return refuse(revocation, "not_found",
+                      "no valid certificate of %.100s has been issued here or used in the cluster; "
+                      "'%srevoke file CERTIFICATE' revokes any other",
+                      user, output_program(&cli->output));
+    }
+    exit_status = exit_status != EXIT_DONE
+                      ? exit_status
+                      : commands_users_find(cli, slice_of_string(user), &exists);
+    exit_status = exit_status != EXIT_DONE ? exit_status : record(revocation);
+    if (exit_status == EXIT_DONE && has_pair) {
+        exit_status = exists ? renew_user(revocation, user, name) : remove_pair(revocation, name);
+    }
+    exit_status = exit_status != EXIT_DONE ? exit_status : tell_cluster(revocation);
+    if (exit_status == EXIT_DONE && revocation->renewed.key[0] != '\0') {
+        exit_status = trust_calls_certify(cli, user, revocation->renewed.certificate);
+    }
+    return exit_status;
+}
+
+enum exit_status commands_revoke_predecessor(struct cli *cli, const char *user)
+{
+    struct revocation revocation = {.cli = cli};
+    char name[SIGNER_NAME_SIZE];
+    char path[CLUSTER_PATH_SIZE];
+    signer_name_client(user, name);
+    if (!cluster_directory_find(cli_config_path(cli), path) ||
+        !cluster_directory_has_certificate(path, name)) {
+        return EXIT_DONE;
+    }
+    enum exit_status exit_status = open_files(&revocation);
+    if (exit_status == EXIT_DONE && add_key_of_pair(&revocation, name)) {
+        const bool can_revoke = trust_calls_are_available(cli);
+        exit_status = record(&revocation);
+        exit_status =
+            exit_status != EXIT_DONE || !can_revoke ? exit_status : tell_cluster(&revocation);
+        exit_status = exit_status != EXIT_DONE ? exit_status : remove_pair(&revocation, name);
+        if (exit_status == EXIT_DONE) {
+            (void)fprintf(stderr, "Note: an earlier certificate of %s %s\n", user,
+                          can_revoke
+                              ? "was revoked"
+                              : "can still log in: after `upgrade finish`, run `revoke reapply`");
+        }
+    }
+    revocation_done(&revocation);
+    return exit_status;
+}
+
+/* ---- servers ---- */
+
+/* Returns false if the server has no file. That of a removed server stays. */
+static bool find_address(struct revocation *revocation, const struct kvapp_peer *peer, uint64_t id,
+                         char ret_address[ADDRESS_SIZE_MAX])
+{
+    char path[CLUSTER_FILE_SIZE];
+    char error[OPTIONS_ERROR_SIZE];
+    struct config_file *file = NULL;
+    struct listed_member member = {.id = id};
+    (void)snprintf(member.address, sizeof member.address, "%.*s", ADDRESS_SIZE_MAX - 1,
+                   peer == NULL ? "" : peer->address);
+    if (revocation->has_directory &&
+        cluster_directory_server_path(
+            &revocation->directory, cluster_directory_find_server(&revocation->directory, &member),
+            path) &&
+        add_keys_of_file(revocation, path)) {
+        (void)config_file_read_first(path, error, sizeof error, &file);
+    }
+    const bool has_address = file != NULL && file->settings[OPTION_BIND].line != 0;
+    if (has_address) {
+        text_copy(ret_address, ADDRESS_SIZE_MAX, file->settings[OPTION_BIND].text);
+    }
+    config_file_free(file);
+    return has_address;
+}
+
+/* Servers on one host share a certificate. */
+static enum exit_status renew_host(struct revocation *revocation, const struct kvapp_peers *peers,
+                                   const char *address)
+{
+    struct address_list members;
+    enum exit_status exit_status = EXIT_DONE;
+    host_list_of_peers(peers, &members);
+    revocation->servers = (struct instructions){
+        .out = revocation->cli->output.out,
+        .directory = &revocation->directory,
+        .share_machines = instructions_find_shared_machine(&members),
+    };
+    for (size_t i = 0; i < members.count && exit_status == EXIT_DONE; i++) {
+        char path[CLUSTER_FILE_SIZE];
+        struct listed_member named = members.at[i];
+        named.id = cluster_directory_find_server(&revocation->directory, &members.at[i]);
+        if (host_is_same(named.address, address) &&
+            cluster_directory_server_path(&revocation->directory, named.id, path)) {
+            revocation->servers.servers.at[revocation->servers.servers.count++] = named;
+            exit_status = refresh(revocation, path);
+        }
+    }
+    return exit_status;
+}
+
+/* Returns whether the voters on other hosts are a quorum. If so, makes one of them the leader. */
+static bool spare_host(struct cli *cli, const struct kvapp_peers *peers, const char *address)
+{
+    size_t voter_count = 0;
+    size_t other_count = 0;
+    uint64_t successor = 0;
+    for (size_t i = 0; i < peers->count; i++) {
+        const struct kvapp_peer *peer = &peers->at[i];
+        const bool stays = peer->voter && peer->connected && !host_is_same(peer->address, address);
+        voter_count += peer->voter;
+        other_count += stays;
+        if (stays && !peer->witness && successor != peers->leader) {
+            successor = peer->id;
+        }
+    }
+    const bool has_quorum = 2 * other_count > voter_count && successor != 0;
+    uint64_t leader;
+    if (has_quorum && successor != peers->leader) {
+        (void)kvapp_transfer(cli->client, successor, &leader); /* An election would do it too. */
+    }
+    return has_quorum || peers->count == 1;
+}
+
+static enum exit_status revoke_server(struct revocation *revocation, uint64_t id)
+{
+    struct cli *cli = revocation->cli;
+    struct kvapp_peers peers;
+    char address[ADDRESS_SIZE_MAX];
+    char host[ADDRESS_SIZE_MAX];
+    char name[SIGNER_NAME_SIZE];
+    const int status = kvapp_members(cli->client, &peers);
+    if (status != 0) {
+        return cli_show_error(cli, status);
+    }
+    if (!find_address(revocation, member_output_find(&peers, id), id, address)) {
+        return refuse(revocation, "not_found",
+                      "there is no file of `kvapp init` for node %" PRIu64
+                      " here; '%srevoke file CERTIFICATE' revokes any certificate",
+                      id, output_program(&cli->output));
+    }
+    address_host(address, host);
+    signer_name_server(host, name);
+    (void)add_key_of_pair(revocation, name);
+    enum exit_status exit_status = record(revocation);
+    exit_status = exit_status != EXIT_DONE ? exit_status : remove_pair(revocation, name);
+    exit_status = exit_status != EXIT_DONE ? exit_status : renew_host(revocation, &peers, address);
+    if (exit_status != EXIT_DONE || revocation->servers.servers.count == 0 ||
+        spare_host(cli, &peers, address)) {
+        return exit_status != EXIT_DONE ? exit_status : tell_cluster(revocation);
+    }
+    if (!cli->output.json) {
+        instructions_print_update(&revocation->servers);
+        (void)fflush(cli->output.out);
+    }
+    return refuse(revocation, "refused",
+                  "the old key is still valid, because the cluster has no quorum without %s: "
+                  "install the new certificate, then run '%srevoke reapply'",
+                  host, output_program(&cli->output));
+}
+
+/* ---- the other subcommands ---- */
+
+static enum exit_status revoke_file(struct revocation *revocation, const char *path)
+{
+    if (!add_keys_of_file(revocation, path)) {
+        return refuse(revocation, "file", "%.500s cannot be read: %s", path, strerror(errno));
+    }
+    if (revocation->keys.size == 0) {
+        return refuse(
+            revocation, "file",
+            "%.500s has no certificate of a server or user, in PEM or DER format; a CA is "
+            "not revoked, but removed from tls-ca",
+            path);
+    }
+    const enum exit_status exit_status = record(revocation);
+    return exit_status != EXIT_DONE ? exit_status : tell_cluster(revocation);
+}
+
+static enum exit_status reapply(struct revocation *revocation)
+{
+    const struct buf *listed = &revocation->file.keys;
+    if (!revocation->has_file) {
+        return refuse(revocation, "file",
+                      REVOKED_FILE_NAME
+                      " is next to the administrator's file: pass that as --config");
+    }
+    for (size_t at = 0; at < listed->size; at += KEY_HASH_SIZE) {
+        const struct slice key = slice_of(listed->data + at, KEY_HASH_SIZE);
+        if (!key_set_has(buf_slice(&revocation->revoked), key)) {
+            buf_append_slice(&revocation->keys, key);
+        }
+    }
+    const enum exit_status exit_status = record(revocation);
+    return exit_status != EXIT_DONE ? exit_status : tell_cluster(revocation);
+}
+
+static enum exit_status run(struct revocation *revocation, const struct cli_call *call, uint64_t id)
+{
+    const struct slice word = call->arguments[0];
+    const char *subject = (const char *)call->arguments[call->count - 1].data;
+    enum exit_status exit_status = trust_calls_require(revocation->cli, "revoking a key");
+    exit_status = exit_status != EXIT_DONE ? exit_status : open_files(revocation);
+    exit_status = exit_status != EXIT_DONE
+                      ? exit_status
+                      : trust_calls_read(revocation->cli, NULL, &revocation->revoked, NULL);
+    return exit_status != EXIT_DONE        ? exit_status
+           : slice_is_word(word, "user")   ? revoke_user(revocation, subject)
+           : slice_is_word(word, "server") ? revoke_server(revocation, id)
+           : slice_is_word(word, "file")   ? revoke_file(revocation, subject)
+                                           : reapply(revocation);
+}
+
+enum exit_status commands_revoke_run(struct cli *cli, const struct cli_call *call)
+{
+    const struct slice word = call->arguments[0];
+    const bool has_subject =
+        slice_is_word(word, "user") || slice_is_word(word, "server") || slice_is_word(word, "file");
+    uint64_t id = 0;
+    if (has_subject ? call->count != 2 : !slice_is_word(word, "reapply") || call->count != 1) {
+        return cli_show_usage_with(cli, call->command, call->command->details);
+    }
+    if (slice_is_word(word, "server") && !commands_member_parse_id(cli, call->arguments[1], &id)) {
+        return EXIT_USAGE;
+    }
+    struct revocation revocation = {.cli = cli};
+    const enum exit_status exit_status = run(&revocation, call, id);
+    if (exit_status == EXIT_DONE) {
+        print_result(&revocation);
+    }
+    revocation_done(&revocation);
+    return exit_status;
+}
