@@ -57,9 +57,6 @@ static inline void simulation_reached(struct simulation *simulation, enum reache
     simulation->result->reached[branch]++;
 }
 
-/* Counts a violation that a row of KNOWN_FAILURES describes. */
-void simulation_known_failure(struct simulation *simulation, enum known_failure failure);
-
 /* The setup and teardown steps of simulation_run. Between the two calls, `simulation` holds the
  * complete state of the run. */
 void simulation_begin(struct simulation *simulation);

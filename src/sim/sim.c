@@ -40,12 +40,6 @@ static const char *const branch_words[] = {
 #undef REACHED_WORDS
 };
 
-static const char *const known_words[] = {
-#define KNOWN_WORDS(name, words, options) words,
-    KNOWN_FAILURES(KNOWN_WORDS)
-#undef KNOWN_WORDS
-};
-
 const char *simulation_fault_word(enum simulation_fault fault)
 {
     return fault_word[fault];
@@ -54,11 +48,6 @@ const char *simulation_fault_word(enum simulation_fault fault)
 const char *reached_words(enum reached_branch branch)
 {
     return branch_words[branch];
-}
-
-const char *known_failure_words(enum known_failure failure)
-{
-    return known_words[failure];
 }
 
 /* ---- functions for all parts ---- */
@@ -77,12 +66,6 @@ void simulation_fail(struct simulation *simulation, const char *property, const 
     (void)vsnprintf(result->sentence, sizeof result->sentence, format, arguments);
     va_end(arguments);
     SIMULATION_TRACE(simulation, "FAILED", "%s: %s", result->property, result->sentence);
-}
-
-void simulation_known_failure(struct simulation *simulation, enum known_failure failure)
-{
-    simulation->result->known_failures[failure]++;
-    SIMULATION_TRACE(simulation, "known failure", "%s", known_words[failure]);
 }
 
 void simulation_trace(struct simulation *simulation, const char *who, const char *format, ...)

@@ -197,23 +197,6 @@ enum reached_branch {
 
 const char *reached_words(enum reached_branch branch);
 
-/* ---- known failures: X(NAME, "what happens", "options of a run in which it happens") ---- */
-
-/* Bugs of the server that are not fixed yet. A run counts them instead of failing. The test of the
- * simulator fails if a row's run no longer shows it: then remove the row. */
-#define KNOWN_FAILURES(X)                                                                          \
-    X(READY_WITHOUT_QUORUM, "a server is ready while its quorum cannot store entries", "--seed 4") \
-    X(READY_FOLLOWER, "a follower is ready while the leader refuses writes", "--seed 7")
-
-enum known_failure {
-#define KNOWN_ENUM(name, words, options) KNOWN_##name,
-    KNOWN_FAILURES(KNOWN_ENUM)
-#undef KNOWN_ENUM
-        KNOWN_COUNT
-};
-
-const char *known_failure_words(enum known_failure failure);
-
 /* ---- a run ---- */
 
 struct simulation;
@@ -256,7 +239,6 @@ struct simulation_result {
     bool is_near_ceiling; /* A server came within 10% of its memory ceiling. */
     uint64_t injected[SIM_FAULT_COUNT];
     uint64_t reached[REACHED_COUNT];
-    uint64_t known_failures[KNOWN_COUNT];
     uint64_t elections;
     uint64_t crashes;
     uint64_t commits;

@@ -52,6 +52,10 @@ CAUGHT_BY = {
     "lease_ends_early": (
         "front/etcd/test_services.py", "a_lease_keeps_its_time_under_a_new_leader"),
     "discard_needed_log": ("e2e/test_full_log.py", "a_follower_keeps_a_log_that_the_quorum_needs"),
+    "discard_unstored_log": (
+        "e2e/test_minority.py", "a_witness_keeps_a_log_that_another_voter_lacks"),
+    "vote_after_discard": (
+        "e2e/test_minority.py", "a_witness_does_not_vote_until_its_discarded_log_is_replaced"),
     "evict_changed_key": (
         "front/redis/clients/test_cache.py",
         "a_key_that_is_written_after_it_was_chosen_is_not_evicted"),

@@ -79,19 +79,6 @@ def seeds_of_past_bugs_pass(env: Environment) -> None:
 
 
 @case(timeout=150, only="portable")
-def known_failures_still_occur(env: Environment) -> None:
-    table = read_header().split("#define KNOWN_FAILURES(X)")[1].split("\n\n")[0]
-    rows = re.findall(r'"([^"]+)",[\s\\]+"(--[^"]+)"', table)
-    if len(rows) != table.count(" X("):
-        raise AssertionError("a row of KNOWN_FAILURES names no run:" + table)
-    for words, options in rows:
-        if words not in expect_well(release_of(env), *options.split()):
-            raise AssertionError(
-                f'kvapp sim {options} no longer shows that "{words}". If that bug is fixed, remove '
-                "its row from KNOWN_FAILURES in src/sim/sim.h. Otherwise choose another seed.")
-
-
-@case(timeout=150, only="portable")
 def random_seeds_pass(env: Environment) -> None:
     first = random.randrange(10**9) * 1000
     print("# fresh seeds from %d on" % first)

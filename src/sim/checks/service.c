@@ -1,5 +1,6 @@
 #include "sim/checks/service.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "node/interface/health.h"
 #include "node/interface/indexes.h"
@@ -7,6 +8,7 @@
 #include "sim/checks/reference_log.h"
 #include "sim/checks/troubles.h"
 #include "sim/faults/memory_faults.h"
+#include "sim/faults/network_faults.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -20,16 +22,10 @@ enum {
     RECOVERY_PROBES = 80,
 };
 
-/* Why a write cannot be committed. */
-struct obstacle {
-    const char *words;
-    enum known_failure known; /* KNOWN_COUNT: a server that stays ready fails the run */
-};
-
 /* A server that is ready despite an obstacle. */
 struct false_readiness {
-    const struct obstacle *obstacle; /* NULL: there is none */
-    uint64_t since_us;               /* on the server's clock, which may stand still */
+    const char *obstacle; /* why no write can be committed; NULL: there is none */
+    uint64_t since_us;    /* on the server's clock, which may stand still */
     uint64_t starts;
 };
 
@@ -60,7 +56,8 @@ static bool may_be_full(const struct simulation *simulation)
 static bool is_ready(const struct simulation *simulation, const struct health *health)
 {
     return health->serves_writes ||
-           (may_be_full(simulation) && health->takes_clients && health->has[HEALTH_MEMORY_FULL]);
+           (may_be_full(simulation) && health->takes_clients &&
+            (health->has[HEALTH_MEMORY_FULL] || health->has[HEALTH_WRITES_BLOCKED]));
 }
 
 /* Whether the server is calm, including what has happened since the last update. */
@@ -121,71 +118,49 @@ static uint64_t refusals(const struct service *service)
     return service->simulation->result->reached[REACHED_PUT_REFUSED];
 }
 
-/* Whether the leader reaches a quorum, but too few of those servers can store entries. */
-static bool quorum_cannot_store(const struct troubles *troubles)
+/* A follower learns of the leader's obstacles from a message that old versions lack. */
+static bool hears_of_obstacles(const struct server *server, const struct server *leader)
 {
-    const struct server *leader = troubles->leader;
-    uint32_t reachable = 0;
-    uint32_t storing = 0;
-    for (size_t i = 0; i < leader->cluster->count; i++) {
-        const struct server *other = &leader->cluster->servers[i];
-        if (other->node != NULL && other->node->shared.state == NODE_SERVING &&
-            server_is_sound(other) && !sim_host_is_paused(other->host) &&
-            !is_cut_off(other, leader)) {
-            reachable |= 1u << i;
-            storing |= (uint32_t)!troubles_cannot_store(troubles, other) << i;
-        }
-    }
-    const struct raft_membership *members = &raft_membership(leader->node->core.raft)->membership;
-    return quorums_has_majority(members, reachable) && !quorums_has_majority(members, storing);
+    return server == leader || (!network_faults_affect(server->host, leader->host) &&
+                                least(server->node->level.understood,
+                                      leader->node->level.understood) >= LEVEL_OBSTACLES);
 }
 
 /* Returns why a write at this server cannot be committed now, or NULL. */
-static const struct obstacle *find_obstacle(const struct service *service,
-                                            const struct server *server)
+static const char *find_obstacle(const struct service *service, const struct server *server)
 {
-    static const struct obstacle no_leader = {"no data member leads", KNOWN_COUNT};
-    static const struct obstacle cut_off = {"it is cut off from the leader", KNOWN_COUNT};
-    static const struct obstacle refusing = {"it refuses writes", KNOWN_COUNT};
-    static const struct obstacle stuck = {"the leader's entries are not committed", KNOWN_COUNT};
-    static const struct obstacle leader_refusing = {.known = KNOWN_READY_FOLLOWER};
-    static const struct obstacle not_stored = {.known = KNOWN_READY_WITHOUT_QUORUM};
     const struct server *leader = service->troubles.leader;
     const uint64_t committed = service->simulation->reference_log->committed_count;
     if (leader == NULL || leader->is_witness) {
-        return &no_leader;
+        return "no data member leads";
     }
     if (is_cut_off(server, leader)) {
-        return &cut_off;
+        return "it is cut off from the leader";
     }
-    if (disk_full_is_reached(leader->node) && refusals(service) > service->refusals) {
-        return server == leader ? &refusing : &leader_refusing;
-    }
-    if (committed > service->committed || leader->view.log_count <= committed) {
+    if (!hears_of_obstacles(server, leader)) {
         return NULL;
     }
-    return quorum_cannot_store(&service->troubles) ? &not_stored : &stuck;
+    if (disk_full_is_reached(leader->node) && refusals(service) > service->refusals) {
+        return "the leader refuses writes";
+    }
+    return committed > service->committed || leader->view.log_count <= committed
+               ? NULL
+               : "the leader's entries are not committed";
 }
 
 /* `obstacle` is NULL if the server is not ready, or is rightly so. */
 static void check_readiness(struct service *service, const struct server *server,
-                            const struct obstacle *obstacle)
+                            const char *obstacle)
 {
     struct false_readiness *seen = &service->false_readiness[server->number];
     const uint64_t own_us = obstacle == NULL ? 0 : io_now_us(server->io);
     if (obstacle != seen->obstacle || server->starts != seen->starts) {
         *seen = (struct false_readiness){obstacle, own_us, server->starts};
     }
-    if (obstacle == NULL || own_us - seen->since_us <= FALSE_READINESS_US_MAX) {
-        return;
-    }
-    if (obstacle->known == KNOWN_COUNT) {
+    if (obstacle != NULL && own_us - seen->since_us > FALSE_READINESS_US_MAX) {
         simulation_fail(service->simulation, "health",
                         "%s has been ready for %" PRIu64 " ms, although %s", server->name,
-                        (own_us - seen->since_us) / 1000, obstacle->words);
-    } else {
-        simulation_known_failure(service->simulation, obstacle->known);
-        seen->since_us = own_us;
+                        (own_us - seen->since_us) / 1000, obstacle);
     }
 }
 
@@ -255,6 +230,9 @@ static bool needs_operator(const struct simulation *simulation,
         return true;
     case HEALTH_MEMORY_LOW:
     case HEALTH_MEMORY_FULL:
+    case HEALTH_WRITES_BLOCKED:
+    case HEALTH_EARLY_EVICTION:
+    case HEALTH_TOO_SMALL:
         return may_be_full(simulation);
     case HEALTH_MEMBER_AWAY:
         return !server_is_sound(&simulation->cluster->servers[finding->member - 1]);

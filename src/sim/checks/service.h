@@ -6,8 +6,6 @@
  *   - minority: the same holds while other members are troubled.
  *   - health: a calm server is ready, and no server stays ready while it cannot commit a write.
  *   - recovery: after the faults, every member becomes healthy and has complete indexes.
- *
- * A violation that matches a row of KNOWN_FAILURES (sim.h) is counted instead of failing the run.
  */
 #ifndef SIM_CHECKS_SERVICE_H
 #define SIM_CHECKS_SERVICE_H

@@ -17,7 +17,9 @@ enum { RECOVERY_US = 4 * 1000 * 1000 }; /* for servers to reconnect and to catch
 
 /* ---- observing ---- */
 
-bool troubles_cannot_store(const struct troubles *troubles, const struct server *server)
+/* Whether a running server has a faulty disk, or needs a snapshot or a repair before new entries.
+ */
+static bool cannot_store(const struct troubles *troubles, const struct server *server)
 {
     const struct kvapp_node *node = server->node;
     return faults_affect_disk(server->cluster->simulation->faults, server) ||
@@ -32,7 +34,7 @@ static bool has_own_trouble(const struct troubles *troubles, const struct server
     const struct kvapp_node *node = server->node;
     return node->shared.state != NODE_SERVING || server->stopping || !server_is_sound(server) ||
            !server_is_member(server) || sim_host_is_paused(server->host) ||
-           troubles_cannot_store(troubles, server);
+           cannot_store(troubles, server);
 }
 
 static bool has_bad_client_link(const struct server *server)

@@ -34,8 +34,4 @@ bool troubles_is_calm(const struct troubles *troubles, const struct server *serv
 const struct server *troubles_find_member(const struct troubles *troubles,
                                           const struct cluster *cluster, uint64_t since_us);
 
-/* Whether a running server has a faulty disk, or needs a snapshot or a repair before new entries.
- */
-bool troubles_cannot_store(const struct troubles *troubles, const struct server *server);
-
 #endif

@@ -140,7 +140,6 @@ static int run_one(struct sim_plan *plan)
            result.hash);
     sim_print_faults(result.faults);
     printf("\n");
-    sim_print_known_failures(&result);
     return SIM_WELL;
 }
 

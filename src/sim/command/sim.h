@@ -52,7 +52,6 @@ void sim_shrink(struct simulation_options *options, struct simulation_result *re
 /* sim_report.c */
 double sim_clock(void);
 void sim_print_progress(const struct sim_totals *totals);
-void sim_print_known_failures(const struct simulation_result *result);
 void sim_print_totals(const struct sim_totals *totals);
 void sim_print_failure(const struct simulation_options *options,
                        const struct simulation_result *result);

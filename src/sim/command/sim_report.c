@@ -35,9 +35,6 @@ void sim_add(struct sim_totals *totals, const struct simulation_result *result)
     for (size_t i = 0; i < REACHED_COUNT; i++) {
         sum->reached[i] += result->reached[i];
     }
-    for (size_t i = 0; i < KNOWN_COUNT; i++) {
-        sum->known_failures[i] += result->known_failures[i];
-    }
 }
 
 static double rate(const struct sim_totals *totals)
@@ -54,16 +51,6 @@ void sim_print_progress(const struct sim_totals *totals)
                       totals->seeds, rate(totals), (double)totals->virtual_us / 3.6e9,
                       totals->sum.elections, totals->sum.crashes, totals->sum.commits);
         (void)fflush(stderr);
-    }
-}
-
-void sim_print_known_failures(const struct simulation_result *result)
-{
-    for (size_t i = 0; i < KNOWN_COUNT; i++) {
-        if (result->known_failures[i] > 0) {
-            printf("known bug    %s (%" PRIu64 ")\n", known_failure_words((enum known_failure)i),
-                   result->known_failures[i]);
-        }
     }
 }
 
@@ -93,7 +80,6 @@ void sim_print_totals(const struct sim_totals *totals)
     if (sum->undecided > 0) {
         printf("undecided    %" PRIu64 " key histories\n", sum->undecided);
     }
-    sim_print_known_failures(sum);
     printf("faults\n");
     for (size_t i = 0; i < SIM_FAULT_COUNT; i++) {
         printf("  %12" PRIu64 "  %s\n", sum->injected[i], sim_fault_words((enum sim_fault)i));

@@ -354,7 +354,8 @@ static void accept_again(struct sim_event *event)
 static bool is_faulty(const struct sim_host *from, const struct sim_host *to)
 {
     const struct sim_link *link = sim_link_get(from, to);
-    return sim_link_is_late(from, to) || link->blocked || link->delay_max_us > HEALTHY_DELAY_US_MAX ||
+    return sim_link_is_late(from, to) || link->blocked ||
+           link->delay_max_us > HEALTHY_DELAY_US_MAX ||
            (link->loss_ppm | link->clog_ppm | link->fragment_ppm | link->corrupt_ppm |
             link->cut_ppm | link->refuse_ppm) != 0;
 }

@@ -28,10 +28,13 @@ static void check_snapshot(struct simulation *simulation, const struct server *s
                         "%s, a witness, has a snapshot at entry %" PRIu64
                         ", where no data member took one",
                         server->name, newest);
-    } else if (newest < raft_base_index(core->raft) || storage_snapshot_is_missing(core->storage)) {
-        simulation_fail(simulation, "witness",
-                        "%s, a witness, has neither a snapshot nor the log for entry %" PRIu64,
-                        server->name, raft_base_index(core->raft));
+    } else if ((newest < raft_base_index(core->raft) ||
+                storage_snapshot_is_missing(core->storage)) &&
+               !discard_forbids_votes(server->node)) {
+        simulation_fail(
+            simulation, "witness",
+            "%s, a witness, may vote with neither a snapshot nor the log for entry %" PRIu64,
+            server->name, raft_base_index(core->raft));
     }
 }
 
@@ -55,6 +58,7 @@ void witness_check_turn(struct simulation *simulation, struct server *server)
 {
     const struct kvapp_node *node = server->node;
     struct reference_log *log = simulation->reference_log;
+    server->is_witness = node->config.is_witness; /* It may overrule its option: role.c. */
     count_branches(simulation, server);
     if (dispute_is_open(node)) {
         simulation_fail(simulation, "witness", "%s disputes a correct state", server->name);
