@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 5be198423cc32d9ff316dd74cb142b12a1378dd32e14248df9fd69755fc413d1
+# Checksum of the chart: 80c8910f47bfedbe28e2db35e2892a98d051d0b77e1f1b86f2c22cf3a89199b5
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -17,6 +17,7 @@ spec:
       app.kubernetes.io/name: kvapp
       app.kubernetes.io/instance: "kvapp"
       app.kubernetes.io/component: server
+
 ---
 # Source: kvapp/templates/services.yaml
 # Gives each server a DNS name even before it is ready: servers need each other to become ready.
@@ -68,6 +69,7 @@ spec:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
   type: ClusterIP
+
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: apps/v1

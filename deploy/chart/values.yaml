@@ -4,10 +4,13 @@
 replicas: 3
 
 # One more server, which votes and stores the log but holds no keys in memory. Use it with
-# `replicas: 2`. Read "Witness" first: upgrades take an extra step.
+# `replicas: 2`. Read "Witness" first.
 witness:
   enabled: false
   resources: {} # merged into `resources`. By default, it requests 64Mi, with a limit of 128Mi.
+  restart: # a Job that updates the witness after the data members. It needs a Role.
+    enabled: true
+    image: registry.k8s.io/kubectl:v1.31.0
   # If set, these replace the values of the same names:
   nodeSelector: {}
   tolerations: []

@@ -8,6 +8,9 @@ decide when real servers stop.
 import contextlib
 import os
 import pathlib
+import shlex
+import signal
+import subprocess
 import sys
 from collections.abc import Iterator
 from typing import Any
@@ -34,9 +37,37 @@ class Kubelet(Nodes):
         self.pods = pods
         self.running: dict[str, Pod] = {}
         self.held: set[str] = set()
+        self.jobs: dict[str, subprocess.Popen[bytes]] = {}
+
+    def serve_restart(self, pod: Any) -> None:
+        """Runs the containers' kubectl commands with the permissions of the pod's account."""
+        name, spec = pod["metadata"]["name"], pod["spec"]
+        if "deletionTimestamp" in pod["metadata"]:
+            if name in self.jobs:
+                os.killpg(self.jobs.pop(name).pid, signal.SIGKILL)
+            super().serve_pod(pod)
+        elif name not in self.jobs and pod["status"]["phase"] == "Pending":
+            common = ["--namespace", NAMESPACE, "--cache-dir", self.plane.folder, "--as",
+                      f"system:serviceaccount:{NAMESPACE}:{spec['serviceAccountName']}"]
+            script = " && ".join(shlex.join(one["command"] + common + one["args"])
+                                 for one in spec["initContainers"] + spec["containers"])
+            self.jobs[name] = subprocess.Popen(script, shell=True, env=self.plane.environment,
+                                               stdout=subprocess.DEVNULL, start_new_session=True)
+        elif name in self.jobs and self.jobs[name].poll() is not None:
+            if self.jobs.pop(name).returncode == 0:
+                super().serve_pod(pod)
+
+    def stop(self) -> None:
+        super().stop()
+        for job in self.jobs.values():
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(job.pid, signal.SIGKILL)
 
     def serve_pod(self, pod: Any) -> None:
         name = pod["metadata"]["name"]
+        if pod["metadata"]["labels"]["app.kubernetes.io/component"] == "restart":
+            self.serve_restart(pod)
+            return
         if "deletionTimestamp" in pod["metadata"] or "subdomain" not in pod["spec"]:
             if name in self.running:
                 self.running.pop(name).stop()
@@ -81,10 +112,8 @@ class Release(Namespace):
                 updated or sets[0]["spec"]["replicas"])
         self.wait(is_reached, f"{data} data members and {witnesses} witnesses are ready")
 
-    def restart_witness(self) -> None:
-        self.kubectl("rollout", "status", "statefulset/kvapp")
-        self.kubectl("delete", "pod", WITNESS)
-        self.wait(self.is_settled, "all pods are up to date")
+    def wait_for_witness(self) -> None:
+        self.wait(self.is_settled, "the chart has restarted the witness")
 
     def client(self, *words: str) -> None:
         done = self.servers.client(*words)
@@ -153,13 +182,17 @@ def a_release_with_tls_installs_fails_over_and_upgrades(env: Environment) -> Non
         release.upgrade("image.tag=broken")
         release.wait_for(1, 1, updated=1)
         release.client("put", "despite", "a broken image")
-        release.upgrade("image.tag=2")
+        expect(release.pods("witness").keys() <= pods.keys(), "the witness has not restarted")
+        release.upgrade("image.tag=2,witness.restart.enabled=false")
         release.kubectl("delete", "pod", "kvapp-1", "--ignore-not-found")
         release.wait_for(2, 1)
-        expect(release.pods("witness").keys() <= pods.keys(), "the witness has not restarted")
         release.upgrade("image.tag=3", refusal="lacks the previous upgrade")
-        release.upgrade("witness.resources.limits.memory=100Mi")
-        release.restart_witness()
+        release.upgrade("witness.resources.limits.memory=100Mi,witness.restart.enabled=true")
+        release.wait_for_witness()
+        release.upgrade("image.tag=3")
+        release.wait_for_witness()
+        release.helm("rollback", "kvapp")
+        release.wait_for_witness()
         release.client("upgrade", "finish")
         release.client("health")
 
@@ -176,7 +209,7 @@ def a_witness_replaces_a_data_member_and_is_replaced_again(env: Environment) -> 
         release.client("member", "remove", "3")
         release.wait_for(2, 1)
         release.upgrade("replicas=2")
-        release.restart_witness()
+        release.wait_for_witness()
         expect_equal(release.servers.ids(), [1, 2, 1004], "members")
         next(pod for pod in release.servers.all if pod.name == "kvapp-2").lose_volume()
 

@@ -71,10 +71,14 @@ spec:
   {{- end }}
 {{- end }}
 
+{{- define "kvapp.clientResources" -}}
+{{- .Values.clientResources | default (dict "requests" (dict "cpu" "50m" "memory" "64Mi")
+      "limits" (dict "cpu" "1" "memory" "256Mi")) | toYaml }}
+{{- end }}
+
 {{- /* As kvapp.pod, for `kvapp client` with the arguments `args` */ -}}
 {{- define "kvapp.clientPod" -}}
-{{- $resources := .root.Values.clientResources | default (dict
-      "requests" (dict "cpu" "50m" "memory" "64Mi") "limits" (dict "cpu" "1" "memory" "256Mi")) }}
+{{- $resources := include "kvapp.clientResources" .root | fromYaml }}
 {{- $pod := merge (dict "container" (dict "args" (prepend .args "client") "resources" $resources)
       "options" (include "kvapp.clientOptions" .root | fromYaml)) (omit . "root") }}
 {{- /* The proxy of a service mesh exits with its pod only if it is a native sidecar. */}}

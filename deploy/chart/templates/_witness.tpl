@@ -1,7 +1,7 @@
 {{- /*
 The witness has its own StatefulSet, because it needs less memory. Kubernetes updates StatefulSets
 independently, regardless of disruption budgets, so a bad image would stop two servers for good.
-Therefore the witness is updated only when its pod is deleted.
+Therefore the witness is updated only when its pod is deleted, which witness_restart.yaml does.
 */ -}}
 
 {{- define "kvapp.witnessName" -}}
@@ -52,8 +52,8 @@ quorum. CHECKSUM is that of the data members' new pod. A ready pod is a voter.
 {{- if not $votes }}
 {{- $problem = print $name "-0 is not ready, so the data members cannot be restarted safely" }}
 {{- else if not $witness.status.updatedReplicas }}
-{{- $problem = print "the witness lacks the previous upgrade. Wait for the rollout, and run "
-      "`kubectl delete pod " $name "-0`" }}
+{{- $problem = print "the witness lacks the previous upgrade. Wait until it has restarted, or run "
+      "`kubectl delete pod " $name "-0` after the rollout" }}
 {{- end }}
 {{- end }}
 {{- end }}

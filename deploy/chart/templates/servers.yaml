@@ -98,7 +98,12 @@ volumeMounts:
 {{- $pod = merge $pod (dict "component" (last .) "options" $options) }}
 {{- $pod = include "kvapp.pod" (set $pod "root" $root) }}
 {{- $annotations := dict }}
-{{- if not $isWitness }}
+{{- if $isWitness }}
+{{- /* witness_restart.yaml selects an outdated pod by this label. */}}
+{{- $labeled := fromYaml $pod }}
+{{- $_ := set $labeled.metadata.labels "kvapp/revision" (print "r" (sha256sum $pod | trunc 12)) }}
+{{- $pod = toYaml $labeled }}
+{{- else }}
 {{- include "kvapp.checkQuorum" (list $root (sha256sum $pod)) }}
 {{- if ($root.Values.witness).enabled }}
 {{- $_ := set $annotations "checksum/pod" (sha256sum $pod) }}
