@@ -61,6 +61,20 @@ groups:
             rejects writes. Free disk space or grow the volume. The server recovers automatically.
           runbook: docs/TROUBLESHOOTING.md#disk-full
 
+      - alert: KvappWritesBlocked
+        expr: |-
+          max by (job, namespace, cluster) (kvapp_problem{problem="writes_blocked"}) == 1
+            unless max by (job, namespace, cluster) (kvapp_problem{problem="memory_full"}) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Cluster {{ $labels.cluster }} has a leader, but cannot commit writes
+          description: >-
+            Too few servers can store writes, for example because one disk is full and another
+            server is down. `kvapp client health` names them.
+          runbook: docs/TROUBLESHOOTING.md#writes-are-blocked
+
       - alert: KvappMemoryFull
         expr: max by (job, namespace, cluster) (kvapp_problem{problem="memory_full"}) == 1
         for: 1m
@@ -173,6 +187,20 @@ groups:
             failures. Unless the member is new, its disk, network or CPU is too slow.
           runbook: docs/TROUBLESHOOTING.md#a-follower-lags
 
+      - alert: KvappMemberTooSmall
+        expr: |-
+          max by (job, namespace, cluster, problem) (
+            kvapp_problem{problem=~"too_small|early_eviction"}) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Cluster {{ $labels.cluster }} reports {{ $labels.problem }}
+          description: >-
+            A member has too little memory or disk space for the data. `kvapp client health` names
+            it.
+          runbook: docs/TROUBLESHOOTING.md#a-member-is-too-small
+
       - alert: KvappNoRedundancy
         # Only clusters with a witness report this problem and the next one.
         expr: max by (job, namespace, cluster) (kvapp_problem{problem="no_redundancy"}) == 1
@@ -203,7 +231,7 @@ groups:
         # Prometheus does not scrape a witness. Every data member exports its metrics.
         expr: |-
           max by (job, namespace, cluster, member, problem) (kvapp_witness_problem{
-            problem=~"witness_damaged|witness_disk_low|witness_level|disk_full|certificate"}) == 1
+            problem=~"witness_(damaged|disk_low|level)|disk_full|certificate|too_small"}) == 1
         for: 5m
         labels:
           severity: warning
@@ -342,6 +370,18 @@ groups:
             members.
           runbook: docs/MONITORING.md#members-with-different-protections
 
+      - alert: KvappProtectionsLost
+        expr: max by (job, namespace, cluster) (kvapp_problem{problem="protections_lost"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Cluster {{ $labels.cluster }} is less protected than before its restore
+          description: >-
+            It lacks TLS, client certificates or the audit log. `kvapp client health` names the
+            options.
+          runbook: docs/BACKUP.md#restoring-a-backup
+
       - alert: KvappBackupOverdue
         # The leader reports the problem after two intervals of `backup --every`, even if there has
         # never been a good backup. Backups from cron have no interval, and get two days.
@@ -400,6 +440,17 @@ groups:
           description: >-
             It expires in {{ $value | humanizeDuration }}. After that, clients and other servers
             cannot connect. Replace the --tls-cert file. The server reloads it automatically.
+          runbook: docs/SECURITY.md#certificates
+
+      - alert: KvappClientCertificateEnds
+        expr: max by (job, namespace, cluster) (kvapp_problem{problem="client_certificate"}) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A client certificate of cluster {{ $labels.cluster }} expires soon
+          description: >-
+            Its application will then be unable to connect. `kvapp client health` names the users.
           runbook: docs/SECURITY.md#certificates
 
       - alert: KvappCacheThrashing

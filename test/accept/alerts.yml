@@ -359,6 +359,32 @@ tests:
               severity="warning", job="kvapp", cluster="main"}
             value: 1
 
+  # Followers repeat why the leader refuses writes. Full memory has its own alert.
+  - interval: 1m
+    input_series:
+      - series: kvapp_problem{problem="writes_blocked", job="kvapp", cluster="main", instance="a"}
+        values: 1x12
+      - series: kvapp_problem{problem="writes_blocked", job="kvapp", cluster="full", instance="a"}
+        values: 1x12
+      - series: kvapp_problem{problem="memory_full", job="kvapp", cluster="full", instance="b"}
+        values: 1x12
+      - series: kvapp_problem{problem="too_small", job="kvapp", cluster="main", instance="a"}
+        values: 1x12
+      - series: kvapp_problem{problem="protections_lost", job="kvapp", cluster="main", instance="a"}
+        values: 1x12
+      - series: kvapp_problem{problem="client_certificate", job="kvapp",
+          cluster="main", instance="a"}
+        values: 1x12
+    promql_expr_test:
+      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="KvappWritesBlocked", cluster="main"}', value: 1}
+          - {labels: '{alertname="KvappMemoryFull", cluster="full"}', value: 1}
+          - {labels: '{alertname="KvappMemberTooSmall", cluster="main"}', value: 1}
+          - {labels: '{alertname="KvappProtectionsLost", cluster="main"}', value: 1}
+          - {labels: '{alertname="KvappClientCertificateEnds", cluster="main"}', value: 1}
+
   # A server was tried alone, and now has a list of members.
   - interval: 1m
     input_series:
