@@ -18,7 +18,7 @@ compat_program = executable(
 foreach name, suites : {
     'configuration': ['releases'], 'full_replies': [], 'mixed_json': ['releases'],
     'mixed_leases': ['releases'], 'mixed_protections': ['releases'], 'module_types': [],
-    'program': [], 'samples': [], 'witness_status': ['releases'],
+    'program': [], 'roles': ['releases'], 'samples': [], 'witness_status': ['releases'],
     'surface': [], 'upgrade': ['releases'],
 }
     test(

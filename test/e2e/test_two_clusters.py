@@ -310,7 +310,9 @@ def a_recovered_server_takes_writes_with_its_old_list(env):
     wait_leading(first)
     done = ask(env, first, "put", "moon", "yes")
     expect(done.returncode == 0, "a write", done.stderr)
-    expect(is_reported(env, first), "health says that the others are missing")
+    expect(not is_reported(env, first), "it is alone on purpose")
+    cluster.servers[1].start()
+    wait_until(lambda: is_reported(env, first), 20, "health names the server of the old cluster")
 
 
 run()

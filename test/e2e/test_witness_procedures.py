@@ -142,9 +142,8 @@ def tools_skip_a_witness_that_is_listed_first(env: Environment) -> None:
     expect("witness" in shell.run("kvapp client shutdown", status=3), "no other server stops")
     shell.run("kvapp client --keyspace etcd put /a 1")
     shell.run("kvapp bench get --requests 10 --key-space 10")
-    reset = "kvapp reset-admin --data-dir "
-    expect("on a data member" in shell.run(reset + cluster.servers[0].data, status=1), "the advice")
-    shell.run(reset + cluster.servers[1].data)
+    shell.run("kvapp reset-admin --data-dir " + cluster.servers[0].data)
+    expect("user admin on" in shell.run("kvapp client acl list"), "the witness forwards a reset")
 
 
 @case(timeout=90)
@@ -179,10 +178,9 @@ def a_cluster_is_recovered_from_the_witness_alone(env: Environment) -> None:
     witness.kill()
     shell.run(f"kvapp inspect {witness.data} && kvapp verify --apply {witness.data}")
     output = shell.run(suggested(shell.run("kvapp recover " + witness.data), "recover"))
-    expect("--witness" in output, "the advice", output)
-    witness.start("--cluster", witness.address)
-    wait_for_log(witness, "restart it without --witness")
-    witness.restart_as_data_member("--cluster", witness.address)
+    expect("its usual options" in output, "the advice", output)
+    witness.start()
+    wait_for_log(witness, "so it ignores --witness")
     check_all_there(cluster, written)
 
 
