@@ -235,7 +235,8 @@ static void the_member_with_the_least_memory_decides(void **context)
 {
     (void)context;
     struct memory_account account = {0};
-    struct limiting_voters members = {.count = 3, .at = {{1, true}, {2, true}, {3, true}}};
+    struct limiting_voters members = {.count = 3,
+                                      .at = {{1, true, false}, {2, true, false}, {3, true, false}}};
     memory_init(&account, NULL);
     say(&account, SECOND_US, 1, 700);
     say(&account, SECOND_US, 2, 300);
@@ -244,10 +245,10 @@ static void the_member_with_the_least_memory_decides(void **context)
     memory_reports_compare(&account.members, 2 * SECOND_US, &members);
     assert_int_equal(account.members.nearest.id, 2);
     assert_int_equal(account.members.nearest.memory.state_max, 300);
-    members.at[1].limits_memory = false; /* It is behind. */
+    members.at[1].keeps_up = false; /* It is behind. */
     memory_reports_compare(&account.members, 2 * SECOND_US, &members);
     assert_int_equal(account.members.nearest.id, 3);
-    members.at[1].limits_memory = true;
+    members.at[1].keeps_up = true;
     /* Server 2 is gone, and puts do not wait for it for ever. */
     say(&account, 12 * SECOND_US, 1, 700);
     say(&account, 12 * SECOND_US, 3, 500);
@@ -259,7 +260,8 @@ static void disks_limit_a_cache_to_what_a_majority_has_room_for(void **context)
 {
     (void)context;
     struct memory_account account = {0};
-    struct limiting_voters voters = {.count = 3, .at = {{1, true}, {2, true}, {3, true}}};
+    struct limiting_voters voters = {.count = 3,
+                                     .at = {{1, true, false}, {2, true, false}, {3, true, false}}};
     memory_init(&account, NULL);
     for (uint64_t id = 1; id <= 3; id++) {
         say(&account, SECOND_US, id, 700);
@@ -275,6 +277,9 @@ static void disks_limit_a_cache_to_what_a_majority_has_room_for(void **context)
         memory_reports_compare(&account.members, SECOND_US, &voters);
         assert_int_equal(account.members.nearest.memory.state_max, 700);
     }
+    voters.is_cache = voters.at[2].is_away = true; /* Now the quorum needs the smallest disk. */
+    memory_reports_compare(&account.members, SECOND_US, &voters);
+    assert_int_equal(account.members.nearest.memory.state_max, 100);
 }
 
 /* Returns the pressure in a container of `size` MiB whose clients hold `buffers` MiB. */

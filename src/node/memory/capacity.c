@@ -356,8 +356,9 @@ static void find_voters(const struct kvapp_node *node, struct limiting_voters *r
             const bool is_behind =
                 leads && member_is_behind(node, raft_match_index(node->core.raft, member->id));
             ret_voters->at[ret_voters->count].id = member->id;
-            /* A witness reports no memory. */
-            ret_voters->at[ret_voters->count++].limits_memory = is_self || !is_behind;
+            ret_voters->at[ret_voters->count].is_away =
+                leads && !is_self && !member_takes_part(&node->shared, member->id);
+            ret_voters->at[ret_voters->count++].keeps_up = is_self || !is_behind;
         }
     }
 }

@@ -88,7 +88,7 @@ static void apply_limit(struct memory_reports *reports, uint64_t now_us,
     }
 }
 
-/* Returns the voter with the smallest disk of the majority that has the largest disks. NULL: a
+/* Returns the voter with the smallest disk of the working majority with the largest disks. NULL: a
  * majority has reported no limit. */
 static const struct memory_report *find_quorum_disk(const struct memory_reports *reports,
                                                     uint64_t now_us,
@@ -96,8 +96,13 @@ static const struct memory_report *find_quorum_disk(const struct memory_reports 
 {
     const struct memory_report *ascending[MEMBERS_MAX];
     size_t count = 0;
+    size_t spare = (voters->count - 1) / 2; /* how many more voters may fall behind */
     for (size_t i = 0; i < voters->count; i++) {
         const struct memory_report *report = find(reports, voters->at[i].id);
+        if (voters->at[i].is_away || !voters->at[i].keeps_up) {
+            spare = minus(spare, 1);
+            continue;
+        }
         if (!is_recent(report->disk_limit_us, now_us)) {
             continue;
         }
@@ -108,8 +113,7 @@ static const struct memory_report *find_quorum_disk(const struct memory_reports 
         }
         ascending[at] = report;
     }
-    const size_t minority = (voters->count - 1) / 2;
-    return minority < count ? ascending[minority] : NULL;
+    return spare < count ? ascending[spare] : NULL;
 }
 
 void memory_reports_compare(struct memory_reports *reports, uint64_t now_us,
@@ -119,7 +123,7 @@ void memory_reports_compare(struct memory_reports *reports, uint64_t now_us,
     reports->room = reports->system_free = UINT64_MAX;
     for (size_t i = 0; i < voters->count; i++) {
         const struct memory_report *report = find(reports, voters->at[i].id);
-        if (voters->at[i].limits_memory && is_recent(report->memory_us, now_us)) {
+        if (voters->at[i].keeps_up && is_recent(report->memory_us, now_us)) {
             apply_limit(reports, now_us, report, &report->memory);
         }
     }

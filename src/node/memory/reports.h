@@ -3,7 +3,7 @@
  * so between two reports the size of the leader's state tells how much the others have used.
  *
  * The smallest memory of the data voters that have caught up limits the state. Disks limit a cache
- * only to what a majority of the voters has room for. Any other member falls behind if the state
+ * only to what a connected majority has room for. Any other member falls behind if the state
  * does not fit, as if it were down (snapshots/catch_up.h).
  */
 #ifndef NODE_MEMORY_REPORTS_H
@@ -50,7 +50,8 @@ struct limiting_voters {
     size_t count;
     struct {
         uint64_t id;
-        bool limits_memory; /* It is not behind. */
+        bool keeps_up; /* It is not behind. */
+        bool is_away;
     } at[MEMBERS_MAX];
     bool is_cache;
 };
