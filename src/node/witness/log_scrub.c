@@ -11,10 +11,9 @@
 static const uint64_t PERIOD_US = 24ULL * 3600 * 1000 * 1000;
 
 enum {
-    CHUNK_SIZE = LIMIT(256 * 1024, 2048),
-    PAUSE_US = 1000, /* between two chunks */
-    LOOK_US = 2 * 1000 * 1000,
-    PAUSE_PASSES = 4, /* The pause after a pass is this many times as long. */
+    CHUNK_SIZE = LIMIT(1024 * 1024, 2048),
+    PAUSE_READS = 4,           /* The pause after a read is this many times as long. */
+    LOOK_US = 2 * 1000 * 1000, /* between two passes */
 };
 
 static bool lacks_data_voter(const struct kvapp_node *node)
@@ -40,18 +39,13 @@ static void on_read(struct storage_read *read, int err, struct slice entries, ui
     if (node->shared.state >= NODE_CLOSING) {
         return;
     }
-    scrub->due_us = io_now_us(node->io) + PAUSE_US;
+    const uint64_t now_us = io_now_us(node->io);
+    scrub->due_us = now_us + least(PAUSE_READS * (now_us - scrub->read_us), LOOK_US);
     scrub->next = err == 0 ? scrub->next + count : scrub->read_last + 1;
     if ((err == KV_ERR_DAMAGED || err == KV_ERR_IO) &&
         scrub->read_last > storage_snapshot_newest(node->core.storage)) {
         compaction_bridge(node, scrub->read_last, sentence);
     }
-}
-
-static void end_pass(struct log_scrub *scrub, uint64_t now_us)
-{
-    scrub->next = 0;
-    scrub->due_us = now_us + larger(LOOK_US, PAUSE_PASSES * (now_us - scrub->began_us));
 }
 
 void log_scrub_step(struct kvapp_node *node)
@@ -76,12 +70,14 @@ void log_scrub_step(struct kvapp_node *node)
         larger(scrub->next,
                larger(storage_snapshot_newest(storage), raft_base_index(node->core.raft)) + 1);
     if (scrub->next > last) {
-        end_pass(scrub, now_us);
+        scrub->next = 0;
+        scrub->due_us = now_us + LOOK_US;
         return;
     }
     scrub->read_last = storage_fit(storage, scrub->next, last, CHUNK_SIZE);
     scrub->read = (struct storage_read){.on_done = on_read, .skips_cache = true};
     scrub->is_reading = true;
+    scrub->read_us = now_us;
     storage_read_start(storage, &scrub->read, scrub->next, scrub->read_last, CHUNK_SIZE);
 }
 

@@ -50,6 +50,7 @@ struct log_scrub {
     uint64_t next;      /* the next entry to verify; 0: no pass is in progress */
     uint64_t last;      /* of this pass */
     uint64_t read_last; /* of the chunk that is being read */
+    uint64_t read_us;   /* when that read began */
     uint64_t began_us;  /* of the last pass */
     uint64_t due_us;    /* of the next chunk, or when to consider another pass */
 };
