@@ -23,8 +23,8 @@ void commit_stall_step(struct kvapp_node *node)
 {
     struct commit_stall *stall = &node->commit_stall;
     const uint64_t now_ms = state_machine_request_ms(&node->machine);
-    if (stall->commit_index != node->core.commit_index || node->core.role != RAFT_LEADER ||
-        !writes_wait(node) || MUTATION(overlook_stall)) {
+    if (stall->commit_index != node->core.commit_index || !writes_wait(node) ||
+        MUTATION(overlook_stall)) {
         if (stall->has_begun && node->core.role == RAFT_LEADER) {
             TRACE(&node->trace, TRACE_INFO, "writes are committed again after %" PRIu64 " ms",
                   now_ms - stall->since_ms);
@@ -36,7 +36,11 @@ void commit_stall_step(struct kvapp_node *node)
     }
     const uint64_t limit_ms =
         larger(STALL_MS, STALL_ELECTIONS * (uint64_t)node->config.timing.election_max_ms);
-    if (!stall->has_begun && now_ms >= stall->since_ms + limit_ms) {
+    if (node->core.role != RAFT_LEADER) {
+        /* A stall may outlast a failover, but the next leader gets a third of the time. */
+        stall->since_ms = larger(stall->since_ms, minus(now_ms, limit_ms / 3 * 2));
+        stall->has_begun = false;
+    } else if (!stall->has_begun && now_ms >= stall->since_ms + limit_ms) {
         char sentence[SENTENCE_SIZE];
         stall->has_begun = true;
         CHECK(commit_stall_explain(node, sentence, sizeof sentence));
