@@ -79,6 +79,8 @@ enum feature_level {
     LEVEL_DISK_LIMITS = 11, /* A cache's member reports its disk beside its memory. */
     LEVEL_CATCH_UP = 11,    /* A member that is too small asks for a snapshot: catch_up.h. */
     LEVEL_ROLES = 11,       /* The membership says which members are witnesses. */
+    LEVEL_HYBRID = 11,      /* Servers know FT.HYBRID and FT.PROFILE. */
+    LEVEL_REBUILDS = 11,    /* A member reports that it is rebuilding its search indexes. */
     LEVEL_TRUST = 11,       /* Servers know certificates and protections: admin/trust.h. */
 
     LEVEL_NEWEST = 11,

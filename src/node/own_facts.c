@@ -55,6 +55,7 @@ static void on_read(struct kvapp_node *node, int64_t result)
     if (err == 0) {
         own->state_size = facts.state_size;
         own->state_max = facts.state_max;
+        own->index_memory = facts.index_memory;
         own_facts_revoke(own, facts.revoked);
     } else {
         TRACE(&node->trace, TRACE_WARN,
@@ -155,7 +156,8 @@ void own_facts_step(struct kvapp_node *node)
     if (!own->is_unsaved || own->next != NULL || io_now_us(node->io) < own->retry_us) {
         return;
     }
-    const struct facts facts = {own->state_size, own->state_max, buf_slice(&own->revoked)};
+    const struct facts facts = {own->state_size, own->state_max, own->index_memory,
+                                buf_slice(&own->revoked)};
     facts_encode(&facts, &own->bytes);
     own->is_unsaved = false;
     io_open(node->io, then(own, on_opened_to_write), path_of(node, FACTS_WRITE_NAME).text,
@@ -189,4 +191,10 @@ void own_facts_set_sizes(struct own_facts *facts, uint64_t state_size, uint64_t 
         facts->is_unsaved || facts->state_size != state_size || facts->state_max != state_max;
     facts->state_size = state_size;
     facts->state_max = state_max;
+}
+
+void own_facts_set_index_memory(struct own_facts *facts, uint64_t size)
+{
+    facts->is_unsaved = facts->is_unsaved || facts->index_memory != size;
+    facts->index_memory = size;
 }

@@ -16,6 +16,7 @@ struct kvapp_node;
 struct own_facts {
     uint64_t state_size; /* see struct facts */
     uint64_t state_max;
+    uint64_t index_memory;
     struct buf revoked;       /* a set of base/key_hash.h */
     uint64_t revoked_version; /* grows with `revoked` */
     bool is_unsaved;
@@ -40,6 +41,7 @@ void own_facts_done(struct own_facts *facts);
 /* Adds keys, of KEY_HASH_SIZE bytes each, to the revoked ones. */
 void own_facts_revoke(struct own_facts *facts, struct slice keys);
 void own_facts_set_sizes(struct own_facts *facts, uint64_t state_size, uint64_t state_max);
+void own_facts_set_index_memory(struct own_facts *facts, uint64_t size);
 
 static inline bool own_facts_are_closed(const struct own_facts *facts)
 {

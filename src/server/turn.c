@@ -7,6 +7,7 @@
 #include "base/amounts.h"
 #include "front/front.h"
 #include "node/node.h"
+#include "node/search/indexer.h"
 #include "node/search/linker.h"
 #include "peers/peers.h"
 #include "server/server.h"
@@ -37,6 +38,7 @@ void server_close(struct kvapp_node *node)
         admin_stop(node);
     }
     linker_stop(node);
+    indexer_stop(node);
     snapshot_stop(node);
     snapshot_receive_stop(node);
     front_close(node->front);
@@ -74,7 +76,7 @@ static bool is_closed(const struct kvapp_node *node)
 {
     return node->core.storage == NULL && front_is_closed(node->front) &&
            list_empty(&node->peers->inbound) && peers_closed(node->peers) &&
-           linker_is_closed(node) && own_facts_are_closed(&node->facts);
+           linker_is_closed(node) && indexer_is_closed(node) && own_facts_are_closed(&node->facts);
 }
 
 void kvapp_node_stop(struct kvapp_node *node)

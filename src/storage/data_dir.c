@@ -21,6 +21,7 @@ static const struct {
     {SNAPSHOT_WRITE_NAME, DATA_FILE_UNFINISHED},
     {SNAPSHOT_DISCARD_NAME, DATA_FILE_UNFINISHED},
     {GRAPH_WRITE_NAME, DATA_FILE_UNFINISHED},
+    {INDEX_WRITE_NAME, DATA_FILE_UNFINISHED},
     {"spare.tmp", DATA_FILE_UNFINISHED},
     {"VOTE.tmp", DATA_FILE_UNFINISHED},
     {"IDENTITY.tmp", DATA_FILE_UNFINISHED},
@@ -52,6 +53,13 @@ struct file_name graph_name(uint64_t identity)
 {
     struct file_name name;
     (void)snprintf(name.text, sizeof name.text, "graph-%016" PRIx64, identity);
+    return name;
+}
+
+struct file_name saved_index_name(uint64_t identity)
+{
+    struct file_name name;
+    (void)snprintf(name.text, sizeof name.text, "index-%016" PRIx64, identity);
     return name;
 }
 
@@ -89,6 +97,7 @@ struct data_file data_file_of(const char *name)
         {DATA_FILE_SNAPSHOT, number_between("snapshot-", name, "")},
         {DATA_FILE_DAMAGED_SNAPSHOT, number_between("snapshot-", name, ".damaged")},
         {DATA_FILE_GRAPH, number_between("graph-", name, "")},
+        {DATA_FILE_INDEX, number_between("index-", name, "")},
         {DATA_FILE_QUARANTINE, quarantine_number(name)},
     };
     for (size_t i = 0; i < sizeof numbered / sizeof numbered[0]; i++) {

@@ -21,6 +21,7 @@
 #define FACTS_NAME "FACTS"
 #define FACTS_WRITE_NAME "FACTS.tmp"
 #define GRAPH_WRITE_NAME "graph.tmp"
+#define INDEX_WRITE_NAME "index.tmp"
 
 /* A name by value, so that it can be used in an expression: segment_name(7).text. */
 struct file_name {
@@ -30,6 +31,7 @@ struct file_name {
 struct file_name segment_name(uint64_t number);
 struct file_name snapshot_name(uint64_t index);
 struct file_name graph_name(uint64_t identity);
+struct file_name saved_index_name(uint64_t identity);
 
 enum data_file_kind {
     DATA_FILE_UNKNOWN, /* not a name that kvapp creates */
@@ -38,7 +40,8 @@ enum data_file_kind {
     DATA_FILE_VOTE,
     DATA_FILE_CRASH_RECORD,     /* node/quarantine/crash_record.h; storage does not read it */
     DATA_FILE_FACTS,            /* facts.h; storage does not read it either */
-    DATA_FILE_GRAPH,            /* node/search/graph_files.h; `number` identifies its index */
+    DATA_FILE_GRAPH,            /* node/search/cache_files.h; `number` identifies its index */
+    DATA_FILE_INDEX,            /* the same */
     DATA_FILE_SEGMENT,          /* `number` is the number of the segment, from 1 on */
     DATA_FILE_SNAPSHOT,         /* `number` is the index of the snapshot's last entry */
     DATA_FILE_PARTIAL_SNAPSHOT, /* a snapshot that is being received */

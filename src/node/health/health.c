@@ -11,6 +11,7 @@
 #include "node/node.h"
 #include "node/protections/differences.h"
 #include "node/quarantine/explain.h"
+#include "node/search/indexer.h"
 #include "state/commands/admin/users.h"
 
 #include <inttypes.h>
@@ -334,7 +335,7 @@ static void check_indexes(const struct kvapp_node *node, struct health *health)
     if (node->shared.state != NODE_SERVING || node->shared.fresh_ms == UINT64_MAX) {
         return;
     }
-    for (enum health_problem problem = HEALTH_INDEX_MEMORY; problem <= HEALTH_INDEX_KEYS;
+    for (enum health_problem problem = HEALTH_INDEX_MEMORY; problem <= HEALTH_INDEX_ROUNDED;
          problem++) {
         struct buf sentence = {0};
         if (index_problems_explain(node, problem, &sentence)) {
@@ -448,6 +449,8 @@ bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_
         reason = "is not connected to a leader";
     } else if (!node_is_caught_up(node)) {
         reason = "has not caught up with the leader";
+    } else if (indexer_is_rebuilding(node) && !node_leads(node)) {
+        reason = "is still rebuilding its search indexes";
     }
     if (reason != NULL) {
         (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE, "node %" PRIu64 " %s", node->config.id,

@@ -18,7 +18,7 @@ bool view_next_index(const struct kvapp_node *node, struct index_view *view)
         .position = index,
         .name = index->name,
         .schema = index->schema,
-        .is_scanning = index->state == INDEX_SCANNING,
+        .is_scanning = index_is_scanning(index),
         .is_out_of_memory = index->state == INDEX_OUT_OF_MEMORY,
         .is_quarantined = index->state == INDEX_QUARANTINED,
     };
@@ -28,6 +28,7 @@ bool view_next_index(const struct kvapp_node *node, struct index_view *view)
         .vector_memory = figures.vector_memory,
         .unscanned_keys = view->is_scanning ? minus(index->scan.total, index->scan.done) : 0,
         .unlinked_vectors = figures.unlinked_vectors,
+        .rounded_values = figures.rounded_values,
         .failures = index->failures.count,
         .percent = (uint64_t)(100 * figures.progress),
     };

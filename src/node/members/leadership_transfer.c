@@ -61,8 +61,17 @@ bool leadership_transfer_is_caught_up(const struct kvapp_node *node, uint64_t id
 
 /* ---- the next leader ---- */
 
+/* A follower that cannot search yet forwards its searches, but a leader would make them wait. */
+static bool is_rebuilding(const struct kvapp_node *node, uint64_t id)
+{
+    return memory_reports_is_rebuilding(&node->memory.members, io_now_us(node->io), id);
+}
+
 static bool is_better(const struct kvapp_node *node, uint64_t id, uint64_t than)
 {
+    if (is_rebuilding(node, id) != is_rebuilding(node, than)) {
+        return is_rebuilding(node, than);
+    }
     uint32_t priority = peer_priority(&node->shared, id);
     uint32_t other = peer_priority(&node->shared, than);
     return priority > other || (priority == other && raft_match_index(node->core.raft, id) >
@@ -129,7 +138,8 @@ void leadership_priority_step(struct kvapp_node *node)
     }
     node->transfer.retry_ms = now_ms + timing->heartbeat_ms;
     uint64_t to = successor(node);
-    if (to != 0 && peer_priority(&node->shared, to) > node->options.priority) {
+    if (to != 0 && peer_priority(&node->shared, to) > node->options.priority &&
+        !is_rebuilding(node, to)) {
         TRACE(&node->trace, TRACE_INFO,
               "transfers leadership to node %" PRIu64 ", whose priority is %" PRIu32
               ", not %" PRIu32,

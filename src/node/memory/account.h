@@ -99,6 +99,7 @@ struct memory_account {
 
     uint64_t indexes; /* see memory_count_indexes */
     uint64_t provisional_indexes;
+    uint64_t reserved_indexes;
     uint64_t beside_state; /* trees that only frozen roots keep alive */
     uint64_t held;         /* the same, if a snapshot or a lazy free is going to release them */
 
@@ -241,8 +242,13 @@ uint64_t memory_log_cache_size(const struct memory_account *memory);
  * of a full store still fit after a restart. */
 enum { SCAN_SHARES = 4 };
 
-/* Sets the size of all search indexes, and of those that are being scanned or freed. */
-void memory_count_indexes(struct memory_account *memory, uint64_t total, uint64_t provisional);
+/* Sets the size of all search indexes, of those that are being scanned or freed, and the size that
+ * they will have after their rebuild, or 0. */
+void memory_count_indexes(struct memory_account *memory, uint64_t total, uint64_t provisional,
+                          uint64_t reserved);
+
+/* Whether the values that only frozen roots keep alive take memory that keys or requests need. */
+bool memory_needs_frozen_roots(struct memory_account *memory);
 
 /* The bytes by which indexes may grow, which are negative if they are too large. */
 struct index_room {

@@ -271,6 +271,16 @@ static uint64_t without_indexes(const struct memory_account *memory, uint64_t ca
     return (uint64_t)((double)keys + room * (double)sample / (double)(sample + indexes) + 0.5);
 }
 
+/* Indexes that would not fit beside the keys get no reservation, since that would only stop writes
+ * until the rebuild has failed. */
+static uint64_t without_reservation(const struct memory_account *memory, uint64_t capacity)
+{
+    const uint64_t keys = state_size(memory->node) - memory->indexes;
+    const bool would_fit =
+        minus(keys + memory->reserved_indexes, SCAN_SHARES * memory->share) <= capacity;
+    return would_fit ? minus(capacity, memory->reserved_indexes) : capacity;
+}
+
 /* Whether a large request is in progress. Other members recognize one by its uploads. After `max`
  * has changed, this returns false until `overhead` has been measured once. */
 static bool has_large_request(struct memory_account *memory)
@@ -331,7 +341,9 @@ void memory_report_if_due(struct memory_account *memory)
         const uint64_t rest = minus(memory->own.state_max, cost_of_frozen_roots(memory));
         memory->own.state_max = least(rest, size_for_demand(memory, &system));
         struct peer_memory report = memory->own;
-        report.state_max = without_indexes(memory, report.state_max);
+        report.state_max = least(without_indexes(memory, report.state_max),
+                                 without_reservation(memory, report.state_max));
+        report.is_rebuilding = memory->reserved_indexes > 0;
         report.is_compacting = memory->needs_compaction;
         memory_reports_hear(&memory->members, now_us, node->config.id, &report);
     }
@@ -408,11 +420,21 @@ bool memory_is_too_small(uint64_t capacity, uint64_t state_size, uint64_t voters
 /* ---- search indexes ---- */
 
 /* Indexes share the heap with the trees, so the estimate of holes must include them. */
-void memory_count_indexes(struct memory_account *memory, uint64_t total, uint64_t provisional)
+void memory_count_indexes(struct memory_account *memory, uint64_t total, uint64_t provisional,
+                          uint64_t reserved)
 {
     memory->trees = minus(memory->trees + total, memory->indexes);
     memory->indexes = total;
     memory->provisional_indexes = provisional;
+    memory->reserved_indexes = reserved;
+}
+
+bool memory_needs_frozen_roots(struct memory_account *memory)
+{
+    const uint64_t lasting = memory->beside_state - memory->held;
+    const uint64_t room = minus(memory->own.state_max, state_size(memory->node));
+    return memory_pressure(memory) == PRESSURE_CRITICAL ||
+           lasting > larger(SCAN_SHARES * memory->share, room);
 }
 
 static int64_t difference(uint64_t from, uint64_t what)

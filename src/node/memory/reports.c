@@ -134,6 +134,13 @@ void memory_reports_compare(struct memory_reports *reports, uint64_t now_us,
     }
 }
 
+bool memory_reports_is_rebuilding(const struct memory_reports *reports, uint64_t now_us,
+                                  uint64_t id)
+{
+    const struct memory_report *report = find(reports, id);
+    return is_recent(report->memory_us, now_us) && report->memory.is_rebuilding;
+}
+
 /* ---- messages ---- */
 
 static void send_limit(const struct kvapp_node *node, uint64_t to, struct peer_memory limit,
@@ -150,6 +157,7 @@ static void send_limit(const struct kvapp_node *node, uint64_t to, struct peer_m
         limit.system_free = larger(node->memory.free, 1);
     }
     limit.is_compacting = limit.is_compacting && level_is_spoken_by(shared, to, LEVEL_COMPACTION);
+    limit.is_rebuilding = limit.is_rebuilding && level_is_spoken_by(shared, to, LEVEL_REBUILDS);
     peer_memory_encode(&limit, send_buffer_begin(out));
     send_buffer_end(out);
 }

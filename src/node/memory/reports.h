@@ -64,6 +64,10 @@ void memory_reports_compare(struct memory_reports *reports, uint64_t now_us,
 uint64_t memory_reports_state_max(const struct memory_reports *reports, uint64_t now_us,
                                   uint64_t id);
 
+/* Whether a member has reserved memory for search indexes that it is still rebuilding. */
+bool memory_reports_is_rebuilding(const struct memory_reports *reports, uint64_t now_us,
+                                  uint64_t id);
+
 /* Call it before a message to a member is encoded: a new report precedes a reply to the leader.
  * *told_us is the time of the report that the member got last. */
 void memory_reports_send(const struct kvapp_node *node, const struct raft_message *message,

@@ -1,15 +1,17 @@
 #include "node/reads/searches.h"
 
 #include "base/memory.h"
+#include "command/command_iterator.h"
 #include "io/task.h"
 #include "node/node.h"
+#include "node/search/indexer.h"
 #include "state/search/index/hold.h"
 
 #include <stdlib.h>
 
 enum {
     WAIT_MS_MAX = REQUEST_TIMEOUT_MS - 5000, /* ends before a forwarded read times out */
-    RETRY_MS = 500,
+    RETRY_MS = 250,
     SMALL_PARTS = 32, /* of the first task's memory, of which each other task gets one */
     DEFERRED_MAX = LIMIT(64 * 1024 * 1024, 1024), /* bytes of keys that frozen indexes set aside */
     KEPT_SIZE = 64 * 1024,                        /* of a buffer between two searches */
@@ -147,6 +149,29 @@ static void start(struct kvapp_node *node, struct search_task *search,
     }
 }
 
+/* A cursor exists only on the server that has opened it. */
+static bool may_open_cursor(const struct command *command)
+{
+    struct command_iterator commands = command_iterator_of(command);
+    for (struct command one; command_next(&commands, &one);) {
+        struct reader arguments = reader_of(one.arguments);
+        while (one.operation == OPERATION_READ_CALL && arguments.left > 0 && !arguments.failed) {
+            if (slice_is_word(reader_sized(&arguments), "withcursor")) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static bool may_forward(struct kvapp_node *node, const struct request *request,
+                        const struct command *command)
+{
+    return request->read_place == READ_ANYWHERE && indexer_is_rebuilding(node) &&
+           !node_leads(node) && node->shared.callbacks->reaches_leader(node) &&
+           !may_open_cursor(command);
+}
+
 bool searches_take(struct kvapp_node *node, const struct request *request, struct slice bytes,
                    const struct command *command)
 {
@@ -160,7 +185,11 @@ bool searches_take(struct kvapp_node *node, const struct request *request, struc
         search == NULL ? DELAY_OTHER
                        : hold_delay(node_search(node), kv_map(node_kv(node)), command);
     const bool is_late = io_now_us(node->io) - request->started_us >= (uint64_t)WAIT_MS_MAX * 1000;
-    if (delay != DELAY_NONE && !is_late) {
+    if (delay == DELAY_SCAN && may_forward(node, request, command)) {
+        struct request refused = *request;
+        refused.needs_leader = true;
+        request_fail(&refused, KV_ERR_NOT_LEADER, NULL);
+    } else if (delay != DELAY_NONE && !is_late) {
         const struct request parked = request_park(request);
         request_append(&searches->queued, &parked, bytes);
         searches->await_backlog |= delay == DELAY_BACKLOG;

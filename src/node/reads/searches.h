@@ -6,6 +6,8 @@
  *                    ▲      └──► queued, while the index is built or catches up, or all tasks run
  *                    └───────────────┘
  *
+ * A follower that is rebuilding its indexes forwards a search to the leader instead.
+ *
  * A later state is as correct for a read as an earlier one, so a queued search keeps its read
  * index.
  */

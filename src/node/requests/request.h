@@ -66,6 +66,7 @@ struct request {
     bool takes_loans;     /* a read whose reply may have loans: state/commands/large/loans.h */
     bool takes_stream;    /* The reply may be continued: state/commands/executor/continuation.h. */
     bool is_behind;       /* It was forwarded by a server too far behind to stream its reply. */
+    bool needs_leader;    /* a failed read that only the leader can answer for now */
     bool is_parked;       /* see request_park */
 };
 

@@ -39,8 +39,12 @@ struct script_runner {
 
     /* deferred_scripts.c */
     struct request_queue deferred;
-    bool has_reservations; /* Indexes are reserved for scripts that have given way. */
-    bool awaits_retry;     /* Those scripts are queued again, but have not run yet. */
+    bool has_reservations;          /* Indexes are reserved for scripts that have given way. */
+    bool awaits_retry;              /* Those scripts are queued again, but have not run yet. */
+    bool awaits_index;              /* That is why the task was cancelled. */
+    struct request_queue unindexed; /* the scripts that wait for a scan */
+    uint64_t ended_scans;           /* of the engine, when the last one of them was cancelled */
+    uint64_t unindexed_retry_ms;
 };
 
 /* ---- script_logging.c: within the task ---- */
@@ -64,6 +68,9 @@ void deferred_scripts_add(struct script_runner *runner);
 
 /* Puts the deferred scripts at the front of the queue. The task must have ended. */
 void deferred_scripts_return(struct script_runner *runner);
+
+/* The same for all scripts that wait, including those that wait for a scan. */
+void deferred_scripts_return_all(struct script_runner *runner);
 
 void deferred_scripts_step(struct script_runner *runner);
 

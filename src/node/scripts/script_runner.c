@@ -414,7 +414,7 @@ void script_runner_cancel(struct kvapp_node *node)
         deferred_scripts_add(runner);
     }
     if (!runner->task.is_running) {
-        deferred_scripts_return(runner);
+        deferred_scripts_return_all(runner);
     }
     runner->needed_level = 0;
     script_results_clear(&runner->results);
@@ -434,7 +434,8 @@ void script_runner_step(struct kvapp_node *node)
 
 bool script_runner_is_busy(const struct kvapp_node *node)
 {
-    return node->scripts->task.is_running || node->scripts->deferred.size > 0;
+    return node->scripts->task.is_running || node->scripts->deferred.size > 0 ||
+           node->scripts->unindexed.size > 0;
 }
 
 bool script_runner_is_drained(const struct kvapp_node *node)
@@ -448,7 +449,7 @@ void script_runner_stop(struct kvapp_node *node)
     while (is_ending(node->scripts)) {
         run_slice(node->scripts);
     }
-    deferred_scripts_return(node->scripts);
+    deferred_scripts_return_all(node->scripts);
 }
 
 uint32_t script_runner_take_level(struct kvapp_node *node)

@@ -33,6 +33,10 @@ void script_runner_kill(const struct request *request, struct slice command);
  * queue afterwards, unless the task needs more slices to end and has borrowed its request. */
 void script_runner_cancel(struct kvapp_node *node);
 
+/* Within a script whose index is being built: cancels the script, so that it has no effect. It
+ * starts again when a scan has ended, and fails if that takes too long. */
+void script_runner_await_index(struct kvapp_node *node);
+
 /* Gives such a task its slices, and queues the scripts that have given way to searches again. */
 void script_runner_step(struct kvapp_node *node);
 

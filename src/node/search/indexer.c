@@ -1,11 +1,15 @@
-/* An index takes memory from the keys' capacity. An index that is being scanned gives way to keys,
- * while a complete one may use a part of the reserve, until the leader has refused further writes.
+/*
+ * An index takes memory from the keys' capacity. A new index gives way to keys, while a complete
+ * one may use a part of the reserve, until the leader has refused further writes. During a rebuild,
+ * the memory that the indexes had before stays reserved for them.
  */
 #include "node/search/indexer.h"
 
 #include "base/mutation.h"
 #include "base/number.h"
 #include "node/node.h"
+#include "node/scripts/script_runner.h"
+#include "node/search/cache_files.h"
 #include "state/search/aggregate/cursors.h"
 #include "state/search/index/engine.h"
 
@@ -18,6 +22,9 @@ enum {
     ROOM_WAIT_MS = 10 * 1000,
     RETRY_MS = 1000,
     REPORT_MS = 5000,
+    /* The indexes' size is saved when it has changed by this part, and by this many bytes. */
+    SIZE_PARTS = 64,
+    SIZE_CHANGE_MIN = LIMIT(64 * 1024, 256),
 };
 
 static bool is_suspect(void *context, const struct raw_request *update)
@@ -39,6 +46,17 @@ static int64_t current_room(void *context)
     return memory_index_room(&node->memory).update;
 }
 
+static bool has_file(void *context, uint64_t identity)
+{
+    const struct cache_files *files = ((const struct kvapp_node *)context)->indexer->files;
+    return files != NULL && cache_files_have(files, identity);
+}
+
+static void defer_script(void *context)
+{
+    script_runner_await_index(context);
+}
+
 void indexer_init(struct kvapp_node *node, uint64_t seed)
 {
     node->indexer = memory_new(1, sizeof *node->indexer);
@@ -46,7 +64,22 @@ void indexer_init(struct kvapp_node *node, uint64_t seed)
     node_search(node)->is_suspect = is_suspect;
     node_search(node)->reply_room = reply_room;
     node_search(node)->current_room = current_room;
+    node_search(node)->has_file = has_file;
+    node_search(node)->defer_script = defer_script;
     node_search(node)->context = node;
+}
+
+void indexer_stop(struct kvapp_node *node)
+{
+    if (node->indexer != NULL && node->indexer->files != NULL) {
+        cache_files_stop(node->indexer->files);
+    }
+}
+
+bool indexer_is_closed(const struct kvapp_node *node)
+{
+    return node->indexer == NULL || node->indexer->files == NULL ||
+           cache_files_are_closed(node->indexer->files);
 }
 
 void indexer_done(struct kvapp_node *node)
@@ -54,10 +87,31 @@ void indexer_done(struct kvapp_node *node)
     if (!node_search(node)->is_busy) { /* Otherwise a paused call was abandoned. */
         engine_free(node_search(node));
     }
+    if (node->indexer->files != NULL) {
+        cache_files_free(node->indexer->files);
+    }
     free(node->indexer);
 }
 
 /* ---- memory ---- */
+
+bool indexer_is_rebuilding(const struct kvapp_node *node)
+{
+    return !node->config.is_witness && node_search(node) != NULL &&
+           node_search(node)->is_rebuilding &&
+           (node->facts.index_memory > 0 || !list_empty(&node_search(node)->indexes));
+}
+
+static void remember_size(struct kvapp_node *node)
+{
+    const struct engine_memory used = engine_memory(node_search(node));
+    const uint64_t size = used.total - used.provisional;
+    const uint64_t saved = node->facts.index_memory;
+    if (larger(size, saved) - least(size, saved) > larger(saved / SIZE_PARTS, SIZE_CHANGE_MIN) ||
+        size == 0) {
+        own_facts_set_index_memory(&node->facts, size);
+    }
+}
 
 static void set_limits(struct kvapp_node *node)
 {
@@ -66,7 +120,8 @@ static void set_limits(struct kvapp_node *node)
     struct memory_account *memory = &node->memory;
     const uint64_t now_ms = shared_now_ms(&node->shared);
     const struct engine_memory used = engine_memory(engine);
-    memory_count_indexes(memory, used.total, used.provisional);
+    memory_count_indexes(memory, used.total, used.provisional,
+                         engine->is_rebuilding ? node->facts.index_memory : 0);
     const struct index_room room = memory_index_room(memory);
     engine->room = room.update;
     engine->scan_room = room.scan;
@@ -80,6 +135,7 @@ static void set_limits(struct kvapp_node *node)
     engine->expects_room =
         indexer->short_since_ms == 0 ||
         now_ms < indexer->short_since_ms + (room.may_grow ? ROOM_WAIT_MS : RETRY_MS);
+    engine->now_ms = now_ms;
     engine->step_work = (uint64_t)state_machine_turn_budget(&node->machine);
 }
 
@@ -90,8 +146,8 @@ static void report(struct kvapp_node *node, struct search_index *index)
     char size[SIZE_TEXT];
     struct search_error name = {0};
     search_error_set(&name, "%.*s", SLICE_ARGS(index->name));
-    index->logged_state = index->state;
-    if (index->state == INDEX_SCANNING) {
+    index->logged_state = index_is_scanning(index) ? INDEX_SCANNING : index->state;
+    if (index_is_scanning(index)) {
         TRACE(&node->trace, TRACE_INFO, "building index %s: %" PRIu64 " of %" PRIu64 " keys",
               name.text, index->scan.done, index->scan.total);
     } else if (index->state == INDEX_READY) {
@@ -115,11 +171,12 @@ static void report_all(struct kvapp_node *node)
     const uint64_t now_ms = shared_now_ms(&node->shared);
     const bool is_due = now_ms >= node->indexer->report_ms;
     bool is_scanning = false;
-    ENGINE_FOR_EACH (index, &node_search(node)->indexes) {
-        const bool has_progress = index->state == INDEX_SCANNING && index->scan.done > 0;
+    ENGINE_FOR_EACH_AWAKE(index, node_search(node))
+    {
+        const bool has_progress = index_is_scanning(index) && index->scan.done > 0;
         is_scanning = is_scanning || has_progress;
-        if (index->state == INDEX_SCANNING ? has_progress && is_due
-                                           : index->state != index->logged_state) {
+        if (index_is_scanning(index) ? has_progress && is_due
+                                     : index->state != index->logged_state) {
             report(node, index);
         }
     }
@@ -168,15 +225,36 @@ static void use_free_engine(struct kvapp_node *node, const struct map *map)
         return;
     }
     report_all(node);
-    if (now_ms >= node->indexer->retry_ms && list_empty(&engine->dropped)) {
+    /* Indexing the final state is faster than following the replay of the log. */
+    if (!journal_notes(&map->journal, JOURNAL_INDEXES) &&
+        (!replay_is_done(&node->replay) || !cache_files_are_listed(node->indexer->files) ||
+         MUTATION(skip_index_rebuild))) {
+        return;
+    }
+    const bool was_rebuilding = engine->is_rebuilding;
+    engine_rest(engine, map);
+    if (was_rebuilding && !engine->is_rebuilding) {
+        set_limits(node); /* ends the reservation */
+    }
+    if (now_ms >= node->indexer->retry_ms) {
         node->indexer->retry_ms = now_ms + RETRY_MS;
         engine_retry(engine, map);
+        if (!engine->is_rebuilding) {
+            remember_size(node);
+        }
     }
-    /* Indexing the final state is faster than following the replay of the log. */
-    if ((journal_notes(&map->journal, JOURNAL_INDEXES) ||
-         (replay_is_done(&node->replay) && !MUTATION(skip_index_rebuild))) &&
-        (engine_has_work(engine, map) || searches_await_backlog(&node->searches))) {
+    if (engine_has_work(engine, map) || searches_await_backlog(&node->searches)) {
         run_slice(node, map);
+    }
+}
+
+/* A cursor with a frozen database keeps the values that writes replace. */
+static void limit_cursors(struct kvapp_node *node)
+{
+    if (state_machine_paused_call(&node->machine) != STATE_CALL_QUERY &&
+        (node->shared.has_dropped_state || state_machine_awaits_memory(&node->machine) ||
+         memory_needs_frozen_roots(&node->memory))) {
+        cursors_close_frozen(node_search(node)->cursors);
     }
 }
 
@@ -184,12 +262,19 @@ void indexer_step(struct kvapp_node *node)
 {
     struct search_engine *engine = node_search(node);
     const struct map *map = kv_map_unchecked(node_kv(node));
+    if (node->indexer->files == NULL) {
+        node->indexer->files = cache_files_new(node, &cache_of_indexes);
+    }
+    node->shared.more_work |= !cursors_free_step(engine->cursors, 8 * LAZY_FREE_NODES);
     /* A busy engine may be building the first index, which so far only a script's fork has. */
     if (map->database_count <= INDEXES_DATABASE && memory_of_indexes(&node->memory) == 0 &&
-        !engine->is_busy && list_empty(&engine->dropped) && searches_are_idle(node)) {
+        !engine->is_rebuilding && !engine->is_busy && list_empty(&engine->dropped) &&
+        searches_are_idle(node)) {
+        cache_files_step(node->indexer->files);
         return;
     }
     set_limits(node);
+    limit_cursors(node);
     node->shared.more_work |= !engine_free_step(engine);
     if (state_machine_paused_call(&node->machine) == STATE_CALL_INDEX) {
         struct reply unused;
@@ -197,5 +282,6 @@ void indexer_step(struct kvapp_node *node)
     } else if (state_machine_paused_call(&node->machine) == STATE_CALL_NONE && !engine->is_busy) {
         use_free_engine(node, map);
     }
+    cache_files_step(node->indexer->files);
     searches_step(node);
 }

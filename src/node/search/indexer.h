@@ -9,13 +9,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct cache_files;
 struct kvapp_node;
 
 struct indexer {
-    size_t backlog_max;      /* With more dirty keys than this, no entry is applied. */
-    uint64_t short_since_ms; /* Scans have had no room since then; 0: they have room. */
-    uint64_t retry_ms;       /* when an index that did not fit may be scanned again */
-    uint64_t report_ms;      /* when to log the progress of a scan */
+    size_t backlog_max;        /* With more dirty keys than this, no entry is applied. */
+    uint64_t short_since_ms;   /* Scans have had no room since then; 0: they have room. */
+    uint64_t retry_ms;         /* when an index that did not fit may be scanned again */
+    uint64_t report_ms;        /* when to log the progress of a scan */
+    struct cache_files *files; /* NULL before the first turn */
 };
 
 /* Also creates the search engine. */
@@ -26,5 +28,13 @@ void indexer_done(struct kvapp_node *node);
 void indexer_step(struct kvapp_node *node);
 
 bool indexer_delays_apply(const struct kvapp_node *node);
+
+/* Whether this server lacks indexes that it has had before a restart, or before a snapshot has
+ * replaced its state. The other servers probably have them. */
+bool indexer_is_rebuilding(const struct kvapp_node *node);
+
+/* Ends the use of files. Wait until they are closed before indexer_done. */
+void indexer_stop(struct kvapp_node *node);
+bool indexer_is_closed(const struct kvapp_node *node);
 
 #endif

@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "io/worker.h"
 #include "node/node.h"
-#include "node/search/graph_files.h"
+#include "node/search/cache_files.h"
 #include "state/search/index/engine.h"
 #include "state/search/vector/vector_pool.h"
 
@@ -14,7 +14,7 @@ struct linker {
     struct io_worker *worker;
     struct io_job operation;
     struct vector_job *job; /* NULL: the worker is idle */
-    struct graph_files *files;
+    struct cache_files *files;
 };
 
 static void run_job(struct io_job *operation)
@@ -35,13 +35,13 @@ void linker_step(struct kvapp_node *node)
     if (node->linker == NULL) {
         node->linker = memory_new(1, sizeof *node->linker);
         node->linker->operation = (struct io_job){.run = run_job, .on_done = on_job_done};
-        node->linker->files = graph_files_new(node, pool);
+        node->linker->files = cache_files_new(node, &cache_of_graphs);
     }
     struct linker *linker = node->linker;
     if (linker->job != NULL) {
         return;
     }
-    graph_files_step(linker->files);
+    cache_files_step(linker->files);
     if (!vector_pool_step(pool, &linker->job)) {
         return;
     }
@@ -66,18 +66,18 @@ void linker_stop(struct kvapp_node *node)
     if (linker->job != NULL) {
         on_job_done(&linker->operation);
     }
-    graph_files_stop(linker->files);
+    cache_files_stop(linker->files);
 }
 
 bool linker_is_closed(const struct kvapp_node *node)
 {
-    return node->linker == NULL || graph_files_are_closed(node->linker->files);
+    return node->linker == NULL || cache_files_are_closed(node->linker->files);
 }
 
 void linker_done(struct kvapp_node *node)
 {
     if (node->linker != NULL) {
-        graph_files_free(node->linker->files);
+        cache_files_free(node->linker->files);
         free(node->linker);
     }
 }

@@ -1,5 +1,5 @@
 /* Maintains the vector indexes of a server: runs their jobs on a worker thread, which starts with
- * the first job, and keeps their graphs in files (graph_files.h). No reply waits for any of this.
+ * the first job, and keeps their graphs in files (cache_files.h). No reply waits for any of this.
  */
 #ifndef NODE_SEARCH_LINKER_H
 #define NODE_SEARCH_LINKER_H

@@ -41,12 +41,11 @@ static bool must_forward(const struct request *request)
     if (!request->is_read) {
         return true;
     }
-    if (request->read_place == READ_HERE || reads_kind(node, request->reads) == READ_STALE) {
-        return false;
+    if (request->read_place == READ_AT_LEADER) {
+        return level_is_spoken_by(&node->shared, node->core.leader, LEVEL_FULL_DISKS);
     }
-    return request->read_place == READ_AT_LEADER
-               ? level_is_spoken_by(&node->shared, node->core.leader, LEVEL_FULL_DISKS)
-               : reads_need_leader(node);
+    return request->read_place == READ_ANYWHERE && reads_kind(node, request->reads) != READ_STALE &&
+           reads_need_leader(node);
 }
 
 bool submit_has_route(const struct request *request)
@@ -111,14 +110,15 @@ void retry_begin(struct retry *retry, const struct kvapp_node *node)
     retry->read_place = READ_ANYWHERE;
 }
 
-/* Whether a read must go to the leader since this server is far behind, or come back since the
+/* Whether a read must go to the leader since this server cannot answer it, or come back since the
  * leader cannot send so large a reply. */
 static bool moves_read(struct retry *retry, const struct request *request, int status)
 {
     const bool moves = request->read_place != READ_HERE &&
                        (request->is_forwarded ? status == KV_ERR_REPLY_TOO_LARGE
                                               : status == KV_ERR_NOT_LEADER &&
-                                                    reads_need_leader(request->caller->node));
+                                                    (request->needs_leader ||
+                                                     reads_need_leader(request->caller->node)));
     if (moves) {
         retry->read_place = request->is_forwarded ? READ_HERE : READ_AT_LEADER;
     }

@@ -29,6 +29,7 @@ static const char *const names[HEALTH_PROBLEM_COUNT] = {
     [HEALTH_INDEX_MEMORY] = "index_out_of_memory",
     [HEALTH_INDEX_BUILDING] = "index_building",
     [HEALTH_INDEX_KEYS] = "index_invalid_keys",
+    [HEALTH_INDEX_ROUNDED] = "index_rounded_numbers",
     [HEALTH_DIVERGED] = "diverged",
     [HEALTH_WRITES_BLOCKED] = "writes_blocked",
     [HEALTH_EARLY_EVICTION] = "early_eviction",

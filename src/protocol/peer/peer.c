@@ -242,9 +242,9 @@ static void peer_memory_fields(struct codec *codec, struct peer_memory *memory)
     if (codec_has_more(codec, memory->system_free != 0)) {
         codec_u64(codec, &memory->system_free);
         codec_require(codec, memory->system_free != 0);
-        if (codec_has_more(codec, memory->is_compacting)) {
-            codec_flags(codec, &memory->is_compacting, NULL, NULL);
-            codec_require(codec, memory->is_compacting);
+        if (codec_has_more(codec, memory->is_compacting || memory->is_rebuilding)) {
+            codec_flags(codec, &memory->is_compacting, &memory->is_rebuilding, NULL);
+            codec_require(codec, memory->is_compacting || memory->is_rebuilding);
         }
     } else {
         codec_require(codec, disk != PEER_DISK_HAS_SPACE);

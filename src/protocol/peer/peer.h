@@ -224,6 +224,7 @@ struct peer_memory {
     enum peer_disk disk;  /* LEVEL_FULL_DISKS: must be 0 when sent to older servers */
     uint64_t system_free; /* LEVEL_WORK: what the limits of the system leave; 0: not reported */
     bool is_compacting;   /* LEVEL_COMPACTION, only with `system_free`: more room is coming */
+    bool is_rebuilding;   /* LEVEL_REBUILDS, likewise: its search indexes are not ready */
 };
 
 void peer_memory_encode(const struct peer_memory *memory, struct buf *out);

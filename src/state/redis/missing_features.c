@@ -4,8 +4,6 @@ static const struct {
     const char *commands;
     const char *text;
 } features[] = {
-    {"ft.hybrid", "FT.HYBRID. Use FT.AGGREGATE with a KNN query and ADDSCORES"},
-    {"ft.profile", "query profiles. Use SLOWLOG to find slow queries"},
     {"ft.sugadd ft.sugdel ft.sugget ft.suglen",
      "suggestion dictionaries. Use a prefix query, such as word*"},
     {"ft.synadd ft.syndump ft.synupdate", "synonyms. List them in the query, as in (a | b)"},

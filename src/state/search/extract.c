@@ -13,7 +13,9 @@
 #include "state/values/element_value.h"
 #include "state/values/field_expiry.h"
 
+#include <float.h>
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 enum {
@@ -71,6 +73,26 @@ static bool parse_number(struct slice text, double *ret_number)
     return text.size > 0 && number_parse_double_loosely(text, ret_number) && !isnan(*ret_number);
 }
 
+/* Whether the text is an integer that differs from its nearest double. */
+static bool is_rounded(struct slice text, double number)
+{
+    char exact[DBL_MAX_10_EXP + 2];
+    if (fabs(number) < 0x1p53) {
+        return false;
+    }
+    size_t first = text.data[0] == '-' || text.data[0] == '+';
+    while (first < text.size && text.data[first] == '0') {
+        first++;
+    }
+    for (size_t at = first; at < text.size; at++) {
+        if (text.data[at] < '0' || text.data[at] > '9') {
+            return false;
+        }
+    }
+    (void)snprintf(exact, sizeof exact, "%.0f", fabs(number));
+    return !slice_equal(slice_of(text.data + first, text.size - first), slice_of_string(exact));
+}
+
 /* Parses "longitude,latitude". A space may replace or follow the comma. */
 static bool add_position(struct extractor *extractor, struct slice text)
 {
@@ -107,8 +129,11 @@ static bool add_string(struct extractor *extractor, struct slice text)
     double number;
     switch (extractor->field->type) {
     case FIELD_NUMERIC:
-        return parse_number(text, &number) ? add(extractor, (struct field_value){.number = number})
-                                           : fail_value(extractor, "numeric", text);
+        if (!parse_number(text, &number)) {
+            return fail_value(extractor, "numeric", text);
+        }
+        return add(extractor,
+                   (struct field_value){.number = number, .is_rounded = is_rounded(text, number)});
     case FIELD_GEO:
         return add_position(extractor, text);
     case FIELD_VECTOR:
@@ -160,7 +185,10 @@ static bool add_json_scalar(struct extractor *extractor, const uint8_t *value)
         return add_string(extractor, packed_content(value));
     }
     if (packed_is_number(value) && type == FIELD_NUMERIC) {
-        return add(extractor, (struct field_value){.number = packed_double_of(value)});
+        const double number = packed_double_of(value);
+        const bool differs =
+            packed_type(value) == IS_INTEGER && packed_integer_of(value) != (packed_integer)number;
+        return add(extractor, (struct field_value){.number = number, .is_rounded = differs});
     }
     if (packed_type(value) == IS_BOOLEAN && type == FIELD_TAG) {
         return add_string(extractor, slice_of_string(*value == PACKED_TRUE ? "true" : "false"));
@@ -244,6 +272,22 @@ bool extract_field(struct extraction *extraction, struct source *source,
 {
     struct extractor extractor = begin(extraction, source);
     return read_field(&extractor, field);
+}
+
+bool extract_vectors(struct extraction *extraction, struct source *source,
+                     const struct schema *schema, struct slice key)
+{
+    struct extractor extractor = begin(extraction, source);
+    bool is_open = false;
+    for (size_t i = 0; i < schema->field_count; i++) {
+        if (schema->fields[i].type == FIELD_VECTOR) {
+            is_open = is_open || source_open(source, schema->key_type, key);
+            if (!is_open || !read_field(&extractor, &schema->fields[i])) {
+                return false;
+            }
+        }
+    }
+    return true;
 }
 
 bool extract_sort_text(struct extraction *extraction, struct source *source,

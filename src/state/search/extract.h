@@ -21,6 +21,7 @@ struct geo_position {
 struct field_value {
     uint32_t field;
     bool is_missing; /* The field has no value. Only for FIELD_INDEXMISSING. */
+    bool is_rounded; /* `number` differs from the integer that the document has. */
     union {
         struct slice bytes; /* of a TAG before it is split, a TEXT or a VECTOR */
         double number;
@@ -50,6 +51,10 @@ enum extract_result extract_document(struct extraction *extraction, struct sourc
 /* Extracts only one field of the open source. Returns false if a value is invalid. */
 bool extract_field(struct extraction *extraction, struct source *source,
                    const struct schema_field *field);
+
+/* Extracts only the vectors of a key that is known to be a document. Returns false at a limit. */
+bool extract_vectors(struct extraction *extraction, struct source *source,
+                     const struct schema *schema, struct slice key);
 
 /* Returns the text by which SORTBY orders the open source, or false if the field has no value. */
 bool extract_sort_text(struct extraction *extraction, struct source *source,

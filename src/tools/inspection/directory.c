@@ -217,6 +217,7 @@ static void note_name(struct inspection *inspection, const char *name)
     case DATA_FILE_CRASH_RECORD:
     case DATA_FILE_FACTS:
     case DATA_FILE_GRAPH:
+    case DATA_FILE_INDEX:
     case DATA_FILE_SNAPSHOT:
         break;
     case DATA_FILE_SEGMENT:

@@ -108,7 +108,9 @@ static bool add_steps(struct aggregation *aggregation, const struct aggregate_pl
         [PLANNED_APPLY] = add_formula_step,  [PLANNED_FILTER] = add_formula_step,
         [PLANNED_GROUP] = group_step_add,    [PLANNED_PAGE] = add_page_steps,
     };
-    bool is_valid = columns_add_of_query(aggregation, plan->options.shows_scores);
+    bool is_valid = plan->hybrid != NULL
+                        ? columns_add_of_hybrid(aggregation, plan->steps)
+                        : columns_add_of_query(aggregation, plan->options.shows_scores);
     for (const struct planned_step *step = plan->steps; is_valid && step != NULL;
          step = step->next) {
         is_valid = step->kind == PLANNED_REDUCE || add[step->kind](aggregation, step);
@@ -126,8 +128,7 @@ static bool on_cost(struct evaluation *evaluation, uint64_t work, uint64_t size)
     return search_spend(aggregation->search, work);
 }
 
-/* Passes the current row through the steps from `step` on. The last one takes every row. */
-static bool pass_row(struct aggregation *aggregation, struct row_step *step)
+bool aggregation_pass_row(struct aggregation *aggregation, struct row_step *step)
 {
     aggregation->is_open = false;
     while (search_spend(aggregation->search, WORK_STEP) && step->on_row(step, aggregation)) {
@@ -154,60 +155,83 @@ static uint64_t count_needed_hits(const struct aggregate_plan *plan)
     return UINT64_MAX;
 }
 
-static void run(struct aggregation *aggregation, const struct aggregate_plan *plan)
+bool aggregation_begin_rows(struct aggregation *aggregation)
 {
-    struct search *search = aggregation->search;
+    aggregation->row =
+        aggregation_allocate(aggregation, aggregation->column_count * sizeof(struct datum));
+    return aggregation->row != NULL;
+}
+
+static bool find_hits(struct aggregation *aggregation, const struct aggregate_plan *plan)
+{
     const struct vector_clause *nearest = aggregation->query->nearest;
     const struct hit_order order = {.by = nearest != NULL ? BY_DISTANCE : BY_KEY,
                                     .vector = nearest};
-    aggregation->row =
-        aggregation_allocate(aggregation, aggregation->column_count * sizeof(struct datum));
-    bool continues = aggregation->row != NULL &&
-                     search_match(search, aggregation->query, plan->options.shows_scores) &&
-                     search_sort(search, &order, count_needed_hits(plan));
-    aggregation->total = search->total;
     aggregation->is_unordered = nearest == NULL;
+    return search_match(aggregation->search, aggregation->query, plan->options.shows_scores) &&
+           search_sort(aggregation->search, &order, count_needed_hits(plan));
+}
+
+static void run(struct aggregation *aggregation, const struct aggregate_plan *plan)
+{
+    struct search *search = aggregation->search;
+    bool continues = aggregation_begin_rows(aggregation) &&
+                     (plan->hybrid != NULL || find_hits(aggregation, plan));
+    aggregation->total = search->total;
     for (size_t hit = 0; continues && hit < search->hit_count; hit++) {
         search_next_hit(search, hit);
         aggregation->hit = hit;
-        continues = pass_row(aggregation, aggregation->steps);
+        continues = aggregation_pass_row(aggregation, aggregation->steps);
     }
     search_end_hits(search);
     aggregation->is_unordered = false;
     for (struct row_step *step = aggregation->steps; step != NULL; step = step->next) {
         continues = step->on_yield != NULL && !aggregation_has_failed(aggregation);
         while (continues) {
-            continues = step->on_yield(step, aggregation) && pass_row(aggregation, step->next);
+            search_next_hit(search, search->hit_count);
+            continues =
+                step->on_yield(step, aggregation) && aggregation_pass_row(aggregation, step->next);
         }
     }
+}
+
+void aggregation_init(struct aggregation *aggregation, struct search *search)
+{
+    *aggregation = (struct aggregation){
+        .search = search,
+        .link = &aggregation->steps,
+        .evaluation = {.on_cost = on_cost, .error = &search->error},
+    };
+}
+
+bool aggregation_done(struct aggregation *aggregation)
+{
+    for (size_t i = 0; i < aggregation->column_count; i++) {
+        column_drop_loader(aggregation, i);
+    }
+    for (struct row_step *step = aggregation->steps; step != NULL; step = step->next) {
+        if (step->on_done != NULL) {
+            step->on_done(step);
+        }
+    }
+    free(aggregation->columns);
+    arena_done(&aggregation->arena);
+    aggregation_release(aggregation, aggregation->reserved);
+    return !aggregation_has_failed(aggregation);
 }
 
 bool aggregation_run(struct search *search, const struct query *query,
                      const struct aggregate_plan *plan, struct aggregate_result *result)
 {
-    struct aggregation aggregation = {
-        .search = search,
-        .query = query,
-        .form = plan->options.dialect >= 3 ? SOURCE_ALL : SOURCE_FIRST,
-        .link = &aggregation.steps,
-        .evaluation = {.on_cost = on_cost, .error = &search->error},
-    };
+    struct aggregation aggregation;
+    aggregation_init(&aggregation, search);
+    aggregation.query = query;
+    aggregation.hybrid = plan->hybrid;
+    aggregation.form = plan->options.dialect >= 3 ? SOURCE_ALL : SOURCE_FIRST;
     if (add_steps(&aggregation, plan)) {
-        result_step_add(&aggregation, &result->rows,
-                        plan->has_cursor ? UINT64_MAX : search->store->room);
+        result_step_add(&aggregation, result, plan->has_cursor ? UINT64_MAX : search->store->room);
         run(&aggregation, plan);
     }
     result->total = aggregation.total;
-    for (size_t i = 0; i < aggregation.column_count; i++) {
-        column_drop_loader(&aggregation, i);
-    }
-    for (struct row_step *step = aggregation.steps; step != NULL; step = step->next) {
-        if (step->on_done != NULL) {
-            step->on_done(step);
-        }
-    }
-    free(aggregation.columns);
-    arena_done(&aggregation.arena);
-    aggregation_release(&aggregation, aggregation.reserved);
-    return !aggregation_has_failed(&aggregation);
+    return aggregation_done(&aggregation);
 }

@@ -10,17 +10,32 @@
 #ifndef STATE_SEARCH_AGGREGATE_AGGREGATION_H
 #define STATE_SEARCH_AGGREGATE_AGGREGATION_H
 
+#include "state/search/aggregate/cursors.h"
 #include "state/search/aggregate/plan.h"
-#include "state/search/aggregate/row_queue.h"
 #include "state/search/execution/search.h"
 
 struct aggregate_result {
-    struct row_queue rows; /* Each is a VALUE_MAP. */
+    struct row_queue rows; /* Each is a VALUE_MAP, or a stub: row_stubs.c. */
     uint64_t total;        /* documents or groups that have passed the filters */
+    struct buf layout;     /* of the stubs; empty: there are none */
+    /* The caller may set both. Rows after that many, and that much memory, then become stubs. */
+    uint64_t whole_count;
+    uint64_t whole_memory;
 };
 
-/* Fails as the functions of search.h do. The caller frees the rows in either case. */
+/* These fail as the functions of search.h do. The caller frees the result in either case. For
+ * FT.HYBRID, search_fuse has found the hits, and `query` is the text query. */
 bool aggregation_run(struct search *search, const struct query *query,
                      const struct aggregate_plan *plan, struct aggregate_result *result);
+
+/* Returns the next `count` rows of a cursor that has stubs. */
+bool aggregation_complete(struct search *search, const struct cursor *cursor, uint64_t count,
+                          struct aggregate_result *result);
+
+static inline void aggregate_result_done(struct aggregate_result *result)
+{
+    row_queue_done(&result->rows);
+    buf_done(&result->layout);
+}
 
 #endif

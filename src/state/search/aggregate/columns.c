@@ -3,6 +3,7 @@
 
 #include "base/memory.h"
 #include "base/pause.h"
+#include "state/search/aggregate/hybrid_request.h"
 #include "state/search/extract.h"
 
 #include <math.h>
@@ -15,6 +16,8 @@ struct loader {
     struct property property;
     const struct schema_field *field;
     const struct vector_clause *vector;
+    enum hybrid_part part;
+    bool is_last; /* Only the result uses the value. */
     struct buf bytes;
 };
 
@@ -31,6 +34,9 @@ static bool on_stored(struct row_step *step, struct aggregation *aggregation)
 {
     const struct loader *loader = loader_of(step);
     struct search *search = aggregation->search;
+    if (loader->is_last && aggregation->makes_stubs) {
+        return true;
+    }
     const bool is_read = aggregation_open_hit(aggregation) &&
                          property_read(&loader->property, &search->source, aggregation->form,
                                        &aggregation->evaluation, &aggregation->row[loader->column]);
@@ -73,6 +79,13 @@ static bool on_score(struct row_step *step, struct aggregation *aggregation)
 {
     return set_number(loader_of(step), aggregation,
                       search_hit_score(aggregation->search, aggregation->hit));
+}
+
+static bool on_part_score(struct row_step *step, struct aggregation *aggregation)
+{
+    const struct loader *loader = loader_of(step);
+    return set_number(loader, aggregation,
+                      search_hit_part_score(aggregation->search, aggregation->hit, loader->part));
 }
 
 static bool on_distance(struct row_step *step, struct aggregation *aggregation)
@@ -138,7 +151,20 @@ static bool add_stored(struct aggregation *aggregation, struct slice path, struc
         loader->step.on_row = on_indexed_number;
         search_want_numbers(aggregation->search, loader->field);
     }
-    return true;
+    if (loader->step.on_row == on_stored || loader->step.on_row == on_key) {
+        aggregation->columns[loader->column].path = path;
+    }
+    return !aggregation_has_failed(aggregation);
+}
+
+bool column_add_stored(struct aggregation *aggregation, struct slice path, struct slice name)
+{
+    return add_stored(aggregation, path, name, on_stored);
+}
+
+static bool is_hybrid_score(const struct aggregation *aggregation, struct slice path)
+{
+    return aggregation->hybrid != NULL && slice_equal(path, slice_of_string("__score"));
 }
 
 /* ---- names ---- */
@@ -190,8 +216,18 @@ void column_load(struct aggregation *aggregation, size_t column)
     }
 }
 
+void column_load_last(struct aggregation *aggregation, size_t column)
+{
+    const struct row_column *last = &aggregation->columns[column];
+    if (last->loader != NULL) {
+        loader_of(last->loader)->is_last = last->path.size > 0;
+    }
+    column_load(aggregation, column);
+}
+
 void column_drop_loader(struct aggregation *aggregation, size_t column)
 {
+    aggregation->columns[column].path = slice_of(NULL, 0);
     if (aggregation->columns[column].loader != NULL) {
         on_done(aggregation->columns[column].loader);
         aggregation->columns[column].loader = NULL;
@@ -202,8 +238,9 @@ void column_drop_loader(struct aggregation *aggregation, size_t column)
 static bool add_implicit(struct aggregation *aggregation, struct slice name,
                          enum implicit_load implicit)
 {
-    if (slice_equal(name, slice_of_string(MATCHED_TERMS_PROPERTY))) {
-        const struct loader *loader = add_loader(aggregation, name, on_terms);
+    const bool is_score = is_hybrid_score(aggregation, name);
+    if (is_score || slice_equal(name, slice_of_string(MATCHED_TERMS_PROPERTY))) {
+        const struct loader *loader = add_loader(aggregation, name, is_score ? on_score : on_terms);
         if (loader != NULL) {
             aggregation->columns[loader->column].is_hidden = true;
         }
@@ -259,6 +296,34 @@ bool columns_add_of_query(struct aggregation *aggregation, bool adds_scores)
     return !adds_scores || add_loader(aggregation, slice_of_string("__score"), on_score) != NULL;
 }
 
+/* Unless LOAD names the columns, a row has the key and the score. */
+bool columns_add_of_hybrid(struct aggregation *aggregation, const struct planned_step *steps)
+{
+    const struct hybrid_request *hybrid = aggregation->hybrid;
+    const struct slice key = slice_of_string("__key");
+    while (steps != NULL && steps->kind != PLANNED_LOAD) {
+        steps = steps->next;
+    }
+    const struct slice score = hybrid->score_name.size > 0 || steps != NULL
+                                   ? hybrid->score_name
+                                   : slice_of_string("__score");
+    if ((steps == NULL && !column_add_stored(aggregation, key, key)) ||
+        (score.size > 0 && add_loader(aggregation, score, on_score) == NULL)) {
+        return false;
+    }
+    for (enum hybrid_part part = 0; part < HYBRID_PARTS; part++) {
+        if (hybrid->part_names[part].size > 0) {
+            struct loader *loader =
+                add_loader(aggregation, hybrid->part_names[part], on_part_score);
+            if (loader == NULL) {
+                return false;
+            }
+            loader->part = part;
+        }
+    }
+    return true;
+}
+
 /* LOAD after an implicit use of a SORTABLE field restores its original case. */
 static void load_again(struct aggregation *aggregation, size_t column)
 {
@@ -294,7 +359,10 @@ bool columns_add_loaded(struct aggregation *aggregation, const struct planned_st
         size_t column;
         if (column_find(aggregation, name, &column)) {
             load_again(aggregation, column);
-        } else if (!add_stored(aggregation, path, name, on_stored)) {
+            aggregation->columns[column].is_hidden &= !is_hybrid_score(aggregation, name);
+        } else if (is_hybrid_score(aggregation, path)
+                       ? add_loader(aggregation, name, on_score) == NULL
+                       : !column_add_stored(aggregation, path, name)) {
             return false;
         }
     }

@@ -8,7 +8,11 @@
 
 #include <stdlib.h>
 
-enum { FIRST_MEMORY_MAX = 1024 * 1024 }; /* until the first step */
+enum {
+    FIRST_MEMORY_MAX = 1024 * 1024, /* until the first step */
+    COPY_PARTS = 4,                 /* of the free memory of all cursors */
+    COPY_SIZE_MAX = LIMIT(8 * 1024 * 1024, 64),
+};
 
 struct cursors {
     struct cursor **open;
@@ -16,6 +20,7 @@ struct cursors {
     size_t capacity;
     struct prng ids;
     uint64_t memory_max;
+    struct elements_garbage garbage;
 };
 
 struct cursors *cursors_new(uint64_t seed)
@@ -31,6 +36,8 @@ void cursors_free(struct cursors *cursors)
     while (cursors->count > 0) {
         cursors_close(cursors, cursors->open[0]);
     }
+    CHECK(cursors_free_step(cursors, SIZE_MAX));
+    free(cursors->garbage.nodes);
     free(cursors->open);
     free(cursors);
 }
@@ -48,12 +55,32 @@ void cursors_step(struct cursors *cursors, uint64_t now_ms, uint64_t memory_max)
     }
 }
 
+void cursors_close_frozen(struct cursors *cursors)
+{
+    for (size_t i = cursors->count; i-- > 0;) {
+        if (cursors->open[i]->layout.size > 0) {
+            cursors_close(cursors, cursors->open[i]);
+        }
+    }
+}
+
+bool cursors_free_step(struct cursors *cursors, size_t nodes)
+{
+    return elements_free_step(&cursors->garbage, &nodes);
+}
+
+uint64_t cursors_copy_room(const struct cursors *cursors)
+{
+    return least(minus(cursors->memory_max, cursors_memory(cursors)) / COPY_PARTS, COPY_SIZE_MAX);
+}
+
 uint64_t cursors_memory(const struct cursors *cursors)
 {
     uint64_t memory = 0;
     for (size_t i = 0; i < cursors->count; i++) {
         const struct cursor *cursor = cursors->open[i];
-        memory += sizeof *cursor + cursor->index_name.capacity + cursor->rows.memory;
+        memory += sizeof *cursor + cursor->index_name.capacity + cursor->rows.memory +
+                  cursor->layout.capacity;
     }
     return memory;
 }
@@ -92,7 +119,7 @@ struct cursor *cursors_open(struct cursors *cursors, struct slice index_name,
         char size[SIZE_TEXT];
         search_error_set(
             error,
-            "OOM the cursors of this server would hold more than %s. Load fewer fields, "
+            "OOM the cursors of this server would hold more than %s. Compute fewer values, "
             "narrow the query, or close cursors with FT.CURSOR DEL",
             number_describe_size(cursors->memory_max, size));
         return NULL;
@@ -108,6 +135,14 @@ struct cursor *cursors_open(struct cursors *cursors, struct slice index_name,
     *rows = (struct row_queue){0};
     cursors->open[cursors->count++] = cursor;
     return cursor;
+}
+
+void cursor_freeze(struct cursor *cursor, struct buf *layout, const struct map *map)
+{
+    buf_move(&cursor->layout, layout);
+    cursor->frozen = (struct frozen_keys){map->databases[0], map_expiry_time(map)};
+    cursor->frozen.database.items.known.is_found = false;
+    elements_share(cursor->frozen.database.items.elements.root);
 }
 
 struct cursor *cursors_use(struct cursors *cursors, struct slice index_name, uint64_t id)
@@ -129,5 +164,7 @@ void cursors_close(struct cursors *cursors, struct cursor *cursor)
     cursors->open[position] = cursors->open[--cursors->count];
     buf_done(&cursor->index_name);
     row_queue_done(&cursor->rows);
+    buf_done(&cursor->layout);
+    elements_drop(cursor->frozen.database.items.elements.root, &cursors->garbage);
     free(cursor);
 }

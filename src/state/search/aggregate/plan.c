@@ -1,5 +1,5 @@
 /* As in Redis, LIMIT belongs to the last SORTBY even if other steps are between them, and a SORTBY
- * without MAX or LIMIT keeps ten rows. */
+ * without MAX or LIMIT keeps ten rows. So does FT.HYBRID without either. */
 #include "state/search/aggregate/plan.h"
 
 #include "base/amounts.h"
@@ -143,13 +143,17 @@ static void parse_option(struct planner *planner)
             return;
         }
     }
-    if (slice_is_word(word, "addscores")) {
+    const bool is_hybrid = planner->plan->hybrid != NULL;
+    if (is_hybrid && slice_is_word(word, "nosort")) {
+        return; /* It allows any order. */
+    }
+    if (!is_hybrid && slice_is_word(word, "addscores")) {
         planner->plan->options.shows_scores = true;
     } else if (!slice_is_one_of(word, "withcount withoutcount") && /* The total is always exact. */
                !query_options_take(&planner->plan->options, word, &planner->arguments,
                                    planner->error)) {
-        search_error_set(planner->error, "Unknown argument `%.*s` for FT.AGGREGATE",
-                         SLICE_ARGS(word));
+        search_error_set(planner->error, "Unknown argument `%.*s` for FT.%s", SLICE_ARGS(word),
+                         is_hybrid ? "HYBRID" : "AGGREGATE");
     }
 }
 
@@ -160,6 +164,9 @@ bool aggregate_plan_parse(struct aggregate_plan *plan, struct reader arguments,
     while (planner.arguments.left > 0 && !search_has_failed(error)) {
         pause_point(PAUSE_SORT);
         parse_option(&planner);
+    }
+    if (plan->hybrid != NULL && planner.page == NULL) {
+        add(&planner, PLANNED_PAGE)->count = SORTED_COUNT_DEFAULT;
     }
     return !search_has_failed(error);
 }

@@ -5,6 +5,8 @@
 
 #include "state/search/query/request.h"
 
+struct hybrid_request;
+
 enum { PLANNED_STEPS_MAX = 1024 }; /* including reducers */
 
 enum planned_kind {
@@ -29,6 +31,7 @@ struct planned_step {
 
 /* It borrows from the arguments. */
 struct aggregate_plan {
+    const struct hybrid_request *hybrid; /* The caller sets it for FT.HYBRID. */
     struct arena arena;
     struct query_options options;
     struct planned_step *steps;

@@ -8,7 +8,9 @@ enum { HEADER_SIZE = 5, WORK_FORMAT = 200 };
 struct result_step {
     struct row_step step;
     struct aggregation *aggregation;
-    struct row_queue *rows;
+    struct aggregate_result *out;
+    uint64_t row_count;
+    bool may_make_stubs;
     uint64_t size_left;
     struct buf row;
     size_t field_count;
@@ -85,7 +87,6 @@ static bool on_field(void *context, struct slice name, struct slice text)
 static bool encode_row(struct result_step *result, struct aggregation *aggregation)
 {
     struct search *search = aggregation->search;
-    buf_clear(&result->row);
     result->field_count = 0;
     bool fits = put_header(result, VALUE_MAP, 0);
     for (size_t i = aggregation->first_column; fits && i < aggregation->column_count; i++) {
@@ -102,15 +103,23 @@ static bool encode_row(struct result_step *result, struct aggregation *aggregati
 static bool on_row(struct row_step *step, struct aggregation *aggregation)
 {
     struct result_step *result = CONTAINER_OF(step, struct result_step, step);
-    if (!encode_row(result, aggregation)) {
+    struct aggregate_result *out = result->out;
+    buf_clear(&result->row);
+    if (aggregation->makes_stubs && out->layout.size == 0) {
+        row_stubs_put_layout(aggregation, &out->layout);
+    }
+    if (!(aggregation->makes_stubs ? row_stub_encode(aggregation, &result->row)
+                                   : encode_row(result, aggregation))) {
         return false;
     }
     if (result->row.size > result->size_left) {
         aggregation->search->reply->status = KV_ERR_REPLY_TOO_LARGE;
-    } else if (aggregation_reserve(aggregation, row_queue_growth(result->rows, result->row.size))) {
+    } else if (aggregation_reserve(aggregation, row_queue_growth(&out->rows, result->row.size))) {
         result->size_left -= result->row.size;
-        row_queue_push(result->rows, buf_slice(&result->row));
+        row_queue_push(&out->rows, buf_slice(&result->row));
     }
+    aggregation->makes_stubs = ++result->row_count >= out->whole_count &&
+                               out->rows.memory >= out->whole_memory && result->may_make_stubs;
     return false;
 }
 
@@ -119,17 +128,19 @@ static void on_done(struct row_step *step)
     buf_done(&CONTAINER_OF(step, struct result_step, step)->row);
 }
 
-void result_step_add(struct aggregation *aggregation, struct row_queue *rows, uint64_t size_max)
+void result_step_add(struct aggregation *aggregation, struct aggregate_result *result,
+                     uint64_t size_max)
 {
     for (size_t i = aggregation->first_column; i < aggregation->column_count; i++) {
-        column_load(aggregation, i);
+        column_load_last(aggregation, i);
     }
-    struct result_step *result = arena_new(&aggregation->arena, 1, sizeof *result);
-    *result = (struct result_step){
+    struct result_step *last = arena_new(&aggregation->arena, 1, sizeof *last);
+    *last = (struct result_step){
         .step = {.on_row = on_row, .on_done = on_done},
         .aggregation = aggregation,
-        .rows = rows,
+        .out = result,
+        .may_make_stubs = result->whole_count > 0 && row_stubs_are_useful(aggregation),
         .size_left = size_max,
     };
-    aggregation_add_step(aggregation, &result->step);
+    aggregation_add_step(aggregation, &last->step);
 }

@@ -18,7 +18,7 @@ struct row_block {
 
 size_t row_queue_growth(const struct row_queue *queue, size_t row_size)
 {
-    const size_t needed = sizeof(uint64_t) + row_size;
+    const size_t needed = sizeof(uint32_t) + row_size;
     if (queue->last != NULL && needed <= queue->last->capacity - queue->last->size) {
         return 0;
     }
@@ -36,16 +36,16 @@ void row_queue_push(struct row_queue *queue, struct slice row)
         queue->memory += growth;
     }
     uint8_t *at = queue->last->bytes + queue->last->size;
-    put_u64(at, row.size);
-    datum_copy_bytes(at + sizeof(uint64_t), row);
-    queue->last->size += sizeof(uint64_t) + row.size;
+    put_u32(at, (uint32_t)row.size);
+    datum_copy_bytes(at + sizeof(uint32_t), row);
+    queue->last->size += sizeof(uint32_t) + row.size;
 }
 
 struct slice row_queue_next(struct row_position *position)
 {
     const uint8_t *at = position->block->bytes + position->offset;
-    const struct slice row = slice_of(at + sizeof(uint64_t), get_u64(at));
-    position->offset += sizeof(uint64_t) + row.size;
+    const struct slice row = slice_of(at + sizeof(uint32_t), get_u32(at));
+    position->offset += sizeof(uint32_t) + row.size;
     if (position->offset == position->block->size) {
         *position = (struct row_position){.block = position->block->next};
     }

@@ -1,4 +1,4 @@
-/* A queue of byte strings, which frees its memory as it is read. */
+/* A queue of byte strings of less than 4 GiB each, which frees its memory as it is read. */
 #ifndef STATE_SEARCH_AGGREGATE_ROW_QUEUE_H
 #define STATE_SEARCH_AGGREGATE_ROW_QUEUE_H
 

@@ -215,5 +215,8 @@ bool sort_step_add(struct aggregation *aggregation, const struct planned_step *p
     sort->wanted = planned->offset + planned->count;
     sort->candidate = aggregation_allocate(aggregation, header_size(sort));
     aggregation_add_step(aggregation, &sort->step);
+    if (!aggregation->is_grouped) { /* Later steps may load more of each document. */
+        search_revisit_hits(aggregation->search);
+    }
     return sort->candidate != NULL;
 }

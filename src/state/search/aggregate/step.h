@@ -25,6 +25,7 @@ struct row_column {
     /* A value is loaded only just before its first use, since most rows may be gone by then. NULL
      * once the step is in the pipeline. */
     struct row_step *loader;
+    struct slice path; /* from which the value can be read again; empty: it cannot */
     bool is_hidden;
 };
 
@@ -38,9 +39,11 @@ struct aggregation {
     struct row_column *columns;
     size_t column_count;
     size_t column_capacity;
-    size_t first_column; /* GROUPBY hides the columns before its own. */
+    size_t first_column;                 /* GROUPBY hides the columns before its own. */
+    const struct hybrid_request *hybrid; /* or NULL */
     bool is_grouped;
     bool loads_all;
+    bool makes_stubs; /* The result needs no stored values any longer. */
     uint64_t total;
     uint64_t reserved; /* memory */
 
@@ -52,6 +55,19 @@ struct aggregation {
     struct evaluation evaluation;
     uint64_t row_memory; /* in the arena of `evaluation` */
 };
+
+/* ---- aggregation.c ---- */
+
+void aggregation_init(struct aggregation *aggregation, struct search *search);
+
+/* Call it after the last step was added. */
+bool aggregation_begin_rows(struct aggregation *aggregation);
+
+/* Passes the current row through the steps from `step` on. The last one takes every row. */
+bool aggregation_pass_row(struct aggregation *aggregation, struct row_step *step);
+
+/* Returns false if the aggregation has failed. */
+bool aggregation_done(struct aggregation *aggregation);
 
 /* ---- step.c ---- */
 
@@ -84,6 +100,8 @@ bool column_find(const struct aggregation *aggregation, struct slice name, size_
 /* Fails if the name is taken. */
 bool column_add(struct aggregation *aggregation, struct slice name, size_t *ret_column);
 
+bool column_add_stored(struct aggregation *aggregation, struct slice path, struct slice name);
+
 /* Finds a column, and makes sure that it has its value in the next step that is added. */
 bool column_use(struct aggregation *aggregation, struct slice name, enum implicit_load implicit,
                 size_t *ret_column);
@@ -91,11 +109,15 @@ bool column_use(struct aggregation *aggregation, struct slice name, enum implici
 /* Adds the loader of a column to the pipeline, unless it is there already. */
 void column_load(struct aggregation *aggregation, size_t column);
 
+/* The same for the result, which may not need the value after all. */
+void column_load_last(struct aggregation *aggregation, size_t column);
+
 /* Frees the loader of a column whose stored value is not needed. */
 void column_drop_loader(struct aggregation *aggregation, size_t column);
 
 /* Adds the columns for vector distances and the score. */
 bool columns_add_of_query(struct aggregation *aggregation, bool adds_scores);
+bool columns_add_of_hybrid(struct aggregation *aggregation, const struct planned_step *steps);
 bool columns_add_loaded(struct aggregation *aggregation, const struct planned_step *planned);
 
 /* ---- one file each ---- */
@@ -108,6 +130,17 @@ bool group_step_add(struct aggregation *aggregation, const struct planned_step *
 bool sort_step_add(struct aggregation *aggregation, const struct planned_step *planned);
 
 /* Fails with KV_ERR_REPLY_TOO_LARGE when the rows have more than `size_max` bytes. */
-void result_step_add(struct aggregation *aggregation, struct row_queue *rows, uint64_t size_max);
+void result_step_add(struct aggregation *aggregation, struct aggregate_result *result,
+                     uint64_t size_max);
+
+/* ---- row_stubs.c ---- */
+
+enum { ROW_STUB = UINT8_MAX }; /* No reply value begins with it. */
+
+bool row_stubs_are_useful(const struct aggregation *aggregation);
+void row_stubs_put_layout(const struct aggregation *aggregation, struct buf *layout);
+
+/* Appends the stub of the current row. */
+bool row_stub_encode(struct aggregation *aggregation, struct buf *stub);
 
 #endif

@@ -1,17 +1,18 @@
 /*
- * FT.AGGREGATE and FT.CURSOR. A read whose reply lacks room is executed again, so a cursor opens or
- * advances only once its reply is complete. Scripts and transactions may also be executed again,
- * and on another server, so they cannot read cursors.
+ * FT.AGGREGATE, FT.HYBRID and FT.CURSOR. A read whose reply lacks room is executed again, so a
+ * cursor opens or advances only once its reply is complete. Scripts and transactions may also be
+ * executed again, and on another server, so they cannot read cursors.
  */
 #include "base/hash.h"
 #include "base/pause.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
 #include "state/search/aggregate/aggregation.h"
-#include "state/search/aggregate/cursors.h"
 #include "state/search/aggregate/datum.h"
-#include "state/search/definitions/catalog.h"
+#include "state/search/aggregate/hybrid_request.h"
+#include "state/search/commands/answers.h"
 #include "state/search/index/engine.h"
+#include "state/search/results/reply_pairs.h"
 
 #include <inttypes.h>
 
@@ -89,7 +90,8 @@ static bool put_rows(struct search *search, const struct row_queue *queue, uint6
     if (is_resp3(search->store)) {
         reply_put_status(out, "total_results");
         reply_put_integer(out, (int64_t)total);
-        put_empty_array(out, "warning");
+        reply_put_status(out, "warning");
+        search_put_warnings(search);
     }
     return has_room(search, VALUE_SIZE_SMALL);
 }
@@ -105,6 +107,24 @@ static uint64_t coverage_of(const struct schema *schema)
     return hash;
 }
 
+static struct cursor *new_cursor(struct search *search, const struct aggregate_plan *plan,
+                                 struct aggregate_result *result)
+{
+    struct store *store = search->store;
+    struct cursor *cursor =
+        cursors_open(store->search->cursors, search->name, &result->rows, &search->error);
+    if (cursor == NULL) {
+        return NULL;
+    }
+    cursor->coverage = coverage_of(search->schema);
+    cursor->count = plan->cursor_count;
+    cursor->idle_ms_max = plan->idle_ms_max;
+    if (result->layout.size > 0) {
+        cursor_freeze(cursor, &result->layout, &store->map);
+    }
+    return cursor;
+}
+
 /* As in Redis, only a reply with fewer rows than COUNT ends a cursor. */
 static void open_cursor(struct search *search, const struct aggregate_plan *plan,
                         struct aggregate_result *result)
@@ -116,41 +136,134 @@ static void open_cursor(struct search *search, const struct aggregate_plan *plan
         return;
     }
     row_queue_consume(&result->rows, page.position);
-    struct cursor *cursor =
-        page.count < plan->cursor_count
-            ? NULL
-            : cursors_open(store->search->cursors, search->name, &result->rows, &search->error);
-    if (cursor != NULL) {
-        cursor->coverage = coverage_of(search->schema);
-        cursor->count = plan->cursor_count;
-        cursor->idle_ms_max = plan->idle_ms_max;
-    }
+    const struct cursor *cursor =
+        page.count < plan->cursor_count ? NULL : new_cursor(search, plan, result);
     reply_put_integer(&store->page, cursor == NULL ? 0 : (int64_t)cursor->id);
+}
+
+void answer_aggregate(struct search *search, struct reader *arguments)
+{
+    const struct slice text = reader_sized(arguments);
+    struct aggregate_plan plan = {0};
+    struct query query = {0};
+    struct aggregate_result result = {0};
+    if (aggregate_plan_parse(&plan, *arguments, &search->error) &&
+        search_parse(search, &query, text, &plan.options)) {
+        result.whole_count = plan.cursor_count;
+        result.whole_memory =
+            plan.has_cursor ? cursors_copy_room(search->store->search->cursors) : 0;
+        const bool has_rows = aggregation_run(search, &query, &plan, &result);
+        if (has_rows && plan.has_cursor) {
+            open_cursor(search, &plan, &result);
+        } else if (has_rows) {
+            (void)put_rows(search, &result.rows, page_of(&result.rows, UINT64_MAX).count,
+                           result.total);
+        }
+    }
+    aggregate_result_done(&result);
+    query_done(&query);
+    arena_done(&plan.arena);
 }
 
 static void execute_aggregate(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    const struct slice name = reader_sized(arguments);
-    const struct slice text = reader_sized(arguments);
-    struct search search = {0};
-    struct aggregate_plan plan = {0};
-    struct query query = {0};
+    search_execute(store, arguments, reply, answer_aggregate);
+}
+
+/* ---- FT.HYBRID ---- */
+
+static bool parse_queries(struct search *search, const struct aggregate_plan *plan,
+                          struct query queries[HYBRID_PARTS])
+{
+    const struct hybrid_request *request = plan->hybrid;
+    struct query_options options = plan->options;
+    options.dialect = options.dialect < 2 ? 2 : options.dialect;
+    options.scorer = request->text_options.scorer;
+    if (!search_parse(search, &queries[HYBRID_TEXT], request->texts[HYBRID_TEXT], &options)) {
+        return false;
+    }
+    if (queries[HYBRID_TEXT].vector_count > 0) {
+        return search_fail(&search->error,
+                           "Vector expressions are not allowed in FT.HYBRID SEARCH");
+    }
+    options.vector = &request->vector;
+    return search_parse(search, &queries[HYBRID_VECTOR], request->texts[HYBRID_VECTOR], &options);
+}
+
+static void put_hybrid_rows(struct search *search, const struct aggregate_result *result)
+{
+    struct buf *out = &search->store->page;
+    const uint64_t count = page_of(&result->rows, UINT64_MAX).count;
+    struct reply_pairs pairs = pairs_begin(out);
+    pairs_put_count(&pairs, "total_results", result->total);
+    (void)reply_put_many(pairs_add(&pairs, "results"), VALUE_ARRAY, count);
+    struct row_position position = result->rows.first;
+    for (uint64_t i = 0; i < count; i++) {
+        const struct slice row = row_queue_next(&position);
+        if (!has_room(search, row.size) || !search_spend(search, WORK_KEY + row.size)) {
+            return;
+        }
+        datum_copy_bytes(buf_extend(out, row.size), row);
+    }
+    (void)pairs_add(&pairs, "warnings");
+    search_put_warnings(search);
+    reply_put_double(pairs_add(&pairs, "execution_time"), search_elapsed_ms(search));
+}
+
+/* As in Redis, WITHCURSOR returns a cursor for each query, with its keys and scores. */
+static void open_hybrid_cursors(struct search *search, const struct aggregate_plan *plan,
+                                const struct query queries[HYBRID_PARTS])
+{
+    static const char *const names[] = {"SEARCH", "VSIM"};
+    const struct hybrid_request plain = {
+        .fusion = {FUSION_LINEAR, .weights = {1, 1}, .window = plan->hybrid->fusion.window}};
+    const struct aggregate_plan without_steps = {.hybrid = &plain, .has_cursor = true};
+    struct aggregate_result results[HYBRID_PARTS] = {0};
+    struct cursor *cursors[HYBRID_PARTS] = {0};
+    bool is_done = true;
+    search_keep_frozen(search); /* The second query needs the index again. */
+    for (size_t part = 0; is_done && part < HYBRID_PARTS; part++) {
+        const struct query *one[HYBRID_PARTS] = {0};
+        one[part] = &queries[part];
+        is_done = search_fuse(search, one, &plain.fusion) &&
+                  aggregation_run(search, queries, &without_steps, &results[part]);
+    }
+    struct reply_pairs pairs = pairs_begin(&search->store->page);
+    for (size_t part = 0; part < HYBRID_PARTS; part++) {
+        cursors[part] = is_done ? new_cursor(search, plan, &results[part]) : NULL;
+        is_done = cursors[part] != NULL;
+        pairs_put_count(&pairs, names[part], is_done ? cursors[part]->id : 0);
+        aggregate_result_done(&results[part]);
+    }
+}
+
+void answer_hybrid(struct search *search, struct reader *arguments)
+{
+    struct hybrid_request request;
+    struct aggregate_plan plan = {.hybrid = &request};
+    struct query queries[HYBRID_PARTS] = {0};
+    const struct query *const both[] = {&queries[HYBRID_TEXT], &queries[HYBRID_VECTOR]};
     struct aggregate_result result = {0};
-    if (search_begin(&search, store, name, reply) &&
-        aggregate_plan_parse(&plan, *arguments, &search.error) &&
-        search_parse(&search, &query, text, &plan.options) &&
-        aggregation_run(&search, &query, &plan, &result)) {
+    if (hybrid_request_parse(&request, arguments, &search->error) &&
+        aggregate_plan_parse(&plan, *arguments, &search->error) &&
+        parse_queries(search, &plan, queries)) {
         if (plan.has_cursor) {
-            open_cursor(&search, &plan, &result);
-        } else {
-            (void)put_rows(&search, &result.rows, page_of(&result.rows, UINT64_MAX).count,
-                           result.total);
+            open_hybrid_cursors(search, &plan, queries);
+        } else if (search_fuse(search, both, &request.fusion) &&
+                   aggregation_run(search, both[HYBRID_TEXT], &plan, &result)) {
+            put_hybrid_rows(search, &result);
         }
     }
-    row_queue_done(&result.rows);
-    search_done(&search);
-    query_done(&query);
+    aggregate_result_done(&result);
+    query_done(&queries[HYBRID_TEXT]);
+    query_done(&queries[HYBRID_VECTOR]);
     arena_done(&plan.arena);
+    buf_done(&request.vector_options);
+}
+
+static void execute_hybrid(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    search_execute(store, arguments, reply, answer_hybrid);
 }
 
 /* ---- FT.CURSOR ---- */
@@ -159,8 +272,14 @@ static void read_cursor(struct search *search, struct cursor *cursor, uint64_t c
 {
     struct store *store = search->store;
     const struct row_page page = page_of(&cursor->rows, count);
+    const bool has_stubs = cursor->layout.size > 0;
+    struct aggregate_result whole = {0};
     reply_put_many(&store->page, VALUE_ARRAY, 2);
-    if (!put_rows(search, &cursor->rows, page.count, page.count)) {
+    const bool is_put =
+        (!has_stubs || aggregation_complete(search, cursor, page.count, &whole)) &&
+        put_rows(search, has_stubs ? &whole.rows : &cursor->rows, page.count, page.count);
+    aggregate_result_done(&whole);
+    if (!is_put) {
         return;
     }
     reply_put_integer(&store->page, page.count < count ? 0 : (int64_t)cursor->id);
@@ -192,7 +311,8 @@ static bool use_cursor(struct search *search, bool reads, struct reader *argumen
         return search_fail(error,
                            "%s, id: %" PRIu64
                            ". A cursor exists only on the server that has opened it, "
-                           "until its last row or MAXIDLE. Send FT.AGGREGATE again",
+                           "until its last row or MAXIDLE, or until writes need its memory. Send "
+                           "FT.AGGREGATE again",
                            reads ? "Cursor not found" : "Cursor does not exist", id);
     }
     if (reads) {
@@ -248,6 +368,26 @@ static const struct command_row rows[] = {
      .summary = "Returns the next rows of an aggregation, or closes its cursor",
      .syntax = "{READ | DEL} index:string cursor [COUNT count]",
      .execute = ON_SERVER(execute_cursor)},
+    {.name = "ft.hybrid",
+     .number = 4802,
+     .level = LEVEL_HYBRID,
+     .arity = -7,
+     .flags = ROW_READS,
+     .traits = READS_INDEX | USES_USER | USES_PROTOCOL,
+     .group = "search",
+     .since = "8.4.0",
+     .complexity = "That of both queries",
+     .summary = "Ranks documents by a text query and a vector query together",
+     .syntax = "index:string SEARCH query [SCORER scorer] [YIELD_SCORE_AS name] VSIM field vector "
+               "[KNN count K k [EF_RUNTIME ef] | RANGE count RADIUS radius [EPSILON epsilon]] "
+               "[FILTER query] [YIELD_SCORE_AS name] "
+               "[COMBINE {RRF | LINEAR} count [CONSTANT constant] [ALPHA alpha] [BETA beta] "
+               "[WINDOW window] [YIELD_SCORE_AS name]] [LOAD count identifier...] "
+               "[APPLY expression AS name] [FILTER expression] "
+               "[GROUPBY count property... [REDUCE function count argument... [AS name]]] "
+               "[SORTBY count {property [ASC | DESC]}...] [LIMIT offset count] "
+               "[TIMEOUT milliseconds] [PARAMS count {name value}...]",
+     .execute = ON_SERVER(execute_hybrid)},
 };
 
 const struct command_rows aggregate_rows = COMMAND_ROWS(rows);

@@ -53,7 +53,7 @@ static void execute_tagvals(struct store *store, struct reader *arguments, struc
             schema_field_named(search.schema, reader_sized(arguments));
         if (field == NULL || field->type != FIELD_TAG) {
             search_error_set(&search.error, field == NULL ? "No such field" : "Not a tag field");
-        } else {
+        } else if (search_may_use(&search, field)) {
             put_tags(&search, field);
         }
     }

@@ -1,9 +1,10 @@
-/* FT.SEARCH, and FT.EXPLAIN and FT.EXPLAINCLI, which take the same arguments. */
+/* FT.SEARCH, the commands that take the same arguments, and FT.PROFILE. */
 #include "base/amounts.h"
 #include "base/pause.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
-#include "state/search/definitions/catalog.h"
+#include "state/search/commands/answers.h"
+#include "state/search/execution/profile.h"
 #include "state/search/query/explain.h"
 #include "state/search/results/results.h"
 
@@ -61,7 +62,7 @@ static bool take_options(struct search *search, struct search_request *request,
         if (take_option(request, word, arguments, error)) {
             continue;
         }
-        if (slice_is_one_of(word, "expander explainscore withcursor withrawids")) {
+        if (slice_is_one_of(word, "explainscore withcursor withrawids")) {
             return search_fail(error, "The option %.*s is not supported", SLICE_ARGS(word));
         }
         return search_fail(error, "Unknown argument `%.*s`", SLICE_ARGS(word));
@@ -72,19 +73,15 @@ static bool take_options(struct search *search, struct search_request *request,
 typedef void answer_function(struct search *search, const struct query *query,
                              const struct search_request *request);
 
-static void execute_query(struct store *store, struct reader *arguments, struct reply *reply,
-                          answer_function *answer)
+static void answer_query(struct search *search, struct reader *arguments, answer_function *answer)
 {
-    const struct slice name = reader_sized(arguments);
     const struct slice text = reader_sized(arguments);
-    struct search search = {0};
     struct search_request request = {.count = 10, .has_content = true};
     struct query query = {0};
-    if (search_begin(&search, store, name, reply) && take_options(&search, &request, arguments) &&
-        search_parse(&search, &query, text, &request.query)) {
-        answer(&search, &query, &request);
+    if (take_options(search, &request, arguments) &&
+        search_parse(search, &query, text, &request.query)) {
+        answer(search, &query, &request);
     }
-    search_done(&search);
     query_done(&query);
 }
 
@@ -131,19 +128,55 @@ static void on_explain_lines(struct search *search, const struct query *query,
     put_explanation(search, query, put_lines);
 }
 
+void answer_search(struct search *search, struct reader *arguments)
+{
+    answer_query(search, arguments, results_put);
+}
+
+static void answer_explain(struct search *search, struct reader *arguments)
+{
+    answer_query(search, arguments,
+                 search->store->row->variant != 0 ? on_explain_lines : on_explain);
+}
+
+static void answer_profile(struct search *search, struct reader *arguments)
+{
+    struct buf *out = &search->store->page;
+    search_answer *answer = option_take_word(arguments, "search")      ? answer_search
+                            : option_take_word(arguments, "aggregate") ? answer_aggregate
+                            : option_take_word(arguments, "hybrid")    ? answer_hybrid
+                                                                       : NULL;
+    profile_begin(search, option_take_word(arguments, "limited"));
+    if (answer == NULL || !option_take_word(arguments, "query")) {
+        search_error_set(&search->error, "ERR the syntax is FT.PROFILE index {SEARCH | AGGREGATE | "
+                                         "HYBRID} [LIMITED] QUERY argument...");
+        return;
+    }
+    const bool has_names = is_resp3(search->store);
+    (void)reply_put_many(out, has_names ? VALUE_MAP : VALUE_ARRAY, 2);
+    if (has_names) {
+        reply_put_status(out, "Results");
+    }
+    answer(search, arguments);
+    if (has_names) {
+        reply_put_status(out, "Profile");
+    }
+    profile_put(search);
+}
+
 static void execute_search(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    execute_query(store, arguments, reply, results_put);
+    search_execute(store, arguments, reply, answer_search);
 }
 
 static void execute_explain(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    execute_query(store, arguments, reply, on_explain);
+    search_execute(store, arguments, reply, answer_explain);
 }
 
-static void execute_explaincli(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_profile(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    execute_query(store, arguments, reply, on_explain_lines);
+    search_execute(store, arguments, reply, answer_profile);
 }
 
 static const struct command_row rows[] = {
@@ -170,7 +203,20 @@ static const struct command_row rows[] = {
      .complexity = "O(N) for N clauses",
      .summary = "Shows how a query is parsed, as an array of lines",
      .syntax = "index:string query [PARAMS count {name value}...] [DIALECT dialect]",
-     .execute = ON_SERVER(execute_explaincli)},
+     .variant = 1,
+     .execute = ON_SERVER(execute_explain)},
+    {.name = "ft.profile",
+     .number = 4703,
+     .level = LEVEL_HYBRID,
+     .arity = -5,
+     .flags = ROW_READS,
+     .traits = READS_INDEX | USES_USER | USES_PROTOCOL,
+     .group = "search",
+     .since = "8.0.0",
+     .complexity = "That of the query",
+     .summary = "Executes a query, and shows the matches and the work of each clause",
+     .syntax = "index:string {SEARCH | AGGREGATE | HYBRID} [LIMITED] QUERY query [argument...]",
+     .execute = ON_SERVER(execute_profile)},
     {.name = "ft.search",
      .number = 4700,
      .level = LEVEL_SEARCH,

@@ -68,6 +68,14 @@ bool catalog_require(const struct map *map, struct slice name, struct search_err
                        (int)least(name.size, QUOTED_SIZE_MAX), (const char *)name.data);
 }
 
+uint64_t catalog_creation(const struct map *map, struct slice name)
+{
+    uint8_t key[KEY_ROOM];
+    struct item item;
+    CHECK(map_find_stored(map, INDEXES_DATABASE, key_of(CATALOG_INDEX, name, key), &item) != NULL);
+    return item.facts.create;
+}
+
 bool catalog_may_use(struct slice user, const struct schema *schema, unsigned use,
                      struct search_error *error)
 {

@@ -33,6 +33,9 @@ bool catalog_next(const struct map *map, struct catalog_entry *entry);
 bool catalog_require(const struct map *map, struct slice name, struct search_error *error,
                      struct catalog_entry *ret_entry);
 
+/* Returns the revision at which an existing index was created, which FT.ALTER does not change. */
+uint64_t catalog_creation(const struct map *map, struct slice name);
+
 /* Whether a user with these key rules may read every key that the index can cover. */
 bool catalog_may_read(struct slice user, const struct schema *schema, struct search_error *error);
 bool catalog_may_read_entry(struct slice user, const struct catalog_entry *entry,

@@ -52,6 +52,7 @@ bool search_hit_distance(const struct search *search, size_t hit,
 
 void search_want_numbers(struct search *search, const struct schema_field *field)
 {
+    (void)search_may_use(search, field);
     if (search->wanted_numbers == NULL) {
         search->wanted_numbers =
             arena_new(&search->arena, search->schema->field_count, sizeof(bool));
@@ -178,18 +179,26 @@ static bool copy_hits(struct search *search, size_t first)
 
 void search_next_hit(struct search *search, size_t hit)
 {
-    if (search->index->is_wanted && search->may_thaw) {
-        if (copy_hits(search, hit)) {
+    if (search->may_thaw && search->index->is_wanted) {
+        if (copy_hits(search, search->revisits_hits ? 0 : hit)) {
             search_end_hits(search);
         }
         search->may_thaw = false;
     }
 }
 
+void search_use_keys(struct search *search, struct slice keys[], size_t count)
+{
+    search->copies = arena_new(&search->arena, 1, sizeof *search->copies);
+    search->copies->keys = keys;
+    search->hit_count = count;
+}
+
 void search_end_hits(struct search *search)
 {
     struct index_hold *hold = search->store->hold;
-    if (hold != NULL && !hold->is_shared) {
+    if (hold != NULL && !hold->is_shared && (!search->revisits_hits || search->copies != NULL)) {
         hold_thaw(hold, search->store->search);
+        search->may_thaw = false;
     }
 }

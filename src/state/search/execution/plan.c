@@ -75,6 +75,39 @@ static bool find_terms(struct search *search, struct plan *plan, uint32_t space)
     return search_is_running(search);
 }
 
+/* Decides in which fields a word counts. A set with all TEXT fields needs no check. */
+static bool choose_fields(struct search *search, struct plan *plan)
+{
+    const struct schema *schema = search->schema;
+    const struct field_set *named = plan->clause->fields;
+    if (named == NULL && search->complete_fields == schema->field_count) {
+        return true;
+    }
+    struct field_set complete = {0};
+    bool has_all = true;
+    for (uint32_t i = 0; i < schema->field_count; i++) {
+        if (schema->fields[i].type != FIELD_TEXT) {
+            continue;
+        }
+        if (named != NULL && field_set_has(named, i) &&
+            !search_may_use(search, &schema->fields[i])) {
+            return false;
+        }
+        const bool counts = field_set_has(named, i) && i < search->complete_fields;
+        has_all = has_all && counts;
+        if (counts) {
+            field_set_add(&complete, i);
+        }
+    }
+    if (!has_all && named == NULL) {
+        struct field_set *kept = search_allocate(search, 1, sizeof complete);
+        named = kept == NULL ? NULL : memcpy(kept, &complete, sizeof complete);
+        search->omits_new_text = true;
+    }
+    plan->fields = has_all ? NULL : named;
+    return search_spend(search, 2 * schema->field_count);
+}
+
 static bool add_span(struct search *search, struct plan *plan, double low, double high)
 {
     const struct sorted_list *numbers = &search->index->fields[plan->clause->field->number].sorted;
@@ -153,9 +186,12 @@ static bool fill(struct search *search, struct plan *plan)
     case CLAUSE_KEY:
         plan->estimate = 1;
         return true;
+    case CLAUSE_SINCE:
+        plan->estimate = UINT32_MAX; /* It opens each document. */
+        return true;
     case CLAUSE_WORD:
         plan->has_words = true;
-        return find_terms(search, plan, SPACE_WORDS);
+        return choose_fields(search, plan) && find_terms(search, plan, SPACE_WORDS);
     case CLAUSE_TAG:
         return find_terms(search, plan, clause->field->number);
     case CLAUSE_MISSING: {
@@ -183,6 +219,11 @@ struct plan *plan_new(struct search *search, const struct clause *clause)
         return NULL;
     }
     plan->clause = clause;
+    plan->cost = search->profile == NULL ? NULL : search_allocate(search, 1, sizeof *plan->cost);
+    if (!search_is_running(search) ||
+        (clause->field != NULL && !search_may_use(search, clause->field))) {
+        return NULL;
+    }
     plan->has_terms = clause->kind == CLAUSE_WORD || clause->kind == CLAUSE_TAG;
     return fill(search, plan) ? plan : NULL;
 }

@@ -12,9 +12,15 @@
 #define STATE_SEARCH_EXECUTION_PLAN_H
 
 #include "state/search/execution/search.h"
+#include "state/search/index/id_kernels.h"
 #include "state/search/index/terms.h"
 
 struct geo_area;
+
+struct plan_cost {
+    uint64_t work;
+    uint64_t matches;
+};
 
 struct plan {
     const struct clause *clause;
@@ -23,6 +29,8 @@ struct plan {
     size_t child_count;
     const struct term **terms; /* of a WORD, TAG or MISSING, of which any one must occur */
     size_t term_count;
+    const struct field_set *fields;  /* in which they count; NULL: all */
+    struct plan_cost *cost;          /* for a profile; or NULL */
     struct sorted_place (*spans)[2]; /* of a RANGE or CIRCLE: where its numbers begin and end */
     size_t span_count;
     const struct geo_area *area;
@@ -45,8 +53,8 @@ static inline bool search_is_running(const struct search *search)
     return search->reply->status == 0 && !search_has_failed(&search->error);
 }
 
-/* Returns zeroed memory that lasts until search_done, or NULL. */
-void *search_allocate(struct search *search, size_t count, size_t size);
+/* Frees the results of search_match, so that another query can run. */
+void search_forget_matches(struct search *search);
 
 bool search_open_document(struct search *search, uint32_t id);
 
@@ -73,14 +81,7 @@ bool ids_keep(struct search *search, struct id_list *ids, const struct id_list *
 /* Returns the first position from `from` on whose id is not less than `id`. */
 static inline size_t ids_seek(const struct id_list *ids, size_t from, uint32_t id)
 {
-    size_t step = 1;
-    for (; from + step <= ids->count && ids->at[from + step - 1] < id; step *= 2) {
-        from += step;
-    }
-    for (step /= 2; step > 0; step /= 2) {
-        from += from + step <= ids->count && ids->at[from + step - 1] < id ? step : 0;
-    }
-    return from;
+    return id_run_seek(ids->at, ids->count, from, id);
 }
 
 enum { SPENDING_INTERVAL = 256 };
@@ -91,7 +92,7 @@ static inline bool spend_each(struct search *search, size_t step, uint64_t work)
     return (step + 1) % SPENDING_INTERVAL != 0 || search_spend(search, SPENDING_INTERVAL * work);
 }
 
-/* ---- plan.c, select.c and the files of special clauses ---- */
+/* ---- plan.c and select.c ---- */
 
 struct plan *plan_new(struct search *search, const struct clause *clause);
 
@@ -101,20 +102,36 @@ bool plan_select(struct search *search, const struct plan *plan, struct id_list 
 /* A sorted list stays sorted. */
 bool plan_narrow(struct search *search, const struct plan *plan, struct id_list *ids);
 
+/* ---- join.c ---- */
+
 /* Walks through the documents of a sorted list that have a term in one of the fields. */
 struct term_join {
     const struct term *term;
     const struct field_set *fields;
     const struct id_list *ids;
-    struct sorted_place place;
-    size_t next;
-    size_t steps;
-    size_t position;    /* of the current document in `ids` */
-    uint32_t frequency; /* of the term in all its fields */
+    uint32_t block; /* the next one */
+    size_t next;    /* in `ids` */
+    /* The current batch, which may be empty: */
+    size_t count;
+    uint32_t positions[POSTING_BLOCK_COUNT_MAX]; /* in `ids` */
+    uint32_t places[POSTING_BLOCK_COUNT_MAX];    /* in `details` */
+    const uint32_t *details;
 };
 
-/* Returns false at the end, or if the search has failed. */
+void term_join_begin(struct term_join *join, const struct term *term,
+                     const struct field_set *fields, const struct id_list *ids);
+
+/* Finds the next batch. Returns false at the end, or if the search has failed. */
 bool term_join_next(struct search *search, struct term_join *join);
+
+/* Whether the document of a posting has the term in one of the fields. */
+bool posting_is_in(struct search *search, const struct term *term, uint32_t id, uint32_t detail,
+                   const struct field_set *fields);
+
+/* Returns the frequency for which DETAIL_FREQUENCY_MAX stands. */
+uint32_t posting_high_frequency(struct search *search, const struct term *term, uint32_t id);
+
+/* ---- the files of special clauses ---- */
 
 /* Keeps the documents in which the words of an AND are near enough to each other. */
 bool narrow_by_proximity(struct search *search, const struct plan *plan, struct id_list *ids);

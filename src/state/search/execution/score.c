@@ -52,20 +52,49 @@ static inline double saturate(enum scorer scorer, double frequency, double lengt
     return frequency;
 }
 
-static bool score_term(struct search *search, struct term_join *join, double weight, double *scores)
+/* It is inlined for each kind of scorer, so that the loop has no other branches. */
+__attribute__((always_inline)) static inline void score_batch(struct search *search,
+                                                              const struct term_join *join,
+                                                              enum scorer scorer, bool rounds,
+                                                              double weight, double *scores)
 {
-    const struct search_index *index = search->index;
-    const enum scorer scorer = search->query->scorer;
-    const double average = average_length(index);
-    weight *= rarity_of(search, join->term);
-    while (term_join_next(search, join)) {
-        const double length = index->lengths[join->ids->at[join->position]];
-        double score = weight * saturate(scorer, join->frequency, length, average);
-        score = search->query->has_patterns ? round_for_sum(score) : score;
-        double *sum = &scores[join->position];
-        *sum = scorer == SCORER_DISMAX ? fmax(*sum, score) : *sum + score;
+    const uint32_t *lengths = search->index->lengths;
+    const uint32_t *ids = join->ids->at;
+    const double average = average_length(search->index);
+    for (size_t i = 0; i < join->count; i++) {
+        const uint32_t position = join->positions[i];
+        uint32_t frequency = detail_frequency(join->details[join->places[i]]);
+        if (__builtin_expect(frequency == DETAIL_FREQUENCY_MAX, 0)) {
+            frequency = posting_high_frequency(search, join->term, ids[position]);
+        }
+        double score = weight * saturate(scorer, frequency, lengths[ids[position]], average);
+        score = rounds ? round_for_sum(score) : score;
+        scores[position] =
+            scorer == SCORER_DISMAX ? fmax(scores[position], score) : scores[position] + score;
     }
-    return search_spend(search, LOGARITHM_WORK);
+}
+
+/* Its large frame must stay out of the recursion. */
+__attribute__((noinline)) static void score_term(struct search *search, const struct plan *plan,
+                                                 const struct term *term, const struct id_list *ids,
+                                                 double weight, double *scores)
+{
+    const enum scorer scorer = search->query->scorer;
+    const bool rounds = search->query->has_patterns;
+    struct term_join join;
+    term_join_begin(&join, term, plan->fields, ids);
+    weight *= rarity_of(search, term);
+    while (term_join_next(search, &join) && search_spend(search, SCORE_WORK * join.count)) {
+        for (size_t i = 0; i < join.count; i++) {
+            __builtin_prefetch(&search->index->lengths[ids->at[join.positions[i]]]);
+        }
+        if (is_standard(scorer) && !rounds) {
+            score_batch(search, &join, SCORER_BM25STD, false, weight, scores);
+        } else {
+            score_batch(search, &join, scorer, rounds, weight, scores);
+        }
+    }
+    (void)search_spend(search, LOGARITHM_WORK);
 }
 
 static double *new_scores(struct search *search, size_t count)
@@ -113,9 +142,7 @@ static bool add_scores(struct search *search, const struct plan *plan, struct sc
     scoring.weight = fmin(scoring.weight * plan->clause->weight, 1e100); /* Scores stay finite. */
     scoring.all_match = scoring.all_match && plan->clause->kind == CLAUSE_AND;
     for (size_t i = 0; i < plan->term_count && search_is_running(search); i++) {
-        struct term_join join = {
-            .term = plan->terms[i], .fields = plan->clause->fields, .ids = scoring.ids};
-        (void)score_term(search, &join, scoring.weight, scoring.scores);
+        score_term(search, plan, plan->terms[i], scoring.ids, scoring.weight, scoring.scores);
     }
     for (size_t i = 0; i < plan->child_count && search_is_running(search); i++) {
         const struct plan *child = plan->children[i];

@@ -4,7 +4,9 @@
 #include "base/amounts.h"
 #include "state/commands/arguments.h"
 #include "state/search/execution/plan.h"
+#include "state/search/execution/profile.h"
 #include "state/search/index/hold.h"
+#include "state/search/query/synonym_table.h"
 
 #include <stdlib.h>
 
@@ -55,6 +57,8 @@ bool search_begin(struct search *search, struct store *store, struct slice name,
         return false;
     }
     search->analyzer = search->index->analyzer;
+    search->kernels = id_kernels_fastest();
+    search->complete_fields = search->index->complete_fields;
     search->may_thaw = store->hold != NULL && !store->hold->is_shared;
     return begin(search, &entry, search->index->schema);
 }
@@ -70,14 +74,24 @@ bool search_begin_without_index(struct search *search, struct store *store, stru
     return begin(search, &entry, search->own_schema);
 }
 
+void search_forget_matches(struct search *search)
+{
+    for (size_t i = 0; i < search->query_vector_count; i++) {
+        ids_done(search, &search->distances[i].ids);
+    }
+    search_release(search, search->scores == NULL ? 0 : search->matches.count * sizeof(double));
+    ids_done(search, &search->matches);
+    free(search->scores);
+    search->scores = NULL;
+    search->order = NULL;
+    search->query_vector_count = 0;
+}
+
 void search_done(struct search *search)
 {
     struct store *store = search->store;
-    for (size_t i = 0; search->distances != NULL && i < search->query_vector_count; i++) {
-        ids_done(search, &search->distances[i].ids);
-    }
-    ids_done(search, &search->matches);
-    free(search->scores);
+    search_forget_matches(search);
+    synonym_table_unref(search->synonyms);
     arena_done(&search->arena);
     source_done(&search->source);
     schema_free(search->own_schema);
@@ -93,7 +107,29 @@ void search_done(struct search *search)
     }
 }
 
+bool search_may_use(struct search *search, const struct schema_field *field)
+{
+    if (field->number >= search->complete_fields && search_is_running(search)) {
+        engine_fail_unscanned(search->store, search->index, &search->error);
+    }
+    return search_is_running(search);
+}
+
+void search_put_warnings(const struct search *search)
+{
+    (void)reply_put_many(&search->store->page, VALUE_ARRAY, search->omits_new_text);
+    if (search->omits_new_text) {
+        reply_put_status(&search->store->page,
+                         "The TEXT fields that FT.ALTER has added are not searched yet");
+    }
+}
+
 /* ---- limits ---- */
+
+double search_work_ms(uint64_t work)
+{
+    return (double)work / SEARCH_WORK_PER_MS;
+}
 
 bool search_spend(struct search *search, uint64_t work)
 {
@@ -130,6 +166,28 @@ void *search_allocate(struct search *search, size_t count, size_t size)
     return search_reserve(search, count * size) ? arena_new(&search->arena, count, size) : NULL;
 }
 
+/* ---- queries ---- */
+
+/* Hashing the synonyms for each query would take too long, so the catalog's digest names them. */
+static bool find_synonyms(struct search *search)
+{
+    const struct map *map = &search->store->map;
+    const uint64_t digest = map_items_digest(map, INDEXES_DATABASE);
+    struct search_index *index = search->index;
+    struct catalog_entry entry;
+    if (search->synonyms != NULL || !catalog_get(map, CATALOG_SYNONYMS, search->name, &entry)) {
+        return true;
+    }
+    if (synonym_table_ref_if(index->synonyms, digest)) {
+        search->synonyms = index->synonyms;
+    } else if (search_reserve(search, synonym_table_memory_for(entry.definition))) {
+        search->synonyms = synonym_table_new(entry.definition, digest);
+        synonym_table_unref(index->synonyms);
+        index->synonyms = synonym_table_ref_if(search->synonyms, digest) ? search->synonyms : NULL;
+    }
+    return search->synonyms != NULL;
+}
+
 bool search_parse(struct search *search, struct query *query, struct slice text,
                   struct query_options *options)
 {
@@ -137,6 +195,10 @@ bool search_parse(struct search *search, struct query *query, struct slice text,
     if (options->dialect == 0) {
         options->dialect = (unsigned)search->store->map.settings[SETTING_SEARCH_DIALECT].number;
     }
+    if (!find_synonyms(search)) {
+        return false;
+    }
+    options->synonyms = search->synonyms;
     const uint64_t clauses = least((text.size + options->keys.left) / 2, QUERY_CLAUSES_MAX);
     const uint64_t size = clauses * sizeof(struct clause) +
                           TEXT_COPIES * least(text.size + options->parameters.left, QUERY_SIZE_MAX);
@@ -150,18 +212,26 @@ bool search_parse(struct search *search, struct query *query, struct slice text,
 bool search_match(struct search *search, const struct query *query, bool needs_scores)
 {
     search->query = query;
-    search->query_vector_count = query->vector_count;
     search->distances = arena_new(&search->arena, query->vector_count, sizeof *search->distances);
+    search->query_vector_count = query->vector_count;
     if (query->timeout_ms != 0) {
         set_timeout(search, query->timeout_ms);
     }
     const struct plan *plan = plan_new(search, query->root);
-    if (plan == NULL) {
+    if (plan == NULL ||
+        (query->nearest != NULL && !search_may_use(search, query->nearest->field))) {
         return false;
     }
-    const bool has_matched = query->nearest != NULL ? select_nearest(search, plan)
-                                                    : plan_select(search, plan, &search->matches);
+    uint64_t work_before = search->store->work.spent;
+    bool is_done = query->nearest != NULL ? select_nearest(search, plan)
+                                          : plan_select(search, plan, &search->matches);
     search->total = search->matches.count;
     search->hit_count = search->matches.count;
-    return has_matched && (!needs_scores || score_matches(search, plan));
+    profile_note_plan(search, plan, work_before);
+    if (is_done && needs_scores) {
+        work_before = search->store->work.spent;
+        is_done = score_matches(search, plan);
+        profile_note_stage(search, STAGE_SCORE, work_before, search->matches.count);
+    }
+    return is_done && search_is_running(search);
 }

@@ -13,6 +13,7 @@
 #include "state/search/query/request.h"
 
 struct analyzer;
+struct id_kernels;
 struct search_index;
 
 /* Documents, by their ids. */
@@ -44,14 +45,22 @@ struct search {
 
     /* For this directory alone: */
     const struct query *query;
+    const struct id_kernels *kernels;
+    size_t complete_fields;         /* of the index, at the start */
+    bool omits_new_text;            /* Words were not searched in a field after those. */
+    struct synonym_table *synonyms; /* or NULL */
+    struct profile *profile;        /* or NULL */
     struct arena arena;
     struct id_list matches;
     double *scores;              /* of each match; NULL: all are 0 */
+    double *part_scores;         /* fusion.c */
+    bool prefers_short_keys;     /* in a tie */
     struct distances *distances; /* for each of query->vectors */
     size_t query_vector_count;
     uint32_t *order;           /* after search_sort, the position of each hit in `matches` */
     struct schema *own_schema; /* without an index */
     bool may_thaw;
+    bool revisits_hits;
     bool *wanted_numbers;      /* for each field; NULL: none */
     struct hit_copies *copies; /* NULL: the hits are read from the index */
     uint64_t scratch_size;
@@ -74,9 +83,26 @@ void search_done(struct search *search);
 /* Counts work against the time limit, and may pause. */
 bool search_spend(struct search *search, uint64_t work);
 
+/* Returns the CPU time for which an amount of work stands. */
+double search_work_ms(uint64_t work);
+
+static inline double search_elapsed_ms(const struct search *search)
+{
+    return search_work_ms(search->store->work.spent - search->work_before);
+}
+
+/* Fails if FT.ALTER has added the field, and the index does not have all its values yet. */
+bool search_may_use(struct search *search, const struct schema_field *field);
+
+/* Puts the array of warnings that a reply in RESP3 has. */
+void search_put_warnings(const struct search *search);
+
 /* Counts scratch memory, before it is allocated and after it is freed. */
 bool search_reserve(struct search *search, uint64_t size);
 void search_release(struct search *search, uint64_t size);
+
+/* Returns zeroed memory that lasts until search_done, or NULL. */
+void *search_allocate(struct search *search, size_t count, size_t size);
 
 /* As query_parse, within the search's memory. Fills in the default dialect. */
 bool search_parse(struct search *search, struct query *query, struct slice text,
@@ -98,8 +124,24 @@ bool search_sort(struct search *search, const struct hit_order *order, uint64_t 
 
 /* ---- hits.c ---- */
 
-/* Call it before reading each hit. Earlier hits and their keys become invalid. */
+/* Call it before reading each hit. The keys of earlier hits become invalid, and so do those hits,
+ * unless search_revisit_hits was called. */
 void search_next_hit(struct search *search, size_t hit);
+
+/* Keeps the index frozen until search_done. */
+static inline void search_keep_frozen(struct search *search)
+{
+    search->may_thaw = false;
+    search->revisits_hits = true;
+}
+
+static inline void search_revisit_hits(struct search *search)
+{
+    search->revisits_hits = true;
+}
+
+/* Makes these keys the hits of a search that has no index. */
+void search_use_keys(struct search *search, struct slice keys[], size_t count);
 
 /* Call it after the last hit if much work is left. */
 void search_end_hits(struct search *search);

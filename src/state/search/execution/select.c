@@ -10,7 +10,6 @@
 enum {
     CLAUSE_WORK = 300,
     ENTRY_WORK = 4,
-    JOIN_WORK = 40,
     COLUMN_WORK = 16,
     RECORD_WORK = 400,
     POSITION_WORK = 1000,
@@ -32,17 +31,21 @@ static bool append_postings(struct search *search, const struct term *term,
     }
     ids->is_unsorted = ids->count > 0;
     uint32_t *out = ids->at + ids->count;
-    uint32_t last = UINT32_MAX;
-    for (uint32_t i = 0; i < term->postings.block_count; i++) {
-        const struct sorted_block block = sorted_list_blocks(&term->postings)[i];
-        if (!search_spend(search, CLAUSE_WORK + ENTRY_WORK * block.size)) {
+    const struct posting_block *blocks = postings_blocks(&term->postings);
+    for (const struct posting_block *block = blocks; block < blocks + term->postings.block_count;
+         block++) {
+        if (!search_spend(search,
+                          CLAUSE_WORK + (fields != NULL ? ENTRY_WORK : 1U) * block->count)) {
             return false;
         }
-        for (const uint64_t *at = block.at; at < block.at + block.size; at++) {
-            if (posting_document(*at) != last && field_set_has(fields, posting_field(*at))) {
-                last = posting_document(*at);
-                *out++ = last;
-            }
+        if (fields == NULL) {
+            memcpy(out, block->ids, block->count * sizeof *out);
+            out += block->count;
+            continue;
+        }
+        for (size_t i = 0; i < block->count; i++) {
+            *out = block->ids[i];
+            out += posting_is_in(search, term, block->ids[i], posting_details(block)[i], fields);
         }
     }
     ids->count = (size_t)(out - ids->at);
@@ -52,82 +55,31 @@ static bool append_postings(struct search *search, const struct term *term,
 static bool select_terms(struct search *search, const struct plan *plan, struct id_list *ids)
 {
     for (size_t i = 0; i < plan->term_count; i++) {
-        if (!append_postings(search, plan->terms[i], plan->clause->fields, ids)) {
+        if (!append_postings(search, plan->terms[i], plan->fields, ids)) {
             return false;
         }
     }
     return ids_sort(search, ids);
 }
 
-/* Moves the place forward to the first posting of a document or a later one. */
-static const uint64_t *skip_to(const struct sorted_list *postings, struct sorted_place *place,
-                               uint32_t id)
-{
-    enum { STRIDE = 16 };
-    const uint64_t wanted = (uint64_t)id << 32;
-    if (place->block == postings->block_count) {
-        return NULL;
-    }
-    const struct sorted_block *block = &sorted_list_blocks(postings)[place->block];
-    if (block->at[block->size - 1] < wanted) {
-        *place = sorted_list_seek(postings, 1, &wanted);
-        return sorted_list_at(postings, *place);
-    }
-    uint32_t offset = place->offset;
-    while (offset + STRIDE < block->size && block->at[offset + STRIDE] < wanted) {
-        offset += STRIDE;
-    }
-    while (block->at[offset] < wanted) {
-        offset++;
-    }
-    place->offset = offset;
-    return block->at + offset;
-}
-
-bool term_join_next(struct search *search, struct term_join *join)
-{
-    const struct sorted_list *postings = &join->term->postings;
-    while (join->next < join->ids->count && spend_each(search, join->steps++, JOIN_WORK)) {
-        const uint32_t id = join->ids->at[join->next];
-        const uint64_t *posting = skip_to(postings, &join->place, id);
-        if (posting == NULL) {
-            break;
-        }
-        if (posting_document(*posting) != id) {
-            join->next = ids_seek(join->ids, join->next + 1, posting_document(*posting));
-            continue;
-        }
-        bool is_in_field = false;
-        join->position = join->next++;
-        join->frequency = 0;
-        while (posting != NULL && posting_document(*posting) == id) {
-            is_in_field = is_in_field || field_set_has(join->fields, posting_field(*posting));
-            join->frequency += (uint32_t)*posting & FREQUENCY_MAX;
-            (void)sorted_list_next(postings, 1, &join->place);
-            posting = sorted_list_at(postings, join->place);
-        }
-        if (is_in_field) {
-            return true;
-        }
-    }
-    (void)search_spend(search, CLAUSE_WORK + JOIN_WORK * (join->steps % SPENDING_INTERVAL));
-    return false;
-}
-
 /* Adds to `found` each document in `ids` that contains any of the plan's terms. */
-static bool join_terms(struct search *search, const struct plan *plan, const struct id_list *ids,
-                       struct id_list *found)
+__attribute__((noinline)) /* Its large frame must stay out of the recursion. */
+static bool
+join_terms(struct search *search, const struct plan *plan, const struct id_list *ids,
+           struct id_list *found)
 {
     for (size_t i = 0; i < plan->term_count && search_is_running(search); i++) {
-        struct term_join join = {
-            .term = plan->terms[i], .fields = plan->clause->fields, .ids = ids};
+        struct term_join join;
+        term_join_begin(&join, plan->terms[i], plan->fields, ids);
         if (!limit_duplicates(search, found) ||
             !ids_reserve(search, found, least(ids->count, join.term->documents))) {
             return false;
         }
         found->is_unsorted = found->count > 0;
         while (term_join_next(search, &join)) {
-            found->at[found->count++] = ids->at[join.position];
+            for (size_t at = 0; at < join.count; at++) {
+                found->at[found->count++] = ids->at[join.positions[at]];
+            }
         }
     }
     return search_is_running(search);
@@ -154,7 +106,7 @@ static bool accepts_any_value(struct search *search, const struct plan *plan, ui
     const uint64_t work = plan->area != NULL ? POSITION_WORK : COLUMN_WORK;
     (void)search_spend(search, RECORD_WORK);
     for (struct value_run run = {0}; record_next_run(record, &run) && search_spend(search, work);) {
-        if (run.kind == RUN_NUMBER && run.field == plan->clause->field->number &&
+        if (run_is_number(&run) && run.field == plan->clause->field->number &&
             accepts(plan, run_number(&run))) {
             return true;
         }
@@ -217,6 +169,17 @@ static bool select_key(struct search *search, struct slice key, struct id_list *
            ids_append(search, ids, &(struct id_list){.at = &record->id, .count = 1});
 }
 
+static bool narrow_by_revision(struct search *search, uint64_t revision_min, struct id_list *ids)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < ids->count && search_open_document(search, ids->at[i]); i++) {
+        ids->at[count] = ids->at[i];
+        count += search->source.item.facts.modify >= revision_min;
+    }
+    ids->count = count;
+    return search_is_running(search);
+}
+
 /* Adds the matches of each child to `found`: those among `ids`, or all if that is NULL. */
 static bool unite(struct search *search, const struct plan *plan, const struct id_list *ids,
                   struct id_list *found)
@@ -270,7 +233,9 @@ static const struct plan *rarest_child(const struct plan *plan)
     return rarest;
 }
 
-bool plan_select(struct search *search, const struct plan *plan, struct id_list *ids)
+static bool narrow(struct search *search, const struct plan *plan, struct id_list *ids);
+
+static bool select_matches(struct search *search, const struct plan *plan, struct id_list *ids)
 {
     if (plan->estimate == 0) {
         return true;
@@ -292,7 +257,7 @@ bool plan_select(struct search *search, const struct plan *plan, struct id_list 
         return plan_select(search, rarest, ids) && intersect(search, plan, rarest, ids);
     }
     default:
-        return ids_select_all(search, ids) && plan_narrow(search, plan, ids);
+        return ids_select_all(search, ids) && narrow(search, plan, ids);
     }
 }
 
@@ -313,7 +278,7 @@ static bool find_among(struct search *search, const struct plan *plan, const str
     }
 }
 
-bool plan_narrow(struct search *search, const struct plan *plan, struct id_list *ids)
+static bool narrow(struct search *search, const struct plan *plan, struct id_list *ids)
 {
     const enum clause_kind kind = plan->clause->kind;
     if (!search_spend(search, CLAUSE_WORK)) {
@@ -331,10 +296,42 @@ bool plan_narrow(struct search *search, const struct plan *plan, struct id_list 
     if (kind == CLAUSE_VECTOR_RANGE) {
         return narrow_by_distance(search, plan->clause->vector, ids);
     }
+    if (kind == CLAUSE_SINCE) {
+        return narrow_by_revision(search, plan->clause->revision_min, ids);
+    }
     struct id_list found = {0};
-    const bool is_done =
-        ids_sort(search, ids) && find_among(search, plan, ids, &found) &&
-        (kind == CLAUSE_OPTIONAL || ids_keep(search, ids, &found, kind != CLAUSE_NOT));
+    bool is_done = ids_sort(search, ids) && find_among(search, plan, ids, &found);
+    if (kind == CLAUSE_NOT || kind == CLAUSE_KEY) {
+        is_done = is_done && ids_keep(search, ids, &found, kind == CLAUSE_KEY);
+    } else if (kind != CLAUSE_OPTIONAL && found.at != NULL) {
+        const struct id_list before = *ids;
+        *ids = found;
+        found = before;
+    } else if (kind != CLAUSE_OPTIONAL) {
+        ids->count = 0;
+    }
     ids_done(search, &found);
     return is_done;
+}
+
+static bool measure(struct search *search, const struct plan *plan, struct id_list *ids,
+                    bool find(struct search *, const struct plan *, struct id_list *))
+{
+    const uint64_t work_before = search->store->work.spent;
+    const bool is_done = find(search, plan, ids);
+    if (plan->cost != NULL) {
+        plan->cost->work += search->store->work.spent - work_before;
+        plan->cost->matches += ids->count;
+    }
+    return is_done;
+}
+
+bool plan_select(struct search *search, const struct plan *plan, struct id_list *ids)
+{
+    return measure(search, plan, ids, select_matches);
+}
+
+bool plan_narrow(struct search *search, const struct plan *plan, struct id_list *ids)
+{
+    return measure(search, plan, ids, narrow);
 }

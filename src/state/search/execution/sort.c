@@ -7,6 +7,7 @@
 
 #include "base/amounts.h"
 #include "base/sorter.h"
+#include "state/search/execution/profile.h"
 #include "state/search/extract.h"
 #include "state/search/index/record.h"
 #include "state/search/words.h"
@@ -148,7 +149,8 @@ static void rank_all(struct ranking *ranking)
         if (worst != NULL && hit.value > worst->value) {
             continue;
         }
-        hit.key_head = key_heads[ids[hit.position]];
+        hit.key_head = search->prefers_short_keys ? search_hit_key(search, hit.position).size
+                                                  : key_heads[ids[hit.position]];
         if (worst == NULL || compare(&hit, worst, ranking) < 0) {
             keep(ranking, hit);
             const bool is_full = ranking->few_count == ranking->wanted;
@@ -186,10 +188,13 @@ bool search_sort(struct search *search, const struct hit_order *order, uint64_t 
         return search_is_running(search);
     }
     if (order->by == BY_FIELD && order->field->type == FIELD_NUMERIC) {
+        (void)search_may_use(search, order->field);
         ranking.column = search->index->fields[order->field->number].column;
     }
     sorter_init(&ranking.many, sizeof few[0], compare, &ranking, wanted);
+    const uint64_t work_before = search->store->work.spent;
     rank_all(&ranking);
+    profile_note_stage(search, STAGE_SORT, work_before, wanted);
     const bool is_sorted = write_order(&ranking);
     sorter_done(&ranking.many);
     extraction_done(&ranking.extraction);

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "command/command_iterator.h"
 #include "state/commands/call.h"
+#include "state/search/words.h"
 
 #include <stdlib.h>
 
@@ -47,11 +48,67 @@ static enum search_delay delay_of_engine(const struct search_engine *engine, con
     return is_behind || engine_is_outdated(engine, map) ? DELAY_BACKLOG : DELAY_NONE;
 }
 
-static enum search_delay delay_of_index(struct search_index *index, const struct map *map,
+/* Whether the text begins with the name, in which any character may be escaped. */
+static bool begins_with_name(struct slice text, struct slice name)
+{
+    size_t at = 0;
+    for (size_t i = 0; i < name.size; i++, at++) {
+        at += at < text.size && text.data[at] == '\\' && name.data[i] != '\\';
+        if (at == text.size || text.data[at] != name.data[i]) {
+            return false;
+        }
+    }
+    return at == text.size || !is_word_byte(text.data[at]);
+}
+
+static bool begins_with_new_field(const struct search_index *index, struct slice text)
+{
+    for (size_t i = index->complete_fields; i < index->schema->field_count; i++) {
+        if (begins_with_name(text, index->schema->fields[i].name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The query is parsed only after it has started, so this is a guess. A search that needs a new
+ * field after all gets an error: search_may_use. */
+static bool may_name_new_field(const struct search_index *index, const struct command *search)
+{
+    enum { COMPARISONS_MAX = 64 * 1024 };
+    struct reader arguments = reader_of(search->arguments);
+    (void)reader_sized(&arguments);
+    size_t comparisons = 0;
+    for (bool is_query = true; arguments.left > 0 && !arguments.failed; is_query = false) {
+        const struct slice text = reader_sized(&arguments);
+        bool lists_fields = false; /* as in "@a|b:" */
+        for (size_t at = 0; at < text.size; at++) {
+            const uint8_t before = at == 0 ? 0 : text.data[at - 1];
+            lists_fields = before == '@' || (lists_fields && before != ':');
+            const bool may_be_name = at == 0 ? !is_query || arguments.left == 0
+                                             : before == '@' || (before == '|' && lists_fields);
+            comparisons += may_be_name ? index->schema->field_count - index->complete_fields : 0;
+            if (may_be_name &&
+                (comparisons > COMPARISONS_MAX ||
+                 begins_with_new_field(index, slice_of(text.data + at, text.size - at)))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static enum search_delay delay_of_index(const struct search_engine *engine,
+                                        struct search_index *index, const struct map *map,
                                         const struct command *search)
 {
+    const bool takes_part = command_has_trait(search, TAKES_PARTIAL_INDEX);
     if (index->state == INDEX_SCANNING) {
-        return command_has_trait(search, TAKES_PARTIAL_INDEX) ? DELAY_NONE : DELAY_OTHER;
+        return takes_part ? DELAY_NONE : DELAY_SCAN;
+    }
+    if (index_is_extending(index) && !takes_part &&
+        (engine->now_ms < index->altered_ms + ALTER_WAIT_MS || may_name_new_field(index, search))) {
+        return DELAY_OTHER;
     }
     if (index_is_behind(index, map)) {
         index->is_wanted = index->freeze_count > 0;
@@ -77,8 +134,9 @@ enum search_delay hold_delay(struct search_engine *engine, const struct map *map
     for (struct command one; command_next(&commands, &one);) {
         if (find_entry(map, &one, &entry)) {
             const enum search_delay delay =
-                of_engine != DELAY_NONE ? of_engine
-                                        : delay_of_index(engine_find(engine, &entry), map, &one);
+                of_engine != DELAY_NONE
+                    ? of_engine
+                    : delay_of_index(engine, engine_find(engine, &entry), map, &one);
             longest = delay > longest && is_permitted(&one, &entry) ? delay : longest;
         }
     }

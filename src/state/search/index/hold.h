@@ -28,7 +28,12 @@ enum search_delay {
     DELAY_NONE,
     DELAY_BACKLOG, /* engine_step has to read changed keys. */
     DELAY_OTHER,   /* Ask again when engine->has_news is set. */
+    DELAY_SCAN,    /* The same, but it may take long. */
 };
+
+/* After FT.ALTER, all searches wait this long for the new fields, so that they see them at once in
+ * a small index. Afterwards, only those wait that name a new field. */
+enum { ALTER_WAIT_MS = LIMIT(400, 0) };
 
 /* Whether the command, or a command of its batch, needs a hold. */
 bool hold_is_needed(const struct command *read);

@@ -4,12 +4,23 @@
 #include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "state/search/index/record.h"
+#include "state/search/index/saved_index.h"
 #include "state/search/index/terms.h"
+#include "state/search/query/synonym_table.h"
 #include "state/search/vector/vector_index.h"
 #include "state/search/words.h"
 
+#include <math.h>
 #include <stdlib.h>
+
+static size_t count_columns(const struct schema *schema)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < schema->field_count; i++) {
+        count += field_has_column(&schema->fields[i]);
+    }
+    return count;
+}
 
 static struct vector_index *new_vectors(const struct search_index *index,
                                         const struct schema_field *field, struct vector_pool *pool)
@@ -22,6 +33,21 @@ static struct vector_index *new_vectors(const struct search_index *index,
     return vector_index_new(pool, &options, hash_parts(parts, 3, index->name.size));
 }
 
+static void add_field(struct search_index *index, const struct schema_field *field,
+                      struct vector_pool *pool, struct field_index *added)
+{
+    if (field->type == FIELD_VECTOR) {
+        added->vectors = new_vectors(index, field, pool);
+    } else if (field_has_column(field) && index->column_capacity > 0) {
+        added->column =
+            counted_resize(NULL, 0, index->column_capacity * sizeof(double), &index->memory);
+        for (size_t id = 0; id < index->column_capacity; id++) {
+            added->column[id] = NAN;
+            pause_point(1);
+        }
+    }
+}
+
 struct search_index *index_new(const struct catalog_entry *entry, struct vector_pool *pool,
                                uint64_t seed, bool is_private)
 {
@@ -32,10 +58,14 @@ struct search_index *index_new(const struct catalog_entry *entry, struct vector_
     *index = (struct search_index){
         .schema = schema,
         .seed = seed,
+        .fingerprint_seed = hash_bytes(&seed, sizeof seed),
+        .identity = hash_bytes(entry->name.data, entry->name.size) | 1,
+        .lacks_file = true,
         .is_private = is_private,
         .prefix_size = schema->prefixes[0].size,
     };
     list_init(&index->link);
+    list_init(&index->awake_link);
     index->name = arena_copy(&schema->arena, entry->name);
     index->fields = arena_new(&schema->arena, schema->field_count, sizeof *index->fields);
     index->analyzer = analyzer_new(schema);
@@ -45,16 +75,61 @@ struct search_index *index_new(const struct catalog_entry *entry, struct vector_
             least(index->prefix_size, common_prefix_size(schema->prefixes[0], schema->prefixes[i]));
     }
     for (size_t i = 0; i < schema->field_count; i++) {
-        if (schema->fields[i].type == FIELD_VECTOR) {
-            index->fields[i].vectors = new_vectors(index, &schema->fields[i], pool);
-        }
+        add_field(index, &schema->fields[i], pool, &index->fields[i]);
     }
     return index;
 }
 
-static bool has_column(const struct schema_field *field)
+static bool is_extension(const struct schema *old, const struct schema *schema)
 {
-    return field->type == FIELD_NUMERIC || field->type == FIELD_GEO;
+    const size_t size = old->definition.size;
+    const size_t options = sizeof old->revision_min; /* where they begin */
+    return schema->field_count > old->field_count &&
+           schema->fields[old->field_count].locator.identifier.data ==
+               schema->definition.data + size + sizeof(uint32_t) &&
+           memcmp(old->definition.data + options, schema->definition.data + options,
+                  size - options) == 0;
+}
+
+bool index_extend(struct search_index *index, struct slice definition, struct vector_pool *pool,
+                  uint64_t room)
+{
+    struct search_error error = {0};
+    struct schema *old = index->schema;
+    struct schema *schema = schema_new(definition, &error);
+    CHECK(schema != NULL);
+    if (index->state != INDEX_READY || !is_extension(old, schema) ||
+        (count_columns(schema) - count_columns(old)) * index->column_capacity * 8 > room) {
+        schema_free(schema);
+        return false;
+    }
+    struct field_index *fields = arena_new(&schema->arena, schema->field_count, sizeof *fields);
+    memcpy(fields, index->fields, old->field_count * sizeof *fields);
+    for (size_t i = old->field_count; i < schema->field_count; i++) {
+        add_field(index, &schema->fields[i], pool, &fields[i]);
+    }
+    const struct slice name = arena_copy(&schema->arena, index->name);
+    buf_append(&index->old_schemas, &old, sizeof(struct schema *));
+    /* Searches run during pauses, so nothing pauses from here on. */
+    index->memory = index->memory + schema->arena.memory - old->arena.memory;
+    index->name = name;
+    index->schema = schema;
+    index->fields = fields;
+    index->lacks_file = true;
+    index_save_cancel(index->save);
+    buf_done(&index->scan.next_key);
+    index->scan = (struct index_scan){0};
+    return true;
+}
+
+void index_free_old_schemas(struct search_index *index)
+{
+    for (size_t at = 0; at < index->old_schemas.size; at += sizeof(struct schema *)) {
+        struct schema *schema;
+        memcpy(&schema, index->old_schemas.data + at, sizeof(struct schema *));
+        schema_free(schema);
+    }
+    buf_done(&index->old_schemas);
 }
 
 bool index_resize_columns(struct search_index *index, uint32_t capacity)
@@ -64,10 +139,7 @@ bool index_resize_columns(struct search_index *index, uint32_t capacity)
     if (after == before) {
         return true;
     }
-    size_t columns = 2;
-    for (size_t i = 0; i < index->schema->field_count; i++) {
-        columns += has_column(&index->schema->fields[i]);
-    }
+    const size_t columns = 2 + count_columns(index->schema);
     if (after > before && !index_has_room(index, 8 * (columns * (after - before) + before))) {
         return false;
     }
@@ -80,7 +152,7 @@ bool index_resize_columns(struct search_index *index, uint32_t capacity)
     }
     for (size_t i = 0; i < index->schema->field_count; i++) {
         struct field_index *field = &index->fields[i];
-        if (has_column(&index->schema->fields[i])) {
+        if (field_has_column(&index->schema->fields[i])) {
             field->column = counted_resize(field->column, 8 * before, 8 * after, memory);
             pause_point(after);
         }
@@ -98,7 +170,7 @@ static void free_tables(struct search_index *index)
 
 void index_shrink_if_empty(struct search_index *index)
 {
-    if (index->records.by_hash.count == 0) {
+    if (index->records.by_hash.count == 0 && index->load == NULL) {
         CHECK(index->terms.by_hash.count == 0 && index->posting_count == 0);
         free_tables(index);
     }
@@ -146,8 +218,21 @@ void index_free(struct search_index *index)
     buf_done(&index->scan.next_key);
     buf_done(&index->deferred);
     analyzer_free(index->analyzer);
+    synonym_table_unref(index->synonyms);
+    index_free_old_schemas(index);
     schema_free(index->schema);
     free(index);
+}
+
+uint64_t index_memory(const struct search_index *index)
+{
+    uint64_t memory = index->memory + synonym_table_memory(index->synonyms);
+    for (size_t i = 0; i < index->schema->field_count; i++) {
+        if (index->fields[i].vectors != NULL) {
+            memory += vector_index_figures(index->fields[i].vectors).memory;
+        }
+    }
+    return memory;
 }
 
 struct index_figures index_figures(const struct search_index *index)
@@ -155,6 +240,7 @@ struct index_figures index_figures(const struct search_index *index)
     struct index_figures figures = {0};
     uint64_t vectors = 0;
     for (size_t i = 0; i < index->schema->field_count; i++) {
+        figures.rounded_values += index->fields[i].rounded_values;
         if (index->fields[i].vectors != NULL) {
             const struct vector_figures one = vector_index_figures(index->fields[i].vectors);
             figures.vector_memory += one.memory;
@@ -162,9 +248,9 @@ struct index_figures index_figures(const struct search_index *index)
             vectors += one.count;
         }
     }
-    figures.memory = index->memory + figures.vector_memory;
+    figures.memory = index_memory(index);
     figures.progress = 1 - (double)figures.unlinked_vectors / (double)larger(vectors, 1);
-    if (index->state != INDEX_READY) {
+    if (index->state != INDEX_READY || index_is_extending(index)) {
         const struct index_scan *scan = &index->scan;
         figures.progress *= (double)scan->done / (double)larger(scan->total, scan->done + 1);
     }

@@ -13,6 +13,10 @@
 #include "state/search/index/sorted_list.h"
 
 struct analyzer;
+struct index_load;
+struct index_save;
+struct posting_queue;
+struct synonym_table;
 struct vector_index;
 struct vector_pool;
 
@@ -36,6 +40,7 @@ struct field_index {
     struct sorted_list sorted;
     double *column;          /* NUMERIC and GEO: each document's first value, or NaN */
     uint64_t further_values; /* that are not in `column` */
+    uint64_t rounded_values; /* integers that a double cannot hold */
     struct vector_index *vectors;
     struct index_failures failures;
 };
@@ -51,13 +56,34 @@ struct search_index {
     struct list link;
     struct slice name;
     struct schema *schema;
+    struct buf old_schemas; /* pointers to those before FT.ALTER, which searches may still use */
+    uint64_t created;       /* the revision of its FT.CREATE */
     struct analyzer *analyzer;
-    uint64_t seed;   /* of its hashes */
+    struct synonym_table *synonyms; /* those that a query has used last; or NULL */
+    uint64_t seed;                  /* of its hash tables */
+    uint64_t fingerprint_seed;
     bool is_private; /* It exists only for one search on a fork. */
     enum index_state state;
     enum index_state logged_state; /* for the node */
     uint64_t building_since_ms;    /* the same */
     struct index_scan scan;
+    /* The first fields of the schema, which have all their values. A ready index scans the keys
+     * again for those that FT.ALTER has added, and serves the others meanwhile. */
+    size_t complete_fields;
+    uint64_t altered_ms;
+
+    /* For the engine: */
+    struct list awake_link;
+    uint64_t asleep_memory; /* its part of engine->asleep_memory */
+    uint64_t last_visit;    /* the number of the dirty key that it has got last */
+
+    /* saved_index.h */
+    uint64_t identity; /* names the file, and is never 0 */
+    struct index_save *save;
+    struct index_load *load;
+    uint64_t unsaved_count; /* records */
+    uint64_t reviewed_work; /* `work` when a save was last considered */
+    bool lacks_file;        /* even for the other records */
 
     /* Searches that run as tasks: hold.h. */
     size_t hold_count;   /* An index with holds is not freed, */
@@ -69,6 +95,7 @@ struct search_index {
 
     struct id_table records;
     struct id_table terms;
+    struct posting_queue *queues; /* terms.h; or NULL */
     struct field_index *fields;
     struct sorted_list words;    /* see terms_in_order */
     struct sorted_list expiries; /* pairs of a record's expires_ms and id */
@@ -103,9 +130,32 @@ static inline bool index_has_failed(const struct search_index *index)
     return index->state == INDEX_OUT_OF_MEMORY || index->state == INDEX_QUARANTINED;
 }
 
+static inline bool index_is_extending(const struct search_index *index)
+{
+    return index->state == INDEX_READY && index->complete_fields < index->schema->field_count;
+}
+
+static inline bool index_is_scanning(const struct search_index *index)
+{
+    return index->state == INDEX_SCANNING || index_is_extending(index);
+}
+
+static inline bool field_has_column(const struct schema_field *field)
+{
+    return field->type == FIELD_NUMERIC || field->type == FIELD_GEO;
+}
+
 /* Returns an empty index that has to be scanned. */
 struct search_index *index_new(const struct catalog_entry *entry, struct vector_pool *pool,
                                uint64_t seed, bool is_private);
+
+/* Gives a ready index the definition after FT.ALTER, even while it is frozen. Returns false, and
+ * changes nothing, if that is no extension, or the new columns need more than `room` bytes. */
+bool index_extend(struct search_index *index, struct slice definition, struct vector_pool *pool,
+                  uint64_t room);
+
+/* No search may hold the index. */
+void index_free_old_schemas(struct search_index *index);
 
 /* Whether keys have changed or expired that a frozen index has not read. */
 bool index_is_behind(const struct search_index *index, const struct map *map);
@@ -125,11 +175,15 @@ struct index_figures {
     uint64_t memory; /* including the vectors */
     uint64_t vector_memory;
     uint64_t unlinked_vectors;
+    uint64_t rounded_values;
     double progress; /* of scanning and linking; 1 only if both are complete */
 };
 
 /* This and the next function may be called while an update is paused. */
 struct index_figures index_figures(const struct search_index *index);
+
+/* Returns only the memory of these figures, which takes less time. */
+uint64_t index_memory(const struct search_index *index);
 
 /* Returns one of the keys that cannot be indexed now, and why. Returns false if there is none. */
 bool index_invalid_key(const struct search_index *index, struct slice *ret_key,

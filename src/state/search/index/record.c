@@ -1,5 +1,5 @@
 /* An update replaces a key's record, and keeps its id. It stops early if no indexed value has
- * changed. */
+ * changed, and leaves the postings of words alone if no text has. */
 #include "state/search/index/record.h"
 
 #include "base/amounts.h"
@@ -25,15 +25,17 @@ struct key_record *record_find(const struct search_index *index, struct slice ke
 }
 
 /* The seed is secret, so a client cannot construct two values with the same fingerprint. */
-static uint64_t fingerprint_of(const struct search_index *index, const struct extraction *from,
-                               enum extract_result result)
+static struct fingerprints fingerprints_of(const struct search_index *index,
+                                           const struct extraction *from,
+                                           enum extract_result result)
 {
+    const uint64_t seed = index->fingerprint_seed;
     if (result != EXTRACT_DOCUMENT) {
         const size_t size = result == EXTRACT_INVALID ? strlen(from->error.text) : 0;
-        return hash_bytes_seeded(from->error.text, size, ~index->seed);
+        return (struct fingerprints){.of_others = hash_bytes_seeded(from->error.text, size, ~seed)};
     }
-    uint64_t hash =
-        hash_bytes_seeded(&from->score, sizeof from->score, index->seed + from->language);
+    struct fingerprints all = {seed + from->language,
+                               hash_bytes_seeded(&from->score, sizeof from->score, seed)};
     for (size_t i = 0; i < from->count; i++) {
         const struct field_value *value = &from->values[i];
         const enum field_type type = index->schema->fields[value->field].type;
@@ -41,11 +43,18 @@ static uint64_t fingerprint_of(const struct search_index *index, const struct ex
                                    : type == FIELD_NUMERIC ? slice_of(&value->number, 8)
                                    : type == FIELD_GEO     ? slice_of(&value->position, 16)
                                                            : value->bytes;
-        const uint64_t chain[] = {hash, value->field, value->is_missing,
-                                  hash_bytes_seeded(bytes.data, bytes.size, index->seed)};
-        hash = hash_bytes(chain, sizeof chain);
+        uint64_t *hash = type == FIELD_TEXT && !value->is_missing ? &all.of_texts : &all.of_others;
+        const uint64_t chain[] = {*hash, value->field, value->is_missing, value->is_rounded,
+                                  hash_bytes_seeded(bytes.data, bytes.size, seed)};
+        *hash = hash_bytes(chain, sizeof chain);
     }
-    return hash;
+    return all;
+}
+
+void record_set_unsaved(struct search_index *index, struct key_record *record, bool is_unsaved)
+{
+    index->unsaved_count = index->unsaved_count - record->is_unsaved + is_unsaved;
+    record->is_unsaved = is_unsaved;
 }
 
 static void set_expiry(struct search_index *index, struct key_record *record, uint64_t expires_ms)
@@ -74,10 +83,10 @@ static void free_record(struct search_index *index, struct key_record *record)
     (void)counted_resize(record, size, 0, &index->memory);
 }
 
-static void remove_record(struct search_index *index, struct key_record *record)
+static void remove_record(struct search_index *index, struct key_record *record, bool keeps_words)
 {
     if (record->result == EXTRACT_DOCUMENT) {
-        record_unpost(index, record);
+        record_unpost(index, record, keeps_words);
         index->documents[record->id / 64] &= ~(UINT64_C(1) << record->id % 64);
         index->document_count--;
     } else if (record->result == EXTRACT_INVALID) {
@@ -85,6 +94,7 @@ static void remove_record(struct search_index *index, struct key_record *record)
         index->invalid_count--;
     }
     set_expiry(index, record, UINT64_MAX);
+    record_set_unsaved(index, record, false);
     id_table_remove(&index->records, record->id);
     free_record(index, record);
 }
@@ -162,24 +172,18 @@ static void note_failure(struct index_failures *failures, struct slice key,
     }
 }
 
-static bool add_record(struct search_index *index, struct slice key, enum extract_result result,
-                       uint64_t fingerprint, struct record_scratch *scratch)
+struct key_record *record_add(struct search_index *index, struct slice key,
+                              enum extract_result result, struct record_scratch *scratch)
 {
     const struct extraction *from = &scratch->extraction;
-    buf_clear(&scratch->cells);
-    if (result == EXTRACT_INVALID) {
-        buf_append(&scratch->cells, from->error.text, strlen(from->error.text) / 4 * 4 + 4);
+    struct key_record *record = new_record(index, key, buf_slice(&scratch->cells));
+    if (record == NULL || (result == EXTRACT_DOCUMENT && !record_post(index, record, scratch))) {
+        return NULL;
     }
-    struct key_record *record = record_make_cells(index, scratch)
-                                    ? new_record(index, key, buf_slice(&scratch->cells))
-                                    : NULL;
-    if (record == NULL ||
-        (result == EXTRACT_DOCUMENT && !record_post(index, record, scratch->joined_length))) {
-        return false;
-    }
-    record->result = (uint8_t)result;
-    record->fingerprint = fingerprint;
+    record->result = result & 3U;
+    record->fingerprints = scratch->fingerprints;
     record->score = (float)from->score;
+    record->has_own_language = from->language != index->schema->language;
     set_expiry(index, record, from->expires_ms);
     if (result == EXTRACT_DOCUMENT) {
         index->documents[record->id / 64] |= UINT64_C(1) << record->id % 64;
@@ -190,14 +194,72 @@ static bool add_record(struct search_index *index, struct slice key, enum extrac
         note_failure(&index->failures, key, &from->error);
         note_failure(&index->fields[from->failed_field].failures, key, &from->error);
     }
-    return put_vectors(index, record->id, key, scratch);
+    return put_vectors(index, record->id, key, scratch) ? record : NULL;
+}
+
+static bool add_extracted(struct search_index *index, struct slice key, enum extract_result result,
+                          struct record_scratch *scratch)
+{
+    const char *error = scratch->extraction.error.text;
+    buf_clear(&scratch->cells);
+    if (result == EXTRACT_INVALID) {
+        buf_append(&scratch->cells, error, strlen(error) / 4 * 4 + 4);
+    }
+    struct key_record *record =
+        record_make_cells(index, scratch) ? record_add(index, key, result, scratch) : NULL;
+    if (record != NULL) {
+        record_set_unsaved(index, record, result == EXTRACT_DOCUMENT);
+    }
+    return record != NULL;
+}
+
+static void keep_words(const struct key_record *record, struct record_scratch *scratch)
+{
+    scratch->keeps_words = true;
+    scratch->kept_frequency_max = record->frequency_max;
+    buf_clear(&scratch->kept_words);
+    for (struct value_run run = {0}; record_next_run(record, &run);) {
+        if (run.kind == RUN_WORDS) {
+            buf_append(&scratch->kept_words, run.cells - 2, (2 + run.count) * sizeof *run.cells);
+        }
+    }
+}
+
+/* Replaces the key's record with one for the extraction, or removes it. */
+static bool replace(struct search_index *index, struct slice key, enum extract_result result,
+                    bool needs_record, struct record_scratch *scratch)
+{
+    struct key_record *record = record_find(index, key);
+    scratch->fingerprints = fingerprints_of(index, &scratch->extraction, result);
+    scratch->keeps_words = false;
+    if (record == NULL) {
+        return !needs_record || add_extracted(index, key, result, scratch);
+    }
+    if (needs_record && record->result == result &&
+        record->fingerprints.of_texts == scratch->fingerprints.of_texts) {
+        if (record->fingerprints.of_others == scratch->fingerprints.of_others) {
+            set_expiry(index, record, scratch->extraction.expires_ms);
+            record_set_unsaved(index, record, result == EXTRACT_DOCUMENT);
+            return true;
+        }
+        if (result == EXTRACT_DOCUMENT &&
+            index_has_room(index, 2 * sizeof(uint32_t) * record->cell_count)) {
+            keep_words(record, scratch);
+        }
+    }
+    const uint32_t id = record->id;
+    remove_record(index, record, scratch->keeps_words);
+    if (needs_record) {
+        return add_extracted(index, key, result, scratch);
+    }
+    index_shrink_if_empty(index);
+    return put_vectors(index, id, key, scratch);
 }
 
 bool record_update(struct search_index *index, struct source *source, struct slice key,
                    struct record_scratch *scratch)
 {
     struct extraction *from = &scratch->extraction;
-    index->store = source->matcher.store;
     index_note_work(index, KEY_WORK);
     enum extract_result result = extract_document(from, source, index->schema, key);
     struct reply *reply = source->matcher.reply;
@@ -213,21 +275,7 @@ bool record_update(struct search_index *index, struct source *source, struct sli
     from->count = result == EXTRACT_DOCUMENT ? from->count : 0;
     const bool needs_record = result != EXTRACT_NOT_COVERED ||
                               (from->expires_ms != UINT64_MAX && source->item.fields_ms != 0);
-    const uint64_t fingerprint = fingerprint_of(index, from, result);
-    struct key_record *record = record_find(index, key);
-    if (record != NULL && needs_record && record->fingerprint == fingerprint) {
-        set_expiry(index, record, from->expires_ms);
-        return true;
-    }
-    if (record != NULL) {
-        const uint32_t id = record->id;
-        remove_record(index, record);
-        if (!needs_record) {
-            index_shrink_if_empty(index);
-            return put_vectors(index, id, key, scratch);
-        }
-    }
-    return !needs_record || add_record(index, key, result, fingerprint, scratch);
+    return replace(index, key, result, needs_record, scratch);
 }
 
 void record_scratch_done(struct record_scratch *scratch)
@@ -235,6 +283,8 @@ void record_scratch_done(struct record_scratch *scratch)
     extraction_done(&scratch->extraction);
     buf_done(&scratch->cells);
     buf_done(&scratch->word);
+    buf_done(&scratch->tallies);
+    buf_done(&scratch->kept_words);
 }
 
 bool records_free_step(struct search_index *index, size_t *blocks)

@@ -1,7 +1,7 @@
 /*
  * A record is what an index remembers of a key. It lists the key's terms and numbers, so that an
  * update can remove exactly those, and the statistics for scores never include stale documents. It
- * also has the order of the words, so postings need no positions.
+ * also has the order of the words, so postings need only a hint of their positions.
  *
  * The `cells` of a document are one run for each value:
  *
@@ -13,15 +13,30 @@
 #include "state/search/extract.h"
 #include "state/search/index/index.h"
 
-enum run_kind { RUN_WORDS, RUN_TAGS, RUN_NUMBER };
+struct field_set;
+
+enum run_kind {
+    RUN_WORDS,
+    RUN_TAGS,
+    RUN_NUMBER,
+    RUN_ROUNDED, /* a number that differs from the integer in the document */
+};
 
 /* In a run of words, marks the stem of the word before. */
 static const uint32_t CELL_IS_STEM = UINT32_C(1) << 31;
 
+enum { FREQUENCY_MAX = (1 << 22) - 1 };
+
+/* Keyed hashes of the extracted values. */
+struct fingerprints {
+    uint64_t of_texts;
+    uint64_t of_others;
+};
+
 struct key_record {
     struct hash_node node;
-    uint64_t fingerprint; /* of the extracted values */
-    uint64_t expires_ms;  /* when to read the key again; or UINT64_MAX */
+    struct fingerprints fingerprints;
+    uint64_t expires_ms; /* when to read the key again; or UINT64_MAX */
     uint32_t id;
     uint32_t key_size;
     uint32_t cell_count;
@@ -29,8 +44,10 @@ struct key_record {
     uint32_t frequency_max : 24; /* of any word in one field */
     /* enum extract_result. For an invalid key, `cells` holds the error's text. A key that is not
      * covered has a record only if the expiry of a field could change that. */
-    uint32_t result : 8;
-    uint32_t cells[]; /* followed by the key */
+    uint32_t result : 2;
+    uint32_t has_own_language : 1;
+    uint32_t is_unsaved : 1; /* Its key has changed since the last save: saved_index.h. */
+    uint32_t cells[];        /* followed by the key */
 };
 
 struct value_run {
@@ -62,6 +79,11 @@ static inline bool record_next_run(const struct key_record *record, struct value
     return true;
 }
 
+static inline bool run_is_number(const struct value_run *run)
+{
+    return run->kind >= RUN_NUMBER;
+}
+
 /* A position is stored as its geohash: geo_score_of. */
 static inline double run_number(const struct value_run *run)
 {
@@ -70,17 +92,31 @@ static inline double run_number(const struct value_run *run)
     return number;
 }
 
+/* Returns how much one occurrence of a word counts. */
+static inline uint32_t field_weight(const struct schema_field *field)
+{
+    return field->weight < 1               ? 1
+           : field->weight > FREQUENCY_MAX ? FREQUENCY_MAX
+                                           : (uint32_t)field->weight;
+}
+
 /* Returns NULL if the key has no record. */
 struct key_record *record_find(const struct search_index *index, struct slice key);
 
-/* Buffers for record_update. A zeroed struct is ready. */
+/* Buffers for an update, and the next record. A zeroed struct is ready. */
 struct record_scratch {
     struct extraction extraction;
     struct buf cells;
     struct buf word;
-    /* Redis joins words that only a line break separates. Here both can be found, but the second
-     * one does not add to the document's length, so that scores agree. */
-    uint64_t joined_length;
+    struct buf tallies;
+    struct fingerprints fingerprints;
+    /* Words times their weights. Redis joins words that only a line break separates. Here both can
+     * be found, but the second one does not count, so that scores agree. */
+    uint64_t length;
+    /* If no text has changed, its runs in the old record, whose postings stay. */
+    bool keeps_words;
+    struct buf kept_words;
+    uint32_t kept_frequency_max;
 };
 
 void record_scratch_done(struct record_scratch *scratch);
@@ -90,6 +126,13 @@ void record_scratch_done(struct record_scratch *scratch);
 bool record_update(struct search_index *index, struct source *source, struct slice key,
                    struct record_scratch *scratch);
 
+/* Adds a record with the scratch's cells and length, and the vectors, score, language and expiry of
+ * its extraction. The key must have none yet. Returns NULL where record_update would fail. */
+struct key_record *record_add(struct search_index *index, struct slice key,
+                              enum extract_result result, struct record_scratch *scratch);
+
+void record_set_unsaved(struct search_index *index, struct key_record *record, bool is_unsaved);
+
 /* As sorted_list_free_step, for all records of a dropped index. */
 bool records_free_step(struct search_index *index, size_t *blocks);
 
@@ -98,8 +141,15 @@ bool records_free_step(struct search_index *index, size_t *blocks);
 /* Turns scratch->extraction into scratch->cells. This and the next function fail as above. */
 bool record_make_cells(struct search_index *index, struct record_scratch *scratch);
 
+/* ---- record_postings.c ---- */
+
 /* These add a document's cells to the postings and the lists of numbers, and remove them. */
-bool record_post(struct search_index *index, struct key_record *record, uint64_t joined_length);
-void record_unpost(struct search_index *index, const struct key_record *record);
+bool record_post(struct search_index *index, struct key_record *record,
+                 struct record_scratch *scratch);
+void record_unpost(struct search_index *index, const struct key_record *record, bool keeps_words);
+
+/* Returns the frequency of a term in some fields of a document. NULL stands for all fields. */
+uint32_t record_frequency(const struct search_index *index, const struct key_record *record,
+                          uint32_t term, const struct field_set *fields);
 
 #endif

@@ -1,16 +1,11 @@
-/* Splits values into terms, and keeps the postings and the sorted numbers equal to the records. */
+/* Splits values into terms. See record.h. */
 #include "state/search/index/record.h"
 
-#include "base/amounts.h"
 #include "state/search/index/terms.h"
 #include "state/search/words.h"
 #include "state/types/sorted_set/geo/points.h"
 
-#include <math.h>
-
-enum { CELL_WORK = 300, POSTING_WORK = 400, UNPOSTING_WORK = 1200, NUMBER_WORK = 1500 };
-
-/* ---- making cells ---- */
+enum { CELL_WORK = 200 };
 
 static bool put_term(struct search_index *index, struct buf *cells, const struct term *term,
                      uint32_t flags)
@@ -52,24 +47,21 @@ static bool put_tags(struct search_index *index, struct record_scratch *scratch,
     return true;
 }
 
-/* Returns how much one occurrence of a word counts. */
-static uint32_t weight_of(const struct schema_field *field)
-{
-    return (uint32_t)fmin(fmax(field->weight, 1), FREQUENCY_MAX);
-}
-
 static bool is_line_break(const uint8_t *at, const uint8_t *end)
 {
+    const bool has_gap = at < end;
     while (at < end && (*at == '\n' || *at == '\r')) {
         at++;
     }
-    return at == end;
+    return has_gap && at == end;
 }
 
 static bool put_words(struct search_index *index, struct record_scratch *scratch,
                       const struct schema_field *field, struct slice text)
 {
+    const uint32_t weight = field_weight(field);
     if (text.size == 0 && (field->flags & FIELD_INDEXEMPTY) != 0) {
+        scratch->length += weight;
         return put_term(index, &scratch->cells, term_obtain(index, SPACE_WORDS, text), 0);
     }
     const uint8_t *previous_end = NULL;
@@ -78,9 +70,8 @@ static bool put_words(struct search_index *index, struct record_scratch *scratch
             index_note_work(index, CELL_WORK / 3);
             continue;
         }
-        if (previous_end != NULL && is_line_break(previous_end, original.data)) {
-            scratch->joined_length += weight_of(field);
-        }
+        const bool is_joined = previous_end != NULL && is_line_break(previous_end, original.data);
+        scratch->length += is_joined ? 0 : weight;
         previous_end = slice_end(original);
         struct term *word = term_obtain(index, SPACE_WORDS, buf_slice(&scratch->word));
         if (!put_term(index, &scratch->cells, word, 0)) {
@@ -118,7 +109,7 @@ static bool put_run(struct search_index *index, struct record_scratch *scratch,
         fits = put_term(index, cells, term_obtain(index, space, slice_of("", 0)), 0);
     } else if (field->type == FIELD_NUMERIC || field->type == FIELD_GEO) {
         const double number = number_of(field, value);
-        kind = RUN_NUMBER;
+        kind = value->is_rounded ? RUN_ROUNDED : RUN_NUMBER;
         buf_append(cells, &number, sizeof number);
         fits = index_has_room(index, 3 * cells->size);
     } else if (!index_has_room(index, 2 * value->bytes.size)) { /* It may be one long word. */
@@ -135,126 +126,28 @@ static bool put_run(struct search_index *index, struct record_scratch *scratch,
     return fits;
 }
 
+static void copy_run(struct reader *kept, struct buf *cells)
+{
+    uint32_t header[2];
+    memcpy(header, kept->at, sizeof header);
+    buf_append_slice(cells, reader_bytes(kept, sizeof header + header[1] * sizeof(uint32_t)));
+}
+
 bool record_make_cells(struct search_index *index, struct record_scratch *scratch)
 {
-    scratch->joined_length = 0;
+    struct reader kept = reader_of(buf_slice(&scratch->kept_words));
+    scratch->length = 0;
     for (size_t i = 0; i < scratch->extraction.count; i++) {
         const struct field_value *value = &scratch->extraction.values[i];
         const struct schema_field *field = &index->schema->fields[value->field];
         /* SORTBY needs the numbers even of a NOINDEX field. */
         const bool has_cells = value->is_missing || field->type == FIELD_NUMERIC ||
                                (field->type != FIELD_VECTOR && (field->flags & FIELD_NOINDEX) == 0);
-        if (has_cells && !put_run(index, scratch, field, value)) {
+        if (has_cells && scratch->keeps_words && field->type == FIELD_TEXT && !value->is_missing) {
+            copy_run(&kept, &scratch->cells);
+        } else if (has_cells && !put_run(index, scratch, field, value)) {
             return false;
         }
     }
     return true;
-}
-
-/* ---- posting ---- */
-
-static struct term *term_of(const struct search_index *index, const struct value_run *run, size_t i)
-{
-    return term_at(index, run->cells[i] & ~CELL_IS_STEM);
-}
-
-/* Adds a run to the frequencies of its terms, and returns what it adds to the document's length. */
-static uint64_t count_terms(struct search_index *index, const struct value_run *run)
-{
-    const uint32_t each =
-        run->kind == RUN_WORDS ? weight_of(&index->schema->fields[run->field]) : 1;
-    uint64_t length = 0;
-    for (size_t i = 0; i < run->count; i++) {
-        struct term *term = term_of(index, run, i);
-        term->frequency = (uint32_t)least(term->frequency + each, FREQUENCY_MAX);
-        length += term->space == SPACE_WORDS ? each : 0;
-        index_note_work(index, CELL_WORK / 10);
-    }
-    return length;
-}
-
-static bool post_terms(struct search_index *index, struct key_record *record,
-                       const struct value_run *run)
-{
-    for (size_t i = 0; i < run->count && index_has_room(index, 0); i++) {
-        struct term *term = term_of(index, run, i);
-        if (run->kind == RUN_WORDS && term->frequency > record->frequency_max) {
-            record->frequency_max = term->frequency & FREQUENCY_MAX;
-        }
-        if (term->frequency > 0) {
-            term_post(index, term, record->id, run->field);
-        }
-        index_note_work(index, POSTING_WORK);
-    }
-    return index_has_room(index, 0);
-}
-
-static bool post_number(struct search_index *index, uint32_t id, const struct value_run *run)
-{
-    struct field_index *field = &index->fields[run->field];
-    const uint64_t entry[] = {ordered_of_double(run_number(run)), id};
-    sorted_list_add(&field->sorted, 2, entry, &index->memory);
-    if (isnan(field->column[id])) {
-        field->column[id] = run_number(run);
-    } else {
-        field->further_values++;
-    }
-    index->posting_count++;
-    index_note_work(index, NUMBER_WORK);
-    return index_has_room(index, 0);
-}
-
-bool record_post(struct search_index *index, struct key_record *record, uint64_t joined_length)
-{
-    uint64_t length = 0;
-    /* A posting covers all values of its field, so `ahead` counts those first. */
-    struct value_run ahead = {0};
-    bool has_more = record_next_run(record, &ahead);
-    for (struct value_run run = {0}; record_next_run(record, &run);) {
-        for (; has_more && ahead.field == run.field; has_more = record_next_run(record, &ahead)) {
-            length += ahead.kind == RUN_NUMBER ? 0 : count_terms(index, &ahead);
-        }
-        if (!(run.kind == RUN_NUMBER ? post_number(index, record->id, &run)
-                                     : post_terms(index, record, &run))) {
-            return false;
-        }
-    }
-    for (struct value_run run = {0}; record_next_run(record, &run);) {
-        for (size_t i = 0; run.kind != RUN_NUMBER && i < run.count; i++) {
-            term_of(index, &run, i)->is_counted = false;
-            index_note_work(index, CELL_WORK / 10);
-        }
-    }
-    index->lengths[record->id] = (uint32_t)least(length - joined_length, UINT32_MAX);
-    index->total_length += index->lengths[record->id];
-    return true;
-}
-
-static void unpost_number(struct search_index *index, uint32_t id, const struct value_run *run)
-{
-    struct field_index *field = &index->fields[run->field];
-    const uint64_t entry[] = {ordered_of_double(run_number(run)), id};
-    sorted_list_remove(&field->sorted, 2, entry, &index->memory);
-    field->further_values -= isnan(field->column[id]) ? 1 : 0;
-    field->column[id] = NAN;
-    index->posting_count--;
-    index_note_work(index, NUMBER_WORK);
-}
-
-void record_unpost(struct search_index *index, const struct key_record *record)
-{
-    for (struct value_run run = {0}; record_next_run(record, &run);) {
-        if (run.kind == RUN_NUMBER) {
-            unpost_number(index, record->id, &run);
-            continue;
-        }
-        for (size_t i = 0; i < run.count; i++) {
-            struct term *term = term_of(index, &run, i); /* An earlier cell may have freed it. */
-            if (term != NULL) {
-                term_unpost(index, term, record->id);
-            }
-            index_note_work(index, UNPOSTING_WORK);
-        }
-    }
-    index->total_length -= index->lengths[record->id];
 }

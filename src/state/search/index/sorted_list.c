@@ -169,8 +169,8 @@ void sorted_list_add(struct sorted_list *list, unsigned width, const uint64_t *e
     block->first = block->at[0];
 }
 
-void sorted_list_remove_at(struct sorted_list *list, unsigned width, struct sorted_place place,
-                           uint64_t *memory)
+static void remove_at(struct sorted_list *list, unsigned width, struct sorted_place place,
+                      uint64_t *memory)
 {
     struct sorted_block *block = blocks_of(list) + place.block;
     uint64_t *at = block->at + place.offset;
@@ -196,6 +196,6 @@ void sorted_list_remove(struct sorted_list *list, unsigned width, const uint64_t
     const struct sorted_place place = sorted_list_seek(list, width, entry);
     const uint64_t *found = sorted_list_at(list, place);
     if (found != NULL && !is_less(entry, found, width)) {
-        sorted_list_remove_at(list, width, place, memory);
+        remove_at(list, width, place, memory);
     }
 }

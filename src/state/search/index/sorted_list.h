@@ -1,5 +1,5 @@
 /*
- * A sorted set of integers, or of pairs of them, in blocks of at most 4 KiB. It holds postings,
+ * A sorted set of integers, or of pairs of them, in blocks of at most 4 KiB. It holds
  * numbers, expiries and the order of terms. Unlike the keys' tree, it is never shared or hashed, so
  * a query can read its blocks as plain arrays.
  *
@@ -23,7 +23,7 @@ struct sorted_block {
 /* A zeroed struct is empty. */
 struct sorted_list {
     union {
-        struct sorted_block only; /* Most terms have just a few postings. */
+        struct sorted_block only; /* Many lists are short. */
         struct sorted_block *blocks;
     };
     uint32_t block_count;
@@ -75,9 +75,6 @@ void sorted_list_add(struct sorted_list *list, unsigned width, const uint64_t *e
 void sorted_list_remove(struct sorted_list *list, unsigned width, const uint64_t *entry,
                         uint64_t *memory);
 
-void sorted_list_remove_at(struct sorted_list *list, unsigned width, struct sorted_place place,
-                           uint64_t *memory);
-
 /* Frees up to `*blocks` blocks, and subtracts their number. Returns true if the list is empty. */
 bool sorted_list_free_step(struct sorted_list *list, size_t *blocks, uint64_t *memory);
 
@@ -96,6 +93,9 @@ static inline uint64_t ordered_of_double(double number)
 static inline uint64_t ordered_of_text(struct slice text, uint8_t padding)
 {
     uint64_t head = 0;
+    if (text.size >= sizeof head) {
+        return __builtin_bswap64(get_u64(text.data));
+    }
     for (size_t i = 0; i < sizeof head; i++) {
         head = head << 8 | (i < text.size ? text.data[i] : padding);
     }

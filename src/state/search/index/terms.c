@@ -1,8 +1,9 @@
-/* A term exists while a document contains it, or a word remembers it as its stem. */
+/* A term exists while a document contains it, or it has references. */
 #include "state/search/index/terms.h"
 
 #include "base/amounts.h"
 #include "base/hash.h"
+#include "state/search/index/saved_index.h"
 #include "state/search/words.h"
 
 enum { NEW_TERM_WORK = 2000, STEMMING_WORK = 2000 };
@@ -11,6 +12,11 @@ struct sorted_list *terms_in_order(struct search_index *index, uint32_t space)
 {
     CHECK(space <= SPACE_WORDS);
     return space == SPACE_WORDS ? &index->words : &index->fields[space].sorted;
+}
+
+static size_t size_of(size_t text_size)
+{
+    return larger(offsetof(struct term, text) + text_size, sizeof(struct term));
 }
 
 static uint64_t hash_of(const struct search_index *index, uint32_t space, struct slice text)
@@ -36,7 +42,7 @@ struct term *term_obtain(struct search_index *index, uint32_t space, struct slic
     if (term != NULL || !index_has_room(index, text.size + id_table_next_growth(&index->terms))) {
         return term;
     }
-    term = counted_resize(NULL, 0, sizeof *term + text.size, &index->memory);
+    term = counted_resize(NULL, 0, size_of(text.size), &index->memory);
     *term = (struct term){.size = (uint32_t)text.size, .space = (uint16_t)space};
     if (text.size > 0) {
         memcpy(term->text, text.data, text.size);
@@ -65,24 +71,20 @@ struct term *term_obtain_stem(struct search_index *index, struct term *word, uns
         slice_equal(text, term_text(word)) ? word : term_obtain(index, SPACE_STEMS, text);
     if (is_default && stem != NULL) {
         word->stem = stem;
-        stem->words += stem != word;
+        stem->references += stem != word;
     }
     return stem;
 }
 
-void term_post(struct search_index *index, struct term *term, uint32_t document, uint32_t field)
+static bool is_unused(struct search_index *index, const struct term *term)
 {
-    const uint64_t posting = (uint64_t)document << 32 | field << FREQUENCY_BITS | term->frequency;
-    sorted_list_add(&term->postings, 1, &posting, &index->memory);
-    term->frequency = 0;
-    term->documents += !term->is_counted;
-    term->is_counted = true;
-    index->posting_count++;
+    posting_queues_flush(index, term->id);
+    return term->documents == 0 && term->references == 0;
 }
 
 static void remove_if_unused(struct search_index *index, struct term *term)
 {
-    while (term != NULL && term->documents == 0 && term->words == 0) {
+    while (term != NULL && is_unused(index, term)) {
         struct term *stem = term->stem == term ? NULL : term->stem;
         if (term->space <= SPACE_WORDS) {
             const uint64_t entry[] = {ordered_of_text(term_text(term), 0), term->id};
@@ -90,10 +92,11 @@ static void remove_if_unused(struct search_index *index, struct term *term)
         }
         index->word_count -= term->space == SPACE_WORDS || term->space == SPACE_STEMS;
         id_table_remove(&index->terms, term->id);
-        (void)counted_resize(term, sizeof *term + term->size, 0, &index->memory);
+        index_save_forget_term(index->save, term->id);
+        (void)counted_resize(term, size_of(term->size), 0, &index->memory);
         index_note_work(index, NEW_TERM_WORK);
         if (stem != NULL) {
-            stem->words--;
+            stem->references--;
         }
         term = stem;
     }
@@ -101,30 +104,31 @@ static void remove_if_unused(struct search_index *index, struct term *term)
 
 void term_unpost(struct search_index *index, struct term *term, uint32_t document)
 {
-    const uint64_t first = (uint64_t)document << 32;
-    for (bool is_first = true;; is_first = false) {
-        const struct sorted_place place = sorted_list_seek(&term->postings, 1, &first);
-        const uint64_t *posting = sorted_list_at(&term->postings, place);
-        if (posting == NULL || posting_document(*posting) != document) {
-            break;
-        }
-        sorted_list_remove_at(&term->postings, 1, place, &index->memory);
-        term->documents -= is_first;
+    posting_queues_flush(index, term->id);
+    if (postings_remove(&term->postings, document, &index->memory)) {
+        term->documents--;
         index->posting_count--;
+        remove_if_unused(index, term);
     }
+}
+
+void term_unref(struct search_index *index, struct term *term)
+{
+    term->references--;
     remove_if_unused(index, term);
 }
 
 bool terms_free_step(struct search_index *index, size_t *blocks)
 {
+    posting_queues_drop(index);
     for (; index->terms.end > 0; index->terms.end--) {
         struct term *term = term_at(index, index->terms.end - 1);
         if (*blocks == 0 ||
-            (term != NULL && !sorted_list_free_step(&term->postings, blocks, &index->memory))) {
+            (term != NULL && !postings_free_step(&term->postings, blocks, &index->memory))) {
             return false;
         }
         if (term != NULL) {
-            (void)counted_resize(term, sizeof *term + term->size, 0, &index->memory);
+            (void)counted_resize(term, size_of(term->size), 0, &index->memory);
         }
         *blocks = minus(*blocks, 1);
     }

@@ -1,13 +1,9 @@
-/*
- * The inverted index: words, stems and tags, each with the documents that contain it. A posting is
- * one integer, and a document has one for each field in which the term occurs:
- *
- *     document id: 32 bits │ field: 10 bits │ occurrences times the field's weight: 22 bits
- */
+/* The inverted index: words, stems and tags, each with the documents that contain it. */
 #ifndef STATE_SEARCH_INDEX_TERMS_H
 #define STATE_SEARCH_INDEX_TERMS_H
 
 #include "state/search/index/index.h"
+#include "state/search/index/postings.h"
 
 /* Equal texts in different spaces are different terms. A TAG field's space is its number. */
 enum {
@@ -16,33 +12,19 @@ enum {
     SPACE_MISSING, /* plus a field's number: one empty term, for the documents that lack it */
 };
 
-enum { FREQUENCY_BITS = 22, FREQUENCY_MAX = (1 << FREQUENCY_BITS) - 1 };
-
-STATIC_CHECK(SCHEMA_FIELDS_MAX <= 1 << (32 - FREQUENCY_BITS), "a posting has room for its field");
+STATIC_CHECK(SCHEMA_FIELDS_MAX <= 1 << DETAIL_FIELD_BITS, "a posting has room for its field");
 
 struct term {
     struct hash_node node;
-    struct sorted_list postings;
-    struct term *stem; /* of a word, in the index's language; NULL: not known yet */
-    uint32_t id;
+    struct postings postings;
     uint32_t documents;
-    uint32_t words;     /* other terms whose `stem` is this one */
-    uint32_t frequency; /* in the field that is being indexed */
+    uint32_t references; /* words whose `stem` is this term, and the load of a saved index */
+    struct term *stem;   /* of a word, in the index's language; NULL: not known yet */
+    uint32_t id;
     uint32_t size;
     uint16_t space;
-    bool is_counted; /* `documents` includes the document that is being indexed. */
     uint8_t text[];
 };
-
-static inline uint32_t posting_document(uint64_t posting)
-{
-    return (uint32_t)(posting >> 32);
-}
-
-static inline uint32_t posting_field(uint64_t posting)
-{
-    return (uint32_t)posting >> FREQUENCY_BITS;
-}
 
 static inline struct slice term_text(const struct term *term)
 {
@@ -64,16 +46,60 @@ struct term *term_obtain(struct search_index *index, uint32_t space, struct slic
 /* The same for the stem of a word. Returns the word if that is its own stem. */
 struct term *term_obtain_stem(struct search_index *index, struct term *word, unsigned language);
 
-/* Turns the term's `frequency` into a posting. */
-void term_post(struct search_index *index, struct term *term, uint32_t document, uint32_t field);
-
-/* Removes all postings of a document, and the term if nothing else uses it. */
+/* These two remove the term if nothing uses it any longer. A missing posting is no error. */
 void term_unpost(struct search_index *index, struct term *term, uint32_t document);
+void term_unref(struct search_index *index, struct term *term);
 
 /* Returns the words, or the tags of a field, as pairs of ordered_of_text and the term's id. */
 struct sorted_list *terms_in_order(struct search_index *index, uint32_t space);
 
 /* As sorted_list_free_step, for all terms of a dropped index. */
 bool terms_free_step(struct search_index *index, size_t *blocks);
+
+/*
+ * ---- posting_queues.c ----
+ *
+ * Most words of a document are rare, so their postings are not in the CPU cache. While nobody can
+ * query an index, new postings therefore wait in queues, each for a small part of the terms.
+ */
+
+struct new_posting {
+    uint32_t term;
+    uint32_t document;
+    uint32_t detail;
+};
+
+struct posting_queue {
+    struct new_posting *at;
+    uint32_t count;
+    uint32_t capacity;
+};
+
+enum { POSTING_QUEUES = LIMIT(256, 4) };
+
+/* Does nothing if the index has queues already, or is too small to need them. */
+void posting_queues_begin(struct search_index *index);
+
+/* Adds the queued postings of a term, and of the terms that share its queue. */
+void posting_queues_flush(struct search_index *index, uint32_t term);
+
+/* Flushes and frees one queue. Returns true when the index has none left. */
+bool posting_queues_end_step(struct search_index *index);
+void posting_queues_drop(struct search_index *index);
+
+/* Only for term_post. */
+void posting_queues_bypass(struct search_index *index, struct new_posting posting);
+
+static inline void term_post(struct search_index *index, struct new_posting posting)
+{
+    struct posting_queue *queue =
+        index->queues == NULL ? NULL : &index->queues[posting.term % POSTING_QUEUES];
+    if (queue != NULL && queue->count < queue->capacity) {
+        __builtin_prefetch(queue->at + queue->count + 8, 1);
+        queue->at[queue->count++] = posting;
+    } else {
+        posting_queues_bypass(index, posting);
+    }
+}
 
 #endif

@@ -93,6 +93,8 @@ static void put_clauses(const struct explanation *explanation, const struct clau
             put_word(explanation, clause, indent);
         } else if (clause->kind == CLAUSE_KEY) {
             buf_print(out, "KEY {%.*s}", SLICE_ARGS(clause->term.text));
+        } else if (clause->kind == CLAUSE_SINCE) {
+            buf_print(out, "WRITTEN SINCE {%" PRIu64 "}", clause->revision_min);
         } else {
             put_filter(clause, out);
         }

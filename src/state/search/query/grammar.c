@@ -288,6 +288,9 @@ bool query_parse(struct query *query, struct slice text, const struct query_opti
         query_parse_nearest(&parser);
     }
     parser_expect(&parser, LEXEME_END);
+    if (options->vector != NULL && !search_has_failed(error)) {
+        query_add_vector(&parser, options->vector);
+    }
     if (!fits_depth(query->root, QUERY_DEPTH_MAX)) {
         fail_depth(&parser);
     }

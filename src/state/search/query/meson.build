@@ -6,6 +6,7 @@ search_sources += files(
     'lexer.c',
     'parser.c',
     'request.c',
+    'synonym_table.c',
     'term_pattern.c',
     'terms.c',
     'vectors.c',

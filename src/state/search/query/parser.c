@@ -73,10 +73,9 @@ void parser_expect(struct query_parser *parser, int kind)
     }
 }
 
-struct slice parser_take_parameter(struct query_parser *parser)
+struct slice parser_find_parameter(struct query_parser *parser, struct slice name)
 {
-    const struct query_parameter wanted = {.name = parser->lexer.token.text};
-    parser_expect(parser, LEXEME_PARAMETER);
+    const struct query_parameter wanted = {.name = name};
     const struct query_parameter *found = bsearch(
         &wanted, parser->parameters, parser->parameter_count, sizeof wanted, on_compare_parameters);
     if (found == NULL) {
@@ -85,6 +84,13 @@ struct slice parser_take_parameter(struct query_parser *parser)
         return slice_of_string("");
     }
     return found->value;
+}
+
+struct slice parser_take_parameter(struct query_parser *parser)
+{
+    const struct slice name = parser->lexer.token.text;
+    parser_expect(parser, LEXEME_PARAMETER);
+    return parser_find_parameter(parser, name);
 }
 
 struct slice parser_take_term(struct query_parser *parser)

@@ -81,6 +81,9 @@ struct slice parser_take_term(struct query_parser *parser);
 struct slice parser_take_value(struct query_parser *parser);
 struct slice parser_take_parameter(struct query_parser *parser);
 
+/* Fails if there is no such parameter. */
+struct slice parser_find_parameter(struct query_parser *parser, struct slice name);
+
 /* The result is valid until the next call. */
 struct slice parser_unescape(struct query_parser *parser, struct slice text);
 
@@ -149,6 +152,9 @@ struct clause *query_parse_vector_range(struct query_parser *parser, const struc
 
 /* Begins after LEXEME_NEAREST. The query's root is the filter. */
 void query_parse_nearest(struct query_parser *parser);
+
+/* Adds the clause of FT.HYBRID to the parsed query. */
+void query_add_vector(struct query_parser *parser, const struct vector_request *request);
 
 /* Returns false if the attribute is not specific to vectors. */
 bool query_apply_vector_attribute(struct query_parser *parser, struct vector_clause *vector,

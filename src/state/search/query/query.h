@@ -34,6 +34,7 @@ enum clause_kind {
     CLAUSE_MISSING,
     CLAUSE_KEY, /* `term.text` is a key of INKEYS. */
     CLAUSE_VECTOR_RANGE,
+    CLAUSE_SINCE, /* The document was last written at or after `revision_min`. */
 };
 
 enum term_form { TERM_EXACT, TERM_PREFIX, TERM_SUFFIX, TERM_INFIX, TERM_WILDCARD, TERM_FUZZY };
@@ -97,6 +98,7 @@ struct clause {
             double radius_m;
         } circle;
         struct vector_clause *vector;
+        uint64_t revision_min;
     };
 };
 

@@ -135,6 +135,11 @@ bool query_options_take(struct query_options *options, struct slice word, struct
         options->keys = option_take_list("INKEYS", arguments, error);
     } else if (slice_is_word(word, "infields")) {
         options->fields = option_take_list("INFIELDS", arguments, error);
+    } else if (slice_is_word(word, "expander")) { /* Stems and synonyms are always used. */
+        const struct slice name = option_take_value("EXPANDER", arguments, error);
+        if (!slice_is_one_of(name, "synonym default")) {
+            search_error_set(error, "The option EXPANDER %.*s is not supported", SLICE_ARGS(name));
+        }
     } else if (slice_is_word(word, "format")) {
         const struct slice name = option_take_value("FORMAT", arguments, error);
         if (!slice_is_word(name, "string")) {

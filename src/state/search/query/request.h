@@ -5,6 +5,18 @@
 #include "state/search/query/query.h"
 #include "state/search/words.h"
 
+struct synonym_table;
+
+/* The VSIM clause of FT.HYBRID, to which the text of the query is the filter. */
+struct vector_request {
+    struct slice field; /* without the @ */
+    struct slice value; /* $name, or the vector itself */
+    bool is_range;
+    double radius;
+    uint64_t k;
+    struct reader options; /* names and values, as in a KNN clause */
+};
+
 /* A zeroed struct has the defaults. It borrows from the arguments, and owns no memory. */
 struct query_options {
     unsigned dialect; /* 0: the default */
@@ -26,6 +38,8 @@ struct query_options {
     struct reader fields;                     /* of INFIELDS */
     struct reader filters[QUERY_FILTERS_MAX]; /* 3 arguments for FILTER, 5 for GEOFILTER */
     size_t filter_count;
+    const struct synonym_table *synonyms; /* or NULL */
+    const struct vector_request *vector;  /* or NULL */
 };
 
 /* If `word` is a shared option, such as PARAMS, DIALECT, VERBATIM, SCORER or TIMEOUT, takes its

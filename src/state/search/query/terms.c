@@ -1,6 +1,7 @@
 /* Parses words, phrases and tags, and normalizes them as the index does. */
 #include "base/pause.h"
 #include "state/search/query/parser.h"
+#include "state/search/query/synonym_table.h"
 
 static struct slice to_lowercase(struct query_parser *parser, struct slice text)
 {
@@ -55,16 +56,35 @@ static bool is_dropped(const struct query_parser *parser, struct slice word)
     return !parser->options->keeps_stop_words && analyzer_is_stop_word(parser->analyzer, word);
 }
 
+/* A text may continue after the last character of a phrase. That character is then part of the pair
+ * before it, or else the start of any pair. */
+static void open_end(struct query_parser *parser, struct clause_list *words, struct clause *before)
+{
+    if (words->last == NULL || words_count_ideographs(words->last->term.text) != 1) {
+        return;
+    }
+    if (before != NULL && words_count_ideographs(before->term.text) == 2) {
+        before->next = NULL;
+        words->last = before;
+    } else {
+        words->last->term.form = TERM_PREFIX;
+        parser->query->has_patterns = true;
+    }
+}
+
 static struct clause *new_phrase(struct query_parser *parser, struct slice text)
 {
     struct clause_list words = {.kind = CLAUSE_AND};
+    struct clause *before_last = NULL;
     struct slice original;
     while (!search_has_failed(parser->error) && words_next(&text, &parser->lowercase, &original)) {
         const struct slice word = buf_slice(&parser->lowercase);
         if (!is_dropped(parser, word)) {
+            before_last = words.last;
             clause_list_add(&words, new_word(parser, TERM_EXACT, word));
         }
     }
+    open_end(parser, &words, before_last);
     struct clause *phrase = clause_list_finish(parser, &words);
     if (phrase == NULL) {
         /* Applications filter by quoted values, so dropping this one would match too much. */
@@ -79,24 +99,8 @@ static struct clause *new_phrase(struct query_parser *parser, struct slice text)
     return phrase;
 }
 
-struct clause *query_parse_text(struct query_parser *parser)
+static struct clause *new_stemmed(struct query_parser *parser, struct slice text)
 {
-    const struct lexeme token = parser->lexer.token;
-    struct slice text = parser_take_term(parser);
-    if (token.kind == LEXEME_QUOTED && token.form == TERM_EXACT && text.size > 0) {
-        return new_phrase(parser, text);
-    }
-    text = to_lowercase(parser, token.form == TERM_WILDCARD ? text : parser_unescape(parser, text));
-    if (token.form != TERM_EXACT) {
-        return new_word(parser, token.form, text);
-    }
-    if (token.kind == LEXEME_WORD && is_dropped(parser, text)) {
-        return NULL;
-    }
-    if (text.size == 0 && parser->fields != NULL &&
-        !searches_field(parser, FIELD_INDEXEMPTY, true)) {
-        fail_empty(parser);
-    }
     struct clause *word = new_word(parser, TERM_EXACT, text);
     const struct query_options *options = parser->options;
     if (!options->is_verbatim && searches_field(parser, FIELD_NOSTEM, false)) {
@@ -106,6 +110,116 @@ struct clause *query_parse_text(struct query_parser *parser)
                                      analyzer_stem(parser->analyzer, language, text, room));
     }
     return word;
+}
+
+/* ---- synonyms ---- */
+
+static struct clause *new_synonym(struct query_parser *parser, const struct synonym *synonym)
+{
+    struct slice rest = synonym->term;
+    struct slice word = {0};
+    const bool is_one_word = words_next(&rest, &parser->lowercase, &word) && rest.size == 0 &&
+                             words_count_ideographs(word) == 0;
+    struct clause_list both = {.kind = CLAUSE_AND};
+    clause_list_add(&both, is_one_word ? new_stemmed(parser, buf_slice(&parser->lowercase))
+                                       : new_phrase(parser, synonym->term));
+    if (synonym->revision_min != 0) {
+        clause_list_add(&both, clause_new(parser, CLAUSE_SINCE));
+        both.last->revision_min = synonym->revision_min;
+    }
+    return clause_list_finish(parser, &both);
+}
+
+/* Returns a clause that also matches the synonyms of a term, which must stay valid. */
+static struct clause *with_synonyms(struct query_parser *parser, struct clause *clause,
+                                    struct slice term)
+{
+    const struct synonym_table *table = parser->options->synonyms;
+    if (table == NULL || parser->options->is_verbatim) {
+        return clause;
+    }
+    struct clause_list any = {.kind = CLAUSE_OR};
+    clause_list_add(&any, clause);
+    for (const struct synonym_node *own = NULL;
+         (own = synonym_table_next(table, term, own)) != NULL;) {
+        for (const struct synonym_node *other = own->next;
+             other != own && !search_has_failed(parser->error); other = other->next) {
+            clause_list_add(&any, new_synonym(parser, &other->synonym));
+        }
+    }
+    return clause_list_finish(parser, &any);
+}
+
+/* ---- terms ---- */
+
+/* Returns NULL for a stop word, unless it is the value of a parameter. */
+static struct clause *new_term(struct query_parser *parser, const struct lexeme *token,
+                               enum term_form form, struct slice text)
+{
+    if (form != TERM_EXACT) {
+        return new_word(parser, form, text);
+    }
+    if (token->kind == LEXEME_WORD && is_dropped(parser, text)) {
+        return NULL;
+    }
+    struct clause *word = new_stemmed(parser, text);
+    return with_synonyms(parser, word, word->term.text);
+}
+
+/* A star applies only to the word next to it. */
+static enum term_form form_of_part(enum term_form form, bool is_first, bool is_last)
+{
+    const bool is_suffix = is_first && (form == TERM_SUFFIX || form == TERM_INFIX);
+    const bool is_prefix = is_last && (form == TERM_PREFIX || form == TERM_INFIX);
+    return is_suffix && is_prefix ? TERM_INFIX
+           : is_suffix            ? TERM_SUFFIX
+           : is_prefix            ? TERM_PREFIX
+                                  : TERM_EXACT;
+}
+
+/* The lexer divides only at ASCII characters. This finds the words within one of its terms. */
+static struct clause *split_term(struct query_parser *parser, const struct lexeme *token,
+                                 struct slice term)
+{
+    struct clause_list all = {.kind = CLAUSE_AND};
+    struct slice rest = term;
+    const uint8_t *run = NULL; /* the start of Chinese or Japanese characters */
+    for (struct slice part; !search_has_failed(parser->error) &&
+                            words_next_of_term(&rest, &parser->lowercase, &part);) {
+        const unsigned ideographs = words_count_ideographs(part);
+        run = ideographs > 0 && run == NULL ? part.data : run;
+        if (ideographs == 1) {
+            const struct slice text = slice_of(run, (size_t)(slice_end(part) - run));
+            clause_list_add(&all, with_synonyms(parser, new_phrase(parser, text), text));
+            run = NULL;
+        } else if (ideographs == 0) {
+            const enum term_form form =
+                form_of_part(token->form, part.data == term.data, rest.size == 0);
+            clause_list_add(&all, new_term(parser, token, form, buf_slice(&parser->lowercase)));
+        }
+    }
+    struct clause *clause = clause_list_finish(parser, &all);
+    return clause != NULL || token->kind == LEXEME_WORD ? clause
+                                                        : clause_new(parser, CLAUSE_NOTHING);
+}
+
+struct clause *query_parse_text(struct query_parser *parser)
+{
+    const struct lexeme token = parser->lexer.token;
+    const struct slice text = parser_take_term(parser);
+    if (token.form == TERM_WILDCARD) {
+        return new_word(parser, TERM_WILDCARD, to_lowercase(parser, text));
+    }
+    if (text.size > 0) {
+        return token.kind == LEXEME_QUOTED && token.form == TERM_EXACT
+                   ? new_phrase(parser, text)
+                   : split_term(parser, &token, parser_unescape(parser, text));
+    }
+    if (token.form == TERM_EXACT && parser->fields != NULL &&
+        !searches_field(parser, FIELD_INDEXEMPTY, true)) {
+        fail_empty(parser);
+    }
+    return new_term(parser, &token, token.form, text);
 }
 
 struct clause *query_parse_fuzzy(struct query_parser *parser)
@@ -122,6 +236,8 @@ struct clause *query_parse_fuzzy(struct query_parser *parser)
     }
     return word;
 }
+
+/* ---- tags ---- */
 
 /* Takes a pattern, or several words. Any unescaped whitespace between them becomes one space. */
 static struct slice take_tag(struct query_parser *parser)

@@ -7,12 +7,11 @@
 #define BAD_QUERY "Error parsing vector similarity query: "
 #define BAD_OPTION "Error parsing vector similarity parameters: "
 
-/* Takes the parameter that has the blob. Returns NULL after an error. */
-static struct vector_clause *take_vector(struct query_parser *parser, const struct lexeme *name)
+/* Returns NULL after an error. */
+static struct vector_clause *new_vector(struct query_parser *parser, const struct lexeme *name,
+                                        const struct schema_field *field, struct slice blob)
 {
     struct query *query = parser->query;
-    const struct schema_field *field = parser_find_indexed(parser, name, FIELD_VECTOR);
-    const struct slice blob = parser_take_parameter(parser);
     if (field == NULL) {
         parser_fail_at(parser, name, "Expected a VECTOR field");
     } else if (blob.size != vector_size(&field->vector)) {
@@ -34,6 +33,13 @@ static struct vector_clause *take_vector(struct query_parser *parser, const stru
         return vector;
     }
     return NULL;
+}
+
+/* Takes the parameter that has the blob. */
+static struct vector_clause *take_vector(struct query_parser *parser, const struct lexeme *name)
+{
+    const struct schema_field *field = parser_find_indexed(parser, name, FIELD_VECTOR);
+    return new_vector(parser, name, field, parser_take_parameter(parser));
 }
 
 static void name_distance(struct query_parser *parser, struct vector_clause *vector,
@@ -166,5 +172,50 @@ void query_parse_nearest(struct query_parser *parser)
         buf_append_slice(text, vector->field->name);
         buf_append_slice(text, slice_of_string("_score"));
         name_distance(parser, vector, buf_slice(text));
+    }
+}
+
+static struct slice blob_of(struct query_parser *parser, struct slice value)
+{
+    bool is_parameter = value.size > 1 && value.data[0] == '$';
+    for (size_t at = 1; is_parameter && at < value.size; at++) {
+        is_parameter = value.data[at] > ' ' && value.data[at] <= '~';
+    }
+    return is_parameter ? parser_find_parameter(parser, slice_of(value.data + 1, value.size - 1))
+                        : value;
+}
+
+void query_add_vector(struct query_parser *parser, const struct vector_request *request)
+{
+    struct query *query = parser->query;
+    const struct lexeme name = {.text = request->field};
+    const struct schema_field *field = parser_find_indexed(parser, &name, FIELD_VECTOR);
+    if (query->vector_count > 0) {
+        parser_fail(parser, "Vector expressions are not allowed in FT.HYBRID VSIM FILTER");
+    }
+    struct vector_clause *vector =
+        new_vector(parser, &name, field, blob_of(parser, request->value));
+    if (vector == NULL) {
+        return;
+    }
+    if (request->is_range) {
+        struct clause_list both = {.kind = CLAUSE_AND};
+        struct clause *range = clause_on_field(parser, CLAUSE_VECTOR_RANGE, field);
+        range->vector = vector;
+        vector->query.radius = request->radius;
+        clause_list_add(&both, query->root->kind == CLAUSE_ALL ? NULL : query->root);
+        clause_list_add(&both, range);
+        query->root = clause_list_finish(parser, &both);
+    } else {
+        vector->query.k = least(request->k, UINT32_MAX);
+        query->nearest = vector;
+    }
+    for (struct reader options = request->options; options.left > 0;) {
+        struct query_attribute attribute = {.name = reader_sized(&options)};
+        attribute.value = reader_sized(&options);
+        /* As in Redis, an exact search ignores the options of a graph. */
+        if (field->vector.has_graph || !slice_is_one_of(attribute.name, "ef_runtime epsilon")) {
+            (void)query_apply_vector_attribute(parser, vector, &attribute);
+        }
     }
 }

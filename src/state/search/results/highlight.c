@@ -207,19 +207,26 @@ static void append(struct highlighter *highlighter, struct slice text)
     }
 }
 
+/* Pairs of Chinese or Japanese characters overlap, and then share their tags. */
 static void append_tagged(struct highlighter *highlighter, struct slice text)
 {
     struct slice rest = text;
     struct word_match match;
-    while (field_set_has(&highlighter->tagged, highlighter->field->number) &&
-           take_match(highlighter, &rest, &match)) {
-        append(highlighter, slice_of(text.data, (size_t)(match.word.data - text.data)));
+    const uint8_t *done = text.data;
+    bool has_match = field_set_has(&highlighter->tagged, highlighter->field->number) &&
+                     take_match(highlighter, &rest, &match);
+    while (has_match) {
+        const uint8_t *begin = match.word.data;
+        append(highlighter, slice_of(done, (size_t)(begin - done)));
+        do {
+            done = slice_end(match.word);
+            has_match = take_match(highlighter, &rest, &match);
+        } while (has_match && match.word.data < done);
         append(highlighter, highlighter->options->open);
-        append(highlighter, match.word);
+        append(highlighter, slice_of(begin, (size_t)(done - begin)));
         append(highlighter, highlighter->options->close);
-        text = rest;
     }
-    append(highlighter, text);
+    append(highlighter, slice_of(done, text.size - (size_t)(done - text.data)));
 }
 
 /* The same, but each run of whitespace becomes one space. */
@@ -269,7 +276,7 @@ static void choose_fragments(struct highlighter *highlighter, struct slice text,
         fragment = (struct fragment){.begin = (size_t)(match.word.data - text.data)};
         for (match.gap = 0; has_match && match.gap <= FRAGMENT_GAP_MAX;
              has_match = take_match(highlighter, &rest, &match)) {
-            fragment.end = text.size - rest.size;
+            fragment.end = (size_t)(slice_end(match.word) - text.data);
             fragment.other_words += match.gap;
             fragment.terms |= UINT64_C(1) << (match.term % 64);
         }

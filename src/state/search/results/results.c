@@ -17,6 +17,7 @@ struct column {
     const struct vector_clause *vector; /* of a distance; otherwise the locator is used */
     const struct schema_field *field;   /* or NULL */
     struct locator locator;
+    bool is_key;
 };
 
 struct results {
@@ -103,7 +104,9 @@ static void add_column(struct results *results, struct slice identifier, struct 
         has_column(results, name)) {
         return;
     }
-    if (column.vector == NULL) {
+    column.is_key = column.vector == NULL && slice_equal(identifier, slice_of_string("__key")) &&
+                    schema_field_named(schema, identifier) == NULL;
+    if (column.vector == NULL && !column.is_key) {
         column.field = schema_field_named(schema, identifier);
         if (column.field == NULL) {
             column.field = find_text_field(schema, identifier); /* for HIGHLIGHT */
@@ -215,7 +218,9 @@ static void put_content(struct results *results, size_t hit)
     for (size_t i = 0; i < results->column_count && has_room(results, 0); i++) {
         const struct column *column = &results->columns[i];
         double distance;
-        if (column->vector == NULL) {
+        if (column->is_key) {
+            put_field(results, NULL, column->name, search_hit_key(search, hit));
+        } else if (column->vector == NULL) {
             const struct locator *locator =
                 column->field != NULL ? &column->field->locator : &column->locator;
             struct slice value;
@@ -372,7 +377,8 @@ static void put_hits(struct results *results)
     if (is_resp3(search->store)) {
         put_label(results, "total_results");
         reply_put_integer(results->page, (int64_t)search->total);
-        put_empty_array(results, "warning");
+        put_label(results, "warning");
+        search_put_warnings(search);
     }
     (void)has_room(results, 0);
 }

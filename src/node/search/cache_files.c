@@ -2,17 +2,14 @@
  * One file operation is in flight at a time, and the next step passes its result to `then`.
  *
  *     list ─► idle ─┬─► open ─► read ... read ───────────────────────┐
- *              ▲    ├─► create graph.tmp ─► write ... write ─► rename ┤
+ *              ▲    ├─► create X.tmp ─► write ... write ─► rename ─────┤
  *              │    └─► unlink ──────────────────────────────────────┤
  *              └─────────────────────────────────────────────────────┘
  */
-#include "node/search/graph_files.h"
+#include "node/search/cache_files.h"
 
 #include "base/memory.h"
 #include "node/node.h"
-#include "state/search/vector/saved_graph.h"
-#include "state/search/vector/vector_pool.h"
-#include "storage/data_dir.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -22,21 +19,23 @@ enum {
     REVIEW_US = 500 * 1000,
     UNUSED_US = 10 * 1000 * 1000, /* An index that is rebuilt reopens within this time. */
     RETRY_US = 60 * 1000 * 1000,
-    REST_FACTOR = 4, /* A save holds up linking, so the next one waits this many times as long. */
+    REST_FACTOR = 4, /* A save slows the server, so the next one waits this many times as long. */
     KEPT_SEGMENTS = 4,
 };
 
-struct graph_file {
+struct cache_file {
     uint64_t identity;
     uint64_t needed_us; /* the last time that an index may have needed it */
 };
 
-typedef void continuation(struct graph_files *files);
+typedef void continuation(struct cache_files *files);
 
-struct graph_files {
+struct cache_files {
     struct kvapp_node *node;
-    struct vector_pool *pool;
-    struct graph_file *known;
+    const struct cache_kind *kind;
+    struct search_engine *engine; /* NULL after the stop */
+    bool is_listed;
+    struct cache_file *known;
     size_t count;
     size_t capacity;
     uint64_t review_us; /* when to look for a file to save or remove */
@@ -47,7 +46,8 @@ struct graph_files {
     int64_t result;
     continuation *then; /* NULL: idle */
 
-    struct graph_transfer *transfer;
+    struct cache_transfer transfer;
+    bool is_saving;
     uint64_t began_us;
     struct io_file *file;
     uint64_t offset;
@@ -59,19 +59,19 @@ struct path {
     char text[sizeof(((struct node_config *)NULL)->data_dir) + sizeof(struct file_name)];
 };
 
-static struct path path_of(const struct graph_files *files, const char *name)
+static struct path path_of(const struct cache_files *files, const char *name)
 {
     struct path path;
     (void)snprintf(path.text, sizeof path.text, "%s/%s", files->node->config.data_dir, name);
     return path;
 }
 
-static struct path transfer_path(const struct graph_files *files)
+static struct path transfer_path(const struct cache_files *files)
 {
-    return path_of(files, graph_name(graph_transfer_identity(files->transfer)).text);
+    return path_of(files, files->kind->name(files->transfer.identity).text);
 }
 
-static void close_file(struct graph_files *files)
+static void close_file(struct cache_files *files)
 {
     io_file_close(files->node->io, files->file);
     files->file = NULL;
@@ -79,33 +79,43 @@ static void close_file(struct graph_files *files)
 
 static void on_done(struct io_file_op *op, int64_t result)
 {
-    struct graph_files *files = CONTAINER_OF(op, struct graph_files, op);
+    struct cache_files *files = CONTAINER_OF(op, struct cache_files, op);
     files->is_in_flight = false;
     files->result = result;
     files->file = op->file;
-    if (files->pool == NULL) {
+    if (files->engine == NULL) {
         close_file(files);
     }
 }
 
-static struct io_file_op *begin(struct graph_files *files, continuation *then)
+static struct io_file_op *begin(struct cache_files *files, continuation *then)
 {
     files->is_in_flight = true;
     files->then = then;
     return &files->op;
 }
 
-static void end_transfer(struct graph_files *files)
+static void release_transfer(struct cache_files *files, bool is_stored)
+{
+    if (files->transfer.state != NULL && files->is_saving) {
+        files->kind->end_save(files->transfer.state, is_stored);
+    } else if (files->transfer.state != NULL) {
+        files->kind->end_load(files->transfer.state);
+    }
+    files->transfer = (struct cache_transfer){0};
+    files->is_saving = false;
+}
+
+static void end_transfer(struct cache_files *files, bool is_stored)
 {
     close_file(files);
-    graph_transfer_free(files->transfer);
-    files->transfer = NULL;
+    release_transfer(files, is_stored);
     files->offset = 0;
     buf_done(&files->block);
     files->node->shared.more_work = true;
 }
 
-static bool is_known(const struct graph_files *files, uint64_t identity)
+bool cache_files_have(const struct cache_files *files, uint64_t identity)
 {
     for (size_t i = 0; i < files->count; i++) {
         if (files->known[i].identity == identity) {
@@ -115,12 +125,12 @@ static bool is_known(const struct graph_files *files, uint64_t identity)
     return false;
 }
 
-static void add_known(struct graph_files *files, uint64_t identity)
+static void add_known(struct cache_files *files, uint64_t identity)
 {
-    if (!is_known(files, identity)) {
+    if (!cache_files_have(files, identity)) {
         files->known =
             memory_make_room(files->known, files->count, &files->capacity, sizeof *files->known);
-        files->known[files->count++] = (struct graph_file){identity, io_now_us(files->node->io)};
+        files->known[files->count++] = (struct cache_file){identity, io_now_us(files->node->io)};
     }
 }
 
@@ -141,91 +151,104 @@ static uint64_t spare_space(const struct kvapp_node *node)
 
 /* ---- loading ---- */
 
-static void continue_load(struct graph_files *files);
+static void continue_load(struct cache_files *files);
 
-static void take_block(struct graph_files *files)
+static void take_block(struct cache_files *files)
 {
     const size_t size = files->result < 0 ? 0 : (size_t)files->result;
-    files->offset += graph_load_block(files->transfer, slice_of(files->block.data, size));
+    files->offset +=
+        files->kind->take_block(files->transfer.state, slice_of(files->block.data, size));
+    files->node->shared.more_work = true;
     continue_load(files);
 }
 
-static void continue_load(struct graph_files *files)
+static void continue_load(struct cache_files *files)
 {
     struct kvapp_node *node = files->node;
-    const enum graph_load_status status =
-        files->file == NULL ? GRAPH_REJECTED : graph_load_step(files->transfer);
-    if (status == GRAPH_LOAD_BUSY) {
+    const struct cache_kind *kind = files->kind;
+    const enum cache_status status =
+        files->file == NULL ? CACHE_FAILED : kind->step_load(files->transfer.state);
+    if (status == CACHE_BUSY || status == CACHE_WAITS) {
         files->then = continue_load;
-        node->shared.more_work = true;
-    } else if (status == GRAPH_LOAD_NEEDS_BLOCK) {
+        node->shared.more_work |= status == CACHE_BUSY;
+    } else if (status == CACHE_BLOCK) {
         io_read(node->io, begin(files, take_block), files->file, files->offset,
-                buf_reserve(&files->block, GRAPH_BLOCK_SIZE_MAX), GRAPH_BLOCK_SIZE_MAX);
+                buf_reserve(&files->block, kind->block_size_max), kind->block_size_max);
     } else {
-        TRACE(&node->trace, TRACE_INFO, "%s: %s", transfer_path(files).text,
-              status == GRAPH_LOADED
-                  ? "loaded the graph of a vector index"
-                  : "this graph is outdated or unreadable; the vectors are linked again");
-        end_transfer(files);
+        TRACE(&node->trace, TRACE_INFO, "%s: %s%s", transfer_path(files).text,
+              status == CACHE_COMPLETE ? "loaded " : "",
+              status == CACHE_COMPLETE ? kind->content : kind->when_useless);
+        end_transfer(files, false);
     }
 }
 
-static void begin_load(struct graph_files *files)
+static void begin_load(struct cache_files *files)
 {
-    if (is_known(files, graph_transfer_identity(files->transfer))) {
+    if (cache_files_have(files, files->transfer.identity)) {
         io_open(files->node->io, begin(files, continue_load), transfer_path(files).text,
                 IO_OPEN_READ_ONLY);
     } else {
-        end_transfer(files);
+        end_transfer(files, false);
     }
 }
 
 /* ---- saving ---- */
 
-static void end_save(struct graph_files *files)
+static void abandon_save(struct cache_files *files)
+{
+    io_unlink(files->node->io, begin(files, NULL), path_of(files, files->kind->write_name).text);
+    end_transfer(files, false);
+}
+
+static void end_save(struct cache_files *files)
 {
     struct kvapp_node *node = files->node;
     const uint64_t now_us = io_now_us(node->io);
     if (files->result >= 0) {
-        graph_save_confirm(files->transfer);
-        add_known(files, graph_transfer_identity(files->transfer));
+        add_known(files, files->transfer.identity);
         files->save_us = now_us + REST_FACTOR * (now_us - files->began_us);
+        end_transfer(files, true);
     } else {
-        TRACE(&node->trace, TRACE_WARN,
-              "%s: cannot save the graph of a vector index: %s; no data is lost, but vector "
-              "searches will be slower for a while after a restart",
-              transfer_path(files).text, io_error_sentence(files->result));
+        TRACE(&node->trace, TRACE_WARN, "%s: cannot save %s: %s; no data is lost, but %s",
+              transfer_path(files).text, files->kind->content, io_error_sentence(files->result),
+              files->kind->when_unsaved);
         files->save_us = now_us + RETRY_US;
-        io_unlink(node->io, begin(files, NULL), path_of(files, GRAPH_WRITE_NAME).text);
+        abandon_save(files);
     }
-    end_transfer(files);
 }
 
-static void continue_save(struct graph_files *files)
+static void continue_save(struct cache_files *files)
 {
     struct io *io = files->node->io;
-    files->offset += files->block.size;
     if (spare_space(files->node) == 0) {
         files->result = -ENOSPC;
     }
     if (files->result < 0) {
         end_save(files);
-    } else if (graph_save_next(files->transfer, &files->block)) {
+        return;
+    }
+    const enum cache_status status = files->kind->next_block(files->transfer.state, &files->block);
+    if (status == CACHE_BLOCK) {
         /* Without syncs, many dirty pages could later delay a sync of the log. */
         files->part = (struct iovec){files->block.data, files->block.size};
         io_write(io, begin(files, continue_save), files->file, files->offset, &files->part, 1,
                  IO_WRITE_DURABLE | IO_WRITE_CACHED);
-    } else {
+        files->offset += files->block.size;
+    } else if (status == CACHE_COMPLETE) {
         close_file(files);
-        io_rename(io, begin(files, end_save), path_of(files, GRAPH_WRITE_NAME).text,
+        io_rename(io, begin(files, end_save), path_of(files, files->kind->write_name).text,
                   transfer_path(files).text);
+    } else if (status == CACHE_WAITS) {
+        files->then = continue_save;
+    } else {
+        abandon_save(files);
     }
 }
 
 /* ---- choosing the next task ---- */
 
 /* Returns whether it has begun to remove a file. */
-static bool remove_one(struct graph_files *files, bool lacks_space)
+static bool remove_one(struct cache_files *files, bool lacks_space)
 {
     const struct kvapp_node *node = files->node;
     const uint64_t now_us = io_now_us(node->io);
@@ -233,14 +256,14 @@ static bool remove_one(struct graph_files *files, bool lacks_space)
                                   snapshot_is_loading(&node->load) ||
                                   node->shared.has_dropped_state;
     for (size_t i = 0; i < files->count; i++) {
-        struct graph_file *file = &files->known[i];
-        if (may_open_indexes || vector_pool_needs_graph(files->pool, file->identity)) {
+        struct cache_file *file = &files->known[i];
+        if (may_open_indexes || files->kind->is_needed(files->engine, file->identity)) {
             file->needed_us = now_us;
         }
         if (lacks_space || now_us - file->needed_us >= UNUSED_US) {
-            graph_save_forget(files->pool, file->identity);
+            files->kind->forget(files->engine, file->identity);
             io_unlink(node->io, begin(files, NULL),
-                      path_of(files, graph_name(file->identity).text).text);
+                      path_of(files, files->kind->name(file->identity).text).text);
             *file = files->known[--files->count];
             return true;
         }
@@ -248,7 +271,7 @@ static bool remove_one(struct graph_files *files, bool lacks_space)
     return false;
 }
 
-static void review(struct graph_files *files)
+static void review(struct cache_files *files)
 {
     const struct kvapp_node *node = files->node;
     const uint64_t now_us = io_now_us(node->io);
@@ -258,15 +281,18 @@ static void review(struct graph_files *files)
     }
     files->review_us = now_us + REVIEW_US;
     /* Space remains after the save, or the file would soon be removed again. */
-    files->transfer = now_us < files->save_us ? NULL : graph_save_begin(files->pool, spare / 4);
-    if (files->transfer != NULL) {
+    if (now_us >= files->save_us) {
+        files->transfer = files->kind->begin_save(files->engine, spare / 4);
+    }
+    if (files->transfer.state != NULL) {
+        files->is_saving = true;
         files->began_us = now_us;
-        io_open(node->io, begin(files, continue_save), path_of(files, GRAPH_WRITE_NAME).text,
+        io_open(node->io, begin(files, continue_save), path_of(files, files->kind->write_name).text,
                 IO_OPEN_CREATE | IO_OPEN_EXCLUSIVE);
     }
 }
 
-void graph_files_step(struct graph_files *files)
+void cache_files_step(struct cache_files *files)
 {
     if (files->is_in_flight) {
         return;
@@ -277,8 +303,8 @@ void graph_files_step(struct graph_files *files)
         then(files);
         return;
     }
-    files->transfer = graph_load_begin(files->pool);
-    if (files->transfer != NULL) {
+    files->transfer = files->kind->begin_load(files->engine);
+    if (files->transfer.state != NULL) {
         begin_load(files);
     } else if (io_now_us(files->node->io) >= files->review_us) {
         review(files);
@@ -287,44 +313,49 @@ void graph_files_step(struct graph_files *files)
 
 /* ---- lifecycle ---- */
 
-static void take_names(struct graph_files *files)
+static void take_names(struct cache_files *files)
 {
     const char *name;
     for (size_t at = 0; (name = data_dir_next(&files->block, &at)) != NULL;) {
         const struct data_file file = data_file_of(name);
-        if (file.kind == DATA_FILE_GRAPH) {
+        if (file.kind == files->kind->file_kind) {
             add_known(files, file.number);
         }
     }
     buf_done(&files->block);
+    files->is_listed = true;
+    files->node->shared.more_work = true;
 }
 
-struct graph_files *graph_files_new(struct kvapp_node *node, struct vector_pool *pool)
+bool cache_files_are_listed(const struct cache_files *files)
 {
-    struct graph_files *files = memory_new(1, sizeof *files);
-    *files = (struct graph_files){.node = node, .pool = pool, .op.on_done = on_done};
+    return files->is_listed;
+}
+
+struct cache_files *cache_files_new(struct kvapp_node *node, const struct cache_kind *kind)
+{
+    struct cache_files *files = memory_new(1, sizeof *files);
+    *files = (struct cache_files){
+        .node = node, .kind = kind, .engine = node_search(node), .op.on_done = on_done};
     io_list(node->io, begin(files, take_names), node->config.data_dir, &files->block);
     return files;
 }
 
-void graph_files_stop(struct graph_files *files)
+void cache_files_stop(struct cache_files *files)
 {
-    if (files->transfer != NULL) {
-        graph_transfer_free(files->transfer);
-        files->transfer = NULL;
-    }
-    files->pool = NULL;
+    release_transfer(files, false);
+    files->engine = NULL;
     if (!files->is_in_flight) {
         close_file(files);
     }
 }
 
-bool graph_files_are_closed(const struct graph_files *files)
+bool cache_files_are_closed(const struct cache_files *files)
 {
     return !files->is_in_flight;
 }
 
-void graph_files_free(struct graph_files *files)
+void cache_files_free(struct cache_files *files)
 {
     CHECK(!files->is_in_flight && files->file == NULL);
     buf_done(&files->block);
