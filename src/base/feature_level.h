@@ -82,6 +82,8 @@ enum feature_level {
     LEVEL_HYBRID = 11,      /* Servers know FT.HYBRID and FT.PROFILE. */
     LEVEL_REBUILDS = 11,    /* A member reports that it is rebuilding its search indexes. */
     LEVEL_TRUST = 11,       /* Servers know certificates and protections: admin/trust.h. */
+    LEVEL_SYNONYMS = 11,    /* Servers know the synonyms of search indexes. */
+    LEVEL_CHINESE = 11,     /* FT.CREATE accepts LANGUAGE chinese. */
 
     LEVEL_NEWEST = 11,
     LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */

@@ -298,6 +298,8 @@ static const struct rule {
 
     {"index", "search", .words = "i i i i i i j a"},
     {"alias", "search", .words = "a a b i"},
+    {"group", "search", .words = "g g h"},
+    {"term", "search", .words = "a b A 1 2"},
     {"count", "search", .put = put_repeats},
     {"prefix", "search", .words = "hash hash1 json h"},
     {"identifier", "search", .words = "0 1 2 3 $.n $.s $.a $..s"},

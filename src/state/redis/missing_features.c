@@ -6,7 +6,7 @@ static const struct {
 } features[] = {
     {"ft.sugadd ft.sugdel ft.sugget ft.suglen",
      "suggestion dictionaries. Use a prefix query, such as word*"},
-    {"ft.synadd ft.syndump ft.synupdate", "synonyms. List them in the query, as in (a | b)"},
+    {"ft.synadd", "FT.SYNADD. Use FT.SYNUPDATE"},
     {"ft.dictadd ft.dictdel ft.dictdump ft.spellcheck",
      "spell checking and its dictionaries. Use a fuzzy query, such as %word%"},
     {"ft.add ft.safeadd ft.del ft.get ft.mget",

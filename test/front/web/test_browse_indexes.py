@@ -47,6 +47,20 @@ def a_follower_lists_indexes_and_pages_through_results(env: Environment) -> None
 
 
 @case()
+def an_index_shows_the_commands_that_add_its_synonyms(env: Environment) -> None:
+    server = env.cluster(size=1).wait_settled()
+    viewer = Viewer(server)
+    plain, skipping = "FT.SYNUPDATE i g a b", "FT.SYNUPDATE i g SKIPINITIALSCAN c"
+    send(server, "FT.CREATE i SCHEMA t TEXT", skipping + " b", plain, "FT.SEARCH i *")
+    expect_equal([b" ".join(map(raw, group["command"])).decode()
+                  for group in viewer.get("index", index="i")["synonyms"]], [plain, skipping])
+    send(server, "ACL SETUSER default -ft.syndump")
+    expect("synonyms" not in viewer.get("index", index="i"), "hidden without the permission")
+    send(server, "ACL SETUSER default +ft.syndump", ["FT.SYNUPDATE", "i", "h", *range(2000)])
+    expect(viewer.get("index", index="i")["too_many_synonyms"], "a long list is left out")
+
+
+@case()
 def a_document_leads_to_its_nearest_neighbors(env: Environment) -> None:
     server = env.cluster(size=1).servers[0]
     vector = "AS my-v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2"

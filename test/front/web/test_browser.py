@@ -83,7 +83,8 @@ def chromium_queries_an_index_and_follows_a_result_to_its_key(env: Environment) 
                        for n, product in products.items()),
              "FT.CREATE products ON JSON SCHEMA $.name AS name TEXT $.price AS price NUMERIC "
              "$.tags[*] AS tags TAG $.embedding AS embedding VECTOR FLAT 6 TYPE FLOAT32 DIM 2 "
-             "DISTANCE_METRIC L2", ["FT.CREATE", "z" + markup, "SCHEMA", "t", "TAG"])
+             "DISTANCE_METRIC L2", ["FT.CREATE", "z" + markup, "SCHEMA", "t", "TAG"],
+             "FT.SYNUPDATE products drinks mate yerba")
         wait_for("#outcome", "1–20 of 60 matches")
         for place in ("#indexes", "#index .notice", "#results"):
             wait_for(place, markup)
@@ -98,6 +99,7 @@ def chromium_queries_an_index_and_follows_a_result_to_its_key(env: Environment) 
         click_link(browser, "#pager", "Next")
         wait_for("#results tbody tr", "product:51")
         browser.click("#definition summary")
+        wait_for("#command", "FT.SYNUPDATE products drinks mate yerba")
         take_pictures(env, browser, "search")
         click_link(browser, "#results", "Similar")
         wait_for("#outcome", "nearest neighbors of product:51")

@@ -21,7 +21,9 @@ static const char *const uses[][2] = {
     {"ft.tagvals", "index A"},
     {"ft.alter ft._alterifnx", "index SCHEMA ADD identifier {TAG | TEXT | GEO}"},
     {"ft.aliasadd ft.aliasupdate", "alias index"},
-    {"ft.drop ft.dropindex ft.aliasdel ft.info", "index"},
+    {"ft.synupdate", "index group [SKIPINITIALSCAN] term..."},
+    {"ft._synreplace", "index [{group term}...]"},
+    {"ft.drop ft.dropindex ft.aliasdel ft.info ft.syndump", "index"},
 };
 
 /* Returns the last value of a reply, which is the cursor after WITHCURSOR; or 0. */

@@ -102,17 +102,47 @@ static void put_fields(const struct schema *schema, struct buf *out)
     buf_put_u8(out, ']');
 }
 
+static void put_words(struct slice command, struct buf *out)
+{
+    json_begin_array(out, "command");
+    for (struct reader words = reader_of(command); words.left > 0;) {
+        reply_put_element(out, reader_sized(&words));
+    }
+    buf_put_u8(out, ']');
+}
+
 static void put_command(const struct index_view *index, struct buf *out)
 {
     const struct catalog_entry entry = {index->name, index->schema->definition};
     struct buf command = {0};
     catalog_put_command(CATALOG_INDEX, &entry, true, &command);
-    json_begin_array(out, "command");
-    for (struct reader words = reader_of(buf_slice(&command)); words.left > 0;) {
-        reply_put_element(out, reader_sized(&words));
+    put_words(buf_slice(&command), out);
+    buf_done(&command);
+}
+
+static void put_synonyms(const struct query *query, const struct index_view *index, struct buf *out)
+{
+    enum { SHOWN_SIZE_MAX = 16 * 1024 };
+    const struct client_connection *connection = query->viewer.connection;
+    struct catalog_entry entry;
+    if (!catalog_get(view_map(connection->front->node), CATALOG_SYNONYMS, index->name, &entry) ||
+        !index_access_allows(connection, "ft.syndump", index)) {
+        return;
+    }
+    if (entry.definition.size > SHOWN_SIZE_MAX) {
+        json_put_bool(out, "too_many_synonyms", true);
+        return;
+    }
+    struct buf commands = {0};
+    catalog_list_commands(CATALOG_SYNONYMS, &entry, true, &commands);
+    json_begin_array(out, "synonyms");
+    for (struct reader rest = reader_of(buf_slice(&commands)); rest.left > 0;) {
+        json_next_object(out);
+        put_words(reader_sized(&rest), out);
+        buf_put_u8(out, '}');
     }
     buf_put_u8(out, ']');
-    buf_done(&command);
+    buf_done(&commands);
 }
 
 enum route_step route_index(struct query *query)
@@ -129,5 +159,6 @@ enum route_step route_index(struct query *query)
     }
     put_fields(index.schema, out);
     put_command(&index, out);
+    put_synonyms(query, &index, out);
     return ROUTE_DONE;
 }

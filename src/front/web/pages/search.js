@@ -5,7 +5,7 @@ import { becomeVisible, sentenceOf, show, sleep } from './common.js';
 import { Refusal, addressOf, ask, bytesOfText, currentState, decode } from './keys_api.js';
 import { decodeUtf8 } from './keys_bytes.js';
 import {
-    drawCommand, drawIndex, drawList, drawNotice, drawOutcome, drawPager, drawResults,
+    drawDefinition, drawIndex, drawList, drawNotice, drawOutcome, drawPager, drawResults,
 } from './search_views.js';
 
 const POLL_MS = 2000;
@@ -51,7 +51,7 @@ async function search(state, index, signal) {
 
 function showIndex(index) {
     show(place('index'), index.refusal ? drawRefusal(index.refusal) : drawIndex(index));
-    show(place('command'), drawCommand(index.command ?? []));
+    show(place('command'), drawDefinition(index));
     place('definition').hidden = Boolean(index.refusal);
 }
 

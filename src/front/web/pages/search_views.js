@@ -73,9 +73,16 @@ export function drawIndex(index) {
 }
 
 // Quotes words as the shell and redis-cli need them.
-export function drawCommand(words) {
+function drawCommand(words) {
     return drawText(words.map(decode).map((word) => (/^[\w$.:,*[\]-]+$/.test(word) ? word
         : `"${word.replace(/["\\]/g, '\\$&')}"`)).join(' '));
+}
+
+export function drawDefinition({ command = [], synonyms = [], too_many_synonyms: hasMany }) {
+    const lines = hasMany ? ['The synonyms are too long for this page. FT.SYNDUMP lists them.']
+        : synonyms.map((group) => drawCommand(group.command));
+    return element('span', {}, drawCommand(command),
+        lines.map((line) => element('span', {}, element('br', {}), line)));
 }
 
 // ---- results ----

@@ -6,6 +6,9 @@
  *     in the replication stream    the argument of a PING, after INDEX_RECORD_NAME
  *
  *     record    key, sized │ size of the previous value u32, or 0 │ value; empty: it was removed
+ *
+ * A synonym list is large and changes often. If its record has a previous size, the value has only
+ * the entries that are new or have another revision. An entry is a sized name and a u64 revision.
  */
 #ifndef STATE_COMMANDS_DUMP_INDEX_RECORD_H
 #define STATE_COMMANDS_DUMP_INDEX_RECORD_H
@@ -13,6 +16,8 @@
 #include "base/bytes.h"
 
 #define INDEX_RECORD_NAME "kvapp-index"
+
+enum { INDEX_RECORD_SYNONYMS = 3 }; /* the first byte of the key of a synonym list */
 
 static inline void index_record_put(struct buf *out, struct slice key, size_t previous_size,
                                     struct slice value)

@@ -187,6 +187,43 @@ static void compare_libraries(struct emitter *out, const struct items *before,
 
 /* ---- search indexes ---- */
 
+/* Appends the entries of a synonym list that are new or changed. Returns false if the whole list
+ * must be sent instead. */
+static bool list_added_synonyms(struct slice before, struct slice after, struct buf *added)
+{
+    /* Each added group takes a command, but a whole list would lose its revisions. */
+    enum { ADDED_SIZE_MAX = 1024 };
+    struct reader old = reader_of(before);
+    bool has_revisions = false;
+    for (struct reader new = reader_of(after); new.left > 0 && !new.failed;) {
+        const struct slice name = reader_sized(&new);
+        const uint64_t revision = reader_u64(&new);
+        struct reader rest = old;
+        const bool is_known = slice_equal(reader_sized(&rest), name);
+        if (!is_known || reader_u64(&rest) != revision) {
+            buf_put_sized(added, name);
+            buf_put_u64(added, revision);
+        }
+        old = is_known ? rest : old;
+        has_revisions = has_revisions || revision != 0;
+    }
+    return old.left == 0 && (has_revisions || added->size <= ADDED_SIZE_MAX);
+}
+
+static void put_index_record(struct slice key, struct slice before, struct slice after,
+                             struct buf *record)
+{
+    struct buf added = {0};
+    if (key.data[0] != INDEX_RECORD_SYNONYMS) {
+        index_record_put(record, key, before.size, after);
+    } else if (list_added_synonyms(before, after, &added)) {
+        index_record_put(record, key, before.size, buf_slice(&added));
+    } else {
+        index_record_put(record, key, 0, after);
+    }
+    buf_done(&added);
+}
+
 static void compare_indexes(struct emitter *out, const struct items *before,
                             const struct items *after)
 {
@@ -201,8 +238,8 @@ static void compare_indexes(struct emitter *out, const struct items *before,
         if (!slice_equal(old.value, new.value)) {
             buf_clear(&record);
             buf_append_slice(&record, slice_of_string(INDEX_RECORD_NAME));
-            index_record_put(&record, diff.after.has_element ? new.key : old.key, old.value.size,
-                             new.value);
+            put_index_record(diff.after.has_element ? new.key : old.key, old.value, new.value,
+                             &record);
             emitter_command(out, "PING");
             emitter_bytes(out, buf_slice(&record));
         }

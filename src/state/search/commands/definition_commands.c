@@ -1,6 +1,6 @@
 /*
- * The commands that create, change, list and drop indexes and their aliases. They use only the
- * catalog and the keys, so they are logged like any other write.
+ * The commands that create, change, list and drop indexes, their aliases and their synonyms. They
+ * use only the catalog and the keys, so they are logged like any other write.
  *
  * A Redis primary sends its replicas variants such as FT._CREATEIFNX, which also succeed if their
  * change was made before.
@@ -9,14 +9,19 @@
 #include "state/access/selector.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
+#include "state/search/commands/newer_options.h"
+#include "state/search/commands/synonym_dump.h"
 #include "state/search/definitions/catalog.h"
 #include "state/search/definitions/definition.h"
 #include "state/search/definitions/drop.h"
+#include "state/search/definitions/synonym_list.h"
 
 enum {
     NAMES_MAX = LIMIT(1024, 8), /* indexes, and as many aliases */
     WORK_DEFINITION_BYTE = LIMIT(400, 1),
     WORK_NAME = 4 * WORK_KEY,
+    WORK_SYNONYM_BYTE = LIMIT(8, 1),          /* to copy a list */
+    WORK_SORTED_SYNONYM_BYTE = LIMIT(100, 1), /* to sort terms */
 };
 
 /* The bits of a row's variant. */
@@ -131,7 +136,10 @@ static void create_index(struct change *change, struct reader arguments)
     if (exists(change, CATALOG_INDEX)) {
         fail_unless_idempotent(change, "Index already exists");
     } else if (may_add_name(change, CATALOG_INDEX) && may_take_alias(change) &&
-               use_schema(change, schema_define(arguments, map->revision, &change->error),
+               use_schema(change,
+                          change->store->is_newer
+                              ? schema_define(arguments, map->revision, &change->error)
+                              : schema_define_older(arguments, map->revision, &change->error),
                           KEY_READ)) {
         catalog_put(map, CATALOG_INDEX, change->name, change->schema->definition);
     }
@@ -214,18 +222,35 @@ static void put_words(struct buf *page, struct reader words)
     }
 }
 
+/* Returns the number of commands. */
+static size_t put_commands(struct store *store, enum catalog_kind kind,
+                           const struct catalog_entry *entry)
+{
+    struct buf commands = {0};
+    size_t count = 0;
+    catalog_list_commands(kind, entry, false, &commands);
+    for (struct reader rest = reader_of(buf_slice(&commands));
+         rest.left > 0 && !reply_is_too_large(store); count++) {
+        const struct slice words = reader_sized(&rest);
+        put_words(&store->page, reader_of(words));
+        note_work(store, WORK_NAME + words.size);
+    }
+    buf_done(&commands);
+    return count;
+}
+
 static void execute_indexes(struct store *store, struct reader *arguments, struct reply *reply)
 {
     const size_t mark = reply_open(store, VALUE_ARRAY);
     size_t count = 0;
     (void)arguments;
-    for (enum catalog_kind kind = CATALOG_INDEX; kind <= CATALOG_ALIAS; kind++) {
-        for (struct catalog_entry entry = {0}; catalog_next_of(&store->map, kind, &entry);
-             count++) {
-            buf_clear(&store->value);
-            catalog_put_command(kind, &entry, false, &store->value);
-            put_words(&store->page, reader_of(buf_slice(&store->value)));
-            note_work(store, WORK_NAME + store->value.size);
+    for (enum catalog_kind kind = CATALOG_INDEX; kind <= CATALOG_SYNONYMS; kind++) {
+        for (struct catalog_entry entry = {0}; catalog_next_of(&store->map, kind, &entry);) {
+            if (kind == CATALOG_SYNONYMS &&
+                !spend_work(store, 4 * entry.definition.size * WORK_SYNONYM_BYTE, reply)) {
+                return;
+            }
+            count += put_commands(store, kind, &entry);
             if (reply_is_too_large(store)) {
                 reply->status = KV_ERR_REPLY_TOO_LARGE;
                 return;
@@ -288,6 +313,98 @@ static void execute_delete_alias(struct store *store, struct reader *arguments, 
     end(&change);
 }
 
+/* ---- synonyms ---- */
+
+/* Returns an empty list if the index has none. */
+static struct slice synonyms_of(const struct map *map, struct slice index)
+{
+    struct catalog_entry entry = {0};
+    (void)catalog_get(map, CATALOG_SYNONYMS, index, &entry);
+    return entry.definition;
+}
+
+static void store_synonyms(struct change *change, struct slice list)
+{
+    struct map *map = &change->store->map;
+    if (slice_equal(list, synonyms_of(map, change->index))) {
+        return;
+    }
+    if (list.size > 0) {
+        catalog_put(map, CATALOG_SYNONYMS, change->index, list);
+    } else {
+        catalog_remove(map, CATALOG_SYNONYMS, change->index);
+    }
+}
+
+static bool spend_on_synonyms(struct change *change, struct reader words, struct reply *reply)
+{
+    const size_t list_size = synonyms_of(&change->store->map, change->index).size;
+    return spend_work(change->store,
+                      list_size * WORK_SYNONYM_BYTE + words.left * WORK_SORTED_SYNONYM_BYTE, reply);
+}
+
+static void execute_update_synonyms(struct store *store, struct reader *arguments,
+                                    struct reply *reply)
+{
+    struct change change;
+    struct buf list = {0};
+    if (begin(&change, store, arguments) && open_index(&change, change.name, KEY_READ) &&
+        spend_on_synonyms(&change, *arguments, reply) &&
+        synonym_list_update(synonyms_of(&store->map, change.index), *arguments, store->map.revision,
+                            &list, &change.error)) {
+        store_synonyms(&change, buf_slice(&list));
+    }
+    buf_done(&list);
+    end(&change);
+}
+
+/* A standby site clears the synonyms of an index that it has just dropped. That must succeed, and
+ * must not affect the index of an alias with the same name. */
+static void replace_synonyms(struct change *change, struct reader pairs, struct reply *reply)
+{
+    struct buf list = {0};
+    if (!exists(change, CATALOG_INDEX)) {
+        if (pairs.left > 0) {
+            search_error_set(&change->error, "Unknown index name (or name is an alias itself)");
+        }
+    } else if (open_index(change, change->name, KEY_READ) &&
+               spend_on_synonyms(change, pairs, reply) &&
+               synonym_list_from_pairs(pairs, &list, &change->error)) {
+        store_synonyms(change, buf_slice(&list));
+    }
+    buf_done(&list);
+}
+
+static void execute_replace_synonyms(struct store *store, struct reader *arguments,
+                                     struct reply *reply)
+{
+    struct change change;
+    if (begin(&change, store, arguments)) {
+        replace_synonyms(&change, *arguments, reply);
+    }
+    end(&change);
+}
+
+static void execute_dump_synonyms(struct store *store, struct reader *arguments,
+                                  struct reply *reply)
+{
+    struct search_error error = {0};
+    struct catalog_entry index;
+    if (catalog_require(&store->map, reader_sized(arguments), &error, &index)) {
+        note_work(store, index.definition.size * WORK_DEFINITION_BYTE);
+        (void)catalog_may_read_entry(store->user, &index, &error);
+    }
+    if (search_has_failed(&error)) {
+        reply_put_error(&store->page, error.text);
+        return;
+    }
+    const struct slice list = synonyms_of(&store->map, index.name);
+    if (spend_work(store, 2 * list.size * WORK_SYNONYM_BYTE, reply)) {
+        synonym_dump_put(store, list);
+        (void)result_fits(store, reply);
+    }
+}
+
 /* ---- rows ---- */
 
 #define FIELDS_SYNTAX                                                                              \
@@ -326,6 +443,7 @@ static void execute_delete_alias(struct store *store, struct reader *arguments, 
 #define DELETES_ALIAS                                                                              \
     OF_SEARCH, .arity = 2, .flags = ROW_WRITES, .traits = USES_USER, .complexity = "O(1)",         \
                .syntax = "alias", .execute = ON_SERVER(execute_delete_alias)
+#define OF_SYNONYMS .group = "search", .level = LEVEL_SYNONYMS, .traits = USES_USER
 
 static const struct command_row rows[] = {
     {.name = "ft._aliasaddifnx",
@@ -345,6 +463,7 @@ static const struct command_row rows[] = {
      ALTERS},
     {.name = "ft._createifnx",
      .number = 4604,
+     .newer = {.number = 4618, .level = LEVEL_CHINESE, .is_needed = create_has_newer_option},
      .summary = "Creates an index, unless it exists",
      .variant = IS_IDEMPOTENT,
      CREATES},
@@ -368,6 +487,16 @@ static const struct command_row rows[] = {
      .summary = "Returns the names of all indexes",
      .execute = ON_SERVER(execute_list),
      OF_SEARCH},
+    {.name = "ft._synreplace",
+     .number = 4617,
+     .arity = -2,
+     .flags = ROW_WRITES | ROW_DENYOOM,
+     .since = "0.8",
+     .complexity = "O(N log N), N terms",
+     .summary = "Replaces all synonyms of an index",
+     .syntax = "index:string [{group term}...]",
+     .execute = ON_SERVER(execute_replace_synonyms),
+     OF_SYNONYMS},
     {.name = "ft.aliasadd", .number = 4608, .summary = "Adds an alias to an index", SETS_ALIAS},
     {.name = "ft.aliasdel",
      .number = 4609,
@@ -381,6 +510,7 @@ static const struct command_row rows[] = {
     {.name = "ft.alter", .number = 4611, .summary = "Adds fields to an index", ALTERS},
     {.name = "ft.create",
      .number = 4612,
+     .newer = {.number = 4619, .level = LEVEL_CHINESE, .is_needed = create_has_newer_option},
      .summary = "Creates an index of hashes or JSON documents",
      CREATES},
     {.name = "ft.drop",
@@ -394,6 +524,26 @@ static const struct command_row rows[] = {
      .summary = "Drops an index. DD also deletes its documents",
      .syntax = "index:string [DD]",
      DROPS},
+    {.name = "ft.syndump",
+     .number = 4615,
+     .arity = 2,
+     .flags = ROW_READS,
+     .since = "2.0.0",
+     .complexity = "O(N), N synonyms of the index",
+     .summary = "Returns the synonyms of an index, each with its groups",
+     .syntax = "index:string",
+     .execute = ON_SERVER(execute_dump_synonyms),
+     OF_SYNONYMS},
+    {.name = "ft.synupdate",
+     .number = 4616,
+     .arity = -4,
+     .flags = ROW_WRITES | ROW_DENYOOM | ROW_BEGINS_BATCH, /* as FT.CREATE */
+     .since = "2.0.0",
+     .complexity = "O(N), N synonyms of the index",
+     .summary = "Adds terms to a group of synonyms",
+     .syntax = "index:string group [SKIPINITIALSCAN] term...",
+     .execute = ON_SERVER(execute_update_synonyms),
+     OF_SYNONYMS},
     {.name = "kv.indexes",
      .number = 4690,
      .level = LEVEL_SEARCH,
@@ -401,8 +551,8 @@ static const struct command_row rows[] = {
      .flags = ROW_READS | ROW_ADMIN | ROW_NOSCRIPT,
      .group = "server",
      .since = "0.7",
-     .complexity = "O(N), N indexes and aliases",
-     .summary = "Returns the commands that create all search indexes and aliases",
+     .complexity = "O(N), N indexes, aliases and synonyms",
+     .summary = "Returns the commands that create all search indexes, aliases and synonyms",
      .execute = ON_SERVER(execute_indexes)},
 };
 

@@ -1,12 +1,16 @@
-/* Every alias refers to an existing index. An index hides an alias with the same name. */
+/* Every alias and synonym list refers to an existing index. An index hides an alias with the same
+ * name. */
 #include "state/search/definitions/catalog.h"
 
 #include "base/amounts.h"
 #include "state/access/check.h"
+#include "state/commands/dump/index_record.h"
+#include "state/search/definitions/synonym_list.h"
 
 enum { KEY_ROOM = 1 + INDEX_NAME_SIZE_MAX, QUOTED_SIZE_MAX = 64 };
 
 STATIC_CHECK((size_t)KEY_ROOM <= SHORT_KEY_SIZE_MAX, "a snapshot can hold every name");
+STATIC_CHECK((int)CATALOG_SYNONYMS == INDEX_RECORD_SYNONYMS, "replication recognizes synonyms");
 
 static struct slice key_of(enum catalog_kind kind, struct slice name, uint8_t room[KEY_ROOM])
 {
@@ -117,13 +121,18 @@ static void remove_key(struct map *map, struct slice key)
 void catalog_remove(struct map *map, enum catalog_kind kind, struct slice name)
 {
     uint8_t room[KEY_ROOM];
-    uint8_t alias_room[KEY_ROOM];
+    uint8_t other_room[KEY_ROOM];
+    struct catalog_entry synonyms;
     const struct slice key = key_of(kind, name, room);
     remove_key(map, key);
+    if (kind == CATALOG_INDEX &&
+        catalog_get(map, CATALOG_SYNONYMS, catalog_name_of(key), &synonyms)) {
+        remove_key(map, key_of(CATALOG_SYNONYMS, synonyms.name, other_room));
+    }
     for (struct catalog_entry alias = {0};
          kind == CATALOG_INDEX && catalog_next_of(map, CATALOG_ALIAS, &alias);) {
         if (slice_equal(alias.definition, catalog_name_of(key))) {
-            const struct slice alias_key = key_of(CATALOG_ALIAS, alias.name, alias_room);
+            const struct slice alias_key = key_of(CATALOG_ALIAS, alias.name, other_room);
             remove_key(map, alias_key);
             alias.name = catalog_name_of(alias_key);
         }
@@ -133,6 +142,7 @@ void catalog_remove(struct map *map, enum catalog_kind kind, struct slice name)
 void catalog_put_command(enum catalog_kind kind, const struct catalog_entry *entry,
                          bool may_skip_scan, struct buf *words)
 {
+    CHECK(kind != CATALOG_SYNONYMS);
     buf_put_sized(words, slice_of_string(kind == CATALOG_INDEX ? "FT.CREATE" : "FT.ALIASUPDATE"));
     buf_put_sized(words, entry->name);
     if (kind == CATALOG_ALIAS) {
@@ -144,4 +154,17 @@ void catalog_put_command(enum catalog_kind kind, const struct catalog_entry *ent
         buf_put_sized(words, slice_of_string("SKIPINITIALSCAN"));
     }
     buf_append(words, definition.at, definition.left);
+}
+
+void catalog_list_commands(enum catalog_kind kind, const struct catalog_entry *entry,
+                           bool may_skip_scan, struct buf *commands)
+{
+    if (kind == CATALOG_SYNONYMS) {
+        synonym_list_put_commands(entry->definition, entry->name, may_skip_scan, commands);
+        return;
+    }
+    struct buf words = {0};
+    catalog_put_command(kind, entry, may_skip_scan, &words);
+    buf_put_sized(commands, buf_slice(&words));
+    buf_done(&words);
 }

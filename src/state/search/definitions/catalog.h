@@ -1,4 +1,4 @@
-/* The catalog: the definitions and aliases of indexes, which are replicated state in
+/* The catalog: the definitions, aliases and synonyms of indexes, which are replicated state in
  * INDEXES_DATABASE. */
 #ifndef STATE_SEARCH_DEFINITIONS_CATALOG_H
 #define STATE_SEARCH_DEFINITIONS_CATALOG_H
@@ -8,8 +8,9 @@
 
 enum { INDEX_NAME_SIZE_MAX = 500 };
 
-/* An item's key is one of these bytes, and then the name, which is not empty. */
-enum catalog_kind { CATALOG_INDEX = 1, CATALOG_ALIAS = 2 };
+/* An item's key is one of these bytes, and then the name, which is not empty. Synonyms have the
+ * name of their index. */
+enum catalog_kind { CATALOG_INDEX = 1, CATALOG_ALIAS = 2, CATALOG_SYNONYMS = 3 };
 
 static inline struct slice catalog_name_of(struct slice key)
 {
@@ -19,7 +20,8 @@ static inline struct slice catalog_name_of(struct slice key)
 /* The slices are valid until the next write to the map. */
 struct catalog_entry {
     struct slice name;
-    struct slice definition; /* for schema_new; of an alias: the name of its index */
+    /* for schema_new; of an alias: the name of its index; of synonyms: for synonyms_next */
+    struct slice definition;
 };
 
 /* Finds an index by its name or an alias. Returns false if there is none. */
@@ -45,12 +47,12 @@ bool catalog_may_read_entry(struct slice user, const struct catalog_entry *entry
 bool catalog_may_use(struct slice user, const struct schema *schema, unsigned use,
                      struct search_error *error);
 
-/* As catalog_find and catalog_next, but only for indexes or only for aliases. */
+/* As catalog_find and catalog_next, but only for items of one kind. */
 bool catalog_get(const struct map *map, enum catalog_kind kind, struct slice name,
                  struct catalog_entry *ret_entry);
 bool catalog_next_of(const struct map *map, enum catalog_kind kind, struct catalog_entry *entry);
 
-/* Both select INDEXES_DATABASE. Removing an index also removes its aliases. */
+/* Both select INDEXES_DATABASE. Removing an index also removes its aliases and synonyms. */
 void catalog_put(struct map *map, enum catalog_kind kind, struct slice name, struct slice value);
 void catalog_remove(struct map *map, enum catalog_kind kind, struct slice name);
 
@@ -60,5 +62,10 @@ void catalog_remove(struct map *map, enum catalog_kind kind, struct slice name);
  */
 void catalog_put_command(enum catalog_kind kind, const struct catalog_entry *entry,
                          bool may_skip_scan, struct buf *words);
+
+/* The same for an entry of any kind. Synonyms need an FT.SYNUPDATE for each group, so each command
+ * also has its size. */
+void catalog_list_commands(enum catalog_kind kind, const struct catalog_entry *entry,
+                           bool may_skip_scan, struct buf *commands);
 
 #endif

@@ -21,6 +21,10 @@ enum {
 struct schema *schema_define(struct reader arguments, uint64_t revision,
                              struct search_error *error);
 
+/* The same for log entries with FT.CREATE's first number, which rejects LANGUAGE chinese. */
+struct schema *schema_define_older(struct reader arguments, uint64_t revision,
+                                   struct search_error *error);
+
 /* Returns a new schema with the further fields of FT.ALTER, or NULL with an error. As in Redis, it
  * covers all keys, even if the old one had SKIPINITIALSCAN. */
 struct schema *schema_extend(const struct schema *schema, struct reader fields,

@@ -4,4 +4,5 @@ search_sources += files(
     'field.c',
     'parser.c',
     'schema.c',
+    'synonyms.c',
 )

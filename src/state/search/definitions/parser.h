@@ -9,6 +9,7 @@ struct schema_parser {
     struct schema *schema;
     struct reader words;
     struct search_error *error;
+    bool rejects_chinese; /* as FT.CREATE's first number does */
 };
 
 /* Takes the next argument if it is `word`, which is in lower case. */

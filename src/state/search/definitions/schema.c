@@ -45,7 +45,7 @@ static bool take_list(struct schema_parser *parser, const char *option, uint32_t
 static bool take_language(struct schema_parser *parser)
 {
     const struct slice name = reader_sized(&parser->words);
-    if (slice_is_word(name, "chinese")) {
+    if (parser->rejects_chinese && slice_is_word(name, "chinese")) {
         return search_fail(parser->error, "ERR kvapp does not support LANGUAGE chinese. Separate "
                                           "the words with spaces, and omit the option");
     }
@@ -182,7 +182,7 @@ struct schema *schema_new(struct slice definition, struct search_error *error)
     }
     struct schema *schema = empty_schema();
     schema->definition = arena_copy(&schema->arena, definition);
-    struct schema_parser parser = {schema, reader_of(schema->definition), error};
+    struct schema_parser parser = {schema, reader_of(schema->definition), error, false};
     if (!parse(&parser)) {
         schema_free(schema);
         return NULL;
@@ -190,12 +190,13 @@ struct schema *schema_new(struct slice definition, struct search_error *error)
     return schema;
 }
 
-struct schema *schema_define(struct reader arguments, uint64_t revision, struct search_error *error)
+static struct schema *define(struct reader arguments, uint64_t revision, bool rejects_chinese,
+                             struct search_error *error)
 {
     if (!size_fits(arguments.left, error)) {
         return NULL;
     }
-    struct schema_parser parser = {empty_schema(), arguments, error};
+    struct schema_parser parser = {empty_schema(), arguments, error, rejects_chinese};
     struct buf definition = {0};
     buf_put_u64(&definition, 0);
     for (; !search_has_failed(error) && !schema_take_word(&parser, "schema");
@@ -214,12 +215,23 @@ struct schema *schema_define(struct reader arguments, uint64_t revision, struct 
     return schema;
 }
 
+struct schema *schema_define(struct reader arguments, uint64_t revision, struct search_error *error)
+{
+    return define(arguments, revision, false, error);
+}
+
+struct schema *schema_define_older(struct reader arguments, uint64_t revision,
+                                   struct search_error *error)
+{
+    return define(arguments, revision, true, error);
+}
+
 /* Whether an extended definition still has a field that starts where the old one has ended. */
 static bool keeps_last_field(const struct schema *schema, struct slice extended)
 {
     const uint8_t *identifier = schema->fields[schema->field_count - 1].locator.identifier.data;
     struct search_error error = {0};
-    struct schema_parser parser = {empty_schema(), reader_of(extended), &error};
+    struct schema_parser parser = {empty_schema(), reader_of(extended), &error, false};
     (void)reader_bytes(&parser.words,
                        (size_t)(identifier - schema->definition.data) - sizeof(uint32_t));
     (void)schema_take_field(&parser, &(struct schema_field){0});

@@ -52,6 +52,8 @@ def dataset() -> Iterator[Request]:
     yield ["JSON.SET", "members", "$", json.dumps({number: number for number in numbers})]
     yield ["JSON.SET", "numbers", "$", json.dumps(numbers)]
     yield ["JSON.SET", "packed", "$", json.dumps(numbers[:5000])]
+    yield ["FT.CREATE", "index", "PREFIX", 1, "none:", "SCHEMA", "text", "TEXT"]
+    yield ["FT.SYNUPDATE", "index", "group", *numbers]
 
 
 WORKLOADS = [Workload(*row) for row in [
@@ -156,4 +158,8 @@ WORKLOADS = [Workload(*row) for row in [
     (5, "JSON.MERGE members $ {" + ",".join(f'"{number}":-#' for number in range(2000)) + "}"),
     (2, "COPY records copy REPLACE; JSON.DEL copy $[::2]"),
     (10, "COPY records copy REPLACE; JSON.ARRTRIM copy $ 0 10"),
+    # synonyms
+    (20, "FT.SYNUPDATE index other #"),
+    (5, "FT.SYNDUMP index"),
+    (2, "KV.INDEXES"),
 ]]

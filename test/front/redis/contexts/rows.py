@@ -42,9 +42,10 @@ KEYS = requests(f"""
 KEY_NAMES = {word[:-1] + number for request in KEYS for word in request
              for number in (b"0", b"1") if re.fullmatch(rb"[a-z-]+0", word)}
 
-# The generator's index and alias. "@@" stands for the prefix of a step.
-INDEX, ALIAS = requests("""
+# The generator's index, its synonyms and its alias. "@@" stands for the prefix of a step.
+INDEX, SYNONYMS, ALIAS = requests("""
     FT.CREATE @@i PREFIX 1 @@hash SCHEMA 0 AS A TAG 1 AS B NUMERIC SORTABLE 2 AS C TEXT
+    FT.SYNUPDATE @@i g a 1
     FT.ALIASADD @@a @@i
 """)
 

@@ -91,7 +91,8 @@ class Stage:
             names = {word.removeprefix(step.prefix) for word in step.request}
             if step.row.group == "search" and names & {b"i", b"a"}:
                 requests += [[word.replace(b"@@", step.prefix) for word in request]
-                             for request in [rows.INDEX] + [rows.ALIAS] * (b"a" in names)]
+                             for request in [rows.INDEX, rows.SYNONYMS]
+                             + [rows.ALIAS] * (b"a" in names)]
             if "store" in step.row.flags and "keys" not in step.row.flags:
                 names |= {b"hash0", b"hash1"}
             requests += [[b"RESTORE", step.prefix + name, *self.values[name]]

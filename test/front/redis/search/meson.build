@@ -10,6 +10,7 @@ foreach file : [
     'test_model.py',
     'test_permissions.py',
     'test_routing.py',
+    'test_synonym_lists.py',
     'test_queries.py',
 ]
     test(

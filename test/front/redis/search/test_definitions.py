@@ -33,6 +33,7 @@ def options_are_accepted_in_the_forms_that_libraries_send(env: Environment) -> N
              "INDEXALL ENABLE STOPWORDS 1 schema SKIPINITIALSCAN SCHEMA n NUMERIC", "n"),
             ("prefix 0 on json schema $.a[*] as a tag casesensitive separator | $.b geo", "a $.b"),
             ("SCHEMA t TEXT SORTABLE NOSTEM WEIGHT 2 INDEXMISSING UNF", "t"),
+            ("LANGUAGE Chinese SCHEMA t TEXT", "t"),
             ("SCHEMA tag TAG SORTABLE text TEXT NOSTEM geo GEO", "tag text geo"),
             ("SCHEMA t TEXT weight NUMERIC nostem TAG separator TEXT SORTABLE indexempty AS e TAG",
              "t weight nostem separator e"),
@@ -49,7 +50,7 @@ def a_rejected_definition_names_the_cause_and_is_logged(env: Environment) -> Non
     rejected = (
         ("SCHEMA g GEOSHAPE FLAT", "GEOSHAPE"), ("SCHEMA t TEXT PHONETIC dm:en", "PHONETIC"),
         (f"SCHEMA v VECTOR SVS-VAMANA 6 {VECTOR}", "SVS-VAMANA"),
-        ("TEMPORARY 5 SCHEMA t TAG", "TEMPORARY"), ("LANGUAGE chinese SCHEMA t TAG", "chinese"),
+        ("TEMPORARY 5 SCHEMA t TAG", "TEMPORARY"),
         ("LANGUAGE klingon SCHEMA t TAG", "klingon"), ("ON SET SCHEMA t TAG", "HASH JSON"),
         ("PREFIX 9 a SCHEMA t TAG", "PREFIX"), ("PREFIX -1 SCHEMA t TAG", "PREFIX"),
         ("SCORE 2 SCHEMA t TAG", "SCORE"), ("SCORE nan SCHEMA t TAG", "SCORE"),
@@ -72,6 +73,14 @@ def a_rejected_definition_names_the_cause_and_is_logged(env: Environment) -> Non
     lines = [line for line in server.log().splitlines() if "FT.CREATE" in line]
     expect(1 < len(lines) < len(rejected) and "shop" in lines[0] and "GEOSHAPE" in lines[0],
            "the first few errors in the log", lines)
+
+
+@case()
+def the_first_number_of_ft_create_still_rejects_chinese(env: Environment) -> None:
+    arguments = b"i LANGUAGE chinese LANGUAGE english SCHEMA t TEXT".split()
+    with native.Connection(env.cluster(size=1).wait_settled().client_address) as connection:
+        reply = connection.ask(native.command(native.CALL, number=4612, arguments=arguments))
+    expect("does not support LANGUAGE chinese" in repr(reply), "the released error", reply)
 
 
 @case()
@@ -239,7 +248,7 @@ def both_config_commands_show_and_check_the_settings(env: Environment) -> None:
 def a_missing_command_names_its_feature(env: Environment) -> None:
     client = connect(env)
     for name, feature in (("FT.HYBRID", "FT.HYBRID"), ("ft.sugadd", "suggestion"),
-                          ("FT.SYNUPDATE", "synonyms"), ("VADD", "vector sets")):
+                          ("FT.SYNADD", "FT.SYNADD"), ("VADD", "vector sets")):
         expect_error(client, name + " a b", "does not support " + feature)
         expect_reply(client, "COMMAND INFO " + name, [None])
 

@@ -48,7 +48,8 @@ def every_read_is_checked_however_it_is_sent(env: Environment) -> None:
     prepare(cluster.wait_settled())
     for server in cluster.wait_leader(), cluster.followers()[0]:
         client = log_in(server)
-        for line in "FT.SEARCH %s *", "FT.AGGREGATE %s *", "FT.INFO %s", "FT.TAGVALS %s t":
+        for line in ("FT.SEARCH %s *", "FT.AGGREGATE %s *", "FT.INFO %s", "FT.TAGVALS %s t",
+                     "FT.SYNDUMP %s"):
             for index, wanted in ("mine", "allowed"), ("both", "NOPERM"), ("theirs", "NOPERM"):
                 expect_equal(outcomes(client, line % index), {wanted}, line % index)
         large = ("*", "INKEYS", 20, *20 * ["k" * 60000])
@@ -71,9 +72,10 @@ def every_change_is_checked_and_all_servers_agree(env: Environment) -> None:
                  "FT.CREATE theirs PREFIX 1 mine: SCHEMA t TAG", "FT.ALTER both SCHEMA ADD u TAG",
                  "FT.DROPINDEX both", "FT._DROPIFX theirs", "FT.ALIASADD a both",
                  "FT.ALIASUPDATE theirs mine", "FT.ALIASDEL theirs", "FT.DROPINDEX shared DD",
-                 "FT.DROP shared"):
+                 "FT.DROP shared", "FT.SYNUPDATE theirs g a", "FT._SYNREPLACE both"):
         expect_equal(outcomes(client, line), {"NOPERM"}, line)
     succeed(client, "FT.ALTER mine SCHEMA ADD u TAG", "FT.ALIASADD a mine",
+            "FT.SYNUPDATE shared g a", "FT._SYNREPLACE shared",
             "FT.ALIASUPDATE a shared", "FT.ALIASDEL a", "FT.DROPINDEX shared",
             f"EVAL '{CALL_IN_SCRIPT}' 0 FT.DROPINDEX mine DD")
     expect_equal(send(admin, "FT._LIST", "FT.SEARCH theirs * NOCONTENT"),
