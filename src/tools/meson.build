@@ -63,6 +63,7 @@ tools_lib = static_library(
     'indexes/from_info.c',
     'indexes/from_rdb.c',
     'indexes/index_commands.c',
+    'indexes/synonym_commands.c',
     'inspect/inspect.c',
     'inspect/inspect_history.c',
     'inspect/inspect_json.c',

@@ -19,7 +19,7 @@ foreach name, suites : {
     'configuration': ['releases'], 'full_replies': [], 'mixed_json': ['releases'],
     'mixed_leases': ['releases'], 'mixed_protections': ['releases'], 'module_types': [],
     'program': [], 'roles': ['releases'], 'samples': [], 'witness_status': ['releases'],
-    'surface': [], 'upgrade': ['releases'],
+    'search_level': [], 'surface': [], 'upgrade': ['releases'],
 }
     test(
         'compat-' + name,

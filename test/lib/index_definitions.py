@@ -21,6 +21,7 @@ def found(cluster: Cluster, index: str) -> list[bytes]:
 
 DEFINITIONS = ["FT.CREATE books PREFIX 1 book: SCHEMA title TEXT",
                "FT.CREATE later ON HASH SCHEMA title TAG", "FT.ALIASUPDATE shelf books"]
+SYNONYMS = ["FT.SYNUPDATE books first 1 one", "FT.SYNUPDATE books second 2 two"]
 BOOKS = [b"book:1", b"book:2"]
 
 
@@ -31,7 +32,7 @@ def fill(cluster: Cluster) -> None:
 
 
 def search_data(version: int) -> bytes:
-    """Has REDIS_DEFINITIONS with synonyms, and an index with a GEOSHAPE and an alias."""
+    """Has REDIS_DEFINITIONS, and an index with a GEOSHAPE and an alias."""
     hints, has_all = (1024,) * (version < 25), (0,) * (version >= 24)
     graph = (*hints, 24, 100, 10, *(0.0,) * (version >= 25), *(1,) * (version >= 27))
     return MODULE_DATA + value(
@@ -44,7 +45,8 @@ def search_data(version: int) -> bytes:
         b"flat\0", 0, 16, 0, 0, 8, 0, 0, 2, 0, 0, *hints, *hints,
         b"graph\0", 0, 16, 0x200, 0, 6, 2, 1, 0, 3, 3, 2, 0, *graph,
         b"HASH\0", 1, b"item:\0", 0, 0, 1, b"rank\0", 0, 0.5, 9, *has_all,
-        2, b"der", b"die", 1, b"auto\0", 1, b"cars\0", 0, 1, b"stock\0")
+        2, b"der", b"die", 2, b"wagen\0", 2, b"cars\0", b"carts\0", b"auto\0", 1, b"cars\0",
+        0, 1, b"stock\0")
 
 
 REDIS_DEFINITIONS = [
@@ -53,4 +55,5 @@ REDIS_DEFINITIONS = [
     "tag AS tag TAG CASESENSITIVE SEPARATOR ; INDEXMISSING "
     "flat AS flat VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2 "
     "graph AS graph VECTOR HNSW 10 TYPE FLOAT16 DIM 3 DISTANCE_METRIC COSINE M 24 "
-    "EF_CONSTRUCTION 100 INDEXMISSING", "FT.ALIASUPDATE stock items"]
+    "EF_CONSTRUCTION 100 INDEXMISSING", "FT.ALIASUPDATE stock items",
+    "FT.SYNUPDATE items cars auto wagen", "FT.SYNUPDATE items carts wagen"]

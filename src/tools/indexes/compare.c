@@ -2,11 +2,18 @@
 #include "tools/indexes/index_commands.h"
 
 #include "state/search/definitions/definition.h"
+#include "state/search/definitions/synonym_list.h"
 #include "state/search/words.h"
 
 bool index_command_is_supported(const struct index_command *command, struct search_error *error)
 {
-    schema_free(schema_define(command->arguments, 0, error));
+    struct buf list = {0};
+    if (index_command_is_synonyms(command)) {
+        (void)synonym_list_from_pairs(command->arguments, &list, error);
+    } else if (slice_is_word(command->verb, "ft.create")) {
+        schema_free(schema_define(command->arguments, 0, error));
+    }
+    buf_done(&list);
     return !search_has_failed(error);
 }
 
@@ -65,6 +72,9 @@ bool index_commands_agree(const struct index_command *first, const struct index_
 {
     if (index_command_is_alias(first)) {
         return slice_equal(first->words, second->words);
+    }
+    if (index_command_is_synonyms(first)) {
+        return index_synonyms_agree(first, second);
     }
     struct schema *a = schema_define(first->arguments, 0, &(struct search_error){0});
     struct schema *b = schema_define(second->arguments, 0, &(struct search_error){0});

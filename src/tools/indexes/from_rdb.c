@@ -5,6 +5,7 @@
  *     data     when it was saved │ count │ indexes
  *     index    name │ flags │ count │ fields │ rule │ [stop words] │ [synonyms] │ timeout │ aliases
  *     field    name │ has a path │ [path] │ type │ flags │ sorting slot │ options of the type
+ *     synonyms count │ for each term: the term │ count │ the names of its groups
  *
  * Options that kvapp lacks are passed on, so that the parser of definitions names them.
  */
@@ -13,6 +14,7 @@
 #include "base/decimal.h"
 #include "base/double_bits.h"
 #include "state/rdb/format.h"
+#include "state/search/definitions/synonym_list.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -250,14 +252,24 @@ static void copy_rule(struct reader *data, unsigned version, struct buf *words)
     skip_numbers(data, version >= VERSION_INDEXALL);
 }
 
-static void skip_synonyms(struct reader *data)
+static void add_synonyms(struct reader *data, struct slice index, struct buf *list)
 {
-    for (uint64_t terms = take_count(data); terms > 0; terms--) {
-        (void)take_text(data);
-        for (uint64_t groups = take_count(data); groups > 0; groups--) {
-            (void)take_text(data);
+    struct buf pairs = {0};
+    for (uint64_t terms = take_count(data); terms > 0 && !data->failed; terms--) {
+        const struct slice term = take_text(data);
+        for (uint64_t groups = take_count(data); groups > 0 && !data->failed; groups--) {
+            const struct slice group = take_text(data);
+            /* A term is repeated for each group. More pairs would be refused anyway. */
+            if (pairs.size <= SYNONYM_LIST_SIZE_MAX) {
+                buf_put_sized(&pairs, group);
+                buf_put_sized(&pairs, term);
+            }
         }
     }
+    if (pairs.size > 0) {
+        index_list_add_synonyms(list, index, buf_slice(&pairs));
+    }
+    buf_done(&pairs);
 }
 
 static void add_index(struct reader *data, unsigned version, struct buf *list)
@@ -285,8 +297,7 @@ static void add_index(struct reader *data, unsigned version, struct buf *list)
     buf_done(&fields);
     buf_done(&words);
     if ((flags & HAS_SYNONYMS) != 0) {
-        skip_synonyms(data);
-        index_list_add(list, "FT.SYNUPDATE", name, slice_of(NULL, 0));
+        add_synonyms(data, name, list);
     }
     skip_numbers(data, 1);
     for (uint64_t count = take_count(data); count > 0 && !data->failed; count--) {

@@ -1,6 +1,8 @@
 #include "tools/indexes/index_commands.h"
 
-#include "state/search/definitions/catalog.h"
+#include "base/feature_level.h"
+#include "state/search/commands/newer_options.h"
+#include "state/search/definitions/synonym_list.h"
 
 bool index_list_next(struct slice *list, struct index_command *ret_command)
 {
@@ -58,10 +60,12 @@ void index_list_add_alias(struct buf *list, struct slice alias, struct slice ind
     add_words(list, &words);
 }
 
-void index_list_add_removal(struct buf *list, bool is_alias, struct slice name)
+void index_list_add_removal(struct buf *list, enum catalog_kind kind, struct slice name)
 {
-    index_list_add(list, is_alias ? "FT._ALIASDELIFX" : "FT._DROPINDEXIFX", name,
-                   slice_of(NULL, 0));
+    static const char *const verbs[] = {[CATALOG_INDEX] = "FT._DROPINDEXIFX",
+                                        [CATALOG_ALIAS] = "FT._ALIASDELIFX",
+                                        [CATALOG_SYNONYMS] = "FT._SYNREPLACE"};
+    index_list_add(list, verbs[kind], name, slice_of(NULL, 0));
 }
 
 void index_list_add_request(struct buf *list, struct response request)
@@ -103,6 +107,29 @@ static bool add_definition(struct buf *list, const struct catalog_entry *entry,
     return true;
 }
 
+/* A streamed record that has revisions comes from FT.SYNUPDATE, so it only adds synonyms. */
+static bool add_synonyms(struct buf *list, const struct catalog_entry *entry, size_t previous_size,
+                         bool is_streamed)
+{
+    struct reader rest = reader_of(entry->definition);
+    bool only_adds = previous_size > 0;
+    for (struct synonym synonym; synonyms_next(&rest, &synonym);) {
+        only_adds = only_adds || (is_streamed && synonym.revision_min != 0);
+    }
+    if (rest.failed) {
+        return false;
+    }
+    struct buf pairs = {0};
+    if (only_adds) {
+        catalog_list_commands(CATALOG_SYNONYMS, entry, true, list);
+    } else {
+        synonym_list_put_pairs(entry->definition, &pairs);
+        index_list_add_synonyms(list, entry->name, buf_slice(&pairs));
+    }
+    buf_done(&pairs);
+    return true;
+}
+
 bool index_list_add_record(struct buf *list, struct slice record, bool is_streamed)
 {
     struct reader reader = reader_of(record);
@@ -110,18 +137,46 @@ bool index_list_add_record(struct buf *list, struct slice record, bool is_stream
     const size_t previous_size = reader_u32(&reader);
     const bool is_new = previous_size == 0 && reader.left > 0;
     if (reader.failed || key.size == 0 || (!is_streamed && !is_new) ||
-        (key.data[0] != CATALOG_INDEX && key.data[0] != CATALOG_ALIAS)) {
+        key.data[0] < CATALOG_INDEX || key.data[0] > CATALOG_SYNONYMS) {
         return false;
     }
     const struct catalog_entry entry = {catalog_name_of(key), slice_of(reader.at, reader.left)};
     if (entry.definition.size == 0) {
-        index_list_add_removal(list, key.data[0] == CATALOG_ALIAS, entry.name);
+        index_list_add_removal(list, (enum catalog_kind)key.data[0], entry.name);
     } else if (key.data[0] == CATALOG_ALIAS) {
         index_list_add_alias(list, entry.name, entry.definition);
+    } else if (key.data[0] == CATALOG_SYNONYMS) {
+        return add_synonyms(list, &entry, previous_size, is_streamed);
     } else {
         return add_definition(list, &entry, previous_size, is_streamed);
     }
     return true;
+}
+
+enum catalog_kind index_command_kind(const struct index_command *command)
+{
+    return index_command_is_alias(command)      ? CATALOG_ALIAS
+           : index_command_is_synonyms(command) ? CATALOG_SYNONYMS
+                                                : CATALOG_INDEX;
+}
+
+const char *index_command_noun(const struct index_command *command)
+{
+    static const char *const nouns[] = {
+        [CATALOG_INDEX] = "index", [CATALOG_ALIAS] = "alias", [CATALOG_SYNONYMS] = "synonym list"};
+    return nouns[index_command_kind(command)];
+}
+
+unsigned index_command_level(const struct index_command *command)
+{
+    struct reader arguments = reader_of(command->words);
+    (void)reader_sized(&arguments);
+    if (slice_is_one_of(command->verb, "ft.create ft._createifnx") &&
+        create_has_newer_option(arguments)) {
+        return LEVEL_CHINESE;
+    }
+    return slice_is_one_of(command->verb, "ft.synupdate ft._synreplace") ? LEVEL_SYNONYMS
+                                                                         : LEVEL_SEARCH;
 }
 
 void index_command_put_request(const struct index_command *command, struct buf *out)

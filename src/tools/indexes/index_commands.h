@@ -1,13 +1,14 @@
 /*
  * The tools move search indexes as the FT.* commands that create or change them. A *command* is its
  * words, each with its size. A *list* is a sequence of commands, each with its size, in which an
- * index precedes its aliases. Nothing here does I/O.
+ * index precedes its aliases and synonyms. All synonyms of an index are one FT._SYNREPLACE, except
+ * in a stream of changes. Nothing here does I/O.
  */
 #ifndef TOOLS_INDEXES_INDEX_COMMANDS_H
 #define TOOLS_INDEXES_INDEX_COMMANDS_H
 
 #include "protocol/resp/resp_client.h"
-#include "state/search/error.h"
+#include "state/search/definitions/catalog.h"
 
 struct index_command {
     struct slice words; /* all of them */
@@ -26,22 +27,34 @@ bool index_list_find(struct slice list, const struct index_command *wanted,
 /* `arguments` are sized words. */
 void index_list_add(struct buf *list, const char *verb, struct slice name, struct slice arguments);
 void index_list_add_alias(struct buf *list, struct slice alias, struct slice index);
-void index_list_add_removal(struct buf *list, bool is_alias, struct slice name);
+void index_list_add_removal(struct buf *list, enum catalog_kind kind, struct slice name);
 
 /* Adds a command that is a RESP array. */
 void index_list_add_request(struct buf *list, struct response request);
 
-/* Adds the command for a record (state/commands/dump/index_record.h), unless that is malformed.
+/* Adds the commands for a record (state/commands/dump/index_record.h), unless that is malformed.
  * Keys get new revisions when they are copied, so only a stream may keep SKIPINITIALSCAN. */
 bool index_list_add_record(struct buf *list, struct slice record, bool is_streamed);
 
-/* from_rdb.c: adds RediSearch's definitions (state/rdb/file.h). Synonyms become an FT.SYNUPDATE
- * without terms. Returns false, and adds nothing, if the encoding is unknown. */
+/* from_rdb.c: adds RediSearch's definitions (state/rdb/file.h). Returns false, and adds nothing, if
+ * the encoding is unknown. */
 bool index_list_add_rdb(struct buf *list, unsigned version, struct slice fields);
 
 /* from_info.c: adds the index that a reply to FT.INFO describes. That reply lacks aliases,
  * synonyms, TEMPORARY, PHONETIC, EF_RUNTIME and EPSILON. */
 void index_list_add_info(struct buf *list, struct slice name, struct response info);
+
+/* synonym_commands.c: `pairs` are sized words that alternate between a group and a term. */
+void index_list_add_synonyms(struct buf *list, struct slice index, struct slice pairs);
+
+/* synonym_commands.c: adds the synonyms in a reply to FT.SYNDUMP in RESP2, if it has any. */
+void index_list_add_dump(struct buf *list, struct slice index, struct response dump);
+
+/* synonym_commands.c: adds a reply to KV.INDEXES, in which each group has its own command. */
+void index_list_add_requests(struct buf *list, struct response requests);
+
+/* synonym_commands.c: adds a command in a form that Redis accepts, which can only add synonyms. */
+void index_list_add_portable(struct buf *list, const struct index_command *command);
 
 static inline void index_put_word(struct buf *words, const char *word)
 {
@@ -53,13 +66,29 @@ static inline bool index_command_is_alias(const struct index_command *command)
     return slice_is_word(command->verb, "ft.aliasupdate");
 }
 
+static inline bool index_command_is_synonyms(const struct index_command *command)
+{
+    return slice_is_word(command->verb, "ft._synreplace");
+}
+
+/* These two take an FT.CREATE, FT.ALIASUPDATE or FT._SYNREPLACE. The noun is for messages. */
+enum catalog_kind index_command_kind(const struct index_command *command);
+const char *index_command_noun(const struct index_command *command);
+
+/* Returns the feature level that a cluster needs for the command. */
+unsigned index_command_level(const struct index_command *command);
+
 /* Appends the command in RESP. */
 void index_command_put_request(const struct index_command *command, struct buf *out);
 
-/* compare.c: whether kvapp accepts an FT.CREATE. */
+/* compare.c: whether kvapp accepts the arguments of an FT.CREATE or FT._SYNREPLACE. Returns
+ * true for other commands. */
 bool index_command_is_supported(const struct index_command *command, struct search_error *error);
 
-/* compare.c: whether two FT.CREATE or FT.ALIASUPDATE agree in all that FT.INFO shows. */
+/* compare.c: whether two commands of one kind agree in all that FT.INFO and FT.SYNDUMP show. */
 bool index_commands_agree(const struct index_command *first, const struct index_command *second);
+
+/* synonym_commands.c: the same for two FT._SYNREPLACE. */
+bool index_synonyms_agree(const struct index_command *first, const struct index_command *second);
 
 #endif

@@ -17,7 +17,7 @@ struct migration {
     const struct options *options;
     enum migrate_mode mode;
     bool replaces;         /* --replace */
-    bool lacks_search;     /* The cluster is below feature level 10. */
+    uint8_t level;         /* the cluster's feature level; 0: unknown */
     struct source_url url; /* with the login, wherever it came from */
     struct cli_connection connection;
     struct io *io;

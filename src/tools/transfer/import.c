@@ -312,12 +312,10 @@ static void create_indexes(struct import *import)
         if (result == IMPORT_FAILED) {
             return;
         }
-        import->indexes[result]++;
+        /* Imported synonyms count as a part of their index. */
+        import->indexes[result] += result != IMPORT_DONE || !index_command_is_synonyms(&command);
         if (result != IMPORT_DONE && !import->is_quiet) {
-            (void)fprintf(stderr, "Left out: %s ",
-                          index_command_is_alias(&command)           ? "the alias"
-                          : slice_is_word(command.verb, "ft.create") ? "the index"
-                                                                     : "a part of the index");
+            (void)fprintf(stderr, "Left out: the %s ", index_command_noun(&command));
             print_key(&(struct rdb_key){.name = command.name});
             print_reason(result, import->keys.refusal);
         }

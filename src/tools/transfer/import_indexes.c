@@ -61,6 +61,27 @@ static enum import_result replace(struct import_keys *keys, struct slice argumen
     return result;
 }
 
+/* Takes FT._SYNREPLACE's arguments. */
+static enum import_result import_synonyms(struct import_keys *keys, struct slice arguments)
+{
+    struct reader pairs = reader_of(arguments);
+    struct kvapp_reply reply;
+    struct reply_value existing;
+    (void)reader_sized(&pairs);
+    if (!keys->replaces) {
+        const enum import_result result = import_call(
+            keys, "ft.syndump", slice_of(arguments.data, arguments.size - pairs.left), &reply);
+        if (result != IMPORT_DONE) {
+            return result;
+        }
+        struct reader dump = reader_of(slice_of(reply.data, reply.size));
+        if (reply_value_next(&dump, &existing) && existing.integer > 0) {
+            return IMPORT_EXISTS;
+        }
+    }
+    return import_call(keys, "ft._synreplace", arguments, &reply);
+}
+
 enum import_result import_index(struct import_keys *keys, const struct index_command *command)
 {
     const struct slice arguments = without_verb(command);
@@ -69,12 +90,12 @@ enum import_result import_index(struct import_keys *keys, const struct index_com
     }
     /* Checked here, so that an existing index is never dropped for one that is then refused. */
     struct search_error error = {0};
-    if (slice_is_word(command->verb, "ft.synupdate")) {
-        search_error_set(&error, "kvapp does not support synonyms");
-    }
-    if (search_has_failed(&error) || !index_command_is_supported(command, &error)) {
+    if (!index_command_is_supported(command, &error)) {
         (void)snprintf(keys->refusal, sizeof keys->refusal, "%s", error.text);
         return IMPORT_REFUSED;
+    }
+    if (index_command_is_synonyms(command)) {
+        return import_synonyms(keys, arguments);
     }
     const enum import_result result = create(keys, "ft.create", arguments);
     return result == IMPORT_EXISTS && keys->replaces ? replace(keys, arguments) : result;

@@ -1,4 +1,4 @@
-/* Creates the search indexes and aliases of a file. */
+/* Creates the search indexes, aliases and synonyms of a file. */
 #ifndef TOOLS_TRANSFER_IMPORT_INDEXES_H
 #define TOOLS_TRANSFER_IMPORT_INDEXES_H
 

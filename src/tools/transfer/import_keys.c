@@ -541,9 +541,19 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
 enum import_result import_call(struct import_keys *keys, const char *name, struct slice arguments,
                                struct kvapp_reply *ret_reply)
 {
-    const struct command command =
-        command_call(command_row_named(slice_of_string(name)), 0, arguments);
-    (void)call(keys, &command, ret_reply);
+    const struct command_row *row = command_row_named(slice_of_string(name));
+    struct command command = command_call(row, 0, arguments);
+    command.number = call_number(row, reader_of(arguments), 0);
+    const int status = call(keys, &command, ret_reply);
+    /* A cluster that has only the first release of search still gets the rest of the file. */
+    const unsigned level = command.number == row->number ? row->level : row->newer.level;
+    if (level > LEVEL_SEARCH && (status == KV_ERR_REFUSED || status == KV_ERR_COMMAND_UNKNOWN)) {
+        (void)snprintf(keys->refusal, sizeof keys->refusal,
+                       "it needs feature level %u: upgrade the servers, and run `kvapp client "
+                       "upgrade finish`",
+                       level);
+        return IMPORT_REFUSED;
+    }
     return result_of(keys, ret_reply);
 }
 

@@ -3,6 +3,8 @@
 #include "base/amounts.h"
 #include "state/commands/dump/dump.h"
 #include "state/etcd/layout.h"
+#include "state/search/definitions/catalog.h"
+#include "state/search/definitions/synonym_list.h"
 #include "state/types/hash/hash_fields.h"
 #include "state/types/sorted_set/sorted_set.h"
 #include "state/values/element_value.h"
@@ -19,6 +21,11 @@ static bool has_fields(const struct item *item, uint64_t time_ms)
         }
     }
     return false;
+}
+
+bool key_is_synonym_list(struct key_name key)
+{
+    return key.database == INDEXES_DATABASE && key.name.data[0] == CATALOG_SYNONYMS;
 }
 
 const struct item *key_value_find(const struct map *map, struct key_name key, uint64_t time_ms,
@@ -167,6 +174,14 @@ bool key_values_are_equal(const struct item *a, const struct item *b, uint64_t t
     const bool has_expired = first.expired_ms != 0 || second.expired_ms != 0;
     return (has_expired || elements_count(&first.elements) == elements_count(&second.elements)) &&
            hashes_are_equal(&first, &second, with_field_ttls);
+}
+
+bool key_value_is_reworded(struct key_name key, const struct item *intended,
+                           const struct item *present)
+{
+    return key_is_synonym_list(key)
+               ? synonym_lists_agree(intended->value, present->value)
+               : key.database == USERS_DATABASE || key.database == INDEXES_DATABASE;
 }
 
 bool key_values_compare_slowly(const struct item *a, const struct item *b)

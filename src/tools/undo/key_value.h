@@ -16,6 +16,9 @@ static inline enum value_type key_value_type(const struct item *item)
     return (enum value_type)(item->type & ITEM_TYPE);
 }
 
+/* Whether the key is the synonym list of a search index. */
+bool key_is_synonym_list(struct key_name key);
+
 /* Returns NULL if the key does not exist, or has expired by this cluster time. */
 const struct item *key_value_find(const struct map *map, struct key_name key, uint64_t time_ms,
                                   struct item *room);
@@ -41,6 +44,12 @@ bool key_values_are_identical(const struct item *a, const struct item *b);
 /* Compares the content of the values at this time, without the expiry of the key. */
 bool key_values_are_equal(const struct item *a, const struct item *b, uint64_t time_ms,
                           bool with_field_ttls);
+
+/* Whether undo's own write has restored a key although the values differ. ACL SETUSER may normalize
+ * the rules, and restored indexes and synonyms lose SKIPINITIALSCAN. Synonyms are still compared,
+ * because undo also writes the present ones when it replaces their index. */
+bool key_value_is_reworded(struct key_name key, const struct item *intended,
+                           const struct item *present);
 
 /* Whether key_values_are_equal may have to dump two large values of a module. Code that runs for
  * each write in the log assumes that they differ; the plan compares them once. */

@@ -5,6 +5,7 @@
 #include "state/commands/dump/load.h"
 #include "state/commands/executor/executor.h"
 #include "state/search/definitions/catalog.h"
+#include "state/search/definitions/synonym_list.h"
 #include "state/types/sorted_set/sorted_set.h"
 #include "state/types/stream/stream.h"
 #include "state/values/modules.h"
@@ -479,6 +480,26 @@ static enum merge_result merge_value(struct merging *merging, enum action action
     return merging->has_changed && action != ACTION_EXPIRE_FIELDS ? MERGE_USED : MERGE_DONE;
 }
 
+/* Adds the terms of a later FT.SYNUPDATE, as HSET adds fields. The command itself cannot run,
+ * because the intended state may lack the index. */
+static enum merge_result merge_synonyms(const struct merging *merging)
+{
+    struct map *map = &merging->write->intended->map;
+    struct reader arguments = reader_of(merging->write->command->arguments);
+    struct item room;
+    struct buf list = {0};
+    const struct item *intended = find_intended(merging, &room);
+    (void)reader_sized(&arguments);
+    const bool fits =
+        synonym_list_update(intended != NULL ? intended->value : slice_of(NULL, 0), arguments,
+                            map->revision, &list, &(struct search_error){0});
+    if (fits) {
+        catalog_put(map, CATALOG_SYNONYMS, catalog_name_of(merging->key.name), buf_slice(&list));
+    }
+    buf_done(&list);
+    return fits ? MERGE_USED : MERGE_CONFLICT;
+}
+
 enum merge_result merge_write(const struct later_write *write, struct key_name key,
                               struct key_note *note)
 {
@@ -492,6 +513,9 @@ enum merge_result merge_write(const struct later_write *write, struct key_name k
     const struct item *either = merging.after != NULL ? merging.after : merging.before;
     merging.has_changed = key_value_has_changed(merging.before, merging.after);
     merging.type = either != NULL ? key_value_type(either) : TYPE_STRING;
+    if (key_is_synonym_list(key) && strcmp(command_name(write->command), "ft.synupdate") == 0) {
+        return note->state == KEY_CONFLICT ? MERGE_DONE : merge_synonyms(&merging);
+    }
     const enum action action =
         key.database >= DATABASES ? ACTION_REPLACE : action_of(write->command);
     const bool is_overwritten =

@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "state/etcd/keyspace.h"
 #include "state/etcd/versions.h"
+#include "state/search/definitions/catalog.h"
 
 enum { ATTEMPTS_MAX = 10 };
 
@@ -74,6 +75,32 @@ static enum outcome decide_without_value(const struct plan *plan, const struct p
                                          : earlier;
 }
 
+/* The first FT.SYNUPDATE of an index creates the list. To a user it changes the index, so undo
+ * removes that list, unless the mistake has also created the index. */
+static bool is_unwanted_list(const struct plan *plan, const struct planned_key *key)
+{
+    if (!key_is_synonym_list(key->key) || key->note.state != KEY_OPEN) {
+        return false;
+    }
+    struct buf name = {0};
+    struct key_note index;
+    buf_put_u8(&name, CATALOG_INDEX);
+    buf_append_slice(&name, catalog_name_of(key->key.name));
+    const bool is_affected = affected_keys_get(
+        &plan->tracker->keys, (struct key_name){INDEXES_DATABASE, buf_slice(&name)}, &index);
+    buf_done(&name);
+    return !key->note.had_value && (!is_affected || index.had_value);
+}
+
+static enum outcome decide_unwanted_list(const struct plan *plan, const struct planned_key *key)
+{
+    if (key->present == NULL) {
+        return key->note.has_own && key->note.attempts > 0 ? OUTCOME_RESTORED : OUTCOMES;
+    }
+    const enum outcome earlier = outcome_of_attempts(plan, &key->note);
+    return earlier == OUTCOMES ? OUTCOME_OVERWRITTEN : earlier;
+}
+
 static enum outcome decide_conflict(const struct plan *plan, struct planned_key *key)
 {
     const struct affected_keys *keys = &plan->tracker->keys;
@@ -108,6 +135,9 @@ static enum outcome decide(const struct plan *plan, struct planned_key *key)
     }
     key->intended =
         key_value_find(intended, key->key, larger(time_ms, plan->now_ms), &key->rooms[0]);
+    if (key->intended == NULL && is_unwanted_list(plan, key)) {
+        return decide_unwanted_list(plan, key);
+    }
     if (key->intended == NULL) {
         const bool has_expired = key_value_find(intended, key->key, 0, &key->rooms[0]) != NULL;
         return has_expired ? OUTCOME_EXPIRED : decide_without_value(plan, key);

@@ -13,6 +13,7 @@
 #include "state/commands/dump/dump.h"
 #include "state/commands/dump/index_record.h"
 #include "state/search/definitions/catalog.h"
+#include "state/search/definitions/synonym_list.h"
 #include "tools/indexes/index_commands.h"
 #include "tools/transfer/import_keys.h"
 #include "tools/undo/patch.h"
@@ -200,14 +201,14 @@ static bool write_user_or_library(struct redis_writer *writer, const struct plan
     return send_command(writer, key->key, &call);
 }
 
-/* An index is replaced by dropping it, so its present aliases must be added again. */
+/* An index is replaced by dropping it, so its present aliases and synonyms must be added again. */
 static void list_index_commands(const struct plan *plan, const struct planned_key *key,
                                 struct buf *list)
 {
-    const bool is_alias = key->key.name.data[0] == CATALOG_ALIAS;
+    const enum catalog_kind kind = (enum catalog_kind)key->key.name.data[0];
     const struct slice name = catalog_name_of(key->key.name);
-    if (key->present != NULL && (!is_alias || key->intended == NULL)) {
-        index_list_add_removal(list, is_alias, name);
+    if (key->present != NULL && (kind == CATALOG_INDEX || key->intended == NULL)) {
+        index_list_add_removal(list, kind, name);
     }
     if (key->intended == NULL) {
         return;
@@ -216,8 +217,17 @@ static void list_index_commands(const struct plan *plan, const struct planned_ke
     index_record_put(&record, key->key.name, 0, key->intended->value);
     CHECK(index_list_add_record(list, buf_slice(&record), false));
     buf_done(&record);
-    for (struct catalog_entry alias = {0};
-         !is_alias && catalog_next_of(plan->present, CATALOG_ALIAS, &alias);) {
+    if (kind != CATALOG_INDEX) {
+        return;
+    }
+    struct catalog_entry synonyms;
+    if (catalog_get(plan->present, CATALOG_SYNONYMS, name, &synonyms)) {
+        struct buf pairs = {0};
+        synonym_list_put_pairs(synonyms.definition, &pairs);
+        index_list_add_synonyms(list, name, buf_slice(&pairs));
+        buf_done(&pairs);
+    }
+    for (struct catalog_entry alias = {0}; catalog_next_of(plan->present, CATALOG_ALIAS, &alias);) {
         if (slice_equal(alias.definition, name)) {
             index_list_add_alias(list, alias.name, name);
         }
@@ -235,6 +245,7 @@ static bool write_index(struct redis_writer *writer, const struct planned_key *k
         struct reader words = reader_of(reader_sized(&list));
         const struct command_row *row = command_row_named(reader_sized(&words));
         call = command_call(row, 0, slice_of(words.at, words.left));
+        call.number = call_number(row, words, 0);
         command_encode_into_batch(&call, &calls);
     }
     /* A single call is sent alone, because only then does a refusal have its reason. */

@@ -49,7 +49,10 @@ static void put_key(struct key_name key, size_t size_max, struct buf *out)
     const bool is_search = key.database == INDEXES_DATABASE;
     put_quoted(is_search ? catalog_name_of(key.name) : key.name, size_max, out);
     if (is_search) {
-        buf_print(out, " (%s)", key.name.data[0] == CATALOG_INDEX ? "search index" : "index alias");
+        buf_print(out, " (%s)",
+                  key_is_synonym_list(key)            ? "synonym list"
+                  : key.name.data[0] == CATALOG_INDEX ? "search index"
+                                                      : "index alias");
     } else if (key.database == USERS_DATABASE || key.database == LIBRARIES_DATABASE) {
         buf_print(out, " (%s)", key.database == USERS_DATABASE ? "user" : "function library");
     } else if (key.database != 0 && key.database < DATABASES) {

@@ -141,11 +141,9 @@ static void add_mistake(struct tracker *tracker, const struct map *before, struc
     struct item rooms[2];
     const struct item *intended = find(tracker, intended_map(tracker), key, &rooms[0]);
     const struct item *present = find(tracker, tracker->after, key, &rooms[1]);
-    /* ACL SETUSER may normalize the rules, and a restored index loses SKIPINITIALSCAN. */
-    const bool is_reworded =
-        is_own && was_open && (key.database == USERS_DATABASE || key.database == INDEXES_DATABASE);
     if (note.state == KEY_OPEN && intended != NULL && present != NULL &&
-        (is_reworded || is_repaired(tracker, intended, present))) {
+        ((is_own && was_open && key_value_is_reworded(key, intended, present)) ||
+         is_repaired(tracker, intended, present))) {
         note.state = KEY_RESTORED;
     }
     affected_keys_put(&tracker->keys, key, &note);

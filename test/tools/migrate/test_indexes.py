@@ -7,9 +7,10 @@ from typing import Any
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
 
 import resp
-from cluster import Environment
-from index_definitions import (BOOKS, DEFINITIONS, REDIS_DEFINITIONS, definitions, fill, found,
-                               search_data, send)
+from cluster import Cluster, Environment
+from index_definitions import (BOOKS, DEFINITIONS, REDIS_DEFINITIONS, SYNONYMS, definitions, fill,
+                               found, search_data, send)
+from browsing import Viewer, raw
 from migrating import PATIENCE_S, Migrate, Redis, info, links
 from mock_source import MockSource, primary_with
 from module_values import file_of, record, text_document
@@ -35,6 +36,7 @@ class SearchSource(MockSource):
     def __init__(self, env: Environment) -> None:
         super().__init__(env, self.reply)
         self.created: list[str] = []
+        self.synonyms = {"items": ["wagen", ["carts", "cars"], "auto", ["cars"]]}
         self.indexes = {
             "shapes": described("shapes", "identifier a attribute a type GEOSHAPE"),
             "items": described(
@@ -55,7 +57,9 @@ class SearchSource(MockSource):
         if words[0] == b"FT.INFO":
             index = self.indexes.get(words[1].decode().replace("stock", "items"))
             return encoded([part for pair in index.items() for part in pair]) if index else None
-        if words[0] in (b"FT.CREATE", b"FT.ALIASUPDATE"):
+        if words[0] == b"FT.SYNDUMP":
+            return encoded(self.synonyms.get(words[1].decode(), []))
+        if words[0] in (b"FT.CREATE", b"FT.ALIASUPDATE", b"FT.SYNUPDATE"):
             self.created.append(b" ".join(words).decode())
             return b"+OK\r\n"
         return None
@@ -89,6 +93,33 @@ def a_standby_site_copies_and_follows_definitions(env: Environment) -> None:
                  (BOOKS + [b"book:3"], [b"book:2", b"book:3"]), "after the promotion")
 
 
+@case(timeout=90)
+def a_standby_site_copies_and_follows_synonyms(env: Environment) -> None:
+    first, second = env.cluster(size=1), env.cluster(size=1)
+    url = "redis://" + first.wait_settled().client_address
+    send(first, *DEFINITIONS, *SYNONYMS)
+    migrate = Migrate(env, second, url).wait_for("caught up")
+    expect_equal(definitions(second), DEFINITIONS + SYNONYMS, "the copy")
+
+    def stored(cluster: Cluster) -> list[Any]:
+        """Only the console shows which terms have SKIPINITIALSCAN."""
+        send(cluster, "FT.SEARCH books *")
+        index = Viewer(cluster.servers[0]).get("index", index="books")
+        return [list(map(raw, group["command"])) for group in index.get("synonyms", [])]
+
+    many = " ".join(f"group{number} term" for number in range(100))
+    for lines in (["FT.SYNUPDATE shelf first SKIPINITIALSCAN uno 1"],
+                  ["FT.SYNUPDATE books first 1 ein"], ["FT._SYNREPLACE books first 1 third 3"],
+                  ["FT._SYNREPLACE books first 1 third 3 fourth 4 fifth 5"],
+                  ["FT._SYNREPLACE books"], ["FT.SYNUPDATE books g SKIPINITIALSCAN a"],
+                  ["FT._SYNREPLACE books g a " + many],
+                  ["MULTI", "FT.DROPINDEX books", DEFINITIONS[0], SYNONYMS[0], "EXEC"]):
+        send(first, *lines)
+        wait_until(lambda: stored(second) == stored(first), PATIENCE_S, lines[0])
+    expect("skipped" not in migrate.output(), "nothing fails", migrate.output())
+    Migrate(env, second, url, "--verify").expect_exit(0)
+
+
 @case(timeout=60)
 def definitions_come_from_the_file_and_the_stream_of_redis(env: Environment) -> None:
     cluster = env.cluster(size=1)
@@ -97,14 +128,16 @@ def definitions_come_from_the_file_and_the_stream_of_redis(env: Environment) -> 
         "_FT._ALIASADDIFNX gone new", "_FT._ALIASDELIFX gone", "_FT.ALIASUPDATE recent new",
         "FT._CREATEIFNX old SCHEMA a TAG", "HSET key a 1", "_FT._DROPINDEXIFX old _FORCEKEEPDOCS",
         "_FT.DICTADD words a", "MULTI", "_FT._CREATEIFNX brief TEMPORARY 9 SCHEMA a TAG",
-        "HSET more a 2", "EXEC", "FT.DROPINDEX brief", "SET end 1")))
+        "HSET more a 2", "EXEC", "FT.DROPINDEX brief", "FT.SYNUPDATE recent g A",
+        "_FT.SYNUPDATE new g SKIPINITIALSCAN b", "SET end 1")))
     migrate = Migrate(env, cluster, source.url)
     for text in ("FT.CREATE shapes: ERR kvapp does not support GEOSHAPE", "FT.ALIASUPDATE map",
-                 "FT.SYNUPDATE items", "FT.DICTADD words", "FT._CREATEIFNX brief"):
+                 "FT.DICTADD words", "FT._CREATEIFNX brief"):
         migrate.wait_for("Warning: skipped " + text)
     wait_until(lambda: send(cluster, "GET end")[0], PATIENCE_S, "the end of the stream")
     expect_equal(set(definitions(cluster)), {
-        *REDIS_DEFINITIONS, "FT.CREATE new SCHEMA a TAG b TEXT", "FT.ALIASUPDATE recent new"})
+        *REDIS_DEFINITIONS, "FT.CREATE new SCHEMA a TAG b TEXT", "FT.ALIASUPDATE recent new",
+        "FT.SYNUPDATE new g a b"})
     expect_equal(found(cluster, "recent"), [b"key", b"more"], "the keys")
     expect(not links(cluster)[0][b"error"], "the link is intact", links(cluster))
 
@@ -115,14 +148,16 @@ def check_and_verify_name_the_indexes_that_differ(env: Environment) -> None:
     output = Migrate(env, cluster, source.url, "--check").expect_exit(
         0, "index shapes cannot be migrated: ERR kvapp does not support GEOSHAPE")
     expect("index items" not in output, "the other index is supported", output)
-    send(cluster, *REDIS_DEFINITIONS)
+    send(cluster, *REDIS_DEFINITIONS, "FT.SYNUPDATE items cars PKW-Ä")
+    source.synonyms["items"] += ["pkw-ä", ["cars"]]
     Migrate(env, cluster, source.url).expect_exit(1, "--replace")
     Migrate(env, cluster, source.url, "--verify").expect_exit(
         1, "index shapes: missing in the cluster", "aliases that differ: 1.")
     source.indexes["items"]["stopwords_list"].pop()
-    send(cluster, "FT.ALIASADD extra items")
+    send(cluster, "FT.ALIASADD extra items", "FT.SYNUPDATE items cars karre")
     Migrate(env, cluster, source.url, "--verify").expect_exit(
-        1, "index items: the definitions differ", "alias extra: only in the cluster")
+        1, "index items: the definitions differ", "alias extra: only in the cluster",
+        "synonym list items: the definitions differ")
 
 
 @case(timeout=60)
@@ -132,6 +167,7 @@ def scan_copies_definitions_from_ft_info(env: Environment) -> None:
     migrate = Migrate(env, cluster, source.url, "--scan").wait_for("caught up")
     migrate.wait_for("without aliases").wait_for("skipped FT.CREATE shapes")
     expect_equal(send(cluster, "FT._LIST"), [[b"items"]], "the indexes")
+    expect_equal(definitions(cluster)[1:], REDIS_DEFINITIONS[2:], "the synonyms")
 
 
 @case(timeout=60)
@@ -140,8 +176,10 @@ def scan_follows_changes_of_definitions(env: Environment) -> None:
     send(source, "CONFIG SET notify-keyspace-events EA")
     fill(source)
     Migrate(env, cluster, "redis://" + source.client_addresses[0], "--scan").wait_for("caught up")
-    send(source, "FT.ALTER books SCHEMA ADD year NUMERIC", "FT.DROPINDEX later")
-    wait_until(lambda: definitions(cluster) == definitions(source), PATIENCE_S, "the changes")
+    for lines in (SYNONYMS, ["FT.ALTER books SCHEMA ADD year NUMERIC", "FT.DROPINDEX later"],
+                  ["FT._SYNREPLACE books first 1"], ["FT._SYNREPLACE books"]):
+        send(source, *lines)
+        wait_until(lambda: definitions(cluster) == definitions(source), PATIENCE_S, lines[0])
     expect_equal(found(cluster, "shelf"), BOOKS, "the keys")
 
 
@@ -151,7 +189,7 @@ def a_redis_without_the_module_replicates_and_takes_a_rollback(env: Environment)
     server = cluster.wait_settled()
     Migrate(env, cluster, redis.url).wait_for("caught up")
     Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, "lacks the search module")
-    send(cluster, "MULTI", "SET a 1", *DEFINITIONS, "SET b 2", "EXEC")
+    send(cluster, "MULTI", "SET a 1", *DEFINITIONS, *SYNONYMS, "SET b 2", "EXEC")
     wait_until(lambda: "but not the search indexes" in server.log(), PATIENCE_S, "a warning")
     expect(str(redis.port) in info(server.client_address, "repl_without_indexes0"), "INFO")
     replica = Redis(env, "--replicaof", *server.client_address.split(":"))
@@ -166,9 +204,9 @@ def a_rollback_creates_the_definitions_that_redis_lacks(env: Environment) -> Non
     cluster, source = env.cluster(size=1), SearchSource(env)
     Migrate(env, cluster, source.redis.url).wait_for("caught up")
     Migrate(env, cluster, source.redis.url, "--cut-over").expect_exit(0)
-    send(cluster, *REDIS_DEFINITIONS, *DEFINITIONS)
+    send(cluster, *REDIS_DEFINITIONS, *DEFINITIONS, *SYNONYMS)
     Migrate(env, cluster, source.url, "--roll-back").wait_for("The source has all data")
-    expect_equal(source.created, DEFINITIONS, "the commands")
+    expect_equal(source.created, DEFINITIONS + SYNONYMS, "the commands")
 
 
 @case(timeout=60)
@@ -182,6 +220,39 @@ def export_and_import_keep_definitions(env: Environment) -> None:
     done = env.run("import", "--cluster", cluster.text, "--replace", "-", stdin=file)
     expect(done.returncode == 0 and b"3 search indexes" in done.stdout, "the import", done)
     expect_equal((definitions(cluster), found(cluster, "later")), (DEFINITIONS, BOOKS))
+
+
+@case(timeout=60)
+def import_replaces_synonyms_only_on_request(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    chinese = "FT.CREATE zh LANGUAGE chinese SCHEMA t TEXT"
+    send(cluster, DEFINITIONS[0], chinese, *SYNONYMS)
+    file = env.run("export", "--cluster", cluster.text, "-").stdout
+    send(cluster, "FLUSHALL")
+    done = env.run("import", "--cluster", cluster.text, "-", stdin=file)
+    expect_equal((done.returncode, definitions(cluster)), (0, [DEFINITIONS[0], chinese, *SYNONYMS]))
+    send(cluster, "FT._SYNREPLACE books other word")
+    done = env.run("import", "--cluster", cluster.text, "-", stdin=file)
+    expect(b'the synonym list "books" exists' in done.stderr, "a note", done)
+    expect_equal(definitions(cluster)[2:], ["FT.SYNUPDATE books other word"], "no change")
+    done = env.run("import", "--cluster", cluster.text, "--replace", "-", stdin=file)
+    expect_equal((done.returncode, definitions(cluster)[2:]), (0, SYNONYMS), "with --replace")
+
+
+@case(timeout=120)
+def a_synonym_list_at_its_size_limit_can_be_copied(env: Environment) -> None:
+    first, second = env.cluster(size=1), env.cluster(size=1)
+    pairs = " ".join(f"{number // 2:04x} {number:04x}" for number in range(2 ** 20 // 24))
+    send(first, DEFINITIONS[0], "FT._SYNREPLACE books " + pairs)
+    wanted = send(first, "FT.SYNDUMP books")
+    file = env.run("export", "--cluster", first.text, "-").stdout
+    env.run("import", "--cluster", second.text, "-", stdin=file).check_returncode()
+    expect(send(second, "FT.SYNDUMP books") == wanted, "the import")
+    send(second, "FLUSHALL")
+    url = "redis://" + first.client_addresses[0]
+    Migrate(env, second, url).wait_for("caught up")
+    expect(send(second, "FT.SYNDUMP books") == wanted, "the migration")
+    Migrate(env, second, url, "--verify").expect_exit(0)
 
 
 @case(timeout=60)
@@ -206,7 +277,7 @@ def import_reads_the_definitions_of_redis_or_says_that_it_cannot(env: Environmen
         send(cluster, "FLUSHALL")
         done = env.run("import", "--cluster", cluster.text, "-",
                        stdin=file_of(search_data(version), record(b"key", text_document(b"1"))))
-        texts = [b"unknown encoding"] if version == 28 else [b"GEOSHAPE", b"synonyms", b'"map"']
+        texts = [b"unknown encoding"] if version == 28 else [b"GEOSHAPE", b'"map"']
         expect(done.returncode == 1 and all(text in done.stderr for text in texts), "notes", done)
         expect_equal((definitions(cluster), send(cluster, "DBSIZE")),
                      ([] if version == 28 else REDIS_DEFINITIONS, [1]), f"version {version}")

@@ -6,7 +6,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
 
 from cluster import Cluster, Environment
-from index_definitions import BOOKS, DEFINITIONS, definitions, fill, found, send
+from index_definitions import BOOKS, DEFINITIONS, SYNONYMS, definitions, fill, found, send
 from tap import case, expect, expect_equal, run
 from undoing import Shell, suggested
 
@@ -33,6 +33,36 @@ def inspect_finds_each_mistake_and_undo_reverts_it(env: Environment) -> None:
         expect_equal((definitions(cluster), found(cluster, "shelf"), found(cluster, "later")),
                      (DEFINITIONS, BOOKS, BOOKS), "after the undo of " + mistake)
         expect("nothing to restore" in shell.run(undo), "a second undo of " + mistake)
+
+
+@case(timeout=120)
+def undo_restores_synonyms(env: Environment) -> None:
+    cluster, shell, data = start(env)
+    chinese = "FT.CREATE zh LANGUAGE chinese SCHEMA t TEXT"
+    send(cluster, chinese, SYNONYMS[0], SYNONYMS[1].replace("second", "second SKIPINITIALSCAN"))
+    wanted = definitions(cluster)
+    alter, update = "FT.ALTER books SCHEMA ADD a TAG", "FT.SYNUPDATE shelf first wrong"
+    for mistakes, count in ((["FT.DROPINDEX books"], 3), ([update], 1), ([alter], 1),
+                            ([alter, update], 2), (["FT._SYNREPLACE books"], 1),
+                            (["FT.SYNUPDATE later g first"], 1), (["FLUSHALL"], 7)):
+        first = cluster.servers[0].status().applied + 1
+        send(cluster, *mistakes)
+        undo = f"kvapp undo {data} --from {first} --to {cluster.servers[0].status().applied}"
+        expect_equal(shell.undo(undo)[1], {"restored": count}, str(mistakes))
+        expect_equal(definitions(cluster), wanted, f"after the undo of {mistakes}")
+        expect("nothing to restore" in shell.run(undo), f"a second undo of {mistakes}")
+
+
+@case(timeout=60)
+def later_synonyms_are_kept_and_can_be_merged(env: Environment) -> None:
+    cluster, shell, data = start(env)
+    send(cluster, SYNONYMS[0], "FT._SYNREPLACE books first wrong", SYNONYMS[1])
+    undo = f"kvapp undo {data} --command ft._synreplace --yes"
+    output = shell.run(undo)
+    expect('"books" (synonym list)' in output and "--merge" in output, "the report", output)
+    expect_equal(definitions(cluster)[3:], ["FT.SYNUPDATE books first wrong", SYNONYMS[1]])
+    shell.run(undo + " --merge")
+    expect_equal(definitions(cluster), DEFINITIONS + SYNONYMS, "after the merge")
 
 
 @case(timeout=60)
@@ -74,6 +104,7 @@ def a_later_drop_with_documents_also_deletes_the_lost_ones(env: Environment) -> 
 @case(timeout=90)
 def a_backup_and_a_rewind_keep_definitions_and_what_they_cover(env: Environment) -> None:
     cluster, shell, data = start(env)
+    send(cluster, *SYNONYMS)
     shell.run("kvapp client backup plain.backup")
     revision = cluster.servers[0].status().applied
     send(cluster, "FLUSHALL")
@@ -86,7 +117,7 @@ def a_backup_and_a_rewind_keep_definitions_and_what_they_cover(env: Environment)
         restored.start()
         send(restored, "HSET book:3 title three")
         expect_equal((definitions(restored), found(restored, "later")),
-                     (DEFINITIONS, [b"book:2", b"book:3"]), name)
+                     (DEFINITIONS + SYNONYMS, [b"book:2", b"book:3"]), name)
 
 
 if __name__ == "__main__":

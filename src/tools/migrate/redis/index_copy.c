@@ -1,6 +1,8 @@
 #include "tools/migrate/redis/index_copy.h"
 
-#define UNSUPPORTED "ft.synupdate ft.dictadd ft.dictdel"
+#include "base/feature_level.h"
+
+#define UNSUPPORTED "ft.dictadd ft.dictdel"
 
 /* Redis 8 replicates internal commands, whose names begin with an underscore. */
 static struct slice public_name(struct slice name)
@@ -12,19 +14,35 @@ bool index_copy_takes(struct slice name)
 {
     name = public_name(name);
     return slice_starts_with_word(name, "ft.") &&
-           slice_is_one_of(name, "ft.create ft._createifnx ft.alter ft._alterifnx ft.dropindex "
-                                 "ft._dropindexifx ft._dropifx ft.aliasadd ft._aliasaddifnx "
-                                 "ft.aliasupdate ft.aliasdel ft._aliasdelifx " UNSUPPORTED);
+           slice_is_one_of(name,
+                           "ft.create ft._createifnx ft.alter ft._alterifnx ft.dropindex "
+                           "ft._dropindexifx ft._dropifx ft.aliasadd ft._aliasaddifnx "
+                           "ft.aliasupdate ft.aliasdel ft._aliasdelifx ft.synupdate " UNSUPPORTED);
+}
+
+/* The cluster refuses other invalid commands one by one, but these would fail the transaction. */
+static bool may_send(const struct migration *migration, const struct index_command *command,
+                     struct search_error *error)
+{
+    if (slice_is_one_of(command->verb, UNSUPPORTED)) {
+        return search_fail(error, "kvapp does not support dictionaries");
+    }
+    const unsigned level = index_command_level(command);
+    if (migration->level < level) {
+        return search_fail(error, "%s feature level %u",
+                           level == LEVEL_SEARCH ? "search indexes need" : "it needs", level);
+    }
+    return !index_command_is_synonyms(command) || index_command_is_supported(command, error);
 }
 
 void index_copy_add(struct applier *applier, const struct migration *migration,
                     struct index_command command)
 {
+    struct search_error error = {0};
     struct slice verb = public_name(command.verb);
-    if (migration->lacks_search || slice_is_one_of(verb, UNSUPPORTED)) {
-        migrate_say("Warning: skipped %.*s %.*s: %s", SHOWN(verb), SHOWN(command.name),
-                    migration->lacks_search ? "search indexes need feature level 10"
-                                            : "kvapp does not support synonyms or dictionaries");
+    command.verb = verb;
+    if (!may_send(migration, &command, &error)) {
+        migrate_say("Warning: skipped %.*s %.*s: %s", SHOWN(verb), SHOWN(command.name), error.text);
         return;
     }
     if (slice_is_word(verb, "ft.dropindex")) { /* The cluster may have refused the index. */
@@ -50,14 +68,17 @@ void index_copy_list_changes(struct slice before, struct slice after, struct buf
 {
     struct index_command command;
     for (struct slice rest = before; index_list_next(&rest, &command);) {
-        if (!has_command(after, &command)) {
-            index_list_add_removal(changes, index_command_is_alias(&command), command.name);
+        struct index_command next;
+        const bool is_replaced =
+            index_command_is_synonyms(&command) && index_list_find(after, &command, &next);
+        if (!is_replaced && !has_command(after, &command)) {
+            index_list_add_removal(changes, index_command_kind(&command), command.name);
         }
     }
-    const bool may_lack_aliases = changes->size > 0; /* They are removed with their index. */
+    const bool has_removals = changes->size > 0; /* Aliases and synonyms go with their index. */
     while (index_list_next(&after, &command)) {
         if (!has_command(before, &command) ||
-            (may_lack_aliases && index_command_is_alias(&command))) {
+            (has_removals && index_command_kind(&command) != CATALOG_INDEX)) {
             buf_put_sized(changes, command.words);
         }
     }

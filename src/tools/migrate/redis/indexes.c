@@ -6,7 +6,7 @@ bool migration_find_search(struct migration *migration)
     if (!target_read_abilities(&migration->target, &abilities)) {
         return migrate_fail_at_target(migration);
     }
-    migration->lacks_search = !abilities.has_level_10;
+    migration->level = (uint8_t)abilities.level;
     return true;
 }
 
@@ -25,8 +25,8 @@ static void add_requests(struct server_indexes *indexes, struct response reply)
 {
     note_refusal(indexes, &reply);
     indexes->has_search = reply.type == '*';
-    while (indexes->has_search && reply.text.size > 0) {
-        index_list_add_request(&indexes->list, response_next(&reply));
+    if (indexes->has_search) {
+        index_list_add_requests(&indexes->list, reply);
     }
 }
 
@@ -55,6 +55,14 @@ static bool add_index(struct channel *channel, struct slice name, struct server_
     while (reply.type == '*' && reply.text.size > 0) {
         index_list_add_alias(&indexes->list, response_next(&reply).text, name);
     }
+    if (!ask_about(channel, "FT.SYNDUMP", name, &reply)) {
+        return false;
+    }
+    if (reply.type == '-' && !response_is_error(&reply, "ERR unknown command")) {
+        migrate_say("Warning: the synonyms of the index %.*s cannot be read: %.*s", SHOWN(name),
+                    SHOWN(reply.text));
+    }
+    index_list_add_dump(&indexes->list, name, reply);
     return true;
 }
 
@@ -129,16 +137,6 @@ static void both_done(struct both_sides *sides)
 
 /* ---- comparing ---- */
 
-static const char *noun_of(const struct index_command *command)
-{
-    return index_command_is_alias(command) ? "alias" : "index";
-}
-
-static bool is_supported(const struct index_command *command, struct search_error *error)
-{
-    return index_command_is_alias(command) || index_command_is_supported(command, error);
-}
-
 bool source_check_indexes(struct source *source)
 {
     struct both_sides sides = {0};
@@ -146,11 +144,12 @@ bool source_check_indexes(struct source *source)
     struct slice rest = buf_slice(&sides.source.list);
     for (struct index_command command; is_listed && index_list_next(&rest, &command);) {
         struct search_error error = {0};
-        if (source->migration->lacks_search) {
-            search_error_set(&error, "the cluster needs feature level 10");
+        const unsigned level = index_command_level(&command);
+        if (source->migration->level < level) {
+            search_error_set(&error, "the cluster needs feature level %u", level);
         }
-        if (search_has_failed(&error) || !is_supported(&command, &error)) {
-            migrate_say("Warning: the %s %.*s cannot be migrated: %s", noun_of(&command),
+        if (search_has_failed(&error) || !index_command_is_supported(&command, &error)) {
+            migrate_say("Warning: the %s %.*s cannot be migrated: %s", index_command_noun(&command),
                         SHOWN(command.name), error.text);
         }
     }
@@ -170,8 +169,8 @@ static uint64_t report_differences(const struct both_sides *sides, bool is_exact
         const bool exists = index_list_find(ours, &command, &other);
         if (!exists || !(is_exact ? slice_equal(command.words, other.words)
                                   : index_commands_agree(&command, &other))) {
-            const char *separator = is_supported(&command, &error) ? "" : ": ";
-            migrate_say("The %s %.*s: %s%s%s", noun_of(&command), SHOWN(command.name),
+            const char *separator = index_command_is_supported(&command, &error) ? "" : ": ";
+            migrate_say("The %s %.*s: %s%s%s", index_command_noun(&command), SHOWN(command.name),
                         exists ? "the definitions differ" : "missing in the cluster", separator,
                         error.text);
             count++;
@@ -179,7 +178,8 @@ static uint64_t report_differences(const struct both_sides *sides, bool is_exact
     }
     for (struct slice rest = ours; index_list_next(&rest, &command);) {
         if (!index_list_find(theirs, &command, &other)) {
-            migrate_say("The %s %.*s: only in the cluster", noun_of(&command), SHOWN(command.name));
+            migrate_say("The %s %.*s: only in the cluster", index_command_noun(&command),
+                        SHOWN(command.name));
             count++;
         }
     }
@@ -200,16 +200,25 @@ bool source_compare_indexes(struct source *source, uint64_t *ret_different_count
 
 static bool create_at_source(struct shard *shard, const struct index_command *command)
 {
-    struct response reply;
-    index_command_put_request(command, &shard->channel.out);
-    if (!channel_read(&shard->channel, &reply)) {
+    struct buf list = {0};
+    struct response reply = {0};
+    bool is_up = true;
+    index_list_add_portable(&list, command);
+    struct slice rest = buf_slice(&list);
+    for (struct index_command part; is_up && reply.type != '-' && index_list_next(&rest, &part);) {
+        index_command_put_request(&part, &shard->channel.out);
+        is_up = channel_read(&shard->channel, &reply);
+    }
+    buf_done(&list);
+    if (!is_up) {
         return shard_fail(shard);
     }
     if (reply.type == '-') {
-        migrate_say("Warning: the source refuses the %s %.*s: %.*s", noun_of(command),
+        migrate_say("Warning: the source refuses the %s %.*s: %.*s", index_command_noun(command),
                     SHOWN(command->name), SHOWN(reply.text));
     } else {
-        migrate_say("Created the %s %.*s at the source", noun_of(command), SHOWN(command->name));
+        migrate_say("Created the %s %.*s at the source", index_command_noun(command),
+                    SHOWN(command->name));
     }
     return true;
 }
@@ -227,7 +236,7 @@ void source_restore_indexes(struct source *source)
     for (struct index_command ours, theirs;
          is_up && sides.source.has_search && index_list_next(&rest, &ours);) {
         if (!index_list_find(buf_slice(&sides.source.list), &ours, &theirs) ||
-            (index_command_is_alias(&ours) && !index_commands_agree(&ours, &theirs))) {
+            (index_command_kind(&ours) != CATALOG_INDEX && !index_commands_agree(&ours, &theirs))) {
             is_up = create_at_source(&source->shards[0], &ours);
         }
     }

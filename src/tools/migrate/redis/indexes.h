@@ -13,7 +13,7 @@ struct server_indexes {
     bool hides_aliases; /* as Redis does before 8.10 */
 };
 
-/* Sets migration->lacks_search, or prints why it cannot. */
+/* Sets migration->level, or prints why it cannot. */
 bool migration_find_search(struct migration *migration);
 
 /* Fills a zeroed struct. Returns false with channel->error. */
@@ -22,11 +22,11 @@ bool channel_list_indexes(struct channel *channel, bool is_kvapp, struct server_
 /* For --check: names the indexes that will not be migrated. */
 bool source_check_indexes(struct source *source);
 
-/* For --verify: prints the indexes and aliases that differ. */
+/* For --verify: prints the indexes, aliases and synonym lists that differ. */
 bool source_compare_indexes(struct source *source, uint64_t *ret_different_count);
 
 /* For the end of a rollback, because a Redis replica does not receive definitions: creates the
- * indexes and aliases that the source lacks, and names all remaining differences. */
+ * indexes, aliases and synonyms that the source lacks, and names all remaining differences. */
 void source_restore_indexes(struct source *source);
 
 #endif

@@ -202,8 +202,8 @@ static bool copy_indexes(struct mirror *mirror)
         return is_copied;
     }
     if (mirror->indexes.size == 0 && now.list.size > 0 && !mirror->source->is_kvapp) {
-        migrate_say("Warning: --scan copies search indexes from FT.INFO, without %ssynonyms, "
-                    "TEMPORARY, PHONETIC, EF_RUNTIME and EPSILON.",
+        migrate_say("Warning: --scan copies search indexes from FT.INFO, without %sTEMPORARY, "
+                    "PHONETIC, EF_RUNTIME and EPSILON.",
                     now.hides_aliases ? "aliases, " : "");
     }
     index_copy_list_changes(buf_slice(&mirror->indexes), buf_slice(&now.list), &changes);

@@ -247,8 +247,8 @@ static void add_index_change(struct follower *follower, struct response request,
             "the source has sent an unknown kind of search index; use a newer kvapp");
     }
     struct slice rest = buf_slice(&list);
-    struct index_command command;
-    if (follow_is_first(&follower->base) && index_list_next(&rest, &command)) {
+    for (struct index_command command;
+         follow_is_first(&follower->base) && index_list_next(&rest, &command);) {
         index_copy_add(&follower->base.applier, follower->migration, command);
     }
     buf_done(&list);
