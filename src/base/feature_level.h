@@ -84,6 +84,7 @@ enum feature_level {
     LEVEL_TRUST = 11,       /* Servers know certificates and protections: admin/trust.h. */
     LEVEL_SYNONYMS = 11,    /* Servers know the synonyms of search indexes. */
     LEVEL_CHINESE = 11,     /* FT.CREATE accepts LANGUAGE chinese. */
+    LEVEL_SUGGESTIONS = 11, /* Servers know suggestion dictionaries: FT.SUGADD. */
 
     LEVEL_NEWEST = 11,
     LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */

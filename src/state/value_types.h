@@ -23,6 +23,7 @@
     TYPE(6, TYPE_JSON, json_kind) CALLS(41, json_read_rows) CALLS(42, json_write_rows) \
         CALLS(43, json_scalar_rows) CALLS(44, json_array_rows) \
     TYPE(7, TYPE_BLOOM, bloom_kind) CALLS(45, bloom_rows) \
+    TYPE(8, TYPE_SUGGESTIONS, suggestions_kind) CALLS(54, suggestion_rows) \
     /* The next type goes above this line. */
 /* clang-format on */
 

@@ -64,6 +64,7 @@ READS = {
     "stream": [("XRANGE", "-", "+"), ("XINFO", "STREAM", "FULL", "COUNT", 0)],
     "ReJSON-RL": [("JSON.GET",)],
     "MBbloom--": [("BF.INFO",), ("BF.MEXISTS", *"abcdefgh")],
+    "trietype0": [("FT.SUGGET", "", "MAX", 1000, "WITHSCORES", "WITHPAYLOADS")],
 }
 
 

@@ -9,7 +9,7 @@ import resp
 import samples
 from cluster import Cluster, Environment
 from migrating import Migrate
-from module_values import file_of, payload_of, record, text_document
+from module_values import file_of, payload_of, record, suggestions, text_document
 from tap import case, expect, expect_equal, run, wait_until
 
 REMEDY = "kvapp client upgrade finish"
@@ -34,6 +34,20 @@ def each_way_to_write_a_module_type_names_the_remedy(env: Environment) -> None:
             expect(isinstance(reply, resp.Error) and REMEDY.encode() in reply,
                    "a refusal of %.80r" % (requests,), reply)
         expect_equal(connection.ask("DBSIZE"), 0, "the keys")
+
+
+@case(timeout=60)
+def suggestions_can_be_added_only_after_the_upgrade_from_level_10(env: Environment) -> None:
+    cluster = samples.start_empty(env, "e2670409", 10)
+    add = "FT.SUGADD", "k", "text", 1
+    with resp.Connection(cluster.client_addresses[0], timeout=30) as connection:
+        for requests in ([add], [("EVAL", "return redis.call(unpack(ARGV))", 0, *add)],
+                         [("MULTI",), add, ("EXEC",)],
+                         [("RESTORE", "k", 0, payload_of(suggestions([(b"text", 1.0, b"")])))]):
+            reply = connection.pipeline(requests)[-1]
+            expect(REMEDY in str(reply), "a refusal of %r" % (requests,), reply)
+        env.client(cluster, "upgrade", "finish").check_returncode()
+        expect_equal(connection.ask(*add), 1, "FT.SUGADD")
 
 
 @case(timeout=60)

@@ -33,6 +33,14 @@ def cbor_document(cbor: bytes) -> bytes:
     return value("ReJSON-RL", 4, cbor)
 
 
+def suggestions(entries: list[tuple[bytes, float, bytes]], version: int = 1) -> bytes:
+    """Takes texts with their scores and payloads. Versions 1 and 2 each added a field."""
+    fields: list[bytes | int | float] = [len(entries)]
+    for text, score, payload in entries:
+        fields += (text + b"\0", score, payload + b"\0", 0)[:2 + version]
+    return value("trietype0", version, *fields)
+
+
 def record(key: bytes, module_value: bytes, expires_ms: int = 0) -> bytes:
     expiry = EXPIRES_MS + struct.pack("<Q", expires_ms) if expires_ms else b""
     return expiry + MODULE + string(key) + module_value

@@ -62,17 +62,10 @@ static void cmd_time(const struct handler_call *call)
 
 /* ---- MODULE ---- */
 
-static size_t all_modules(const char *ret_names[VALUE_TYPES + 1])
-{
-    const size_t count = module_names(module_types(), ret_names);
-    ret_names[count] = SEARCH_MODULE;
-    return count + 1;
-}
-
 void put_module_list(const struct resp_writer *writer)
 {
-    const char *names[VALUE_TYPES + 1];
-    const size_t count = all_modules(names);
+    const char *names[VALUE_TYPES];
+    const size_t count = module_names(module_types(), names);
     resp_array(writer, count);
     for (size_t i = 0; i < count; i++) {
         resp_map(writer, 4);
@@ -86,8 +79,8 @@ void put_module_list(const struct resp_writer *writer)
 
 void info_modules(struct front *front, struct buf *out)
 {
-    const char *names[VALUE_TYPES + 1];
-    const size_t count = all_modules(names);
+    const char *names[VALUE_TYPES];
+    const size_t count = module_names(module_types(), names);
     (void)front;
     for (size_t i = 0; i < count; i++) {
         buf_print(out, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n",

@@ -39,7 +39,7 @@ static void put_letters(struct generator *generator, size_t size, struct buf *ou
 void generate_key(struct generator *generator, const char *group, struct buf *out)
 {
     static const char typed[] =
-        "string bitmap hyperloglog hash list set sorted-set geo stream bloom json";
+        "string bitmap hyperloglog hash list set sorted-set geo stream bloom json suggestion";
     const size_t begin = out->size;
     if (group == NULL || strstr(typed, group) == NULL) {
         group = generate_one_in(generator, 2) ? NULL : generator->focus;
@@ -259,6 +259,14 @@ static void put_cursor(struct generator *generator, struct buf *out)
     buf_print(out, "%" PRId64, generator->cursor);
 }
 
+static void put_suggestion(struct generator *generator, struct buf *out)
+{
+    if (generate_one_in(generator, 3)) {
+        generate_one_of(generator, "a A ab aB \xc3\x84 \xc3\xa4 \xff", out);
+    }
+    generate_value(generator, out);
+}
+
 /* ---- the rules ---- */
 
 static const struct rule {
@@ -279,7 +287,7 @@ static const struct rule {
     {"db destination-db index1 index2", .words = "0 0 0 1 1 15 16"},
     {"cursor", "search", .put = put_cursor},
     {"cursor", .words = "0 0 0 0 1 4503599627370497"},
-    {"type", .words = "string list set zset hash expiring-hash stream rejson-rl"},
+    {"type", .words = "string list set zset hash expiring-hash stream rejson-rl trietype0"},
     {"expiry ttl", .words = "0 0 0 1 50 +500 9223372036854775807"},
     {"timeout", .words = "0 0.5"},
 
@@ -312,6 +320,10 @@ static const struct rule {
     {"score", "search", .words = "0 0.5 1"},
     {"scorer", "search", .words = "BM25STD TFIDF"},
     {"option", "search", .words = "SORTABLE INDEXMISSING NOINDEX"},
+
+    {"string", "suggestion", .put = put_suggestion},
+    {"prefix", "suggestion", .words = "0 1 1 12 a A ab ba \xc3\x84 \xc3\xa4z \xff"},
+    {"max", "suggestion", .words = "0 1 2 5 100 9223372036854775807"},
 
     {"min max", .put = put_bound},
     {"start stop", "zrange", .put = put_bound},

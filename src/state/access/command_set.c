@@ -35,11 +35,11 @@ static const struct {
     {"scripting", .group = "scripting"},
 };
 
-/* Each type that Redis 7.0 lacks has a further category, with the name of its group. The last
- * category is that of the search commands. */
+/* Each type that Redis 7.0 lacks has a further category, with the name of its group. Suggestion
+ * dictionaries share theirs with the other commands of the search module. */
 enum {
     OWN_CATEGORIES = sizeof categories / sizeof categories[0],
-    CATEGORIES = OWN_CATEGORIES + LATER_TYPES + 1,
+    CATEGORIES = OWN_CATEGORIES + LATER_TYPES,
 };
 
 STATIC_CHECK(CATEGORIES <= 32, "each has a bit");
@@ -50,9 +50,9 @@ const char *access_category_name(size_t category)
         return categories[category].name;
     }
     const size_t type = category - OWN_CATEGORIES + LATER_TYPE_FIRST;
-    return type < VALUE_TYPES    ? value_kinds[type]->group
-           : type == VALUE_TYPES ? SEARCH_MODULE
-                                 : NULL;
+    return type == TYPE_SUGGESTIONS ? SEARCH_MODULE
+           : type < VALUE_TYPES     ? value_kinds[type]->group
+                                    : NULL;
 }
 
 int access_category_named(struct slice name)

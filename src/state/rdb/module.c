@@ -24,17 +24,11 @@ const char *rdb_describe_module_type(struct slice name, char text[MODULE_TEXT_SI
         const char *name;
         const char *noun;
     } known[] = {
-        {"CMSk-TYPE", "count-min sketch"},
-        {"MBbloomCF", "cuckoo filter"},
-        {"TDIS-TYPE", "t-digest"},
-        {"TSDB-TYPE", "time series"},
-        {"TopK-TYPE", "top-k list"},
-        {"bloomfltr", "Valkey's Bloom filter"},
-        {"ft_index0", "search index"},
-        {"scdtype00", "search dictionary"},
-        {"trietype0", "search suggestions"},
-        {"vectorset", "vector set"},
-        {"Vk-Search", "Valkey's search index"},
+        {"CMSk-TYPE", "count-min sketch"}, {"MBbloomCF", "cuckoo filter"},
+        {"TDIS-TYPE", "t-digest"},         {"TSDB-TYPE", "time series"},
+        {"TopK-TYPE", "top-k list"},       {"bloomfltr", "Valkey's Bloom filter"},
+        {"ft_index0", "search index"},     {"scdtype00", "search dictionary"},
+        {"vectorset", "vector set"},       {"Vk-Search", "Valkey's search index"},
     };
     text_copy_printable(text, MODULE_TEXT_SIZE, name);
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {

@@ -4,8 +4,6 @@ static const struct {
     const char *commands;
     const char *text;
 } features[] = {
-    {"ft.sugadd ft.sugdel ft.sugget ft.suglen",
-     "suggestion dictionaries. Use a prefix query, such as word*"},
     {"ft.synadd", "FT.SYNADD. Use FT.SYNUPDATE"},
     {"ft.dictadd ft.dictdel ft.dictdump ft.spellcheck",
      "spell checking and its dictionaries. Use a fuzzy query, such as %word%"},

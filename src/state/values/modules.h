@@ -9,7 +9,7 @@
 
 enum { MODULE_VERSION = 80800 }; /* Redis 8.8.0, whose modules kvapp is compatible with */
 
-/* The module, command group and ACL category of the FT.* commands, which have no type. */
+/* The module and ACL category of the FT.* commands, and the group of those for indexes. */
 #define SEARCH_MODULE "search"
 
 static inline uint32_t type_bit(unsigned type)

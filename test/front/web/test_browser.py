@@ -68,6 +68,16 @@ def chromium_shows_a_document_as_a_tree(env: Environment) -> None:
 
 
 @case(timeout=180)
+def chromium_shows_suggestions_with_their_scores_and_payloads(env: Environment) -> None:
+    server = env.cluster(size=1).servers[0]
+    send(server, "FT.SUGADD words Apple 2.5 PAYLOAD fruit")
+    with opened(env, "http://%s/keys.html#key=words" % server.http_address) as browser:
+        for place, text in (("#list", "suggestion dictionary"), (".rows td:nth-child(1)", "2.5"),
+                            (".rows td:nth-child(2)", "Apple"), (".rows .summary", "fruit")):
+            browser.wait(HAS_TEXT, place, text, seconds=PATIENCE_S)
+
+
+@case(timeout=180)
 def chromium_queries_an_index_and_follows_a_result_to_its_key(env: Environment) -> None:
     server = env.cluster(size=1).servers[0]
     markup = "<img src=x>"

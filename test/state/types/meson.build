@@ -4,3 +4,4 @@ test('types-json_model', python, args: [files('test_json_model.py'), binaries], 
 test('types-json_numbers', python, args: [files('test_json_numbers.py'), binaries], protocol: 'tap', suite: 'cases', timeout: 120)
 test('types', python, args: [files('test_types.py'), binaries], protocol: 'tap', suite: 'cases', timeout: 120)
 test('types-bloom', python, args: [files('test_bloom.py'), binaries], protocol: 'tap', suite: 'cases', timeout: 120)
+test('types-suggestions', python, args: [files('test_suggestions.py'), binaries], protocol: 'tap', suite: 'cases', timeout: 180)

@@ -193,8 +193,10 @@ export function formatAge(ms) {
 
 export const JSON_TYPE = 'ReJSON-RL';
 export const BLOOM_TYPE = 'MBbloom--';
+export const SUGGESTIONS_TYPE = 'trietype0';
 
 // TYPE returns the names of Redis's modules for these types, which few people recognize.
 export function formatType(type) {
-    return new Map([[JSON_TYPE, 'JSON'], [BLOOM_TYPE, 'Bloom filter']]).get(type) ?? type;
+    return new Map([[JSON_TYPE, 'JSON'], [BLOOM_TYPE, 'Bloom filter'],
+        [SUGGESTIONS_TYPE, 'suggestion dictionary']]).get(type) ?? type;
 }

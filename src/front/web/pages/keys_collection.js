@@ -1,5 +1,7 @@
 // Draws a page of a hash, set, sorted set, list or stream, and the consumer groups of a stream.
-import { BLOOM_TYPE, element, formatAge, formatAmount, formatCount } from './common.js';
+import {
+    BLOOM_TYPE, SUGGESTIONS_TYPE, element, formatAge, formatAmount, formatCount,
+} from './common.js';
 import { decode, link } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
 import { elementNames, expiryOf, formatDuration, formatMoment } from './keys_list.js';
@@ -15,6 +17,9 @@ const TYPES = {
     zset: { heads: ['score', 'member'], asc: 'Lowest first', desc: 'Highest first' },
     list: { heads: ['index', 'value'], asc: 'Head first', desc: 'Tail first' },
     stream: { heads: ['ID', 'fields'], asc: 'Oldest first', desc: 'Newest first' },
+    [SUGGESTIONS_TYPE]: {
+        heads: ['score', 'suggestion', 'payload'], asc: 'A to Z', desc: 'Z to A',
+    },
 };
 
 // ---- hashes, sets, sorted sets and lists ----
@@ -33,7 +38,8 @@ function drawElements({ type, items }, state) {
         const index = order === 'desc' ? -1 - item : item; // as for LINDEX
         return {
             id, summary,
-            labels: type === 'set' ? [] : [name === undefined ? score ?? index : drawLabel(name)],
+            labels: type === 'set' ? [] : name === undefined ? [score ?? index]
+                : [...score === undefined ? [] : [score], drawLabel(name)],
             detail: () => [name === undefined ? null : quiet(drawLabel(name)),
                 ttl === undefined ? null : quiet(expiryOf(one)), detail()],
             actions: [ttl === undefined ? null

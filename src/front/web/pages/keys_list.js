@@ -1,6 +1,7 @@
 // The list of the key browser: one level of the prefix tree, or the results of a search.
 import {
-    BLOOM_TYPE, JSON_TYPE, element, formatAmount, formatBytes, formatCount, formatType,
+    BLOOM_TYPE, JSON_TYPE, SUGGESTIONS_TYPE, element, formatAmount, formatBytes, formatCount,
+    formatType,
 } from './common.js';
 import { Refusal, ask, decode, link, listState } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
@@ -9,6 +10,7 @@ const ENTRIES_MIN = 100; // A page continues until it has that many, or the keys
 const ELEMENTS = {
     hash: ['field'], set: ['member'], zset: ['member'], list: ['element'],
     stream: ['entry', 'entries'], [JSON_TYPE]: ['top-level value'], [BLOOM_TYPE]: ['item'],
+    [SUGGESTIONS_TYPE]: ['suggestion'],
 };
 
 // Returns the word for an element of this type, and its plural if that is irregular.

@@ -76,7 +76,7 @@ bool large_elements_fit(const struct command_row *row, struct reader arguments, 
 
 bool row_has_members(const struct command_row *row)
 {
-    static const char *const groups[] = {"set", "sorted-set", "geo", "hash"};
+    static const char *const groups[] = {"set", "sorted-set", "geo", "hash", "suggestion"};
     for (size_t i = 0; row->group != NULL && i < sizeof groups / sizeof groups[0]; i++) {
         if (strcmp(row->group, groups[i]) == 0) {
             return true;

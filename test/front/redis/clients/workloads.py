@@ -1,6 +1,7 @@
 """Commands whose cost depends on the stored data, for test_work.py."""
 
 import json
+import struct
 from typing import Any, Iterator, NamedTuple
 
 Request = list[Any]
@@ -29,6 +30,8 @@ def dataset() -> Iterator[Request]:
     yield ["MSET", *(word for number in numbers for word in (f"key:{number}", number))]
     yield ["PFADD", "counter", *numbers]
     yield ["BF.INSERT", "filter", "CAPACITY", 50 * COUNT, "ITEMS", *numbers]
+    yield ["KV.LOAD", "words", "NEW", "trietype0", 0,
+           *(word for number in numbers for word in (number, struct.pack("<f", number % 97), ""))]
     yield ["RPUSH", "list", *numbers]
     yield ["SADD", "set", *numbers]
     yield ["SADD", "even", *(2 * number for number in numbers)]
@@ -84,6 +87,10 @@ WORKLOADS = [Workload(*row) for row in [
     (5000, "BF.ADD filter new#; BF.EXISTS filter #"),
     (20, "BF.MEXISTS filter " + names("", 2000)),
     (10, "DEL grown; BF.MADD grown " + names("", 2000)),
+    # suggestion dictionaries
+    (3000, "FT.SUGADD words new# #; FT.SUGDEL words new#"),
+    (1000, "FT.SUGGET words 1; FT.SUGGET words 1# FUZZY"),
+    (5, "FT.SUGGET words 1 FUZZY MAX 100000 WITHSCORES"),
     # lists
     (50, "LPOS list nothing"),
     (30, "LINSERT list BEFORE 10000 new; LREM list -1 new"),

@@ -37,6 +37,7 @@ KEYS = requests(f"""
     XADD stream0 0-1 a 1; XADD stream0 0-2 b 2; XADD stream0 0-3 c 3; XGROUP CREATE stream0 a 0
     XREADGROUP GROUP a a COUNT 2 STREAMS stream0 >
     BF.MADD bloom0 0 1 2 3
+    FT.SUGADD suggestion0 0 1; FT.SUGADD suggestion0 1 2 PAYLOAD p; FT.SUGADD suggestion0 Ab 3
     JSON.SET json0 $ '{{"a":[1,2.5,"a",null],"o":{{"a":[3],"n":1}},"n":2,"s":"a b","t":true}}'
 """)
 KEY_NAMES = {word[:-1] + number for request in KEYS for word in request
