@@ -12,7 +12,8 @@ import resp
 from cluster import HOST, Environment, Server
 from migrating import PATIENCE_S, Migrate, Redis, info, links
 from mock_source import MockSource, primary_with
-from module_values import cbor_document, file_of, payload_of, record, text_document, value
+from module_values import (cbor_document, file_of, payload_of, record, suggestions, text_document,
+                           value)
 from tap import case, expect, expect_equal, run, wait_until
 from undoing import ask
 
@@ -74,6 +75,56 @@ def verify_tolerates_only_the_rounding_of_the_parser_of_redis(env: Environment) 
 
 
 @case(timeout=60)
+def suggestions_arrive_except_those_that_the_source_ignored(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    source = primary_with(
+        env, file_of(record(b"d", suggestions([(b"b", 1.0, b"p"), (b"a", 5.0, b"")], 2)),
+                     record(b"empty", suggestions([]))),
+        ("SELECT", 0), ("FT.SUGADD", "d", "x" * 256, 1), ("FT.SUGADD", "d", "", 1),
+        ("FT.SUGADD", "d", "b", 2, "INCR"), ("FT.SUGDEL", "d", "a"), ("FT.SUGDEL", "d", "none"),
+        ("FT.SUGADD", "d", "C", 0.5), ("FT.SUGADD", "d", "C", 0), ("SET", "end", 1))
+    Migrate(env, cluster, source.url).wait_for("caught up")
+    wait_until(lambda: ask(cluster, ("GET", "end"))[0], PATIENCE_S, "the end of the stream")
+    expect_equal(ask(cluster, ("DUMP", "d"))[0][1:-10],
+                 suggestions([(b"b", 3.0, b"p"), (b"C", 0.5, b"")]), "the dictionary")
+    expect(not links(cluster)[0][b"error"], "the link is intact", links(cluster))
+
+
+@case(timeout=60)
+def a_failed_suggestion_stops_the_migration(env: Environment) -> None:
+    source = primary_with(env, file_of(), ("SET", "d", 1), ("FT.SUGADD", "d", "a", 1))
+    Migrate(env, env.cluster(size=1), source.url).expect_exit(1, "ft.sugadd")
+
+
+@case(timeout=60)
+def verify_compares_suggestions_in_any_order(env: Environment) -> None:
+    dump = payload_of(suggestions([(b"b", 0.10000000149011612, b"p"), (b"a", 1.0, b"")], 2))
+    source = MockSource(env, lambda words: resp.encode(dump)[4:] if words[0] == b"DUMP" else None)
+    cluster = env.cluster(size=1)
+    for key, text, score, payload in (("same", "b", 0.1, "p"), ("case", "B", 0.1, "p"),
+                                      ("score", "b", 0.2, "p"), ("payload", "b", 0.1, "q")):
+        source.redis.send(("SET", key, 1))
+        ask(cluster, ("FT.SUGADD", key, "a", 1),
+            ("FT.SUGADD", key, text, score, "PAYLOAD", payload))
+    Migrate(env, cluster, source.url, "--verify").expect_exit(
+        1, '"case" in', '"score" in', '"payload" in', "4 keys: 3 differ")
+
+
+@case(timeout=60)
+def a_standby_site_follows_a_script_that_removes_a_payload(env: Environment) -> None:
+    cluster, standby = env.cluster(size=1), env.cluster(size=1)
+    url = "redis://" + cluster.wait_settled().client_address
+    ask(cluster, *(("FT.SUGADD", key, "a", 1, "PAYLOAD", "p") for key in "de"),
+        ("EXPIRE", "d", 1000))
+    Migrate(env, standby, url).wait_for("caught up")
+    script = """redis.call('FT.SUGADD', KEYS[1], 'b', 0.1); redis.call('FT.SUGDEL', KEYS[1], 'a')
+                redis.call('FT.SUGADD', KEYS[1], ARGV[1], 1e300)"""
+    ask(cluster, ("EVAL", script, 1, "d", "a"), ("EVAL", script, 1, "e", "c"))
+    ask(cluster, ("FT.SUGADD", "e", "zero", 0))
+    Migrate(env, standby, url, "--verify").expect_exit(0, "Compared 2 keys: 0 differ")
+
+
+@case(timeout=60)
 def a_full_sync_names_a_missing_type(env: Environment) -> None:
     source = primary_with(env, file_of(record(b"temperature", value("TSDB-TYPE", 9, 1))))
     Migrate(env, env.cluster(size=1), source.url).expect_exit(1, "TSDB-TYPE (time series)")
@@ -96,13 +147,14 @@ def check_counts_missing_types_and_names_other_filter_defaults(env: Environment)
 
 
 @case(timeout=60)
-def scan_copies_bloom_filters_although_they_have_no_events(env: Environment) -> None:
+def scan_copies_the_types_that_have_no_events(env: Environment) -> None:
     source, cluster = env.cluster(size=1), env.cluster(size=1)
     url = "redis://" + source.wait_settled().client_address
     ask(source, ("CONFIG", "SET", "notify-keyspace-events", "EA"), ("BF.ADD", "old", "a"))
     Migrate(env, cluster, url, "--scan").wait_for("caught up")
-    ask(source, ("BF.ADD", "old", "b"), ("BF.ADD", "new", "c"), ("JSON.SET", "document", "$", 1))
-    Migrate(env, cluster, url, "--verify").expect_exit(0, "Compared 3 keys: 0 differ")
+    ask(source, ("BF.ADD", "old", "b"), ("BF.ADD", "new", "c"), ("JSON.SET", "document", "$", 1),
+        ("FT.SUGADD", "suggestions", "a", 1))
+    Migrate(env, cluster, url, "--verify").expect_exit(0, "Compared 4 keys: 0 differ")
     expect_equal(ask(cluster, ("BF.EXISTS", "old", "b"), ("BF.EXISTS", "new", "c")), [1, 1])
 
 
@@ -120,7 +172,7 @@ def verify_compares_the_content_of_module_values(env: Environment) -> None:
 @case(timeout=90)
 def a_rollback_to_a_redis_without_the_module_needs_force(env: Environment) -> None:
     cluster, redis = env.cluster(size=1), Redis(env)
-    note = "lacks these modules: ReJSON,bf"
+    note = "lacks these modules: ReJSON,bf,search"
     Migrate(env, cluster, redis.url, "--check").expect_exit(0, note)
     Migrate(env, cluster, redis.url).wait_for("caught up")
     Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, note)

@@ -82,7 +82,8 @@ static const char *stored_sentence(int status)
 static bool only_defines_index(const struct command *call)
 {
     const struct command_row *row = call_row(call->number);
-    return strncmp(row->name, "ft.", strlen("ft.")) == 0 && (row->traits & DELETES_UNNAMED) == 0;
+    return strncmp(row->name, "ft.", strlen("ft.")) == 0 && strcmp(row->group, "search") == 0 &&
+           (row->traits & DELETES_UNNAMED) == 0;
 }
 
 /* Returns why a write has failed, or nothing. */

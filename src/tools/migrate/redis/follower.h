@@ -21,7 +21,8 @@ struct stream_input {
 struct follower {
     struct link_follower base; /* Its name is the address of the server in use. */
     const struct shard *shard;
-    bool is_kvapp; /* Any of the URL's servers can continue the stream. */
+    bool is_kvapp;            /* Any of the URL's servers can continue the stream. */
+    bool ignores_zero_scores; /* as in struct source */
     const struct migration *migration;
     bool has_connected;
     size_t declined_count; /* full syncs that were declined since the last connection */
@@ -35,8 +36,8 @@ struct follower {
     uint64_t reported_offset;
 };
 
-/* Follows the shard's link until it ends. The caller sets `shard`, `is_kvapp`, and the group
- * and `may_replace` of the base. */
+/* Follows the shard's link until it ends. The caller sets `shard`, `is_kvapp`,
+ * `ignores_zero_scores`, and the group and `may_replace` of the base. */
 enum link_end follower_run(struct follower *follower, struct migration *migration,
                            const atomic_bool *stops);
 

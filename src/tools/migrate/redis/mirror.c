@@ -268,8 +268,8 @@ static bool read_counts(struct mirror *mirror, struct response *ret_info)
     return is_read;
 }
 
-/* Also returns false after a flush. Streams and Bloom filters are costly to copy, so they need
- * `is_requested`. */
+/* Also returns false after a flush. Streams and types without events are costly to copy, so they
+ * need `is_requested`. */
 static bool apply_silent_changes(struct mirror *mirror, bool is_requested)
 {
     const struct silent_counts before = mirror->counts;
@@ -414,7 +414,7 @@ static bool copy(struct link_follower *base, char ret_position[LINK_TEXT_SIZE])
     mirror->copied = mirror->counts;
     if (info.type != '$' || info.text.size == 0) {
         migrate_say("Warning: without INFO commandstats, FLUSHALL, FLUSHDB and SWAPDB are missed. "
-                    "So are writes to Bloom filters.");
+                    "So are writes to Bloom filters and suggestion dictionaries.");
     }
     if (!copy_functions(mirror) || !scan_all(&mirror->scan) || !copy_indexes(mirror) ||
         !submit(mirror)) {
@@ -480,8 +480,8 @@ enum link_end mirror_run(struct source *source, bool may_replace)
         .events = source_channel(migration, SOURCE_TIMEOUT_MS),
         .dumps = source_channel(migration, SOURCE_TIMEOUT_MS),
     };
-    migrate_say("With --scan, transactions are not atomic, and consumer groups and Bloom filters "
-                "are only up to date after --verify or --cut-over.");
+    migrate_say("With --scan, transactions are not atomic, and consumer groups, Bloom filters and "
+                "suggestion dictionaries are only up to date after --verify or --cut-over.");
     mirror.events.on_wait = on_events_wait;
     mirror.dumps.on_wait = on_dumps_wait;
     applier_init(&mirror.base.applier, &migration->target, &shard->link);

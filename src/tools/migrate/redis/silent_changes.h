@@ -1,7 +1,7 @@
 /*
  * Changes for which Redis sends no keyspace event, so that --scan must look for them: flushes,
  * SWAPDB, functions, indexes, the reads and ACKs of consumer groups, and all writes to Bloom
- * filters.
+ * filters and suggestion dictionaries.
  */
 #ifndef TOOLS_MIGRATE_REDIS_SILENT_CHANGES_H
 #define TOOLS_MIGRATE_REDIS_SILENT_CHANGES_H

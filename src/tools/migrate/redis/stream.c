@@ -4,9 +4,11 @@
  */
 #include "tools/migrate/redis/follower.h"
 
+#include "base/number.h"
 #include "command/command_row.h"
 #include "state/commands/call.h"
 #include "state/commands/dump/index_record.h"
+#include "state/types/suggestions/suggestions.h"
 #include "state/values/modules.h"
 #include "tools/migrate/redis/index_copy.h"
 
@@ -188,6 +190,18 @@ static bool filter_bloom_reserve(struct follower *follower, struct response argu
     return false;
 }
 
+/* Redis also replicates an FT.SUGADD that it has ignored. */
+static bool filter_suggestion(struct follower *follower, struct response arguments)
+{
+    (void)response_next(&arguments);
+    const struct slice text = response_next(&arguments).text;
+    double score;
+    const bool is_zero =
+        number_parse_double(response_next(&arguments).text, &score) && suggestion_score(score) == 0;
+    follower->base.applier.work += MODULE_WORK;
+    return suggestion_text_fits(text) && !(is_zero && follower->ignores_zero_scores);
+}
+
 #define NAME(text)                                                                                 \
     {                                                                                              \
         (const uint8_t *)(text), sizeof(text) - 1                                                  \
@@ -217,6 +231,7 @@ static const struct {
     {NAME("bf.madd"), filter_bloom_add},
     {NAME("bf.insert"), filter_bloom_insert},
     {NAME("bf.reserve"), filter_bloom_reserve},
+    {NAME("ft.sugadd"), filter_suggestion},
 };
 
 /* Returns the record that a kvapp source has put into a PING, or nothing. */
