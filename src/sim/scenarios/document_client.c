@@ -12,6 +12,7 @@
 #include "state/values/value_kind.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 enum {
     DATABASE = 10,
@@ -23,8 +24,14 @@ enum {
     SHORT_TEXT_SIZE_MAX = 32, /* leaves scarce memory to the other clients */
 };
 
+/* All texts have the same length, so the newest one, with the highest score, ranks first. */
+#define SUGGESTION_FORMAT "Record:%03" PRIu64
+
 /* The values in the reply to EXEC. */
 enum { ALL, CREATED, INSERTED, KEPT, COUNT, FOUND, ADDED_ALL, ADDED, IS_IN_FILTER, VALUES };
+
+/* The values that follow them from LEVEL_SUGGESTIONS on. */
+enum { SUGGESTION_COUNT = VALUES, BEST_ALL, BEST, VALUES_MAX };
 
 struct document_client {
     struct redis_link link;
@@ -35,6 +42,8 @@ struct document_client {
     /* The last acknowledged transaction; 0: none. */
     uint64_t known_id;
     uint64_t known_count;
+    bool has_suggestion;             /* The present transaction adds one. */
+    uint64_t known_suggestion_count; /* after the last acknowledged transaction */
 };
 
 bool document_client_has_written(const struct kv *kv)
@@ -73,9 +82,16 @@ static void put_transaction(struct document_client *client, struct buf *out)
               "JSON.NUMINCRBY document .count 1\r\n"
               "JSON.GET document $.records[?(@.id==%" PRIu64 ")].id\r\n"
               "BF.INSERT filter CAPACITY 8 ITEMS %" PRIu64 "\r\n"
-              "BF.EXISTS filter %" PRIu64 "\r\n"
-              "EXEC\r\n",
+              "BF.EXISTS filter %" PRIu64 "\r\n",
               KEPT_RECORDS, wanted_id(client), client->id, wanted_id(client));
+    client->has_suggestion = redis_link_may_use(&client->link, LEVEL_SUGGESTIONS);
+    if (client->has_suggestion) {
+        buf_print(out,
+                  "FT.SUGADD suggestions " SUGGESTION_FORMAT " %" PRIu64 "\r\n"
+                  "FT.SUGGET suggestions rekord FUZZY MAX 1\r\n",
+                  client->id, client->id);
+    }
+    buf_print(out, "EXEC\r\n");
 }
 
 static void next(struct redis_link *link)
@@ -125,17 +141,30 @@ static bool has_wanted_record(const struct document_client *client, uint64_t cou
     return is_equal;
 }
 
+static bool has_right_suggestions(const struct document_client *client, uint64_t count,
+                                  const struct redis_reply values[VALUES_MAX])
+{
+    char best[32];
+    (void)snprintf(best, sizeof best, SUGGESTION_FORMAT, client->id);
+    const uint64_t added =
+        (uint64_t)values[SUGGESTION_COUNT].number - client->known_suggestion_count;
+    return added >= 1 && added <= count - client->known_count &&
+           slice_equal(values[BEST].text, slice_of_string(best));
+}
+
 static void check_transaction(struct document_client *client, struct slice bytes)
 {
     struct simulation *simulation = client->link.simulation;
-    struct redis_reply values[VALUES] = {0};
+    struct redis_reply values[VALUES_MAX] = {0};
+    const size_t value_count = client->has_suggestion ? VALUES_MAX : VALUES;
     uint64_t count = 0;
     const bool is_right =
-        redis_replies_decode(bytes, values, VALUES) == bytes.size &&
+        redis_replies_decode(bytes, values, value_count) == bytes.size &&
         number_parse_digits(values[COUNT].text, &count) && count > client->known_count &&
         count <= client->count_max && values[CREATED].null == (count > 1) &&
         values[KEPT].number == 1 + (int64_t)least(count, KEPT_RECORDS) &&
-        has_wanted_record(client, count, values[FOUND].text) && values[IS_IN_FILTER].number == 1;
+        has_wanted_record(client, count, values[FOUND].text) && values[IS_IN_FILTER].number == 1 &&
+        (!client->has_suggestion || has_right_suggestions(client, count, values));
     if (!is_right) {
         simulation_fail(simulation, "exactly-once",
                         "record %" PRIu64 " of the document should have a count from %" PRIu64
@@ -145,6 +174,9 @@ static void check_transaction(struct document_client *client, struct slice bytes
     }
     client->known_id = client->id;
     client->known_count = count;
+    if (client->has_suggestion) {
+        client->known_suggestion_count = (uint64_t)values[SUGGESTION_COUNT].number;
+    }
     simulation_reached(simulation, REACHED_DOCUMENT);
 }
 

@@ -4,7 +4,8 @@
  * of the newest ones, and adds the record's id to the filter. Its replies must show that
  *
  *   - each transaction is applied completely and at most once, and a refused one not at all;
- *   - the array and the filter have the last acknowledged record.
+ *   - the array and the filter have the last acknowledged record;
+ *   - from level 11 on, a suggestion dictionary grows too, and ranks the new record first.
  *
  * In some runs the array outgrows a packed value, so that its elements are stored in a tree.
  */
