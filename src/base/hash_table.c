@@ -83,6 +83,17 @@ void hash_table_remove(struct hash_table *table, struct hash_node *node)
     table->count--;
 }
 
+void hash_table_promote(struct hash_table *table, struct hash_node *node)
+{
+    struct hash_node **bucket = bucket_of(table, node->hash);
+    if (*bucket != node) {
+        hash_table_remove(table, node);
+        table->count++;
+        node->next = *bucket;
+        *bucket = node;
+    }
+}
+
 /* Returns the first of these entries with the hash. */
 static struct hash_node *search(struct hash_node *node, uint64_t hash)
 {

@@ -35,6 +35,9 @@ void hash_table_insert(struct hash_table *table, struct hash_node *node, uint64_
 /* Removes an entry, which must be in the table. */
 void hash_table_remove(struct hash_table *table, struct hash_node *node);
 
+/* Lets later searches find an entry before the others in its bucket. */
+void hash_table_promote(struct hash_table *table, struct hash_node *node);
+
 /* Return the first and the next entry with the hash, or NULL. */
 struct hash_node *hash_table_find(const struct hash_table *table, uint64_t hash);
 struct hash_node *hash_node_next(const struct hash_node *node);

@@ -91,6 +91,7 @@ enum mutation {
     MUTATION_ignore_leader_obstacle = 77, /* a follower stays ready while writes are refused */
     MUTATION_discard_unstored_log = 78,   /* discard entries that another voter has not stored */
     MUTATION_vote_after_discard = 79,     /* vote before the discarded entries are replaced */
+    MUTATION_trust_saved_index = 80,      /* use the saved record of a key that has changed */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

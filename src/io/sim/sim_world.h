@@ -74,7 +74,7 @@ uint64_t sim_latency_draw(struct prng *prng, struct sim_latency latency);
 
 struct sim_route { /* from one host to another */
     struct sim_link link;
-    struct list parked; /* of sim_pipe.parked: they wait for the link or the machine */
+    struct list parked;     /* of sim_pipe.parked: they wait for the link or the machine */
     uint64_t late_until_us; /* when the last segment that was lost or clogged arrives */
 };
 

@@ -151,8 +151,9 @@ static void report(struct kvapp_node *node, struct search_index *index)
         TRACE(&node->trace, TRACE_INFO, "building index %s: %" PRIu64 " of %" PRIu64 " keys",
               name.text, index->scan.done, index->scan.total);
     } else if (index->state == INDEX_READY) {
-        TRACE(&node->trace, TRACE_INFO, "index %s is ready, and covers %" PRIu64 " of the keys",
-              name.text, index->document_count);
+        TRACE(&node->trace, TRACE_INFO,
+              "index %s is ready, and covers %" PRIu64 " of the keys (%" PRIu64 " from its file)",
+              name.text, index->document_count, index->scan.loaded);
     } else if (index->state == INDEX_QUARANTINED) {
         TRACE(&node->trace, TRACE_WARN,
               "index %s is quarantined, because a key has crashed a server: its queries fail, and "

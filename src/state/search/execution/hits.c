@@ -179,6 +179,11 @@ static bool copy_hits(struct search *search, size_t first)
 
 void search_next_hit(struct search *search, size_t hit)
 {
+    if (hit % PREFETCHED_HITS == 0 && search->copies == NULL) { /* Their cache misses overlap. */
+        for (size_t next = hit; next < least(search->hit_count, hit + PREFETCHED_HITS); next++) {
+            __builtin_prefetch(record_at(search->index, id_of(search, next))->cells);
+        }
+    }
     if (search->may_thaw && search->index->is_wanted) {
         if (copy_hits(search, search->revisits_hits ? 0 : hit)) {
             search_end_hits(search);

@@ -54,13 +54,13 @@ static bool read_bitmap(struct search *search, struct id_list *ids, const uint64
 {
     const uint32_t size = search->index->column_capacity / 64;
     const uint64_t work = 2 + ID_WORK * expected / larger(size, 1);
-    size_t count = 0;
+    uint32_t *out = ids->at;
     for (uint32_t i = 0; i < size && spend_each(search, i, work); i++) {
         for (uint64_t bits = bitmap[i]; bits != 0; bits &= bits - 1) {
-            ids->at[count++] = 64 * i + (uint32_t)__builtin_ctzll(bits);
+            *out++ = 64 * i + (uint32_t)__builtin_ctzll(bits);
         }
     }
-    ids->count = count;
+    ids->count = (size_t)(out - ids->at);
     return search_is_running(search);
 }
 
@@ -78,8 +78,13 @@ static bool sort_with_bitmap(struct search *search, struct id_list *ids)
         return false;
     }
     uint64_t *bitmap = memory_new(size, sizeof *bitmap);
-    for (size_t i = 0; i < ids->count && spend_each(search, i, ID_WORK); i++) {
-        bitmap[ids->at[i] / 64] |= UINT64_C(1) << ids->at[i] % 64;
+    const uint32_t *end = ids->at + ids->count;
+    for (const uint32_t *id = ids->at; id < end && search_is_running(search);) {
+        const size_t count = least((size_t)(end - id), SPENDING_INTERVAL);
+        for (const uint32_t *last = id + count; id < last; id++) {
+            bitmap[*id / 64] |= UINT64_C(1) << *id % 64;
+        }
+        (void)search_spend(search, ID_WORK * count);
     }
     const bool is_sorted = read_bitmap(search, ids, bitmap, ids->count);
     free(bitmap);

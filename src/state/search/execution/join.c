@@ -38,6 +38,30 @@ void term_join_begin(struct term_join *join, const struct term *term,
     join->next = 0;
 }
 
+/* When a term is scored, the list has all its documents, and often few others. Returns false if
+ * that is not so. */
+static bool find_all(struct term_join *join, const struct posting_block *block, size_t first)
+{
+    const uint32_t *ids = join->ids->at;
+    const uint32_t *posted = block->ids;
+    const uint32_t count = block->count;
+    if (ids[join->next - 1] != block->last) { /* That id bounds the loops. */
+        return false;
+    }
+    size_t at = first;
+    for (uint32_t i = 0; i < count; i++, at++) {
+        for (; ids[at] != posted[i]; at++) {
+            if (ids[at] > posted[i]) {
+                return false;
+            }
+        }
+        join->positions[i] = (uint32_t)at;
+        join->places[i] = i;
+    }
+    join->count = count;
+    return true;
+}
+
 /* Intersects a block with the next ids, of which at least one is not beyond it. */
 static void join_block(const struct search *search, struct term_join *join,
                        const struct posting_block *block)
@@ -46,13 +70,8 @@ static void join_block(const struct search *search, struct term_join *join,
     join->next = ids_seek(join->ids, first, block->last + 1);
     const struct id_run wanted = {join->ids->at + first, join->next - first, join->positions};
     const struct id_run posted = {block->ids, block->count, join->places};
-    if (wanted.count == posted.count &&
-        memcmp(wanted.ids, posted.ids, posted.count * sizeof(uint32_t)) == 0) {
-        for (uint32_t i = 0; i < block->count; i++) {
-            join->positions[i] = (uint32_t)first + i;
-            join->places[i] = i;
-        }
-        join->count = block->count;
+    if (wanted.count >= posted.count && wanted.count <= posted.count + posted.count / 4 &&
+        find_all(join, block, first)) {
         return;
     }
     join->count = wanted.count < posted.count ? search->kernels->intersect(wanted, posted)
@@ -86,7 +105,7 @@ bool term_join_next(struct search *search, struct term_join *join)
         return false;
     }
     const struct posting_block *block = &blocks[join->block++];
-    if (join->block < postings->block_count && join->ids->count >= postings->block_count) {
+    if (join->block < postings->block_count && join->ids->count / 4 >= postings->block_count) {
         for (size_t i = 0; i < block[1].count; i += CACHE_LINE_IDS) {
             __builtin_prefetch(block[1].ids + i);
         }

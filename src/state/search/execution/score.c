@@ -60,10 +60,12 @@ __attribute__((always_inline)) static inline void score_batch(struct search *sea
 {
     const uint32_t *lengths = search->index->lengths;
     const uint32_t *ids = join->ids->at;
+    const uint32_t *details = join->details;
+    const size_t count = join->count;
     const double average = average_length(search->index);
-    for (size_t i = 0; i < join->count; i++) {
+    for (size_t i = 0; i < count; i++) {
         const uint32_t position = join->positions[i];
-        uint32_t frequency = detail_frequency(join->details[join->places[i]]);
+        uint32_t frequency = detail_frequency(details[join->places[i]]);
         if (__builtin_expect(frequency == DETAIL_FREQUENCY_MAX, 0)) {
             frequency = posting_high_frequency(search, join->term, ids[position]);
         }
@@ -85,9 +87,6 @@ __attribute__((noinline)) static void score_term(struct search *search, const st
     term_join_begin(&join, term, plan->fields, ids);
     weight *= rarity_of(search, term);
     while (term_join_next(search, &join) && search_spend(search, SCORE_WORK * join.count)) {
-        for (size_t i = 0; i < join.count; i++) {
-            __builtin_prefetch(&search->index->lengths[ids->at[join.positions[i]]]);
-        }
         if (is_standard(scorer) && !rounds) {
             score_batch(search, &join, SCORER_BM25STD, false, weight, scores);
         } else {
@@ -226,6 +225,20 @@ static void score_without_terms(struct search *search, bool is_wildcard)
     }
 }
 
+/* A few matches are far apart in the columns. Many matches of one word tie, so that the sort needs
+ * their keys. */
+static void prefetch_columns(const struct search *search, bool is_one_word)
+{
+    enum { FEW_MAX = 4096 };
+    const struct id_list *matches = &search->matches;
+    for (size_t i = 0; i < matches->count && matches->count <= FEW_MAX; i++) {
+        __builtin_prefetch(&search->index->lengths[matches->at[i]]);
+        if (is_one_word) {
+            __builtin_prefetch(&search->index->key_heads[matches->at[i]]);
+        }
+    }
+}
+
 bool score_matches(struct search *search, const struct plan *plan)
 {
     const enum scorer scorer = search->query->scorer;
@@ -238,6 +251,7 @@ bool score_matches(struct search *search, const struct plan *plan)
         scorer != SCORER_HAMMING) {
         return true;
     }
+    prefetch_columns(search, plan->term_count > 0);
     if (ids_sort(search, &search->matches)) {
         search->scores = new_scores(search, search->matches.count);
     }

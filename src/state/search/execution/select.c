@@ -38,6 +38,9 @@ static bool append_postings(struct search *search, const struct term *term,
                           CLAUSE_WORK + (fields != NULL ? ENTRY_WORK : 1U) * block->count)) {
             return false;
         }
+        if (block + 1 < blocks + term->postings.block_count) {
+            __builtin_prefetch(block[1].ids);
+        }
         if (fields == NULL) {
             memcpy(out, block->ids, block->count * sizeof *out);
             out += block->count;
@@ -52,14 +55,14 @@ static bool append_postings(struct search *search, const struct term *term,
     return limit_duplicates(search, ids);
 }
 
-static bool select_terms(struct search *search, const struct plan *plan, struct id_list *ids)
+static bool append_terms(struct search *search, const struct plan *plan, struct id_list *ids)
 {
     for (size_t i = 0; i < plan->term_count; i++) {
         if (!append_postings(search, plan->terms[i], plan->fields, ids)) {
             return false;
         }
     }
-    return ids_sort(search, ids);
+    return true;
 }
 
 /* Adds to `found` each document in `ids` that contains any of the plan's terms. */
@@ -188,6 +191,10 @@ static bool unite(struct search *search, const struct plan *plan, const struct i
         const struct plan *child = plan->children[i];
         struct id_list part = {0};
         bool is_done;
+        if (ids == NULL && child->term_count > 0 && child->cost == NULL) {
+            (void)append_terms(search, child, found);
+            continue;
+        }
         if (ids == NULL || child->estimate < ids->count / 8) {
             is_done =
                 plan_select(search, child, &part) &&
@@ -244,7 +251,7 @@ static bool select_matches(struct search *search, const struct plan *plan, struc
     case CLAUSE_WORD:
     case CLAUSE_TAG:
     case CLAUSE_MISSING:
-        return select_terms(search, plan, ids);
+        return append_terms(search, plan, ids) && ids_sort(search, ids);
     case CLAUSE_RANGE:
     case CLAUSE_CIRCLE:
         return select_numbers(search, plan, ids);

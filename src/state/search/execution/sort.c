@@ -14,7 +14,14 @@
 
 #include <math.h>
 
-enum { FEW_MAX = LIMIT(128, 4), HIT_WORK = 12, KEPT_WORK = 200, SORTED_WORK = 1000, AHEAD = 16 };
+enum {
+    FEW_MAX = LIMIT(128, 4),
+    HIT_WORK = 12,
+    SCORE_WORK = 3,
+    KEPT_WORK = 200,
+    SORTED_WORK = 1000,
+    AHEAD = 16
+};
 
 static const uint64_t VALUE_MISSING = UINT64_MAX;
 
@@ -129,6 +136,17 @@ static void keep(struct ranking *ranking, struct ranked hit)
     *at = hit;
 }
 
+/* Returns the first position from `from` on whose score is not lower, or the end of a chunk. */
+static size_t skip_lower(struct search *search, size_t from, double score)
+{
+    const double *scores = search->scores;
+    const size_t last = least(search->matches.count - 1, from | (SPENDING_INTERVAL - 1));
+    while (from < last && scores[from] < score) {
+        from++;
+    }
+    return from;
+}
+
 static void rank_all(struct ranking *ranking)
 {
     struct search *search = ranking->search;
@@ -138,8 +156,15 @@ static void rank_all(struct ranking *ranking)
     const struct ranked *worst = NULL;
     /* Values often rise with the ids, as times do. The best hits should come first. */
     const bool is_backward = ranking->column != NULL && ranking->order->is_descending;
-    for (size_t i = 0; i < count && spend_each(search, i, HIT_WORK); i++) {
+    const bool is_by_score = ranking->order->by == BY_SCORE && search->scores != NULL;
+    for (size_t i = 0; i < count; i++) {
+        if (worst != NULL && is_by_score) {
+            i = skip_lower(search, i, search->scores[worst->position]);
+        }
         struct ranked hit = {.position = (uint32_t)(is_backward ? count - 1 - i : i)};
+        if (!spend_each(search, i, is_by_score ? SCORE_WORK : HIT_WORK)) {
+            return;
+        }
         if (i + AHEAD < count && search->scores == NULL) {
             const uint32_t later = ids[is_backward ? hit.position - AHEAD : hit.position + AHEAD];
             __builtin_prefetch(ranking->column != NULL ? (const void *)&ranking->column[later]
@@ -170,6 +195,10 @@ static bool write_order(struct ranking *ranking)
         const struct ranked *hit =
             ranking->few != NULL ? &ranking->few[i] : sorter_next(&ranking->many);
         order[i] = hit->position;
+        if (i < AHEAD) {
+            __builtin_prefetch(
+                &ranking->search->index->records.slots[ranking->search->matches.at[hit->position]]);
+        }
     }
     ranking->search->order = order;
     return true;

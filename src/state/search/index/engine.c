@@ -10,7 +10,12 @@
 
 #include <stdlib.h>
 
-enum { FREED_BLOCKS = LIMIT(4096, 16), OPENING_WORK = 5000 };
+enum {
+    FREED_BLOCKS = LIMIT(4096, 16),
+    OPENING_WORK = 5000,
+    SAVED_MEMORY_MIN = 4 * 1024 * 1024,
+    ALTER_WAIT_MS = 400,
+};
 
 struct search_engine *engine_new(uint64_t seed)
 {
@@ -19,6 +24,8 @@ struct search_engine *engine_new(uint64_t seed)
         .seed = seed,
         .asleep_expiry_ms = UINT64_MAX,
         .is_rebuilding = true,
+        .saved_memory_min = SAVED_MEMORY_MIN,
+        .alter_wait_ms = ALTER_WAIT_MS,
         .room = INT64_MAX / 4,
         .scan_room = INT64_MAX / 4,
         .step_work = UINT64_MAX / 4,

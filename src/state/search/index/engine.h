@@ -51,6 +51,12 @@ struct search_engine {
     uint64_t step_work; /* of one slice */
     uint64_t now_ms;
 
+    /* The simulator lowers these two. */
+    uint64_t saved_memory_min; /* A smaller index is built quickly anyway. */
+    /* After FT.ALTER, all searches wait this long for the new fields, so that they see them at once
+     * in a small index. Afterwards, only those wait that name a new field. */
+    uint64_t alter_wait_ms;
+
     /* Whether an update has recently crashed a server (node/quarantine); or NULL. */
     bool (*is_suspect)(void *context, const struct raw_request *update);
     /* Returns the largest reply for which memory is free now; or NULL. */

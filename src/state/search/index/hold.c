@@ -107,7 +107,8 @@ static enum search_delay delay_of_index(const struct search_engine *engine,
         return takes_part ? DELAY_NONE : DELAY_SCAN;
     }
     if (index_is_extending(index) && !takes_part &&
-        (engine->now_ms < index->altered_ms + ALTER_WAIT_MS || may_name_new_field(index, search))) {
+        (engine->now_ms < index->altered_ms + engine->alter_wait_ms ||
+         may_name_new_field(index, search))) {
         return DELAY_OTHER;
     }
     if (index_is_behind(index, map)) {

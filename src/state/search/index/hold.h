@@ -31,10 +31,6 @@ enum search_delay {
     DELAY_SCAN,    /* The same, but it may take long. */
 };
 
-/* After FT.ALTER, all searches wait this long for the new fields, so that they see them at once in
- * a small index. Afterwards, only those wait that name a new field. */
-enum { ALTER_WAIT_MS = LIMIT(400, 0) };
-
 /* Whether the command, or a command of its batch, needs a hold. */
 bool hold_is_needed(const struct command *read);
 

@@ -50,6 +50,7 @@ struct index_scan {
     struct buf next_key; /* empty: the first one with that prefix */
     uint64_t done;       /* keys */
     uint64_t total;      /* at the start */
+    uint64_t loaded;     /* of the keys, those that a saved index has provided */
 };
 
 struct search_index {

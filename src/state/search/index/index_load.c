@@ -5,6 +5,7 @@
 #include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/mutation.h"
 #include "state/search/index/engine.h"
 #include "state/search/index/terms.h"
 #include "state/search/words.h"
@@ -160,8 +161,9 @@ static enum load_result take_record(struct index_load *load, struct reader entry
     struct search_index *index = load->index;
     struct extraction *facts = &scratch->extraction;
     index_note_work(index, KEY_WORK);
-    if (reader_u64(&entry) != saved_index_stamp(&index->store->map, item) ||
-        record_find(index, item->key) != NULL || !index_has_room(index, 4 * entry.left) ||
+    const bool is_current = reader_u64(&entry) == saved_index_stamp(&index->store->map, item);
+    if (!(is_current || MUTATION(trust_saved_index)) || record_find(index, item->key) != NULL ||
+        !index_has_room(index, 4 * entry.left) ||
         !extract_vectors(facts, source, index->schema, item->key)) {
         return KEY_IS_UNSAVED;
     }
@@ -179,6 +181,7 @@ static enum load_result take_record(struct index_load *load, struct reader entry
     }
     const bool fits =
         result != KEY_IS_LOADED || record_add(index, item->key, EXTRACT_DOCUMENT, scratch) != NULL;
+    index->scan.loaded += result == KEY_IS_LOADED;
     return fits ? result : KEY_LACKS_ROOM;
 }
 

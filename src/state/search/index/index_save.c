@@ -256,13 +256,13 @@ void index_save_cancel(struct index_save *save)
 
 /* ---- for the node ---- */
 
-static bool is_due(struct search_index *index)
+static bool is_due(const struct search_engine *engine, struct search_index *index)
 {
     const bool is_idle = index->work == index->reviewed_work;
     const uint64_t unsaved = index->lacks_file ? index->document_count : index->unsaved_count;
     index->reviewed_work = index->work;
     return !index->is_private && !index_is_extending(index) && index->load == NULL &&
-           index->save == NULL && index->memory > SAVED_MEMORY_MIN &&
+           index->save == NULL && index->memory > engine->saved_memory_min &&
            unsaved > index->document_count / (is_idle ? IDLE_PARTS : BUSY_PARTS);
 }
 
@@ -270,7 +270,7 @@ struct index_save *index_save_begin(struct search_engine *engine, uint64_t size_
 {
     struct search_index *chosen = NULL;
     ENGINE_FOR_EACH (index, &engine->indexes) {
-        if (is_due(index) && index->record_memory <= size_max &&
+        if (is_due(engine, index) && index->record_memory <= size_max &&
             (chosen == NULL || index->unsaved_count > chosen->unsaved_count)) {
             chosen = index;
         }
@@ -332,7 +332,8 @@ static struct search_index *find(const struct search_engine *engine, uint64_t id
 bool index_save_is_needed(const struct search_engine *engine, uint64_t identity)
 {
     const struct search_index *index = find(engine, identity);
-    return index != NULL && (index->state != INDEX_READY || index->memory > SAVED_MEMORY_MIN / 2);
+    return index != NULL &&
+           (index->state != INDEX_READY || index->memory > engine->saved_memory_min / 2);
 }
 
 void index_save_forget(struct search_engine *engine, uint64_t identity)

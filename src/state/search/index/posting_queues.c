@@ -5,8 +5,9 @@
 
 enum {
     POSTINGS_MIN = LIMIT(100 * 1000, 8), /* of an index with queues */
-    QUEUED_MAX = LIMIT(16 * 1024, 3),    /* postings in one queue */
-    MEMORY_PARTS = 16,                   /* All queues take at most this part of the index. */
+    QUEUED_MAX = LIMIT(32 * 1024, 3),    /* postings in one queue */
+    MEMORY_PARTS = 8,                    /* All queues take at most this part of the index. */
+    AHEAD = 8,
     POSTING_WORK = 300,
     QUEUED_WORK = 30,
 };
@@ -22,8 +23,24 @@ void posting_queues_begin(struct search_index *index)
 static inline void add(struct search_index *index, struct new_posting posting)
 {
     struct term *term = term_at(index, posting.term);
-    postings_add(&term->postings, posting.document, posting.detail, &index->memory);
+    if (!postings_append(&term->postings, posting.document, posting.detail)) {
+        postings_add(&term->postings, posting.document, posting.detail, &index->memory);
+    }
     term->documents++;
+}
+
+/* Each step of the way to a posting's place may be a cache miss. */
+static inline void prefetch(const struct search_index *index, const struct new_posting *next)
+{
+    __builtin_prefetch(&term_at(index, next[3 * AHEAD].term)->postings);
+    const struct postings *later = &term_at(index, next[2 * AHEAD].term)->postings;
+    __builtin_prefetch(postings_blocks(later) + minus(later->block_count, 1));
+    const struct postings *soon = &term_at(index, next[AHEAD].term)->postings;
+    if (soon->block_count > 0) {
+        const struct posting_block *last = postings_blocks(soon) + soon->block_count - 1;
+        __builtin_prefetch(last->ids + last->count, 1);
+        __builtin_prefetch(posting_details(last) + last->count, 1);
+    }
 }
 
 static void resize(struct search_index *index, struct posting_queue *queue, uint32_t capacity)
@@ -33,17 +50,23 @@ static void resize(struct search_index *index, struct posting_queue *queue, uint
     queue->capacity = capacity;
 }
 
-void posting_queues_flush(struct search_index *index, uint32_t term)
+static void flush(struct search_index *index, struct posting_queue *queue)
 {
-    if (index->queues == NULL) {
-        return;
-    }
-    struct posting_queue *queue = &index->queues[term % POSTING_QUEUES];
     for (uint32_t i = 0; i < queue->count; i++) {
+        if (i + 3 * AHEAD < queue->count) {
+            prefetch(index, queue->at + i);
+        }
         add(index, queue->at[i]);
     }
     index_note_work(index, (uint64_t)QUEUED_WORK * queue->count);
     queue->count = 0;
+}
+
+void posting_queues_flush(struct search_index *index, uint32_t term)
+{
+    if (index->queues != NULL) {
+        flush(index, posting_queue_of(index, term));
+    }
 }
 
 void posting_queues_bypass(struct search_index *index, struct new_posting posting)
@@ -54,7 +77,7 @@ void posting_queues_bypass(struct search_index *index, struct new_posting postin
     if (index->queues == NULL) {
         return;
     }
-    struct posting_queue *queue = &index->queues[posting.term % POSTING_QUEUES];
+    struct posting_queue *queue = posting_queue_of(index, posting.term);
     const uint64_t capacity =
         least(index->memory / MEMORY_PARTS / POSTING_QUEUES / sizeof posting, QUEUED_MAX);
     if (capacity >= least(2 * (uint64_t)queue->capacity + 1, QUEUED_MAX) &&
@@ -67,7 +90,7 @@ bool posting_queues_end_step(struct search_index *index)
 {
     for (uint32_t i = 0; index->queues != NULL && i < POSTING_QUEUES; i++) {
         if (index->queues[i].capacity > 0) {
-            posting_queues_flush(index, i);
+            flush(index, &index->queues[i]);
             resize(index, &index->queues[i], 0);
             return false;
         }

@@ -77,6 +77,20 @@ uint32_t postings_seek(const struct postings *postings, uint32_t from, uint32_t 
 /* The id must be new. */
 void postings_add(struct postings *postings, uint32_t id, uint32_t detail, uint64_t *memory);
 
+/* Does the same if the id is the highest, and the last block has room. Otherwise returns false. */
+static inline bool postings_append(struct postings *postings, uint32_t id, uint32_t detail)
+{
+    struct posting_block *last = postings->block_capacity == 0
+                                     ? &postings->only
+                                     : &postings->blocks[postings->block_count - 1];
+    if (last->count == last->capacity || id < last->last) {
+        return false;
+    }
+    last->ids[last->count] = last->last = id;
+    posting_details(last)[last->count++] = detail;
+    return true;
+}
+
 /* Returns false if there is no such posting. */
 bool postings_remove(struct postings *postings, uint32_t id, uint64_t *memory);
 

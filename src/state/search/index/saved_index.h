@@ -22,7 +22,6 @@ enum {
     SAVED_BLOCK_SIZE = LIMIT(512 * 1024, 128), /* Only the last block is smaller. */
     SAVED_HEADER_SIZE = 8,                     /* of a block: its checksum */
     SAVED_ENTRY_SIZE_MAX = LIMIT(1024 * 1024, 2048),
-    SAVED_MEMORY_MIN = LIMIT(4 * 1024 * 1024, 0), /* A smaller index is built quickly anyway. */
 };
 
 enum saved_entry_kind { SAVED_SEED = 1, SAVED_TERM, SAVED_RECORD };

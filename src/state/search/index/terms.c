@@ -39,8 +39,12 @@ struct term *term_find(const struct search_index *index, uint32_t space, struct 
 struct term *term_obtain(struct search_index *index, uint32_t space, struct slice text)
 {
     struct term *term = term_find(index, space, text);
-    if (term != NULL || !index_has_room(index, text.size + id_table_next_growth(&index->terms))) {
+    if (term != NULL) { /* Otherwise a common word would stay behind rare ones in its bucket. */
+        hash_table_promote(&index->terms.by_hash, &term->node);
         return term;
+    }
+    if (!index_has_room(index, text.size + id_table_next_growth(&index->terms))) {
+        return NULL;
     }
     term = counted_resize(NULL, 0, size_of(text.size), &index->memory);
     *term = (struct term){.size = (uint32_t)text.size, .space = (uint16_t)space};

@@ -77,6 +77,12 @@ struct posting_queue {
 
 enum { POSTING_QUEUES = LIMIT(256, 4) };
 
+/* Terms with neighboring ids are also near each other in memory. */
+static inline struct posting_queue *posting_queue_of(const struct search_index *index, uint32_t term)
+{
+    return &index->queues[term / LIMIT(64, 1) % POSTING_QUEUES];
+}
+
 /* Does nothing if the index has queues already, or is too small to need them. */
 void posting_queues_begin(struct search_index *index);
 
@@ -93,7 +99,7 @@ void posting_queues_bypass(struct search_index *index, struct new_posting postin
 static inline void term_post(struct search_index *index, struct new_posting posting)
 {
     struct posting_queue *queue =
-        index->queues == NULL ? NULL : &index->queues[posting.term % POSTING_QUEUES];
+        index->queues == NULL ? NULL : posting_queue_of(index, posting.term);
     if (queue != NULL && queue->count < queue->capacity) {
         __builtin_prefetch(queue->at + queue->count + 8, 1);
         queue->at[queue->count++] = posting;
