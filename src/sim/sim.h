@@ -134,6 +134,8 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(DOCUMENT, "a transaction on a JSON document and a Bloom filter")                             \
     X(SEARCH, "a search whose hits matched a full scan")                                           \
     X(SEARCH_ON_FORK, "such a search in a transaction or a script")                                \
+    X(SAVED_INDEX, "a search in an index that was loaded from its file")                           \
+    X(HYBRID_SEARCH, "a hybrid search with results")                                               \
     X(INDEXED_ROLLBACK, "writes to indexed keys that were rolled back")                            \
     X(SCRIPT, "a Redis script that was run")                                                       \
     X(FUNCTION, "a Redis function that was run")                                                   \

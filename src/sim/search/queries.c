@@ -9,6 +9,8 @@
 #include <limits.h>
 #include <stdlib.h>
 
+enum { HYBRID_WINDOW = 6 };
+
 static const char no_index[] = "no such index";
 static const char no_field[] = "Unknown field";
 
@@ -43,6 +45,14 @@ static struct shelf_condition draw_condition(struct simulation *simulation, bool
 
 static void put_options(const struct shelf_query *query, struct buf *words)
 {
+    if (query->form == SHELF_HYBRID) { /* With this scorer, all matches of the text tie. */
+        shelf_put_words(words,
+                        "SCORER DOCSCORE VSIM @flat $point KNN 2 K %zu COMBINE RRF 4 CONSTANT 1 "
+                        "WINDOW %d LOAD 2 @__key @size LIMIT 0 %d PARAMS 2 point",
+                        query->limit, HYBRID_WINDOW, SHELF_KEYS);
+        shelf_put_vector(words, query->coordinate);
+        return;
+    }
     if (query->form == SHELF_AGGREGATED) {
         shelf_put_words(words, "GROUPBY 0 REDUCE COUNT 0 AS count REDUCE SUM 1 @size AS sum");
     } else {
@@ -58,11 +68,12 @@ static void put_options(const struct shelf_query *query, struct buf *words)
 }
 
 struct shelf_query shelf_query_draw(struct simulation *simulation, const struct shelf *shelf,
-                                    struct buf *words)
+                                    bool may_be_hybrid, struct buf *words)
 {
     struct shelf_query query = {
         .type = (enum shelf_type)simulation_draw(simulation, 0, SHELF_TYPES - 1)};
-    query.form = (enum shelf_query_form)simulation_draw(simulation, 0, SHELF_AGGREGATED);
+    query.form = (enum shelf_query_form)simulation_draw(
+        simulation, 0, may_be_hybrid ? SHELF_HYBRID : SHELF_AGGREGATED);
     query.condition_count = simulation_draw(simulation, 0, SHELF_CONDITIONS_MAX);
     query.limit = query.form == SHELF_ALL_MATCHES ? SHELF_KEYS : simulation_draw(simulation, 1, 6);
     query.coordinate = (int)simulation_draw(simulation, 0, SHELF_NUMBER_MAX);
@@ -77,7 +88,10 @@ struct shelf_query shelf_query_draw(struct simulation *simulation, const struct 
         buf_print(&text, "=>[KNN %zu @%s $point AS distance]", query.limit,
                   query.form == SHELF_NEAREST ? "flat" : "graph");
     }
-    shelf_put_words(words, "FT.%s %s", query.form == SHELF_AGGREGATED ? "AGGREGATE" : "SEARCH",
+    shelf_put_words(words,
+                    query.form == SHELF_HYBRID       ? "FT.HYBRID %s SEARCH"
+                    : query.form == SHELF_AGGREGATED ? "FT.AGGREGATE %s"
+                                                     : "FT.SEARCH %s",
                     shelf_indexes[query.type]);
     buf_put_sized(words, buf_slice(&text));
     put_options(&query, words);
@@ -115,7 +129,8 @@ static bool is_match(const struct shelf_query *query, const struct shelf *shelf,
 static int order_of(const struct shelf_query *query, const struct shelf *shelf, size_t key)
 {
     const int *values = shelf->documents[key].values;
-    return is_on_vectors(query)                 ? abs(values[SHELF_POINT] - query->coordinate)
+    return query->form == SHELF_HYBRID          ? 0
+           : is_on_vectors(query)               ? abs(values[SHELF_POINT] - query->coordinate)
            : values[SHELF_SIZE] == SHELF_ABSENT ? INT_MAX
            : query->form == SHELF_DESCENDING    ? -values[SHELF_SIZE]
                                                 : values[SHELF_SIZE];
@@ -202,20 +217,101 @@ static bool has_hits(const struct shelf_query *query, const struct matches *matc
            total == (is_on_vectors(query) ? count : matches->count);
 }
 
+/* Computes each sum as the server does, since even equal fractions may round differently. */
+static struct matches fuse(const struct shelf_query *query, const struct shelf *shelf)
+{
+    const struct shelf_query nearest = {
+        .type = query->type, .form = SHELF_NEAREST, .coordinate = query->coordinate};
+    const struct matches lists[] = {find_matches(query, shelf), find_matches(&nearest, shelf)};
+    const size_t counts[] = {HYBRID_WINDOW, query->limit};
+    double scores[SHELF_KEYS] = {0};
+    for (size_t list = 0; list < 2; list++) {
+        for (size_t rank = 0; rank < least(lists[list].count, counts[list]); rank++) {
+            scores[lists[list].keys[rank]] += 1 / (double)(rank + 2);
+        }
+    }
+    struct matches fused = {0};
+    for (size_t key = 0; key < SHELF_KEYS; key++) {
+        size_t at = fused.count;
+        for (; scores[key] > 0 && at > 0 && scores[fused.keys[at - 1]] < scores[key]; at--) {
+            fused.keys[at] = fused.keys[at - 1];
+        }
+        fused.keys[at] = key;
+        fused.count += scores[key] > 0;
+    }
+    return fused;
+}
+
+static bool has_fused_rows(const struct matches *fused, const struct shelf *shelf,
+                           struct reader reply)
+{
+    (void)take(&reply);
+    const int64_t total = take(&reply).number;
+    (void)take(&reply);
+    bool fits = take(&reply).number == total && total == (int64_t)fused->count;
+    for (size_t i = 0; fits && i < fused->count; i++) {
+        const bool has_size = take(&reply).number == 4;
+        (void)take(&reply);
+        fits = slice_is_word(take(&reply).text, shelf_keys[fused->keys[i]]) &&
+               (has_size ? take_number(&reply) : SHELF_ABSENT) ==
+                   shelf->documents[fused->keys[i]].values[SHELF_SIZE];
+    }
+    return fits;
+}
+
+static bool fits_exactly(const struct shelf_query *query, const struct shelf *shelf,
+                         struct reader reply)
+{
+    if (query->form == SHELF_HYBRID) {
+        const struct matches fused = fuse(query, shelf);
+        return has_fused_rows(&fused, shelf, reply);
+    }
+    const struct matches matches = find_matches(query, shelf);
+    return query->form == SHELF_AGGREGATED ? has_sums(&matches, shelf, reply)
+                                           : has_hits(query, &matches, shelf, reply);
+}
+
+/* While a server scans the keys after FT.ALTER, a query of the old fields may still find the
+ * documents that only the new field makes invalid. */
+static bool fits_during_alter(const struct shelf_query *query, const struct shelf *shelf,
+                              struct reader reply)
+{
+    unsigned invalid = 0;
+    for (size_t key = 0; key < SHELF_COVERED_KEYS; key++) {
+        const struct shelf_document *document = &shelf->documents[key];
+        const bool counts = shelf->field_counts[query->type] == SHELF_FIELDS &&
+                            document->type == query->type &&
+                            document->values[SHELF_RANK] == SHELF_INVALID;
+        invalid |= (unsigned)counts << key;
+    }
+    for (unsigned unscanned = invalid; unscanned != 0; unscanned = (unscanned - 1) & invalid) {
+        struct shelf before = *shelf;
+        for (size_t key = 0; key < SHELF_COVERED_KEYS; key++) {
+            if ((unscanned >> key & 1) != 0) {
+                before.documents[key].values[SHELF_RANK] = SHELF_ABSENT;
+            }
+        }
+        if (fits_exactly(query, &before, reply)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool shelf_query_fits(const struct shelf_query *query, const struct shelf *shelf,
                       struct slice reply)
 {
     if (shelf->field_counts[query->type] == 0) {
         return shelf_mentions(reply, no_index);
     }
+    bool names_rank = false;
     for (size_t i = 0; i < query->condition_count; i++) {
+        names_rank = names_rank || query->conditions[i].field == SHELF_RANK;
         if (query->conditions[i].field >= shelf->field_counts[query->type]) {
             return shelf_mentions(reply, no_field);
         }
     }
-    const struct matches matches = find_matches(query, shelf);
     struct reader values = reader_of(reply);
-    return take(&values).kind == '*' &&
-           (query->form == SHELF_AGGREGATED ? has_sums(&matches, shelf, values)
-                                            : has_hits(query, &matches, shelf, values));
+    return take(&values).kind == '*' && (fits_exactly(query, shelf, values) ||
+                                         (!names_rank && fits_during_alter(query, shelf, values)));
 }

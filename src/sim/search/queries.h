@@ -14,6 +14,7 @@ enum shelf_query_form {
     SHELF_NEAREST,
     SHELF_APPROXIMATE,
     SHELF_AGGREGATED,
+    SHELF_HYBRID, /* The conditions are its SEARCH. */
 };
 
 struct shelf_condition {
@@ -35,7 +36,7 @@ struct shelf_query {
 
 /* Also appends the words of the request. `shelf` is a recent state. */
 struct shelf_query shelf_query_draw(struct simulation *simulation, const struct shelf *shelf,
-                                    struct buf *words);
+                                    bool may_be_hybrid, struct buf *words);
 
 /* Whether a reply in RESP2 is right for this state. */
 bool shelf_query_fits(const struct shelf_query *query, const struct shelf *shelf,

@@ -2,13 +2,15 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "node/node.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_replies.h"
+#include "sim/cluster.h"
 #include "sim/search/queries.h"
 #include "sim/search/writes.h"
 #include "state/machine/kv.h"
-#include "state/search/definitions/catalog.h"
+#include "state/search/index/engine.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -137,7 +139,8 @@ static void put_commands(struct search_client *client)
                          ? put_writes(client)
                          : 0;
         part->query =
-            shelf_query_draw(simulation, newest_shelf(client->link.clients), &client->words);
+            shelf_query_draw(simulation, newest_shelf(client->link.clients),
+                             redis_link_may_use(&client->link, LEVEL_HYBRID), &client->words);
         part->position = client->command_count;
         end_command(client);
     }
@@ -165,6 +168,25 @@ static void rest(struct redis_link *link)
     }
 }
 
+/* Makes the servers treat the shelf like a large index. */
+static void tune_servers(struct simulation *simulation)
+{
+    for (size_t i = 0; i < simulation->cluster->count; i++) {
+        const struct kvapp_node *node = simulation->cluster->servers[i].node;
+        struct search_engine *engine = node == NULL ? NULL : node_search(node);
+        if (engine == NULL) {
+            continue;
+        }
+        engine->saved_memory_min = 0;
+        engine->alter_wait_ms = 0;
+        ENGINE_FOR_EACH (index, &engine->indexes) {
+            if (index->scan.loaded > 0 && index->uses > 0) {
+                simulation_reached(simulation, REACHED_SAVED_INDEX);
+            }
+        }
+    }
+}
+
 static void on_next(struct redis_link *link)
 {
     struct search_client *client = client_of(link);
@@ -172,6 +194,7 @@ static void on_next(struct redis_link *link)
     if ((simulation->workload->quiet && !awaits_recovery(client)) || link->is_asking) {
         return;
     }
+    tune_servers(simulation);
     /* Without a leader the clients continue, since that is when a server could be behind. */
     if (client->replies.size > 0 || link->must_close ||
         (client->mark == 0 && !redis_link_may_use(link, LEVEL_SEARCH))) {
@@ -268,6 +291,8 @@ static void check_part(struct search_client *client, const struct round_part *pa
                         " explains the reply to command %zu of %s: %.*s",
                         client->first_index, client->last_index, part->position + 1,
                         sim_host_address(client->link.host), SLICE_ARGS(reply));
+    } else if (part->query.form == SHELF_HYBRID && shelf_mentions(reply, "__key")) {
+        simulation_reached(simulation, REACHED_HYBRID_SEARCH);
     } else if (begins_with(reply, "*") && !begins_with(reply, "*1\r")) {
         simulation_reached(simulation,
                            client->form == PIPELINE ? REACHED_SEARCH : REACHED_SEARCH_ON_FORK);
