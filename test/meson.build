@@ -183,7 +183,7 @@ unit_tests = {
     },
     'state/search': {
         'tests': [
-            'query', 'words',
+            'postings', 'query', 'words',
         ],
         'dependencies': store,
     },

@@ -16,7 +16,8 @@ static const char *const preparations[][2] = {
 static const char *const uses[][2] = {
     {"ft.search", "index query [WITHSCORES] [HIGHLIGHT] [SORTBY field] DIALECT dialect"},
     {"ft.aggregate", "index query LOAD * [APPLY expression AS D] [GROUPBY count property...]"},
-    {"ft.aggregate", "index * WITHCURSOR COUNT count"},
+    {"ft.aggregate", "index * [LOAD *] WITHCURSOR COUNT count"},
+    {"ft.profile", "index {SEARCH | AGGREGATE} [LIMITED] QUERY query"},
     {"ft.explain ft.explaincli", "index query"},
     {"ft.tagvals", "index A"},
     {"ft.alter ft._alterifnx", "index SCHEMA ADD identifier {TAG | TEXT | GEO}"},

@@ -16,7 +16,7 @@ static void assert_words(const char *text, const char *expected)
     struct buf all = {0};
     while (words_next(&rest, &word, &original)) {
         buf_print(&all, "<%.*s>", SLICE_ARGS(buf_slice(&word)));
-        assert_ptr_equal(slice_end(original), rest.data);
+        assert_true(words_count_ideographs(original) == 2 || slice_end(original) == rest.data);
     }
     buf_put_u8(&all, 0);
     assert_string_equal(all.data, expected);
@@ -36,8 +36,16 @@ static void punctuation_separates_words_unless_it_is_escaped(void **state)
 static void case_follows_unicode_and_invalid_bytes_remain(void **state)
 {
     (void)state;
-    assert_words("ÉTÉ Maß МИР \\Ü 京都", "<été><maß><мир><ü><京都>");
+    assert_words("ÉTÉ Maß МИР \\Ü", "<été><maß><мир><ü>");
     assert_words("A\xff\xc3 \xe2\x82Z", "<a\xff\xc3><\xe2\x82z>");
+}
+
+static void characters_beyond_ascii_separate_words_too(void **state)
+{
+    (void)state;
+    assert_words("“Don’t”—stop…\u00a0now\u200bplease", "<don><t><stop><now><please>");
+    assert_words("e\u0301t \u0301 5€ a\\—b", "<e\u0301t><5><€><a—b>");
+    assert_words("東京都で，京x 한국어", "<東京><京都><都で><で><京><x><한국어>");
 }
 
 static void a_long_text_may_grow_in_lower_case(void **state)
@@ -136,6 +144,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(punctuation_separates_words_unless_it_is_escaped),
         cmocka_unit_test(case_follows_unicode_and_invalid_bytes_remain),
+        cmocka_unit_test(characters_beyond_ascii_separate_words_too),
         cmocka_unit_test(a_long_text_may_grow_in_lower_case),
         cmocka_unit_test(every_language_has_a_stemmer),
         cmocka_unit_test(custom_stop_words_replace_the_defaults),

@@ -62,6 +62,16 @@ def a_report_keeps_its_state_while_others_change_and_search_its_index(env: Envir
 
 
 @case(timeout=90)
+def a_sorted_report_loads_its_own_documents_after_their_ids_were_reused(env: Environment) -> None:
+    server, client = start(env)
+    report = begin(server, REPORT.replace("TIMEOUT 0", f"TIMEOUT 0 SORTBY 1 @n MAX {DOCUMENTS}"))
+    for number in range(5):
+        succeed(client, f"DEL k:{DOCUMENTS - 1 - number}", COUNT)
+    expect(is_waiting(report), "all of that has happened during the report")
+    expect_equal(report.receive(), REPORTED)
+
+
+@case(timeout=90)
 def a_slow_match_delays_only_searches_that_need_its_index_to_change(env: Environment) -> None:
     server, client = start(env)
     slow = begin(server, SLOW_MATCH)

@@ -174,11 +174,13 @@ def random_queries_equal_a_full_scan(env: Environment) -> None:
         requests = []
         for number in random.sample(range(KEYS), KEYS * 3 // 4):
             key = b"d:%010d" % number
-            documents.pop(key, None)
+            old = documents.pop(key, {})
             if random.random() < deleted_share:
                 requests.append(random.choice([("DEL", key), ("JSON.SET", key, "$", '{"v":[1]}')]))
             else:
                 documents[key] = new_document()
+                for field in random.choice([(), ("title", "body")]):  # The words may stay.
+                    documents[key][field] = old.get(field, "")
                 requests.append(("JSON.SET", key, "$", json.dumps(documents[key])))
         client.pipeline(requests)
         queries = Queries(documents)
