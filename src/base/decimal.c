@@ -269,7 +269,7 @@ static __attribute__((noinline)) struct interval general_interval(uint64_t bits)
 }
 
 /* The same, with a fast path for the numbers from 7e-12 to 2e15 that are no power of two. */
-static inline struct interval interval_of(uint64_t bits)
+static inline __attribute__((always_inline)) struct interval interval_of(uint64_t bits)
 {
     const int twos = TWOS_MIN + (int)(bits >> FRACTION_BITS) - 1;
     const uint64_t fraction = bits & (HIDDEN_BIT - 1);
@@ -290,7 +290,8 @@ static inline struct interval interval_of(uint64_t bits)
  * as Schubfach: the interval contains at least one multiple of its unit, and at most one multiple
  * of ten units.
  */
-static inline uint64_t shortest_digits(uint64_t bits, int *ret_exponent)
+static inline __attribute__((always_inline)) uint64_t shortest_digits(uint64_t bits,
+                                                                      int *ret_exponent)
 {
     const struct interval quarters = interval_of(bits);
     *ret_exponent = quarters.tens;
@@ -303,6 +304,15 @@ static inline uint64_t shortest_digits(uint64_t bits, int *ret_exponent)
     }
     const uint64_t nearest = (quarters.middle + 1 + (quarters.middle >> 2 & 1)) / 4;
     return nearest + (4 * nearest < first);
+}
+
+uint64_t decimal_shortest(double number, int *ret_exponent)
+{
+    uint64_t digits = shortest_digits(double_to_bits(number), ret_exponent);
+    for (; digits % 10 == 0; digits /= 10) {
+        ++*ret_exponent;
+    }
+    return digits;
 }
 
 /* Returns the eight digits of a number below 10^8, one in each byte, the first in the lowest. Each

@@ -14,6 +14,9 @@ double decimal_to_double(uint64_t digits, int exponent);
  * (base/pause.h). */
 double decimal_parse(struct slice text);
 
+/* Returns the fewest digits for which digits * 10^exponent parses as this positive double. */
+uint64_t decimal_shortest(double number, int *ret_exponent);
+
 enum { DECIMAL_TEXT_SIZE_MAX = 32 };
 
 /* Writes the fewest digits that parse as this finite number, always with a point or an exponent:

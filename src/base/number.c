@@ -1,6 +1,7 @@
 #include "base/number.h"
 
 #include "base/assert.h"
+#include "base/decimal.h"
 #include "base/fixed_text.h"
 #include "base/utf8.h"
 
@@ -328,18 +329,59 @@ static size_t print_double(double value, const char *format, int precision, char
     return (size_t)size;
 }
 
+static size_t print_integer(int64_t value, char *text)
+{
+    char digits[INTEGER_TEXT_SIZE_MAX];
+    const char *from = number_write_before(digits + sizeof digits, value);
+    const size_t size = (size_t)(digits + sizeof digits - from);
+    memcpy(text, from, size);
+    text[size] = '\0';
+    return size;
+}
+
 size_t number_format_double(double value, char text[DOUBLE_TEXT_SIZE_MAX])
 {
     if (fabs(value) < INTEGER_DOUBLE_MAX && value == (double)(int64_t)value &&
         (value != 0 || !signbit(value))) {
-        char digits[INTEGER_TEXT_SIZE_MAX];
-        const char *from = number_write_before(digits + sizeof digits, (int64_t)value);
-        const size_t size = (size_t)(digits + sizeof digits - from);
-        memcpy(text, from, size);
-        text[size] = '\0';
-        return size;
+        return print_integer((int64_t)value, text);
     }
     return print_double(value, "%.*g", 17, text, DOUBLE_TEXT_SIZE_MAX);
+}
+
+/* Inserts `count` copies of a character into a string. */
+static void insert_repeated(char *at, char character, int count)
+{
+    memmove(at + count, at, strlen(at) + 1);
+    memset(at, character, (size_t)count);
+}
+
+size_t number_format_shortest(double value, char text[DOUBLE_TEXT_SIZE_MAX])
+{
+    if (value == 0 || !isfinite(value)) {
+        return number_format_double(value, text);
+    }
+    if (fabs(value) <= 0x1p62 && value == (double)(int64_t)value) {
+        return print_integer((int64_t)value, text);
+    }
+    text[0] = '-';
+    char *digits = text + (value < 0);
+    int last; /* the power of ten of the last digit */
+    const int count = (int)print_integer((int64_t)decimal_shortest(fabs(value), &last), digits);
+    const int first = last + count - 1;
+    /* The thresholds for an exponent are those of Redis. */
+    if (last >= 0 && last < 8) {
+        insert_repeated(digits + count, '0', last);
+    } else if (last < 0 && (last > -7 || abs(first) < 4)) {
+        insert_repeated(digits, '0', first < 0 ? -first : 0);
+        insert_repeated(digits + (first < 0 ? 1 : first + 1), '.', 1);
+    } else {
+        insert_repeated(digits + 1, '.', count > 1);
+        char *end = digits + strlen(digits);
+        *end++ = 'e';
+        *end++ = first < 0 ? '-' : '+';
+        (void)print_integer(abs(first), end);
+    }
+    return strlen(text);
 }
 
 size_t number_format_rounded(double value, int digits, char text[DOUBLE_TEXT_SIZE_MAX])

@@ -73,7 +73,17 @@ enum { DOUBLE_TEXT_SIZE_MAX = 32 }; /* with a NUL */
  * "0.10000000000000001", "1e+20", "-0", "inf". Returns the size without the NUL. */
 size_t number_format_double(double value, char text[DOUBLE_TEXT_SIZE_MAX]);
 
-/* The same with at most `digits` (up to 17) significant digits. */
+/* The same with the fewest such digits, in the notation of Redis 8: "0.1", "1e+20", "1.5e-7". */
+size_t number_format_shortest(double value, char text[DOUBLE_TEXT_SIZE_MAX]);
+
+/* Writes the number in the format that the setting redis-compatibility selects. */
+static inline size_t number_format_for_redis(double value, bool is_redis_8,
+                                             char text[DOUBLE_TEXT_SIZE_MAX])
+{
+    return is_redis_8 ? number_format_shortest(value, text) : number_format_double(value, text);
+}
+
+/* Writes the number with at most `digits` (up to 17) significant digits. */
 size_t number_format_rounded(double value, int digits, char text[DOUBLE_TEXT_SIZE_MAX]);
 
 enum { FIXED_TEXT_SIZE_MAX = 330 }; /* with a NUL */

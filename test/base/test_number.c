@@ -171,6 +171,41 @@ static void a_double_is_written_so_that_parsing_returns_it(void **state)
     }
 }
 
+/* The texts are replies of redis-server 8.8.0. */
+static void the_shortest_text_of_a_double_has_the_notation_of_redis_8(void **state)
+{
+    (void)state;
+    static const char *const texts[] = {
+        "0",
+        "3",
+        "0.1",
+        "-1.5",
+        "0.30000000000000004",
+        "0.000001",
+        "1e-7",
+        "0.001234567",
+        "1.234567e-4",
+        "1234.1234567",
+        "1.23451234567e+4",
+        "1000000000000000000",
+        "4611686018427387904",
+        "9223372036854776000",
+        "1e+19",
+        "1.5e+300",
+        "5e-324",
+        "-1.7976931348623157e+308",
+        "inf",
+        "-inf",
+    };
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        char text[DOUBLE_TEXT_SIZE_MAX];
+        double number = 77;
+        assert_true(number_parse_double_loosely(slice_of_string(texts[i]), &number));
+        assert_int_equal(number_format_shortest(number, text), strlen(texts[i]));
+        assert_string_equal(text, texts[i]);
+    }
+}
+
 static void only_the_loose_parser_takes_blanks_and_what_is_out_of_range(void **state)
 {
     (void)state;
@@ -252,6 +287,7 @@ int main(void)
         cmocka_unit_test(sizes_are_read_in_all_usual_spellings),
         cmocka_unit_test(only_the_bytes_of_the_slice_count),
         cmocka_unit_test(a_double_is_written_so_that_parsing_returns_it),
+        cmocka_unit_test(the_shortest_text_of_a_double_has_the_notation_of_redis_8),
         cmocka_unit_test(only_the_loose_parser_takes_blanks_and_what_is_out_of_range),
         cmocka_unit_test(fixed_point_text_is_rounded_as_by_printf),
         cmocka_unit_test(a_weight_has_all_digits_of_a_double),
