@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 80c8910f47bfedbe28e2db35e2892a98d051d0b77e1f1b86f2c22cf3a89199b5
+# Checksum of the chart: c214d5714ccefff7f6f4a522bf1cc16a356de7837514e530d2a6dfed48a8acc2
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -277,7 +277,8 @@ struct kvapp_node_options {
     uint32_t etcd_max_request_bytes;
     /* An etcd auth token expires after being unused for this long [300000; 0: never]. */
     uint64_t etcd_token_ttl_ms;
-    /* The version that INFO and HELLO report, such as "8.2.0" [NULL: 7.0.15]. */
+    /* The version that INFO and HELLO report, such as "8.2.0" [NULL: 8.4.0 or 7.0.15, according
+     * to the cluster-wide setting redis-compatibility]. */
     const char *redis_version;
     enum kvapp_browse http_browse; /* who may read keys in the console [KVAPP_BROWSE_AUTO] */
     /* Bytes of recent writes that are kept so that Redis replicas can resume [16 MiB]. */

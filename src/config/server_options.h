@@ -210,9 +210,10 @@ SERVER_OPTION(REDIS_ROLE, "redis-role", OPTION_ENUM, "ROLE", GROUP_REDIS,
             "only connect to masters.")
 
 SERVER_OPTION(REDIS_VERSION, "redis-version", OPTION_TEXT, "X.Y.Z", GROUP_REDIS,
-    FIELD(redis_version), .initial = "7.0.15",
+    FIELD(redis_version),
     .help = "The Redis version that INFO and HELLO announce, for clients that enable features by "
-            "version. It changes no command or reply.")
+            "version. It changes no command or reply. Defaults to 8.4.0 or 7.0.15, according to "
+            "--redis-compatibility.")
 
 SERVER_OPTION(ENABLE_DEBUG_COMMAND, "enable-debug-command", OPTION_ENUM, "WHO", GROUP_SECURITY,
     FIELD(debug_command), .initial = "no", .choices = "no|yes|local",
@@ -247,7 +248,7 @@ SERVER_OPTION(MEMORY_MAX, "memory-max", OPTION_BYTES, "BYTES", GROUP_MEMORY,
 SERVER_OPTION(MAXMEMORY, "maxmemory", OPTION_TEXT, "BYTES", GROUP_COMMON,
     CLUSTER_WIDE, .initial = "0",
     .help = "The memory limit of all servers, in Redis's units, such as 256mb. It overrides their "
-            "--memory-max, unless it is 0. This option and the next nine are cluster-wide: the "
+            "--memory-max, unless it is 0. This option and the next ten are cluster-wide: the "
             "cluster applies a new value when a server starts with it, and keeps it until the "
             "option or a client changes it.")
 
@@ -292,6 +293,12 @@ SERVER_OPTION(SEARCH_TIMEOUT, "search-timeout", OPTION_U64, "MS", GROUP_REDIS,
     CLUSTER_WIDE, RANGE(0, INT32_MAX), .initial = "5000",
     .help = "The estimated CPU time after which a search query without a TIMEOUT option fails. "
             "0: no limit.")
+
+SERVER_OPTION(REDIS_COMPATIBILITY, "redis-compatibility", OPTION_ENUM, "VERSION", GROUP_REDIS,
+    CLUSTER_WIDE, .initial = "8.4", .choices = "7.0|8.4",
+    .help = "The Redis version that the cluster reports, and whose reply formats it uses. All "
+            "commands are available with both. Clusters that were created by kvapp 0.7 or older "
+            "keep 7.0 until this is set.")
 
 SERVER_OPTION(REQUIREPASS, "requirepass", OPTION_TEXT, "PASSWORD", GROUP_SECURITY,
     CLUSTER_WIDE,

@@ -27,7 +27,7 @@ struct node_config {
                                                is none */
     char proxy_host[ADDRESS_SIZE_MAX]; /* the name in the option http_url; empty: there is none */
     char proxy_path[256];              /* its path without the last slash, such as "/kvapp" */
-    char redis_version[12];            /* the version that INFO and HELLO report */
+    char redis_version[12];            /* for INFO and HELLO; empty: by redis-compatibility */
     char http_names[4096];             /* additional names of this server, comma-separated */
     char audit_keys[1024]; /* comma-separated key prefixes; empty: no writes are audited */
     uint32_t client_port_offset;

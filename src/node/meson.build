@@ -2,6 +2,7 @@ node_lib = static_library(
     'node',
     'cluster_clock.c',
     'decisions.c',
+    'founding.c',
     'known_members.c',
     'latency_monitor.c',
     'level.c',

@@ -22,6 +22,7 @@
 #include "node/config.h"
 #include "node/disk/disk_full.h"
 #include "node/disk/small_disk.h"
+#include "node/founding.h"
 #include "node/health/alarm.h"
 #include "node/health/trust_problems.h"
 #include "node/health/write_obstacle.h"
@@ -115,6 +116,7 @@ struct kvapp_node {
     struct other_cluster other_cluster;
     struct leadership_transfer transfer;
     struct level level;
+    struct founding founding;
 
     struct disk_full disk_full;
     struct compaction compaction;

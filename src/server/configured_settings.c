@@ -98,6 +98,8 @@ void configured_settings_change(struct kvapp_node *node, const struct kvapp_node
             accounts_set_interim_password(accounts, value[0] == '#' ? value : "");
         }
     }
+    node->founding.prefers_redis_7 = strcmp(all->settings[SETTING_REDIS_COMPATIBILITY].value,
+                                            setting_compatibility_text(false)) == 0;
     all->has_settled |= all->is_done; /* A later reload does not make clients wait. */
     accounts->is_waiting = !all->has_settled;
 }

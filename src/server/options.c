@@ -63,7 +63,6 @@ void kvapp_node_options_init(struct kvapp_node_options *ret_options)
     /* For these, kvapp/node.h promises other defaults than `kvapp server` has. */
     ret_options->reads = KVAPP_READS_LEADER;
     ret_options->network_threads = 0;
-    ret_options->redis_version = NULL;
 }
 
 /* Released versions accept values outside the row's range in these fields, or refuse them with
@@ -425,7 +424,9 @@ static int check_etcd(const struct kvapp_node_options *options, char *error, siz
 static int take_redis_version(const char *version, struct node_config *config, char *error,
                               size_t error_size)
 {
-    version = version == NULL ? option_table[OPTION_REDIS_VERSION].initial : version;
+    if (version == NULL) {
+        return 0;
+    }
     const char *at = version;
     for (size_t part = 0; part < 3; part++) {
         const size_t digits = strspn(at, "0123456789");

@@ -618,8 +618,11 @@ static void cluster_wide_options_agree_with_the_state_machine(void **state)
     for (size_t id = 0; id < CLUSTER_SETTINGS; id++) {
         const struct option *option = option_find(slice_of_string(cluster_setting_name(id)));
         assert_true(option != NULL && option->is_cluster_wide);
-        assert_string_equal(option->initial == NULL ? "" : option->initial,
-                            id < SETTINGS ? empty.settings[id].text : "");
+        /* The help shows what a new cluster logs, not what an empty state has. */
+        const char *initial = id == SETTING_REDIS_COMPATIBILITY ? setting_compatibility_text(true)
+                              : id < SETTINGS                   ? empty.settings[id].text
+                                                                : "";
+        assert_string_equal(option->initial == NULL ? "" : option->initial, initial);
         const uint64_t edges[] = {option->min - 1, option->min, option->max, option->max + 1};
         for (size_t i = 0; i < 4 && option->type == OPTION_U64; i++) {
             char text[24];

@@ -18,7 +18,7 @@ SETTINGS = {
     "maxmemory-samples": ("7", "7"), "lfu-log-factor": ("3", "3"), "lfu-decay-time": ("0", "0"),
     "notify-keyspace-events": ("Ex", "xE"), "changes-stream": ("log", "log"),
     "changes-stream-length": ("50", "50"), "search-default-dialect": ("2", "2"),
-    "search-timeout": ("900", "900"),
+    "search-timeout": ("900", "900"), "redis-compatibility": ("7.0", "7.0"),
 }
 REDIS_CONF = """# Redis configuration file
 bind 0.0.0.0 -::1

@@ -1,4 +1,4 @@
-/* The feature level of a new cluster whose servers restart before the third one has connected. */
+/* The feature level and the Redis version of a new cluster whose servers restart early. */
 #include "server_cluster.h"
 
 static void kill_server(struct cluster *cluster, size_t server)
@@ -111,6 +111,38 @@ static void the_third_server_is_recorded_although_a_member_stays_down(void **sta
     end_at_level(&cluster, LEVEL_FIRST); /* That member may run an older version. */
 }
 
+static bool all_store_the_redis_version(struct cluster *cluster)
+{
+    bool all = true;
+    for (size_t i = 0; i < SERVERS; i++) {
+        const struct kv *kv = node_kv(cluster->nodes[i]);
+        all = all && kv != NULL && kv_setting(kv, SETTING_REDIS_COMPATIBILITY)->is_stored;
+    }
+    return all;
+}
+
+static void a_later_leader_logs_the_redis_version_if_the_first_has_not(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    cluster_init(&cluster);
+    set_isolated(&cluster, 2, true);
+    run_until(&cluster, has_committed_membership);
+    /* The leader omits the setting, as if only the membership had reached the followers. */
+    struct kvapp_node *leader = cluster.nodes[leader_of(&cluster)];
+    leader->founding.staged_term = raft_term(leader->core.raft);
+    set_isolated(&cluster, 2, false);
+    run_until(&cluster, third_is_recorded);
+    assert_false(kv_setting(node_kv(leader), SETTING_REDIS_COMPATIBILITY)->is_stored);
+    assert_true(view_is_redis_8(leader));
+    for (size_t i = 0; i < SERVERS; i++) {
+        restart(&cluster, i, false);
+    }
+    run_until(&cluster, all_store_the_redis_version);
+    assert_true(view_is_redis_8(cluster.nodes[0]));
+    cluster_done(&cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -118,6 +150,7 @@ int main(void)
         cmocka_unit_test(a_restart_that_holds_the_level_allows_a_rollback),
         cmocka_unit_test(the_leader_waits_for_the_level_of_a_restarting_member),
         cmocka_unit_test(the_third_server_is_recorded_although_a_member_stays_down),
+        cmocka_unit_test(a_later_leader_logs_the_redis_version_if_the_first_has_not),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -150,10 +150,15 @@ static void cmd_acl_dryrun(const struct handler_call *call)
         return;
     }
     struct buf text = {0};
-    if (result == USER_LACKS_COMMAND) {
-        buf_print(&text, "This user has no permissions to run the '%s' command", row->name);
+    if (call->writer->is_redis_8) {
+        buf_print(&text, "User %s", account->name);
     } else {
-        buf_print(&text, "This user has no permissions to access the '");
+        buf_print(&text, "This user");
+    }
+    if (result == USER_LACKS_COMMAND) {
+        buf_print(&text, " has no permissions to run the '%s' command", row->name);
+    } else {
+        buf_print(&text, " has no permissions to access the '");
         buf_append_slice(&text, tried.arguments[place]);
         buf_print(&text, "' %s", access_missing(result));
     }

@@ -84,7 +84,7 @@ static void cmd_hello(const struct handler_call *call)
     const struct resp_writer reply = {.out = call->writer->out, .version = call->redis->version};
     resp_map(&reply, 7);
     resp_field_string(&reply, "server", "redis");
-    resp_field_string(&reply, "version", call->front->config->redis_version);
+    resp_field_string(&reply, "version", view_redis_version(call->front->node));
     resp_field_integer(&reply, "proto", (int64_t)call->redis->version);
     resp_field_integer(&reply, "id", (int64_t)call->connection->id);
     resp_field_string(&reply, "mode", members_redis_mode(call->front));

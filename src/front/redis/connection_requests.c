@@ -399,7 +399,9 @@ static bool take_request(struct client_connection *connection, const struct resp
 {
     struct redis_connection *redis = redis_of(connection);
     struct redis_server *server = connection->front->redis;
-    const struct resp_writer writer = {.out = &server->text, .version = redis->version};
+    const struct resp_writer writer = {.out = &server->text,
+                                       .version = redis->version,
+                                       .is_redis_8 = view_is_redis_8(connection->front->node)};
     const struct command_row *row = redis->request.form.row;
     if (row == NULL || !redis_names(row, request->arguments[0])) {
         row = redis_find(&server->index, request);

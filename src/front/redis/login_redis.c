@@ -8,6 +8,8 @@
 #include "front/redis/execute.h"
 #include "state/redis/key_rules.h"
 
+#include <stdio.h>
+
 /* ---- what is not allowed ---- */
 
 static void note_refusal(struct client_connection *connection, const char *reason,
@@ -121,14 +123,16 @@ static bool is_allowed(struct client_connection *connection, const struct comman
         return true;
     }
     const char *missing = access_missing(result);
-    struct slice object;
-    if (result == USER_LACKS_COMMAND) {
-        const char *name = row->name;
-        object = slice_of_string(name);
+    const struct slice object =
+        result == USER_LACKS_COMMAND ? slice_of_string(row->name) : request->arguments[place];
+    if (view_is_redis_8(connection->front->node)) {
+        char prefix[64];
+        (void)snprintf(prefix, sizeof prefix, "%sNOPERM", abort);
+        account_put_denial(account, row, result, prefix, writer);
+    } else if (result == USER_LACKS_COMMAND) {
         resp_error(writer, "%sNOPERM this user has no permissions to run the '%s' command", abort,
-                   name);
+                   row->name);
     } else {
-        object = request->arguments[place];
         resp_error(writer,
                    "%sNOPERM this user has no permissions to access one of the %ss used as "
                    "arguments",

@@ -220,8 +220,10 @@ static void put_exec(struct writing *writing, struct redis_request *exec,
             continue;
         }
         /* A HELLO in the transaction changes the version for the requests after it. */
-        const struct resp_writer current = {
-            .out = writer->out, .version = redis_of(writing->answered.connection)->version};
+        const struct resp_writer current = {.out = writer->out,
+                                            .version =
+                                                redis_of(writing->answered.connection)->version,
+                                            .is_redis_8 = writer->is_redis_8};
         const size_t begin = writer->out->size;
         put_reply(writing, queued, &current);
         if (queued->kind == REPLY_LOCAL) {
@@ -250,10 +252,12 @@ static void put_batch(struct client_connection *connection, struct writing *writ
     redis->active_us = io_now_us(front->io);
     FEATURES_CALL(before_replies, answered)
     struct buf *out = send_buffer_begin(&connection->out);
+    const bool is_redis_8 = view_is_redis_8(front->node);
     bool is_stream_silent = false;
     for (size_t i = 0; i < answered->count; i += 1 + answered->requests[i].queued_count) {
         struct redis_request *request = &answered->requests[i];
-        const struct resp_writer writer = {.out = out, .version = request->version};
+        const struct resp_writer writer = {
+            .out = out, .version = request->version, .is_redis_8 = is_redis_8};
         const size_t begin = out->size;
         const size_t gaps_size = writing->gaps.size;
         if (request->kind == REPLY_EXEC) {

@@ -36,6 +36,7 @@ struct request_job {
     struct resp_decoder decoder;
     struct translation_context context;
     unsigned version; /* of the protocol, which a call with USES_PROTOCOL carries */
+    bool is_redis_8;
     size_t libraries_size_max;
 
     struct buf error;
@@ -86,6 +87,7 @@ static struct request_job *new_job(struct client_connection *connection, enum jo
     job->kind = kind;
     job->row = redis->request.form.row;
     job->version = redis->version;
+    job->is_redis_8 = view_is_redis_8(connection->front->node);
     job->context = redis_translation_context(connection);
     /* A dump may be compressed, so the size of the request does not limit that of its libraries. */
     job->libraries_size_max =
@@ -214,7 +216,8 @@ static void run_job(struct task *task)
 {
     struct job_runner *runner = CONTAINER_OF(task, struct job_runner, task);
     struct request_job *job = runner->running;
-    const struct resp_writer writer = {.out = &job->error, .version = job->version};
+    const struct resp_writer writer = {
+        .out = &job->error, .version = job->version, .is_redis_8 = job->is_redis_8};
     struct resp_request request;
     size_t text_size = 0;
     job->decoder.size_max = SIZE_MAX;

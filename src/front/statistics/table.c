@@ -73,7 +73,7 @@ static void server_rows(struct front *front, struct renderer *renderer)
     (void)snprintf(gcc, sizeof gcc, "%d.%d.%d", __GNUC__, __GNUC_MINOR__, __GNUC_PATCHLEVEL__);
 #endif
     const struct statistic rows[] = {
-        {"redis_version", .text = front->config->redis_version},
+        {"redis_version", .text = view_redis_version(front->node)},
         {"redis_mode", .text = is_both ? "standalone" : members_redis_mode(front)},
         {"kvapp_version", "kvapp_build_info", GAUGE, "The version of this server.",
          .json = "version", .text = KVAPP_VERSION, .value = 1, .label = {"version", KVAPP_VERSION}},

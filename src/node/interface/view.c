@@ -2,6 +2,7 @@
 
 #include "node/health/health.h"
 #include "node/node.h"
+#include "state/redis/command_table.h"
 
 struct group_view view_of(const struct kvapp_node *node)
 {
@@ -63,6 +64,23 @@ const char *view_outage(const struct kvapp_node *node)
 uint32_t view_level(const struct kvapp_node *node)
 {
     return node->level.used;
+}
+
+bool view_is_redis_8(const struct kvapp_node *node)
+{
+    return founding_is_redis_8(node);
+}
+
+const char *view_redis_version(const struct kvapp_node *node)
+{
+    const char *chosen = node->config.redis_version;
+    return chosen[0] != '\0' ? chosen : redis_version_text(founding_is_redis_8(node));
+}
+
+const char *view_setting(const struct kvapp_node *node, enum setting_id id)
+{
+    return id == SETTING_REDIS_COMPATIBILITY ? setting_compatibility_text(founding_is_redis_8(node))
+                                             : kv_setting(node_kv(node), id)->text;
 }
 
 uint64_t view_time_ms(struct kvapp_node *node)

@@ -65,8 +65,13 @@ uint64_t view_leader(const struct kvapp_node *node); /* its id; 0: none is known
 /* If this server refuses all reads and writes even when it has a leader, returns the reason as a
  * static string. Otherwise returns NULL. */
 const char *view_outage(const struct kvapp_node *node);
-uint32_t view_level(const struct kvapp_node *node); /* the feature level that the cluster uses */
-uint64_t view_time_ms(struct kvapp_node *node);     /* the cluster time */
+uint32_t view_level(const struct kvapp_node *node);  /* the feature level that the cluster uses */
+uint64_t view_time_ms(struct kvapp_node *node);      /* the cluster time */
+bool view_is_redis_8(const struct kvapp_node *node); /* redis-compatibility is 8.4. */
+/* The version that INFO and HELLO report. */
+const char *view_redis_version(const struct kvapp_node *node);
+/* A cluster-wide setting as CONFIG GET shows it. */
+const char *view_setting(const struct kvapp_node *node, enum setting_id id);
 
 /* Returns when a request that arrived at `asked_ms` stops waiting for a leader. */
 uint64_t view_leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_ms);

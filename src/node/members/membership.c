@@ -148,6 +148,7 @@ void membership_start(struct kvapp_node *node, const struct restored_memberships
     }
     node->membership.has_changed = true;
     node->level.stale = true;
+    founding_note_members(node);
 }
 
 void membership_check_address(const struct kvapp_node *node)
@@ -180,6 +181,7 @@ void membership_changed(struct kvapp_node *node)
     other_cluster_note_members(node);
     node->membership.has_changed = true;
     node->level.stale = true;
+    founding_note_members(node);
     node->membership.removed = node->membership.removed || node->core.effects.removed;
 }
 

@@ -250,11 +250,26 @@ static uint64_t stage_evictions(struct kvapp_node *node, uint64_t index, uint64_
     return command.size > 0;
 }
 
+/* Returns the number of staged entries. */
+static uint64_t stage_founding(struct kvapp_node *node, uint64_t index, uint64_t time_ms)
+{
+    struct buf command = {0};
+    const bool is_staged = founding_take_command(node, &command);
+    if (is_staged) {
+        stage_command(node, index, time_ms, buf_slice(&command), slice_of(NULL, 0), NULL);
+    }
+    buf_done(&command);
+    return is_staged;
+}
+
 /* Stages as many queued writes as there is room for; returns their number. */
 static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
 {
     const uint64_t first = raft_last_index(node->core.raft) + 1;
     const uint64_t time_ms = cluster_clock_now_ms(node);
+    if (founding_is_due(node) && !node->shared.is_script_running) {
+        return room > 0 ? stage_founding(node, first, time_ms) : 0;
+    }
     uint64_t count = 0;
     if (duties_come_first(node)) {
         count = stage_duties(node, first, room, time_ms);
@@ -281,7 +296,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
                 node->shared.more_work = true; /* The next turn begins with prepare_level. */
                 break;
             }
-            if (count == room || level_is_rising(node) ||
+            if (count == room || level_is_rising(node) || founding_is_due(node) ||
                 !disk_full_has_room(&node->disk_full, command.size)) {
                 break;
             }

@@ -339,6 +339,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     state->services = runner->host.services;
     state->peers_take_parts = runner->host.peers_take_parts(node->front);
     state->level = node->level.used;
+    state->is_redis_8 = founding_is_redis_8(node);
     struct entry_budget budget = entry_budget_for_scripts(node);
     if (state->level >= LEVEL_WORK) {
         budget.work_max = WORK_MARGIN * work_of_time_limit(node->options.script_time_limit_ms);

@@ -113,6 +113,7 @@ void snapshot_load_again(struct kvapp_node *node, void (*on_loaded)(struct kvapp
                                               which shares memory with the state. */
             return;
         }
+        founding_keep_version(node);
         kv_drop_content(node_kv(node));
         node->shared.has_dropped_state = true;
     }

@@ -91,11 +91,16 @@ static void put_double_text(const struct resp_writer *writer, struct slice text)
 void resp_double(const struct resp_writer *writer, double value)
 {
     char text[DOUBLE_TEXT_SIZE_MAX];
-    put_double_text(writer, slice_of(text, number_format_double(value, text)));
+    put_double_text(writer,
+                    slice_of(text, number_format_for_redis(value, writer->is_redis_8, text)));
 }
 
 void resp_coordinate(const struct resp_writer *writer, double value)
 {
+    if (writer->is_redis_8) {
+        resp_double(writer, value);
+        return;
+    }
     struct buf text = {0};
     (void)extended_format(extended_of_double(value), &text);
     put_double_text(writer, buf_slice(&text));

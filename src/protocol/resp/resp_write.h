@@ -11,6 +11,7 @@
 struct resp_writer {
     struct buf *out;
     unsigned version;
+    bool is_redis_8; /* redis-compatibility is 8.4: doubles have the fewest digits, for example. */
 };
 
 /* Replaces CR and LF in the text by spaces, as resp_error does. */

@@ -516,6 +516,14 @@ static void check_silent(const struct collection_requests *requests,
     }
 }
 
+/* Whether this is the setting that the leader of a new cluster logs (node/founding.h). */
+static bool is_redis_version(const struct command *call)
+{
+    struct reader arguments = reader_of(call->arguments);
+    return strcmp(call_row(call->number)->name, "kv.config") == 0 &&
+           slice_is_word(reader_sized(&arguments), "redis-compatibility");
+}
+
 bool collection_requests_applied(struct collection_requests *requests, uint64_t index,
                                  const struct command *command, const struct model_reply *reply)
 {
@@ -523,6 +531,14 @@ bool collection_requests_applied(struct collection_requests *requests, uint64_t 
     if (!command_is_call(first.operation) || !operation_is_write(first.operation) ||
         redis_scripts_loaded(&first) != 0) {
         return false;
+    }
+    if (is_redis_version(&first)) {
+        if (requests->has_redis_version) {
+            simulation_fail(requests->simulation, "exactly-once",
+                            "entry %" PRIu64 " sets the Redis version again", index);
+        }
+        requests->has_redis_version = true;
+        return true;
     }
     const uint64_t number = request_of(&first);
     if (number == 0 || number > requests->count) {

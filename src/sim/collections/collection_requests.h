@@ -58,7 +58,8 @@ struct collection_requests {
     size_t count;
     size_t capacity;
     struct collection_queue queues[QUEUES];
-    bool has_marks; /* A transaction has made the hash `marks`. */
+    bool has_marks;         /* A transaction has made the hash `marks`. */
+    bool has_redis_version; /* The log has set redis-compatibility. */
 };
 
 void collection_requests_done(struct collection_requests *requests);

@@ -211,6 +211,7 @@ static const struct command_row rows[] = {
      .number = 206,
      .level = LEVEL_SETTINGS,
      .newer = {.number = 213, .level = LEVEL_SEARCH_SETTINGS, .is_needed = names_search_setting},
+     .newest = {.number = 214, .level = LEVEL_REDIS_8, .is_needed = names_compatibility},
      .arity = -3,
      .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT | ROW_CHANGES_SETTINGS,
      .group = "server",

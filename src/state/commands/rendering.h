@@ -63,6 +63,7 @@ struct rendering {
     struct store_replies *replies;
     const struct rendering_context *context;
     const struct value_sink *sink;
+    bool is_redis_8; /* as in struct resp_writer */
 
     uint32_t taken;    /* number of store replies that were read so far */
     int status;        /* the first status that the command does not accept, or 0. If set, the whole

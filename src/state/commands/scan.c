@@ -186,8 +186,9 @@ static void put_entries(struct rendering *rendering, struct reader *reader, uint
             }
         } else if (scanned == TYPE_SORTED_SET) {
             char text[DOUBLE_TEXT_SIZE_MAX];
-            const double score = read_score(reader);
-            rendering_bytes(rendering, slice_of(text, number_format_double(score, text)));
+            const size_t size =
+                number_format_for_redis(read_score(reader), rendering->is_redis_8, text);
+            rendering_bytes(rendering, slice_of(text, size));
         }
     }
     if (reader->failed) {

@@ -41,6 +41,18 @@ struct account *account_ref(struct account *account)
     return account;
 }
 
+void account_put_denial(const struct account *account, const struct command_row *row,
+                        enum access_result result, const char *prefix,
+                        const struct resp_writer *writer)
+{
+    if (result == USER_LACKS_COMMAND) {
+        resp_error(writer, "%s User %s has no permissions to run the '%s' command", prefix,
+                   account->name, row->name);
+    } else {
+        resp_error(writer, "%s No permissions to access a %s", prefix, access_missing(result));
+    }
+}
+
 void account_unref(struct account *account)
 {
     if (account != NULL && --account->references == 0) {

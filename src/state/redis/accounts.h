@@ -34,6 +34,11 @@ struct account {
 struct account *account_ref(struct account *account);
 void account_unref(struct account *account); /* may be NULL */
 
+/* Appends an error with Redis 8's text for a request that the user may not make. */
+void account_put_denial(const struct account *account, const struct command_row *row,
+                        enum access_result result, const char *prefix,
+                        const struct resp_writer *writer);
+
 struct accounts {
     struct access_commands commands;
     struct account **all; /* by name; there always is `default` */

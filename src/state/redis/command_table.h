@@ -12,9 +12,17 @@
 #include "protocol/resp/resp_write.h"
 #include "state/tree/item.h"
 
-/* The version of Redis whose commands these are, for clients that ask. */
-#define REDIS_VERSION_SPOKEN "7.0.15"
-#define REDIS_VERSION_NUMBER 0x07000f /* one byte for each part of the version */
+/* The Redis version that a value of redis-compatibility stands for. */
+static inline const char *redis_version_text(bool is_redis_8)
+{
+    return is_redis_8 ? "8.4.0" : "7.0.15";
+}
+
+/* The same with one byte for each part of the version. */
+static inline int redis_version_number(bool is_redis_8)
+{
+    return is_redis_8 ? 0x080400 : 0x07000f;
+}
 
 struct handler_call; /* front/redis/execute.h */
 struct redis_index;

@@ -325,8 +325,11 @@ int redis_render(const struct reply_form *form, struct store_replies *replies,
                              .context = context,
                              .begin = writer->out->size,
                              .left = 1};
-    struct rendering rendering = {
-        .form = form, .replies = replies, .context = context, .sink = &resp.sink};
+    struct rendering rendering = {.form = form,
+                                  .replies = replies,
+                                  .context = context,
+                                  .sink = &resp.sink,
+                                  .is_redis_8 = writer->is_redis_8};
     resp.rendering = &rendering;
     const size_t gaps_size = context->gaps == NULL ? 0 : context->gaps->size;
     if (form->row->render != NULL) {

@@ -93,6 +93,7 @@ bool library_load(struct lua_interpreter *interpreter, struct slice text, struct
         return WITH_ERROR(false, writer, "ERR a library can have at most %d bytes",
                           LIBRARY_TEXT_MAX);
     }
+    lua_interpreter_set_version(interpreter, writer->is_redis_8);
     struct buf functions = {0};
     const size_t before = record->size;
     bool is_loaded = put_name(text, record, writer) &&

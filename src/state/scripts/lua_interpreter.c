@@ -164,7 +164,18 @@ void lua_interpreter_reset(struct lua_interpreter *interpreter)
         .steps_max = interpreter->steps_max,
         .limit = interpreter->limit,
         .arena = interpreter->arena,
+        .is_redis_8 = interpreter->is_redis_8,
     };
+}
+
+void lua_interpreter_set_version(struct lua_interpreter *interpreter, bool is_redis_8)
+{
+    if (interpreter->is_redis_8 != is_redis_8) {
+        interpreter->is_redis_8 = is_redis_8;
+        interpreter->code = (struct resident_code){0};
+        buf_done(&interpreter->image);
+        lru_cache_clear(&interpreter->images);
+    }
 }
 
 void lua_interpreter_done(struct lua_interpreter *interpreter)
@@ -199,6 +210,7 @@ size_t lua_interpreter_answer_room(const struct lua_interpreter *interpreter,
 bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_script *script,
                          struct script_state *state, const struct resp_writer *writer)
 {
+    lua_interpreter_set_version(interpreter, state->is_redis_8);
     size_t before = writer->out->size;
     struct run run = {
         .interpreter = interpreter,

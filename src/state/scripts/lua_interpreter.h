@@ -43,6 +43,7 @@ struct lua_interpreter {
     struct buf reply;      /* the reply to that request */
     struct buf functions;  /* what a library registers when it is loaded for a call */
     uint64_t load_count;   /* calls of lua_interpreter_load */
+    bool is_redis_8;       /* Scripts see Redis 8.4, not 7.0. */
     bool has_met_limit;    /* A script or library was refused for its size, memory or time. */
     bool stops_loading;    /* If set during a pause, loading fails with a timeout. */
 };
@@ -51,7 +52,11 @@ struct lua_interpreter {
  */
 void lua_interpreter_reserve(struct lua_interpreter *interpreter, struct lua_limit limit);
 
-/* Frees everything but that address space. */
+/* Chooses the Redis version that scripts and libraries see. Call it between runs: a change drops
+ * the images, which contain the version. */
+void lua_interpreter_set_version(struct lua_interpreter *interpreter, bool is_redis_8);
+
+/* Frees everything but the reserved address space. */
 void lua_interpreter_reset(struct lua_interpreter *interpreter);
 void lua_interpreter_done(struct lua_interpreter *interpreter);
 

@@ -42,7 +42,9 @@ static bool take_request(lua_State *lua, struct run *run, struct resp_request *r
         if (type == LUA_TSTRING) {
             arguments[i] = text_at(lua, i + 1);
         } else if (type == LUA_TNUMBER) {
-            arguments[i] = slice_of(text, number_format_double(lua_tonumber(lua, i + 1), text));
+            const size_t size = number_format_for_redis(lua_tonumber(lua, i + 1),
+                                                        run->interpreter->is_redis_8, text);
+            arguments[i] = slice_of(text, size);
             text += arguments[i].size;
         } else {
             return WITH_ERROR(false, &writer,
@@ -64,7 +66,8 @@ static bool call(lua_State *lua)
          * strings before the request is executed. */
         lua_settop(lua, 0);
         const struct resp_writer writer = {.out = &run->interpreter->reply,
-                                           .version = run->version};
+                                           .version = run->version,
+                                           .is_redis_8 = run->interpreter->is_redis_8};
         run_begin_request(lua, &request);
         script_state_call(run->state, &request, run->script->read_only, &writer);
         run_end_request(lua);
@@ -227,17 +230,11 @@ static const struct {
     const char *name;
     int value;
 } redis_numbers[] = {
-    {"LOG_DEBUG", LOG_DEBUG},
-    {"LOG_VERBOSE", 1},
-    {"LOG_NOTICE", 2},
-    {"LOG_WARNING", LOG_WARNING},
-    {"REPL_NONE", 0},
-    {"REPL_AOF", 1},
-    {"REPL_SLAVE", 2},
-    {"REPL_REPLICA", 2},
-    {"REPL_ALL", REPL_ALL},
-    {"REDIS_VERSION_NUM", REDIS_VERSION_NUMBER},
-    {"VALKEY_VERSION_NUM", VALKEY_VERSION_NUMBER},
+    {"LOG_DEBUG", LOG_DEBUG}, {"LOG_VERBOSE", 1},
+    {"LOG_NOTICE", 2},        {"LOG_WARNING", LOG_WARNING},
+    {"REPL_NONE", 0},         {"REPL_AOF", 1},
+    {"REPL_SLAVE", 2},        {"REPL_REPLICA", 2},
+    {"REPL_ALL", REPL_ALL},   {"VALKEY_VERSION_NUM", VALKEY_VERSION_NUMBER},
 };
 
 /* Adds the numbers and the versions to the table on top of the stack. */
@@ -247,7 +244,10 @@ static void set_constants(lua_State *lua)
         lua_pushinteger(lua, redis_numbers[i].value);
         lua_setfield(lua, -2, redis_numbers[i].name);
     }
-    lua_pushstring(lua, REDIS_VERSION_SPOKEN);
+    const bool is_redis_8 = run_of(lua)->interpreter->is_redis_8;
+    lua_pushinteger(lua, redis_version_number(is_redis_8));
+    lua_setfield(lua, -2, "REDIS_VERSION_NUM");
+    lua_pushstring(lua, redis_version_text(is_redis_8));
     lua_setfield(lua, -2, "REDIS_VERSION");
     lua_pushstring(lua, VALKEY_VERSION_SPOKEN);
     lua_setfield(lua, -2, "VALKEY_VERSION");

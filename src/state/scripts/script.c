@@ -413,7 +413,8 @@ bool script_answer(struct lua_interpreter *interpreter, struct script_state *sta
         .read_only = request.caller.read_only,
         .seed = seed,
     };
-    const struct resp_writer writer = {.out = answer, .version = request.version};
+    const struct resp_writer writer = {
+        .out = answer, .version = request.version, .is_redis_8 = state->is_redis_8};
     state->database = request.caller.database;
     state->running = bytes;
     state->begun_us = state->clock_us == NULL ? 0 : state->clock_us(state);

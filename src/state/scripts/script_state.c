@@ -29,6 +29,7 @@ void script_state_begin(struct script_state *state, const struct redis_index *in
         .index = index,
         .kv = kv_fork(store),
         .now_ms = now_ms > time_ms ? now_ms : time_ms,
+        .is_redis_8 = kv_setting(store, SETTING_REDIS_COMPATIBILITY)->number == COMPATIBLE_WITH_8_4,
         .answer_size_max = FORK_REPLY_SIZE_MAX,
         .write_room = SIZE_MAX,
         .time.steps_end = UINT64_MAX,
@@ -218,6 +219,10 @@ static bool check_user(struct script_state *state, const struct command_row *row
         state->services.on_refused(state->services.context, state->account, access_missing(result),
                                    place == 0 ? slice_of_string(row->name)
                                               : request->arguments[place]);
+    }
+    if (state->is_redis_8) {
+        account_put_denial(state->account, row, result, "ERR ACL failure in script:", writer);
+        return false;
     }
     return WITH_ERROR(false, writer, "ERR The user executing the script %s", texts[result]);
 }

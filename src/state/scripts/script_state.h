@@ -50,6 +50,7 @@ struct script_state {
                            state/commands/executor/work_budget.h */
     uint64_t now_ms;    /* cluster time */
     uint32_t level;     /* the feature level that the cluster uses */
+    bool is_redis_8;    /* redis-compatibility is 8.4. */
     uint8_t database;   /* the one that the script uses */
     uint64_t steps;     /* steps (script_time.h) of all scripts and commands so far */
     struct prng random; /* for commands with ROW_USES_RANDOM */

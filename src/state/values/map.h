@@ -112,6 +112,11 @@ static inline bool map_has_change_stream(const struct map *map)
     return map->settings[SETTING_CHANGES_STREAM].number != 0;
 }
 
+static inline bool map_is_redis_8(const struct map *map)
+{
+    return map->settings[SETTING_REDIS_COMPATIBILITY].number == COMPATIBLE_WITH_8_4;
+}
+
 /* Whether clients can select the current database. */
 static inline bool map_is_for_clients(const struct map *map)
 {

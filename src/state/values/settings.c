@@ -17,6 +17,7 @@ static const struct setting_row {
     int64_t max;
     const char *choices; /* "a, b, c" */
     uint32_t level;      /* the feature level that added it, if later than LEVEL_SETTINGS */
+    bool stores_initial; /* It has an item once it was set, even to the initial value. */
 } rows[SETTINGS] = {
     [SETTING_CHANGES_STREAM] = {"changes-stream", "", .kind = KIND_TEXT},
     [SETTING_CHANGES_STREAM_LENGTH] = {"changes-stream-length", "100000", KIND_NUMBER, .min = 1,
@@ -34,6 +35,9 @@ static const struct setting_row {
                                 .level = LEVEL_SEARCH_SETTINGS},
     [SETTING_SEARCH_TIMEOUT] = {"search-timeout", "5000", KIND_NUMBER, .max = INT32_MAX,
                                 .level = LEVEL_SEARCH_SETTINGS},
+    [SETTING_REDIS_COMPATIBILITY] = {"redis-compatibility", "7.0", KIND_CHOICE,
+                                     .choices = "7.0, 8.4", .level = LEVEL_REDIS_8,
+                                     .stores_initial = true},
 };
 
 enum setting_id setting_find(struct slice name)
@@ -48,6 +52,11 @@ enum setting_id setting_find(struct slice name)
 const char *setting_name(enum setting_id id)
 {
     return rows[id].name;
+}
+
+const char *setting_compatibility_text(bool is_redis_8)
+{
+    return is_redis_8 ? "8.4" : "7.0";
 }
 
 uint32_t setting_level(struct slice name)
@@ -159,13 +168,15 @@ void setting_store(struct map *map, enum setting_id id, const struct setting *se
     struct item_place place;
     map_select(map, SETTINGS_DATABASE);
     const struct item *item = map_locate(map, key, &place);
-    if (strcmp(setting->text, rows[id].initial) != 0) {
+    const bool is_stored = rows[id].stores_initial || strcmp(setting->text, rows[id].initial) != 0;
+    if (is_stored) {
         map_put(map, &place, key, slice_of_string(setting->text), 0);
     } else if (item != NULL) {
         map_delete(map, item); /* Without items, a snapshot may have an older format. */
     }
     map->database = selected;
     map->settings[id] = *setting;
+    map->settings[id].is_stored = is_stored;
 }
 
 static const char configured_prefix[] = "configured:";
@@ -222,6 +233,7 @@ bool settings_load(struct map *map)
         if (!setting_parse(id, text, &map->settings[id], problem)) {
             return false;
         }
+        map->settings[id].is_stored = item != NULL;
         found += item != NULL;
     }
     return items == NULL || found + count_configured(items) == items_count(items);

@@ -24,9 +24,13 @@ enum setting_id {
     SETTING_MAXMEMORY_POLICY,
     SETTING_MAXMEMORY_SAMPLES,
     SETTING_SEARCH_DIALECT,
-    SETTING_SEARCH_TIMEOUT, /* in ms; 0: none */
+    SETTING_SEARCH_TIMEOUT,      /* in ms; 0: none */
+    SETTING_REDIS_COMPATIBILITY, /* New clusters set it: node/founding.h. */
     SETTINGS,
 };
+
+/* The values of SETTING_REDIS_COMPATIBILITY. */
+enum redis_compatibility { COMPATIBLE_WITH_7_0, COMPATIBLE_WITH_8_4 };
 
 /* The values of SETTING_MAXMEMORY_POLICY. */
 enum eviction_policy {
@@ -45,11 +49,14 @@ enum { SETTING_SIZE_MAX = 256, SETTING_PROBLEM_SIZE = 256 }; /* bytes, with the 
 struct setting {
     int64_t number;              /* of a choice: its place in the list; of a text: its size */
     char text[SETTING_SIZE_MAX]; /* as CONFIG GET shows it */
+    bool is_stored;              /* It has an item. Only valid in `map->settings`. */
 };
 
 /* Looks up a setting by name, ignoring case. Returns SETTINGS if there is none. */
 enum setting_id setting_find(struct slice name);
 const char *setting_name(enum setting_id id);
+/* Returns the text of a value of SETTING_REDIS_COMPATIBILITY. */
+const char *setting_compatibility_text(bool is_redis_8);
 /* Returns the feature level that KV.CONFIG needs for the setting of this name. */
 uint32_t setting_level(struct slice name);
 

@@ -48,6 +48,9 @@ def redis_version():
 # A random GET of a subscriber may return 70 MB, for which Redis would close the connection.
 UNLIMITED = ("--client-output-buffer-limit", "pubsub 0 0 0")
 
+# For a cluster whose replies are compared with those of RedisServer.
+REDIS_7 = ("--redis-compatibility", "7.0")
+
 
 class RedisServer:
     """
@@ -374,7 +377,7 @@ def main():
     try:
         if options.kvapp:
             servers = env.cluster(size=options.servers,
-                                  arguments=["--redis-mode", "standalone"])
+                                  arguments=["--redis-mode", "standalone", *REDIS_7])
         else:
             servers = second = RedisServer(env.ports.take(), env.folder, *UNLIMITED)
         for protocol in [options.protocol] if options.protocol else [2, 3]:

@@ -12,7 +12,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
 
 import resp
-from differential import RedisServer
+from differential import REDIS_7, RedisServer
 from play import told
 from tap import case, expect, expect_equal, run, wait_until
 
@@ -202,7 +202,7 @@ def expect_alike(env, text, *arguments):
         wanted = told(redis.address, text)
     finally:
         redis.stop()
-    server = env.cluster(size=1, arguments=arguments).wait_leader()
+    server = env.cluster(size=1, arguments=arguments + REDIS_7).wait_leader()
     for theirs, ours in zip(wanted, told(server.client_address, text)):
         expect_equal(ours, theirs, "what redis-server does")
 

@@ -9,7 +9,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
 
 import resp
-from differential import RedisServer
+from differential import REDIS_7, RedisServer
 from play import lines_of, told
 from tap import case, expect, expect_equal, run, wait_until
 
@@ -135,14 +135,14 @@ MONITORS = """
 """
 
 
-def both(env, play, **options):
+def both(env, play, arguments=()):
     """What `play` gives for the address of a new redis-server, and for that of kvapp."""
     redis = RedisServer(env.ports.take(), env.folder)
     try:
         wanted = play(redis.address)
     finally:
         redis.stop()
-    found = play(env.cluster(size=1, **options).wait_leader().client_address)
+    found = play(env.cluster(size=1, arguments=[*arguments, *REDIS_7]).wait_leader().client_address)
     return wanted, found
 
 

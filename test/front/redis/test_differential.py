@@ -27,7 +27,8 @@ NEWER_SYNTAX = NEWER_ARITY | {b"client|kill", b"hscan", b"zscan", b"xadd", b"xre
 
 def sides(env, size=1, arguments=()):
     redis = differential.RedisServer(env.ports.take(), env.folder, *differential.UNLIMITED)
-    return env.cluster(size=size, arguments=["--redis-mode", "standalone", *arguments]), redis
+    arguments = ["--redis-mode", "standalone", *differential.REDIS_7, *arguments]
+    return env.cluster(size=size, arguments=arguments), redis
 
 
 def compare(env, seed, protocol, size=1, count=COUNT):

@@ -78,7 +78,7 @@ def a_user_needs_the_rights_for_what_a_function_does(env):
     for address in cluster.client_addresses:
         with resp.Connection(address) as connection:
             connection.ask("AUTH", "bob", "x")
-            expect_error(connection.ask("FCALL", "add", 1, "mine", 1), "can't run this command")
+            expect_error(connection.ask("FCALL", "add", 1, "mine", 1), "to run the 'incrby'")
             expect_error(connection.ask("FCALL", "read", 1, "other"), "NOPERM")
             expect_equal(connection.ask("FCALL", "read", 1, "mine"), None, "its own key")
             expect_error(connection.ask("FUNCTION", "FLUSH"), "NOPERM")

@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import resp
 from cluster import Environment
-from differential import RedisServer
+from differential import REDIS_7, RedisServer
 from migrating import Redis
 from play import told
 from tap import case, expect, expect_equal, run, wait_until
@@ -195,7 +195,7 @@ def compare(env, play):
         wanted = play(redis.address)
     finally:
         redis.stop()
-    found = play(env.cluster(size=1).wait_leader().client_address)
+    found = play(env.cluster(size=1, arguments=REDIS_7).wait_leader().client_address)
     expect_equal(len(found), len(wanted), "steps")
     for number, (theirs, ours) in enumerate(zip(wanted, found), 1):
         expect_equal(ours, theirs, "what redis-server does in step %d" % number)

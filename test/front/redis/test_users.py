@@ -306,7 +306,7 @@ def scripts_and_transactions_have_the_rights_of_their_user(env):
             for words in (["get", "b"], ["incr", "a"]):
                 answer = bob.ask("EVAL", call, 0, *words)
                 expect(isinstance(answer, resp.Error) and
-                       b"The user executing the script can't" in answer, "forbidden", answer)
+                       b"ACL failure in script" in answer, "forbidden", answer)
             tried = (["get", "a"], ["get", "b"], ["incr", "a"])
             expect_equal([bob.ask("EVAL", check, 0, *words) for words in tried], [1, None, None],
                          "redis.acl_check_cmd")

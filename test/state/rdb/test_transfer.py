@@ -129,7 +129,7 @@ def all_types_move_from_redis_and_back_with_expiries_groups_and_functions(env):
     redis, file = start_redis(env)
     fill(redis)
     wanted = content(redis.address)
-    cluster = env.cluster()
+    cluster = env.cluster(arguments=differential.REDIS_7)
     done = transfer(env, cluster, "import", file)
     expect_equal(done.returncode, 0, "exit status of %s" % (done,))
     expect(b"1 had expired" in done.stdout, "the expired key is counted", done.stdout)
@@ -174,7 +174,7 @@ def a_value_larger_than_a_log_entry_appears_at_once_and_is_restored(env):
         connection.ask("SAVE")
         dumped = connection.ask("DUMP", "long")
     redis.stop()
-    cluster = env.cluster(size=1)
+    cluster = env.cluster(size=1, arguments=differential.REDIS_7)
     expect_equal(transfer(env, cluster, "import", file).returncode, 0, "exit status")
     with resp.Connection(cluster.client_addresses[0]) as connection:
         expect_equal(connection.ask("KEYS", "*"), [b"long"], "keys")

@@ -12,7 +12,7 @@ sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../front/
 import random_requests
 import resp
 from cluster import Environment
-from differential import RedisServer
+from differential import REDIS_7, RedisServer
 from migrating import PATIENCE_S, Redis
 from steps import Writer
 from tap import case, expect, expect_equal, run, wait_until
@@ -109,7 +109,7 @@ class Pair:
 
 @contextlib.contextmanager
 def replicated(env: Environment) -> Iterator[Pair]:
-    (address,) = env.cluster(size=1).client_addresses
+    (address,) = env.cluster(size=1, arguments=REDIS_7).client_addresses
     server = RedisServer(env.ports.take(), env.folder)
     try:
         with (resp.Connection(address, PATIENCE_S) as primary,

@@ -23,6 +23,7 @@ struct reply_stream {
     struct buf requests;
     size_t at;       /* where the stream belongs in the connection's send buffer */
     uint64_t now_ms; /* cluster time when the request was executed */
+    bool is_redis_8; /* at that time */
 
     struct task task; /* gets its stack when the stream starts */
     struct reply_outlet outlet;
@@ -38,6 +39,7 @@ struct reply_stream *reply_stream_new(struct client_connection *connection,
     list_init(&stream->link);
     stream->connection = connection;
     stream->continuation = continuation;
+    stream->is_redis_8 = view_is_redis_8(connection->front->node);
     stream->now_ms = view_time_ms(connection->front->node);
     connection->front->redis->frozen_reply_count++;
     return stream;
@@ -121,7 +123,8 @@ static void render_all(struct task *task)
     while (requests.left > 0 && stream->connection != NULL && stream->outlet.status == 0) {
         struct reply_form form;
         memcpy(&form, reader_bytes(&requests, sizeof form).data, sizeof form);
-        const struct resp_writer writer = {.out = &stream->out, .version = reader_u8(&requests)};
+        const struct resp_writer writer = {
+            .out = &stream->out, .version = reader_u8(&requests), .is_redis_8 = stream->is_redis_8};
         /* A scan chooses its cursor before it writes anything, and its page is only a copy. */
         stream->uses_keys = form.row != NULL && (form.row->flags & ROW_HAS_CURSOR) != 0;
         const struct rendering_context rendering = {

@@ -151,8 +151,7 @@ static void cmd_config_get(const struct handler_call *call)
     }
     for (enum setting_id id = 0; id < SETTINGS; id++) {
         if (find_parameter(slice_of_string(setting_name(id))) == NULL) {
-            select_if_matching(&selection, setting_name(id),
-                               kv_setting(view_keys(call->front->node), id)->text);
+            select_if_matching(&selection, setting_name(id), view_setting(call->front->node, id));
         }
     }
     const char *name;

@@ -34,7 +34,7 @@ static void add_pair(struct slice *words, size_t *count, struct slice name, stru
     words[(*count)++] = value;
 }
 
-static void add_for_cluster(struct split *split, const struct kv *kv, struct slice name,
+static void add_for_cluster(struct split *split, const struct front *front, struct slice name,
                             struct slice value)
 {
     const enum setting_id id = setting_find(name);
@@ -51,7 +51,7 @@ static void add_for_cluster(struct split *split, const struct kv *kv, struct sli
             slice_is_word(name, setting_notify_name) && !event_classes_parse(value, &classes);
         split->changes_state = true;
     } else if (setting_parse(id, value, &setting, problem)) {
-        split->changes_state |= strcmp(setting.text, kv_setting(kv, id)->text) != 0;
+        split->changes_state |= strcmp(setting.text, view_setting(front->node, id)) != 0;
     } else {
         split->is_wrong = true;
     }
@@ -90,7 +90,7 @@ static void split_request(const struct front *front, const struct resp_request *
         const bool lifts_limit =
             id == SETTING_MAXMEMORY && split->write->has_set_memory && slice_is_word(value, "0");
         if (is_of_cluster) {
-            add_for_cluster(split, kv, name, value);
+            add_for_cluster(split, front, name, value);
         }
         if (!is_of_cluster || lifts_limit) {
             add_pair(split->local, &split->local_count, name, value);
@@ -101,7 +101,7 @@ static void split_request(const struct front *front, const struct resp_request *
         value_for(request, SETTING_MAXMEMORY) == NULL) {
         (void)snprintf(split->write->memory, sizeof split->write->memory, "%" PRIu64,
                        front->options->memory_max);
-        add_for_cluster(split, kv, slice_of_string(setting_name(SETTING_MAXMEMORY)),
+        add_for_cluster(split, front, slice_of_string(setting_name(SETTING_MAXMEMORY)),
                         slice_of_string(split->write->memory));
     }
 }

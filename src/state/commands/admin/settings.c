@@ -35,20 +35,33 @@ size_t cluster_setting_find(struct slice name)
     return id;
 }
 
-bool names_search_setting(struct reader pairs)
+static bool names_setting_of(struct reader pairs, uint32_t level)
 {
     for (; pairs.left > 0 && !pairs.failed; (void)reader_sized(&pairs)) {
-        if (setting_level(reader_sized(&pairs)) == LEVEL_SEARCH_SETTINGS) {
+        if (setting_level(reader_sized(&pairs)) == level) {
             return true;
         }
     }
     return false;
 }
 
-/* An entry with an older call number failed if it named a search setting, and must fail again. */
+bool names_search_setting(struct reader pairs)
+{
+    return names_setting_of(pairs, LEVEL_SEARCH_SETTINGS);
+}
+
+bool names_compatibility(struct reader pairs)
+{
+    return names_setting_of(pairs, LEVEL_REDIS_8);
+}
+
+/* An entry with an older call number failed if it named a newer setting, and must fail again. */
 static bool is_too_new(const struct store *store, struct slice name)
 {
-    return !store->is_newer && setting_level(name) == LEVEL_SEARCH_SETTINGS;
+    const uint32_t known = store->is_newest  ? LEVEL_REDIS_8
+                           : store->is_newer ? LEVEL_SEARCH_SETTINGS
+                                             : LEVEL_SETTINGS;
+    return setting_level(name) > known;
 }
 
 static void format_classes(uint32_t classes, char ret_text[SETTING_SIZE_MAX])
@@ -276,6 +289,7 @@ static const struct command_row rows[] = {
      .number = 2801,
      .level = LEVEL_CONFIGURED,
      .newer = {.number = 2803, .level = LEVEL_SEARCH_SETTINGS, .is_needed = names_search_setting},
+     .newest = {.number = 2804, .level = LEVEL_REDIS_8, .is_needed = names_compatibility},
      .arity = 3,
      .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT | ROW_CHANGES_SETTINGS | ROW_CHANGES_USERS,
      .group = "server",

@@ -25,8 +25,9 @@ extern const char setting_password_name[];
 size_t cluster_setting_find(struct slice name);
 const char *cluster_setting_name(size_t id);
 
-/* Whether these names and values need the newer call number of KV.CONFIG or KV.CONFIGURE. */
+/* Whether these pairs need the second or the third call number of KV.CONFIG or KV.CONFIGURE. */
 bool names_search_setting(struct reader pairs);
+bool names_compatibility(struct reader pairs);
 
 /*
  * Checks a value as CONFIG SET does, and writes its canonical form, which KV.CONFIGURE takes. A

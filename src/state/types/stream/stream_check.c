@@ -10,6 +10,7 @@
 enum {
     GROUP_VALUE_SIZE = 32,
     CONSUMER_VALUE_SIZE = 12,
+    ACTIVE_CONSUMER_VALUE_SIZE = 20,
     PENDING_VALUE_SIZE = 20,
     IN_GROUP = 1 + sizeof(uint32_t), /* size of a key up to the group's number */
 };
@@ -105,7 +106,8 @@ static bool is_record_sound(const struct stream *stream, const struct stream_gro
     switch (record->key.data[0]) {
     case RECORD_CONSUMER:
         name = slice_of(record->key.data + IN_GROUP, record->key.size - IN_GROUP);
-        return record->value.size == CONSUMER_VALUE_SIZE &&
+        return (record->value.size == CONSUMER_VALUE_SIZE ||
+                record->value.size == ACTIVE_CONSUMER_VALUE_SIZE) &&
                consumer_find(stream, group, name, &consumer) &&
                has_consumer(stream, group, consumer.number);
     case RECORD_NAME:

@@ -88,8 +88,8 @@ static void take(struct store *store, struct claims *claims, const struct stream
     }
     if (claims->count++ == 0) {
         const uint32_t consumers = claims->group.consumer_count;
-        claims->consumer = consumer_see(&claims->stream, &claims->group, claims->consumer_name,
-                                        store->map.time_ms);
+        claims->consumer =
+            consumer_see(&store->map, &claims->stream, &claims->group, claims->consumer_name, true);
         event_rename(&store->map,
                      claims->group.consumer_count > consumers ? "xgroup-createconsumer" : NULL);
     }

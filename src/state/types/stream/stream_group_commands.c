@@ -174,7 +174,7 @@ void execute_xgroup_createconsumer(struct store *store, struct reader *arguments
     }
     const bool is_new = !consumer_find(&target.stream, &target.group, name, &consumer);
     if (is_new) {
-        (void)consumer_see(&target.stream, &target.group, name, store->map.time_ms);
+        (void)consumer_see(&store->map, &target.stream, &target.group, name, false);
         group_put(&target.stream, target.name, &target.group);
         stream_close(&store->map, &target.stream);
     }

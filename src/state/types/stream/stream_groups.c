@@ -1,6 +1,7 @@
 #include "state/types/stream/stream_groups.h"
 
 #include "base/assert.h"
+#include "state/values/map.h"
 
 #include <endian.h>
 
@@ -218,7 +219,10 @@ static struct stream_consumer decode_consumer(struct slice value)
 {
     struct reader reader = reader_of(value);
     const uint32_t number = reader_u32(&reader);
-    return (struct stream_consumer){.number = number, .seen_ms = reader_u64(&reader)};
+    const uint64_t seen_ms = reader_u64(&reader);
+    const uint64_t active_ms = reader.left > 0 ? reader_u64(&reader) : seen_ms;
+    return (struct stream_consumer){
+        .number = number, .seen_ms = seen_ms, .active_ms = (int64_t)active_ms};
 }
 
 bool consumer_find(const struct stream *stream, const struct stream_group *group, struct slice name,
@@ -242,24 +246,53 @@ static struct record_key name_key(const struct stream_group *group, uint32_t num
     return key;
 }
 
-struct stream_consumer consumer_see(struct stream *stream, struct stream_group *group,
-                                    struct slice name, uint64_t now_ms)
+static struct stream_consumer find_or_number(struct stream *stream, struct stream_group *group,
+                                             struct slice name)
 {
-    struct elements *records = &stream->collection.members;
-    struct stream_consumer consumer;
+    struct stream_consumer consumer = {.active_ms = NEVER_ACTIVE};
     if (!consumer_find(stream, group, name, &consumer)) {
         consumer.number = ++group->consumer_count;
         const struct record_key key = name_key(group, consumer.number);
-        (void)elements_put(records, slice_of_key(&key), name);
+        (void)elements_put(&stream->collection.members, slice_of_key(&key), name);
     }
-    consumer.seen_ms = now_ms;
+    return consumer;
+}
+
+static void consumer_put(const struct map *map, struct stream *stream,
+                         const struct stream_group *group, struct slice name,
+                         const struct stream_consumer *consumer)
+{
     const struct record_key prefix = key_in_group(RECORD_CONSUMER, group);
     struct buf key = named_key(&prefix, name);
-    uint8_t value[12];
-    put_u32(value, consumer.number);
-    put_u64(value + 4, consumer.seen_ms);
-    (void)elements_put(records, buf_slice(&key), slice_of(value, sizeof value));
+    uint8_t value[20];
+    put_u32(value, consumer->number);
+    put_u64(value + 4, consumer->seen_ms);
+    put_u64(value + 12, (uint64_t)consumer->active_ms);
+    const bool has_active =
+        map_is_redis_8(map) && (uint64_t)consumer->active_ms != consumer->seen_ms;
+    (void)elements_put(&stream->collection.members, buf_slice(&key),
+                       slice_of(value, has_active ? sizeof value : 12));
     buf_done(&key);
+}
+
+struct stream_consumer consumer_see(const struct map *map, struct stream *stream,
+                                    struct stream_group *group, struct slice name, bool is_active)
+{
+    struct stream_consumer consumer = find_or_number(stream, group, name);
+    consumer.seen_ms = map->time_ms;
+    consumer.active_ms = is_active ? (int64_t)map->time_ms : consumer.active_ms;
+    consumer_put(map, stream, group, name, &consumer);
+    return consumer;
+}
+
+struct stream_consumer consumer_load(const struct map *map, struct stream *stream,
+                                     struct stream_group *group, struct slice name,
+                                     uint64_t seen_ms, int64_t active_ms)
+{
+    struct stream_consumer consumer = find_or_number(stream, group, name);
+    consumer.seen_ms = seen_ms;
+    consumer.active_ms = active_ms;
+    consumer_put(map, stream, group, name, &consumer);
     return consumer;
 }
 

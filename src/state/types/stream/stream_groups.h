@@ -5,10 +5,13 @@
  *
  *     FACTS                                   ─► what struct stream has
  *     GROUP     name                          ─► number, last delivered id, entries read, consumers
- *     CONSUMER  group u32 │ name              ─► number, when it was last seen
+ *     CONSUMER  group u32 │ name              ─► number, seen time, [active time]
  *     NAME      group u32 │ consumer u32      ─► the name of the consumer
  *     PENDING   group u32 │ id                ─► consumer, time and number of its deliveries
  *     OWNED     group u32 │ consumer u32 │ id ─► nothing: the pending entries of each consumer
+ *
+ * A consumer's active time is left out if it equals the seen time. It is stored only while
+ * redis-compatibility is 8.4, so released servers and log entries never meet the longer record.
  *
  * So groups and consumers come in the order of their names, and counting is a difference of ranks.
  */
@@ -58,18 +61,26 @@ bool group_lag(const struct stream *stream, const struct stream_group *group, in
 
 /* ---- consumers ---- */
 
+static const int64_t NEVER_ACTIVE = -1;
+
 struct stream_consumer {
     uint32_t number;
     uint64_t seen_ms;
+    int64_t active_ms; /* when it last got new or claimed entries, or NEVER_ACTIVE */
 };
 
 bool consumer_find(const struct stream *stream, const struct stream_group *group, struct slice name,
                    struct stream_consumer *ret_consumer);
 
-/* Marks the consumer as seen at `now_ms`, and returns it. Creates it if necessary, which also
- * changes `group`. */
-struct stream_consumer consumer_see(struct stream *stream, struct stream_group *group,
-                                    struct slice name, uint64_t now_ms);
+/* Marks the consumer as seen at the map's time, and returns it. `is_active`: it gets new or claimed
+ * entries. Creates it if necessary, which also changes `group`. */
+struct stream_consumer consumer_see(const struct map *map, struct stream *stream,
+                                    struct stream_group *group, struct slice name, bool is_active);
+
+/* The same with the times of a loaded stream. */
+struct stream_consumer consumer_load(const struct map *map, struct stream *stream,
+                                     struct stream_group *group, struct slice name,
+                                     uint64_t seen_ms, int64_t active_ms);
 
 /* Removes the consumer with its pending entries. */
 void consumer_remove(struct stream *stream, const struct stream_group *group, struct slice name,

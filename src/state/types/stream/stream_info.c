@@ -52,10 +52,14 @@ static void put_consumer_details(struct store *store, const struct stream *strea
 {
     struct record_range range = pending_of(stream, group, consumer->number, STREAM_ID_ZERO);
     struct stream_pending pending;
-    (void)reply_put_many(&store->page, VALUE_MAP, 4);
+    const bool has_active = map_is_redis_8(&store->map);
+    (void)reply_put_many(&store->page, VALUE_MAP, has_active ? 5 : 4);
     put_name(store, "name");
     reply_put_bytes(&store->page, name);
     put_number(store, "seen-time", consumer->seen_ms);
+    if (has_active) {
+        put_known(store, "active-time", true, consumer->active_ms);
+    }
     put_number(store, "pel-count", range.count);
     put_name(store, "pending");
     range.count = count > 0 && count < range.count ? count : range.count;
@@ -222,15 +226,21 @@ void execute_xinfo_consumers(struct store *store, struct reader *arguments, stru
                         SLICE_ARGS(name), SLICE_ARGS(key));
         return;
     }
+    const bool has_active = map_is_redis_8(&store->map);
     struct record_range consumers = consumers_of(&stream, &group);
     (void)reply_put_many(&store->page, VALUE_ARRAY, consumers.count);
     while (!reply_is_too_large(store) && next_consumer(&consumers, &name, &consumer)) {
-        (void)reply_put_many(&store->page, VALUE_MAP, 3);
+        (void)reply_put_many(&store->page, VALUE_MAP, has_active ? 4 : 3);
         put_name(store, "name");
         reply_put_bytes(&store->page, name);
         put_number(store, "pending",
                    pending_of(&stream, &group, consumer.number, STREAM_ID_ZERO).count);
         put_number(store, "idle", idle_ms(read_time_ms(store), consumer.seen_ms));
+        if (has_active) {
+            const uint64_t inactive_ms = idle_ms(read_time_ms(store), (uint64_t)consumer.active_ms);
+            put_known(store, "inactive", true,
+                      consumer.active_ms == NEVER_ACTIVE ? -1 : (int64_t)inactive_ms);
+        }
     }
 }
 

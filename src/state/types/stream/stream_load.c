@@ -74,13 +74,14 @@ static void add_group(struct stream_loading *loading, struct reader *reader)
     group_put(&loading->stream, loading->group_name, &loading->group);
 }
 
-static void add_consumer(struct stream_loading *loading, struct reader *reader)
+static void add_consumer(const struct map *map, struct stream_loading *loading,
+                         struct reader *reader)
 {
     const uint64_t seen_ms = reader_u64(reader);
-    (void)reader_u64(reader); /* when it was active */
+    const int64_t active_ms = (int64_t)reader_u64(reader);
     if (loading->group_name.data != NULL) {
-        loading->consumer = consumer_see(&loading->stream, &loading->group,
-                                         slice_of(reader->at, reader->left), seen_ms);
+        loading->consumer = consumer_load(map, &loading->stream, &loading->group,
+                                          slice_of(reader->at, reader->left), seen_ms, active_ms);
         group_put(&loading->stream, loading->group_name, &loading->group);
     }
 }
@@ -121,7 +122,7 @@ static void add_stream_parts(struct store *store, struct stream_loading *loading
             add_group(loading, &reader);
             break;
         case STREAM_PART_CONSUMER:
-            add_consumer(loading, &reader);
+            add_consumer(&store->map, loading, &reader);
             break;
         default:
             add_pending(loading, &reader);

@@ -64,8 +64,8 @@ static bool parse_nack(struct store *store, struct reader *arguments, struct nac
 }
 
 /* Returns false if the entry is not pending, and may not become so. */
-static bool release(struct stream *stream, struct stream_group *group, const struct nack *nack,
-                    struct stream_id id, uint64_t now_ms)
+static bool release(const struct map *map, struct stream *stream, struct stream_group *group,
+                    const struct nack *nack, struct stream_id id)
 {
     struct stream_pending pending = {.id = id};
     struct stream_entry entry;
@@ -81,7 +81,8 @@ static bool release(struct stream *stream, struct stream_group *group, const str
         pending.deliveries--;
     }
     pending.delivered_ms = 0;
-    const struct stream_consumer nobody = consumer_see(stream, group, slice_of_string(""), now_ms);
+    const struct stream_consumer nobody =
+        consumer_see(map, stream, group, slice_of_string(""), false);
     pending_put(stream, group, &pending, nobody.number);
     return true;
 }
@@ -103,7 +104,7 @@ void execute_xnack(struct store *store, struct reader *arguments, struct reply *
     }
     int64_t count = 0;
     while (nack.ids.left > 0) {
-        count += release(&stream, &group, &nack, next_checked_id(&nack.ids), store->map.time_ms);
+        count += release(&store->map, &stream, &group, &nack, next_checked_id(&nack.ids));
     }
     if (count > 0) {
         group_put(&stream, name, &group);

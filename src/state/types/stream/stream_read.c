@@ -266,7 +266,7 @@ static void deliver(const struct store *store, struct stream *stream, struct str
 
 /* Notes in the stream what was delivered, and that the consumer was there. */
 static void change_stream(struct store *store, const struct read_request *request, struct slice key,
-                          const struct buf *deliveries)
+                          const struct buf *deliveries, bool is_active)
 {
     struct stream stream;
     struct stream_group group;
@@ -274,7 +274,7 @@ static void change_stream(struct store *store, const struct read_request *reques
     CHECK(group_find(&stream, request->group, &group));
     const uint32_t consumers = group.consumer_count;
     const struct stream_consumer consumer =
-        consumer_see(&stream, &group, request->consumer, store->map.time_ms);
+        consumer_see(&store->map, &stream, &group, request->consumer, is_active);
     event_rename(&store->map, group.consumer_count > consumers ? "xgroup-createconsumer" : NULL);
     for (size_t at = 0; at < deliveries->size; at += sizeof(struct delivery)) {
         struct delivery delivery;
@@ -414,7 +414,8 @@ static void read_streams(struct store *store, struct read_request request, struc
                 buf_done(&deliveries);
                 return;
             }
-            change_stream(store, &request, wanted.key, &deliveries);
+            change_stream(store, &request, wanted.key, &deliveries,
+                          deliveries.size > 0 && !is_history(&request, &wanted));
         }
         count++;
     }

@@ -82,7 +82,7 @@ def redis_cli_works_with_every_server(env):
         expect_equal(cli(server, "--no-raw", "-3", "mget", "k", "nosuch"),
                      b'1) "v%d"\n2) (nil)\n' % server.id, "mget in RESP3")
         expect(b"not an integer" in cli(server, "incr", "k"), "an error is shown")
-        expect(b"redis_version:7.0.15" in cli(server, "info"), "info")
+        expect(b"redis_version:8.4.0" in cli(server, "info"), "info")
 
 
 @case(timeout=60)

@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.join(HERE, ".."))
 
 import resp
 from cluster import Environment, Server
-from differential import RedisServer
+from differential import REDIS_7, RedisServer
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
 Request = list[bytes]
@@ -74,7 +74,7 @@ def compare(ours: resp.Connection, theirs: resp.Connection, requests: list[Reque
 
 
 def compare_in_cluster(env: Environment, requests: list[Request]) -> None:
-    cluster = env.cluster()
+    cluster = env.cluster(arguments=REDIS_7)
     with redis_server(env) as theirs:
         for server in (cluster.wait_leader(), cluster.followers()[0]):
             with connect(server) as ours:

@@ -88,7 +88,8 @@ def replies_with_large_elements_equal_those_of_redis(env: Environment) -> None:
     print("# requests by seed %d, RESP%d" % (seed, protocol))
     requests = Requests(seed)
     # With sanitizers on a busy machine, one request can stall a server for a second.
-    cluster = env.cluster(arguments=["--redis-mode", "standalone", "--election-timeout-min", "2000",
+    cluster = env.cluster(arguments=[*differential.REDIS_7,
+                                     "--redis-mode", "standalone", "--election-timeout-min", "2000",
                                      "--election-timeout-max", "3000"])
     redis = differential.RedisServer(env.ports.take(), env.folder)
     comparison = differential.Comparison(cluster, redis.address, protocol, timeout_s=30)

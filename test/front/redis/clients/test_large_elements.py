@@ -13,7 +13,7 @@ sys.path.insert(0, os.path.join(HERE, ".."))
 
 import resp
 from cluster import Environment, Server
-from differential import RedisServer
+from differential import REDIS_7, RedisServer
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
 Request = tuple[Any, ...]
@@ -94,7 +94,7 @@ def used_memory(connection: resp.Connection) -> int:
 
 @case(timeout=120)
 def commands_reply_as_redis_does_at_the_leader_and_at_a_follower(env: Environment) -> None:
-    cluster = env.cluster()
+    cluster = env.cluster(arguments=REDIS_7)
     with redis_server(env) as theirs:
         for requests in (LISTS, HASHES, STREAMS, ATOMIC):
             requests = [("FLUSHALL",), *requests]

@@ -56,7 +56,7 @@ def bulk_array(count: int) -> bytes:
 
 def compare_with_redis(env: Environment, fill: Requests, lines: str) -> None:
     """Each line has requests, which start with a fresh copy of the key `original` as `k`."""
-    cluster = env.cluster(arguments=PATIENT)
+    cluster = env.cluster(arguments=[*PATIENT, *differential.REDIS_7])
     redis = differential.RedisServer(env.ports.take(), env.folder)
     ranges = {"fields": range(COUNT), "ids": range(1, COUNT + 1)}
     try:

@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.join(HERE, ".."))
 import resp
 import small_disk
 from cluster import Environment
-from differential import RedisServer
+from differential import REDIS_7, RedisServer
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
 MIB = 1024 * 1024
@@ -96,7 +96,7 @@ def ask_all(connection, requests):
 
 @case(timeout=240)
 def large_requests_get_the_answers_of_redis_at_the_leader_and_at_a_follower(env):
-    cluster = env.cluster()
+    cluster = env.cluster(arguments=REDIS_7)
     with redis_server(env) as theirs:
         theirs.pipeline([("SET", "string", TWO), ("HSET", "hash", *PAIRS)])
         dumps = [("RESTORE", key, 0, theirs.ask("DUMP", key)) for key in ("string", "hash")]

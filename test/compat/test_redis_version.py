@@ -1,0 +1,79 @@
+"""A cluster that a released version has created stays compatible with Redis 7.0."""
+
+import os
+
+import released  # puts test/lib into the path
+
+import resp
+from cluster import Cluster, Environment
+from tap import Skip, expect, expect_equal, run
+
+NAME = "redis-compatibility"
+
+
+def binary_of(release: str) -> str:
+    try:
+        return released.build(release)
+    except released.NoHistory as error:
+        raise Skip(str(error)) from error
+
+
+def expect_redis(cluster: Cluster, version: bytes) -> None:
+    cluster.wait_settled()
+    is_old = version == b"7.0.15"
+    for address in cluster.client_addresses:
+        with resp.Connection(address) as connection:
+            connection.pipeline([("ZADD", "z", "0.1", "m"),
+                                 ("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM"),
+                                 ("XGROUP", "CREATECONSUMER", "s", "g", "c")])
+            expect_equal((connection.ask("HELLO")[3], connection.ask("ZSCORE", "z", "m"),
+                          b"inactive" in connection.ask("XINFO", "CONSUMERS", "s", "g")[0]),
+                         (version, b"0.10000000000000001" if is_old else b"0.1", not is_old),
+                         "the replies of " + address)
+    cluster.wait_equal()
+
+
+@released.case_for_each(timeout=90, since="e2670409")
+def an_upgraded_cluster_keeps_7_0_until_the_operator_changes_it(env: Environment,
+                                                                release: str) -> None:
+    cluster = env.cluster(binary=binary_of(release))
+    for server in cluster.servers:
+        expect_redis(cluster, b"7.0.15")
+        server.terminate()
+        server.binary = env.binary
+        server.start()
+    address = cluster.wait_settled().client_address
+    expect_equal(resp.ask(address, "CONFIG", "SET", NAME, "7.0"), b"OK", "no change")
+    reply = resp.ask(address, "CONFIG", "SET", NAME, "8.4")
+    expect(b"upgrade finish" in reply, "a refusal during the upgrade", reply)
+    env.client(cluster, "upgrade", "finish").check_returncode()
+    expect_redis(cluster, b"7.0.15")
+    env.client(cluster, "config", "set", NAME, "8.4").check_returncode()
+    expect_redis(cluster, b"8.4.0")
+
+
+@released.case_with_binary("e2670409", timeout=60)
+def a_new_cluster_with_a_released_member_has_7_0(env: Environment, release: str) -> None:
+    cluster = env.cluster(start=False)
+    cluster.servers[2].binary = binary_of(release)
+    expect_redis(cluster.start(), b"7.0.15")
+
+
+@released.case_for_each(timeout=60)
+def old_data_and_backups_keep_7_0_at_the_newest_level(env: Environment, release: str) -> None:
+    cluster = env.cluster(size=1, binary=binary_of(release))
+    env.client(cluster, "set", "k", "v").check_returncode()
+    cluster.stop()
+    cluster.servers[0].binary = env.binary
+    path = os.path.join(env.folder, "backup")
+    env.client(cluster.start(), "backup", path).check_returncode()
+    restored = env.cluster(size=1, start=False)
+    env.run("restore", path, "--node-id", "1", "--cluster", restored.text, "--data-dir",
+            restored.servers[0].data).check_returncode()
+    for one in cluster, restored.start():
+        env.client(one, "upgrade", "finish").check_returncode()
+        expect_redis(one, b"7.0.15")
+
+
+if __name__ == "__main__":
+    run()
