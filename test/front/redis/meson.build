@@ -17,7 +17,7 @@ foreach file : [
     'clients/test_work.py', 'contexts/test_contexts.py',
     'test_admin.py', 'test_connections.py', 'test_databases.py', 'test_differential.py',
     'test_events.py', 'test_functions.py', 'test_pubsub.py', 'test_redis.py', 'test_restarts.py',
-    'test_round_trips.py',
+    'test_round_trips.py', 'test_versions.py',
     'test_scripts.py', 'test_server.py', 'test_tracking.py', 'test_users.py', 'test_waits.py',
 ]
     test(

@@ -37,18 +37,12 @@ struct compared_setting {
     bool (*is_met)(const char *cluster, const char *source);
 };
 
-static bool compare(struct source *source, const struct compared_setting *setting, bool copies)
+/* Copies the source's value, or says how the cluster differs from it. */
+static bool reconcile(struct source *source, const struct compared_setting *setting,
+                      const char *theirs, bool copies)
 {
     struct response reply;
-    char theirs[VALUE_SIZE];
     char ours[VALUE_SIZE];
-    if (!shard_call(&source->shards[0], setting->request, &reply)) {
-        return false;
-    }
-    if (setting->value_in(reply, setting->name).type != '$') {
-        return true;
-    }
-    text_copy(theirs, sizeof theirs, setting->value_in(reply, setting->name).text);
     if (!target_call(&source->migration->target, setting->request, &reply)) {
         return migrate_fail_at_target(source->migration);
     }
@@ -70,6 +64,42 @@ static bool compare(struct source *source, const struct compared_setting *settin
                     setting->name, theirs, ours, setting->name, theirs);
     }
     return true;
+}
+
+static bool compare(struct source *source, const struct compared_setting *setting, bool copies)
+{
+    struct response reply;
+    char theirs[VALUE_SIZE];
+    if (!shard_call(&source->shards[0], setting->request, &reply)) {
+        return false;
+    }
+    if (setting->value_in(reply, setting->name).type != '$') {
+        return true;
+    }
+    text_copy(theirs, sizeof theirs, setting->value_in(reply, setting->name).text);
+    return reconcile(source, setting, theirs, copies);
+}
+
+/* Libraries that see 8.4 use field TTLs, which a source before Redis 7.4 could not replicate for a
+ * rollback. A kvapp that does not know the setting behaves as 7.0, whatever version it reports. */
+static bool compare_compatibility(struct source *source, bool copies)
+{
+    const struct compared_setting setting = {"redis-compatibility", "8.4",
+                                             WORDS("CONFIG", "GET", "redis-compatibility"),
+                                             response_field, is_same};
+    bool is_redis_8 =
+        source->major_version > 7 || (source->major_version == 7 && source->minor_version >= 4);
+    struct response reply;
+    if (source->is_kvapp && !shard_call(&source->shards[0], setting.request, &reply)) {
+        return false;
+    }
+    if (source->is_kvapp && reply.type == '-') {
+        return true;
+    }
+    if (source->is_kvapp) {
+        is_redis_8 = slice_is_word(response_field(reply, setting.name).text, "8.4");
+    }
+    return reconcile(source, &setting, is_redis_8 ? "8.4" : "7.0", copies);
 }
 
 static bool check_filter_defaults(struct source *source)
@@ -94,7 +124,7 @@ static bool compare_all(struct source *source, bool copies)
                                              WORDS("CONFIG", "GET", "search-default-dialect"),
                                              response_field, is_same};
     return compare(source, &policy, copies) && compare(source, &events, copies) &&
-           compare(source, &dialect, copies);
+           compare(source, &dialect, copies) && compare_compatibility(source, copies);
 }
 
 bool source_compare_settings(struct source *source)

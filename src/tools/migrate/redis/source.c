@@ -367,6 +367,7 @@ static bool open_source(struct source *source)
     }
     struct slice version = info_field(info.text, "redis_version");
     (void)number_parse_digits(text_split(&version, '.'), &source->major_version);
+    (void)number_parse_digits(text_split(&version, '.'), &source->minor_version);
     source->is_kvapp = info_field(info.text, "kvapp_version").size > 0;
     uint64_t minor = 0;
     (void)number_parse_digits(text_split(&version, '.'), &minor);

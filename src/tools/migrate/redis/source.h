@@ -25,11 +25,12 @@ struct shard {
 
 struct source {
     struct migration *migration;
-    bool is_cluster;          /* a Redis Cluster */
-    bool is_kvapp;            /* another kvapp cluster, which counts as one primary */
-    bool moves_etcd;          /* The cut-over includes the etcd keyspace of that cluster: site.h */
-    bool uses_scan;           /* --scan */
-    uint64_t major_version;   /* of Redis, or the one that the source claims to be */
+    bool is_cluster;        /* a Redis Cluster */
+    bool is_kvapp;          /* another kvapp cluster, which counts as one primary */
+    bool moves_etcd;        /* The cut-over includes the etcd keyspace of that cluster: site.h */
+    bool uses_scan;         /* --scan */
+    uint64_t major_version; /* of Redis, or the one that the source claims to be */
+    uint64_t minor_version;
     bool ignores_zero_scores; /* in FT.SUGADD, as Redis before 8.10 does */
     struct shard *shards;     /* ordered by their first slot */
     size_t count;
