@@ -149,7 +149,7 @@ def an_export_is_imported(env, release):
     expected = samples.unpack(release, env.folder, "alone")["alone"]["backup"]
     for item in expected["databases"]["0"].values():
         item.pop("fields expire", None)
-    cluster = etcd.cluster(env, size=1)
+    cluster = etcd.cluster(env, size=1, arguments=["--redis-compatibility", "7.0"])
     done = env.run("import", "--cluster", cluster.text,
                    os.path.join(env.folder, "alone", "export.rdb"))
     expect_equal(done.returncode, 0, "exit status of import: %r" % done.stderr)

@@ -24,7 +24,7 @@ from cluster import Cluster, Environment
 from datasets import Request, Size
 from migrating import Redis
 from sides import TIMEOUT_S, Side, data_difference, encode, split
-from tap import chosen_seed
+from tap import chosen_seed, expect_equal
 from templates import Command
 
 SIZES = [Size(10_000, 16), Size(100_000, 100), Size(10_000, 10_000), Size(1_000_000, 100)]
@@ -117,6 +117,9 @@ class Comparison:
 
     def __init__(self, env: Environment, cluster: Cluster, seed: int) -> None:
         redis = Redis(env, "--hz", "10")
+        reply = resp.ask(cluster.client_addresses[0], "CONFIG", "SET", "redis-compatibility", "7.0")
+        expect_equal(reply, b"OK", "choosing the replies of this redis-server")
+        cluster.wait_equal()
         self.cluster, self.seed = cluster, seed
         self.redis = Side(redis.address, [redis.process])
         self.kvapp = Side(cluster.followers()[0].client_address,
