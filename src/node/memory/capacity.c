@@ -431,10 +431,9 @@ void memory_count_indexes(struct memory_account *memory, uint64_t total, uint64_
 
 bool memory_needs_frozen_roots(struct memory_account *memory)
 {
-    const uint64_t lasting = memory->beside_state - memory->held;
     const uint64_t room = minus(memory->own.state_max, state_size(memory->node));
     return memory_pressure(memory) == PRESSURE_CRITICAL ||
-           lasting > larger(SCAN_SHARES * memory->share, room);
+           memory->beside_state > larger(SCAN_SHARES * memory->share, room);
 }
 
 static int64_t difference(uint64_t from, uint64_t what)
