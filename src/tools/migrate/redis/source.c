@@ -369,10 +369,9 @@ static bool open_source(struct source *source)
     (void)number_parse_digits(text_split(&version, '.'), &source->major_version);
     (void)number_parse_digits(text_split(&version, '.'), &source->minor_version);
     source->is_kvapp = info_field(info.text, "kvapp_version").size > 0;
-    uint64_t minor = 0;
-    (void)number_parse_digits(text_split(&version, '.'), &minor);
-    source->ignores_zero_scores = !source->is_kvapp && (source->major_version < 8 ||
-                                                        (source->major_version == 8 && minor < 10));
+    source->ignores_zero_scores =
+        !source->is_kvapp &&
+        (source->major_version < 8 || (source->major_version == 8 && source->minor_version < 10));
     source->is_cluster =
         !source->is_kvapp && response_info_number(info.text, "cluster_enabled") == 1;
     if (source->migration->url.servers.count > 1 && !source->is_kvapp && !source->is_cluster) {
