@@ -48,7 +48,8 @@ static size_t end_of_word(struct slice text, size_t at, bool is_tag)
 {
     for (; at < text.size; at++) {
         const uint8_t byte = text.data[at];
-        if (is_word_byte(byte)) {
+        /* An escape before a non-ASCII character stays in the word: words_next_of_term. */
+        if (is_word_byte(byte) || (byte == '\\' && byte_at(text, at + 1) >= 0x80)) {
             continue;
         }
         if (is_escape(text, at)) {
