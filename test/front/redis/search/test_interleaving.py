@@ -95,7 +95,10 @@ def overlapping_searches_do_not_starve_a_transaction(env: Environment) -> None:
     second = begin(server, SLOW_MATCH)
     expect_equal(first.receive(), [DOCUMENTS])
     expect_equal([transaction.receive() for _ in range(4)][-1], [1, [DOCUMENTS - 1]])
-    expect_equal(second.receive(), [DOCUMENTS - 1], "the later search has waited")
+    time.sleep(0.2)
+    expect(is_waiting(second), "the later search has waited")
+    # It starts when the transaction has run, which may be before that is committed.
+    expect(second.receive() in ([DOCUMENTS], [DOCUMENTS - 1]), "it succeeds")
 
 
 @case(timeout=90)
