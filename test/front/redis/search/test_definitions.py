@@ -247,7 +247,7 @@ def both_config_commands_show_and_check_the_settings(env: Environment) -> None:
 @case()
 def a_missing_command_names_its_feature(env: Environment) -> None:
     client = connect(env)
-    for name, feature in (("FT.SPELLCHECK", "spell checking"), ("ft.dictadd", "dictionaries"),
+    for name, feature in (("FT.SPELLCHECK", "spell checking"), ("ft.dictadd", "spell checking"),
                           ("FT.SYNADD", "FT.SYNADD"), ("VADD", "vector sets")):
         expect_error(client, name + " a b", "does not support " + feature)
         expect_reply(client, "COMMAND INFO " + name, [None])

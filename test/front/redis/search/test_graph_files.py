@@ -73,6 +73,9 @@ def a_graph_survives_a_crash_and_a_change_of_the_schema(env: Environment) -> Non
     wait_logged(server, LOADED)
     expect_searchable(server, COUNT)
     succeed(connect(server), "FT.ALTER i SCHEMA ADD n NUMERIC")
+    expect_searchable(server, COUNT)
+    server.kill()
+    server.start()
     wait_logged(server, LOADED, 2)
     expect_searchable(server, COUNT)
 

@@ -189,8 +189,8 @@ def a_script_has_no_effect_until_its_index_is_ready(env: Environment) -> None:
 
 @case(timeout=120)
 def the_memory_of_an_index_stays_reserved_during_its_rebuild(env: Environment) -> None:
-    server = env.cluster(size=1, binary=release_of(env),
-                         arguments=["--memory-max", "80M"]).wait_leader()
+    cluster = env.cluster(size=1, binary=release_of(env), arguments=["--memory-max", "80M"])
+    server = cluster.wait_leader()
     client = connect(server)
     succeed(client, "FT.CREATE i PREFIX 1 k: SCHEMA x TEXT")
     client.pipeline([("HSET", f"k:{number}", "x", random.randbytes(200).hex(" ", 4))
@@ -208,7 +208,7 @@ def the_memory_of_an_index_stays_reserved_during_its_rebuild(env: Environment) -
     server.terminate()
     files(server)[0].unlink()
     server.start()
-    client = connect(server)
+    client = connect(cluster.wait_leader())
     write_until_full()
     expect_reply(client, "FT.SEARCH i * LIMIT 0 0", [COUNT])
 
