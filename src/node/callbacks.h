@@ -33,6 +33,9 @@ struct node_callbacks {
     void (*on_snapshot_failed)(struct kvapp_node *node, int err, const char *sentence);
     bool (*scripts_share_state)(const struct kvapp_node *node);
     void (*kill_script)(const struct request *request, struct slice command);
+    void (*await_index)(struct kvapp_node *node); /* script_runner_await_index */
+    /* Whether a member, which may be this server, cannot search yet: indexer_is_rebuilding. */
+    bool (*is_rebuilding)(const struct kvapp_node *node, uint64_t id);
 
     /* ---- peers ---- */
     /* Returns false and an all-zero view if nothing is known of the server. */

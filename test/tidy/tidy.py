@@ -121,7 +121,7 @@ ARROWS = {
         "server", "state/commands", "state/machine", "state/redis", "state/values", "storage",
         "front/etcd/etcd_front.h", "front/redis/connection.h", "state/etcd/calls.h",
         "state/etcd/keyspace.h", "state/rdb/write.h", "state/search/definitions/catalog.h",
-        "state/types/stream/stream.h", "state/tree/tree_memory.h"],
+        "state/search/index/engine.h", "state/types/stream/stream.h", "state/tree/tree_memory.h"],
     "sim/viewer": ["command", "protocol", "sim", "state/commands", "storage", "io/sim.h"],
     "sim/viewer/server": ["front/web/pages", "protocol", "sim/viewer", "program", "io/io.h"],
     "sim/command": ["config", "sim", "sim/viewer", "sim/viewer/server", "program"],

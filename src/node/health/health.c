@@ -449,7 +449,7 @@ bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_
         reason = "is not connected to a leader";
     } else if (!node_is_caught_up(node)) {
         reason = "has not caught up with the leader";
-    } else if (indexer_is_rebuilding(node) && !node_leads(node)) {
+    } else if (indexer_is_rebuilding(node, node->config.id) && !node_leads(node)) {
         reason = "is still rebuilding its search indexes";
     }
     if (reason != NULL) {

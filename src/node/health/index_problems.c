@@ -39,8 +39,8 @@ static bool has_problem(const struct kvapp_node *node, const struct index_view *
     case HEALTH_INDEX_BUILDING:
         return is_building(index) && since_ms != 0 &&
                shared_now_ms(&node->shared) >= since_ms + BUILDING_MS;
-    case HEALTH_INDEX_ROUNDED: /* All servers have the same keys, so only the leader reports them.
-                                */
+    /* All servers have the same keys, so only the leader reports the other two problems. */
+    case HEALTH_INDEX_ROUNDED:
         return index->counts.rounded_values > 0 && node_leads(node);
     default:
         return index->counts.invalid_keys > 0 && node_leads(node);

@@ -64,7 +64,7 @@ bool leadership_transfer_is_caught_up(const struct kvapp_node *node, uint64_t id
 /* A follower that cannot search yet forwards its searches, but a leader would make them wait. */
 static bool is_rebuilding(const struct kvapp_node *node, uint64_t id)
 {
-    return memory_reports_is_rebuilding(&node->memory.members, io_now_us(node->io), id);
+    return node->shared.callbacks->is_rebuilding(node, id);
 }
 
 static bool is_better(const struct kvapp_node *node, uint64_t id, uint64_t than)

@@ -250,6 +250,9 @@ void memory_count_indexes(struct memory_account *memory, uint64_t total, uint64_
 /* Whether the values that only frozen roots keep alive take memory that keys or requests need. */
 bool memory_needs_frozen_roots(struct memory_account *memory);
 
+/* Leader: whether another member reports that it is rebuilding its search indexes. */
+bool memory_member_is_rebuilding(const struct memory_account *memory, uint64_t id);
+
 /* The bytes by which indexes may grow, which are negative if they are too large. */
 struct index_room {
     int64_t update;

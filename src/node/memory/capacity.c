@@ -436,6 +436,11 @@ bool memory_needs_frozen_roots(struct memory_account *memory)
            memory->beside_state > larger(SCAN_SHARES * memory->share, room);
 }
 
+bool memory_member_is_rebuilding(const struct memory_account *memory, uint64_t id)
+{
+    return memory_reports_is_rebuilding(&memory->members, io_now_us(memory->node->io), id);
+}
+
 static int64_t difference(uint64_t from, uint64_t what)
 {
     return (int64_t)least(from, INT64_MAX / 4) - (int64_t)least(what, INT64_MAX / 4);

@@ -4,7 +4,6 @@
 #include "command/command_iterator.h"
 #include "io/task.h"
 #include "node/node.h"
-#include "node/search/indexer.h"
 #include "state/search/index/hold.h"
 
 #include <stdlib.h>
@@ -167,9 +166,9 @@ static bool may_open_cursor(const struct command *command)
 static bool may_forward(struct kvapp_node *node, const struct request *request,
                         const struct command *command)
 {
-    return request->read_place == READ_ANYWHERE && indexer_is_rebuilding(node) &&
-           !node_leads(node) && node->shared.callbacks->reaches_leader(node) &&
-           !may_open_cursor(command);
+    return request->read_place == READ_ANYWHERE &&
+           node->shared.callbacks->is_rebuilding(node, node->config.id) && !node_leads(node) &&
+           node->shared.callbacks->reaches_leader(node) && !may_open_cursor(command);
 }
 
 bool searches_take(struct kvapp_node *node, const struct request *request, struct slice bytes,

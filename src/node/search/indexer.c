@@ -8,7 +8,6 @@
 #include "base/mutation.h"
 #include "base/number.h"
 #include "node/node.h"
-#include "node/scripts/script_runner.h"
 #include "node/search/cache_files.h"
 #include "state/search/aggregate/cursors.h"
 #include "state/search/index/engine.h"
@@ -54,7 +53,8 @@ static bool has_file(void *context, uint64_t identity)
 
 static void defer_script(void *context)
 {
-    script_runner_await_index(context);
+    struct kvapp_node *node = context;
+    node->shared.callbacks->await_index(node);
 }
 
 void indexer_init(struct kvapp_node *node, uint64_t seed)
@@ -95,8 +95,11 @@ void indexer_done(struct kvapp_node *node)
 
 /* ---- memory ---- */
 
-bool indexer_is_rebuilding(const struct kvapp_node *node)
+bool indexer_is_rebuilding(const struct kvapp_node *node, uint64_t id)
 {
+    if (id != node->config.id) {
+        return memory_member_is_rebuilding(&node->memory, id);
+    }
     return !node->config.is_witness && node_search(node) != NULL &&
            node_search(node)->is_rebuilding &&
            (node->facts.index_memory > 0 || !list_empty(&node_search(node)->indexes));

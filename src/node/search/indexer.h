@@ -29,9 +29,10 @@ void indexer_step(struct kvapp_node *node);
 
 bool indexer_delays_apply(const struct kvapp_node *node);
 
-/* Whether this server lacks indexes that it has had before a restart, or before a snapshot has
- * replaced its state. The other servers probably have them. */
-bool indexer_is_rebuilding(const struct kvapp_node *node);
+/* Whether a member lacks indexes that it has had before a restart, or before a snapshot has
+ * replaced its state. The others probably have them. Only the leader knows this of other members.
+ */
+bool indexer_is_rebuilding(const struct kvapp_node *node, uint64_t id);
 
 /* Ends the use of files. Wait until they are closed before indexer_done. */
 void indexer_stop(struct kvapp_node *node);

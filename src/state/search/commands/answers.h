@@ -8,7 +8,9 @@
 /* Takes the arguments after the index's name, and puts the reply. */
 typedef void search_answer(struct search *search, struct reader *arguments);
 
-search_answer answer_search, answer_aggregate, answer_hybrid;
+void answer_search(struct search *search, struct reader *arguments);
+void answer_aggregate(struct search *search, struct reader *arguments);
+void answer_hybrid(struct search *search, struct reader *arguments);
 
 static inline void search_execute(struct store *store, struct reader *arguments,
                                   struct reply *reply, search_answer *answer)

@@ -78,7 +78,8 @@ struct posting_queue {
 enum { POSTING_QUEUES = LIMIT(256, 4) };
 
 /* Terms with neighboring ids are also near each other in memory. */
-static inline struct posting_queue *posting_queue_of(const struct search_index *index, uint32_t term)
+static inline struct posting_queue *posting_queue_of(const struct search_index *index,
+                                                     uint32_t term)
 {
     return &index->queues[term / LIMIT(64, 1) % POSTING_QUEUES];
 }

@@ -84,8 +84,8 @@ def the_steps_of_an_aggregation_follow_the_fusion(env: Environment) -> None:
     expect_equal([list(row) for row in rows], [[b"__key", b"__score"]] * 10, "the defaults")
     expect_equal(hybrid(client, both + " LOAD 4 @n @__score AS s LIMIT 1 1"),
                  [{b"n": rows[1][b"__key"][1:], b"s": rows[1][b"__score"]}])
-    expect_equal(hybrid(client, both + " LOAD 1 @__key SORTBY 2 @__score DESC LIMIT 0 30")[0].keys(),
-                 {b"__key"})
+    rows = hybrid(client, both + " LOAD 1 @__key SORTBY 2 @__score DESC LIMIT 0 30")
+    expect_equal(rows[0].keys(), {b"__key"})
     expect_equal(hybrid(client, "SEARCH none VSIM @v $v KNN 2 K 7 GROUPBY 0 REDUCE COUNT 0 AS n"),
                  [{b"n": b"7"}])
     cursors = pairs(client.ask("FT.HYBRID", "i", *both.split(), *ORIGIN, "WITHCURSOR"))
@@ -120,8 +120,8 @@ def a_profile_has_the_results_and_the_matches_of_each_clause(env: Environment) -
     shard = pairs(pairs(profile)[b"Shards"][0])
     root = pairs(shard[b"Iterators profile"])
     word, numbers = map(pairs, root[b"Child iterators"])
-    expect_equal([root[b"Type"], root[b"Counter"], word[b"Term"], word[b"Size"], numbers[b"Counter"]],
-                 [b"INTERSECT", plain[0], b"red", red, 100])
+    expect_equal([root[b"Type"], root[b"Counter"], word[b"Term"], word[b"Size"],
+                  numbers[b"Counter"]], [b"INTERSECT", plain[0], b"red", red, 100])
     expect(0 < float(root[b"Time"]) < float(shard[b"Total profile time"]), "the times", shard)
     grouped = "* GROUPBY 0 REDUCE COUNT 0 AS n"
     expect_equal(send(client, "FT.PROFILE i AGGREGATE LIMITED QUERY " + grouped)[0][0],

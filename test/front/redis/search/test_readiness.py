@@ -228,7 +228,8 @@ def each_key_reaches_exactly_the_indexes_that_have_its_prefixes(env: Environment
     succeed(client, *(f"HSET {key} t a" for key in keys),
             *(f"HPEXPIRE {key} 300 FIELDS 1 t" for key in expiring))
     time.sleep(0.4)
-    expect_equal(send(client, *(f"FT.SEARCH i{number} @t:{{a}} LIMIT 0 0" for number in range(100))),
+    counts = [f"FT.SEARCH i{number} @t:{{a}} LIMIT 0 0" for number in range(100)]
+    expect_equal(send(client, *counts),
                  [[sum(key.startswith(tuple(own)) for key in keys - expiring)] for own in prefixes])
 
 

@@ -81,7 +81,8 @@ def a_frequency_too_high_for_a_posting_still_counts(env: Environment) -> None:
 def return_has_the_key(env: Environment) -> None:
     client = start(env, "word")
     succeed(client, "FT.CREATE j ON JSON SCHEMA $.x TEXT", "JSON.SET d $ {}")
-    expect_reply(client, "FT.SEARCH i * RETURN 2 __key x", [1, b"0", [b"__key", b"0", b"x", b"word"]])
+    expect_reply(client, "FT.SEARCH i * RETURN 2 __key x",
+                 [1, b"0", [b"__key", b"0", b"x", b"word"]])
     expect_reply(client, "FT.SEARCH j * RETURN 3 __key AS id", [1, b"d", [b"id", b"d"]])
 
 
