@@ -30,6 +30,7 @@
 #include "node/scripts/script_checks.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
+#include "state/search/aggregate/cursors.h"
 #include "state/search/index/engine.h"
 
 #include <stdlib.h>
@@ -169,6 +170,7 @@ static bool run(struct script_runner *runner, struct request request)
     const int delivery =
         must_wait || refusal != NULL ? AHEAD_UNNEEDED : script_send_reply(runner, &request);
     const bool has_parts = !must_wait && delivery >= 0 && script_log_upload(runner);
+    cursors_end_script(node_search(node)->cursors, must_wait || task_is_cancelled(&runner->task));
     if (delivery < 0 || (delivery == 0 && task_is_cancelled(&runner->task))) {
         request_queue_take(write_queue_scripts(&node->queue));
         runner->host.on_end(node->front, &runner->state.calls, false);

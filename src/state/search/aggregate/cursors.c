@@ -20,6 +20,7 @@ struct cursors {
     size_t capacity;
     struct prng ids;
     uint64_t memory_max;
+    bool has_script; /* Some cursors have `is_of_script`. */
     struct elements_garbage garbage;
 };
 
@@ -62,6 +63,25 @@ void cursors_close_frozen(struct cursors *cursors)
             cursors_close(cursors, cursors->open[i]);
         }
     }
+}
+
+void cursors_note_script(struct cursors *cursors, struct cursor *cursor)
+{
+    cursor->is_of_script = true;
+    cursors->has_script = true;
+}
+
+void cursors_end_script(struct cursors *cursors, bool runs_again)
+{
+    for (size_t i = cursors->has_script ? cursors->count : 0; i-- > 0;) {
+        struct cursor *cursor = cursors->open[i];
+        if (cursor->is_of_script && runs_again) {
+            cursors_close(cursors, cursor);
+        } else {
+            cursor->is_of_script = false;
+        }
+    }
+    cursors->has_script = false;
 }
 
 bool cursors_free_step(struct cursors *cursors, size_t nodes)

@@ -45,7 +45,8 @@ struct cursor {
     uint64_t coverage; /* a hash of the index's prefixes, on which permissions depend */
     uint64_t count;    /* rows in each reply */
     uint64_t idle_ms_max;
-    uint64_t used_ms; /* 0 until the next step, since a long command is not idle time */
+    uint64_t used_ms;  /* 0 until the next step, since a long command is not idle time */
+    bool is_of_script; /* that is still running */
     struct row_queue rows;
     struct buf layout;         /* of its stubs; empty: it has none, */
     struct frozen_keys frozen; /* and no database either */
@@ -57,6 +58,12 @@ struct cursor *cursors_open(struct cursors *cursors, struct slice index_name,
 
 /* Takes the layout of the cursor's stubs, and freezes the database to which they refer. */
 void cursor_freeze(struct cursor *cursor, struct buf *layout, const struct map *map);
+
+/* Marks a cursor that a script or transaction has opened. */
+void cursors_note_script(struct cursors *cursors, struct cursor *cursor);
+
+/* Call it after each script. If that will run again, nobody learns the ids of its cursors. */
+void cursors_end_script(struct cursors *cursors, bool runs_again);
 
 /* Restarts the cursor's idle time. Returns NULL if the index has no such cursor. */
 struct cursor *cursors_use(struct cursors *cursors, struct slice index_name, uint64_t id);

@@ -122,6 +122,9 @@ static struct cursor *new_cursor(struct search *search, const struct aggregate_p
     if (result->layout.size > 0) {
         cursor_freeze(cursor, &result->layout, &store->map);
     }
+    if (store->notes != NULL && store->hold == NULL) {
+        cursors_note_script(store->search->cursors, cursor);
+    }
     return cursor;
 }
 

@@ -47,6 +47,11 @@ bool search_begin(struct search *search, struct store *store, struct slice name,
     if (!find_entry(search, store, name, reply, &entry)) {
         return false;
     }
+    /* A script must not wait for an index that its user may not read. */
+    if (store->hold == NULL && store->user.size > 0 &&
+        !catalog_may_read_entry(store->user, &entry, &search->error)) {
+        return false;
+    }
     search->index = engine_acquire(store, &entry, &search->error);
     if (search->index == NULL) {
         /* Errors about the state of an index reveal its size, so the permissions come first. */

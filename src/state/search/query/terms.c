@@ -190,7 +190,9 @@ static struct clause *split_term(struct query_parser *parser, const struct lexem
         run = ideographs > 0 && run == NULL ? part.data : run;
         if (ideographs == 1) {
             const struct slice text = slice_of(run, (size_t)(slice_end(part) - run));
-            clause_list_add(&all, with_synonyms(parser, new_phrase(parser, text), text));
+            if (token->kind != LEXEME_WORD || !is_dropped(parser, text)) {
+                clause_list_add(&all, with_synonyms(parser, new_phrase(parser, text), text));
+            }
             run = NULL;
         } else if (ideographs == 0) {
             const enum term_form form =

@@ -179,12 +179,21 @@ def the_old_fields_serve_while_new_ones_are_indexed(env: Environment) -> None:
 def a_script_has_no_effect_until_its_index_is_ready(env: Environment) -> None:
     [server] = start_slow_index(env, 1)
     script, client = connect(server), connect(server)
+    succeed(client, "FT.CREATE small PREFIX 1 s: SCHEMA t TAG", "HSET s:1 t a",
+            "ACL SETUSER narrow on nopass +@all ~s:*", "AUTH narrow any")
+    [refusal] = send(client, "EVAL \"return redis.call('FT.SEARCH', 'i', '*')\" 0")
+    expect(b"NOPERM" in refusal, "a script does not wait for a forbidden index", refusal)
+    client = connect(server)
     script.send(resp.encode("EVAL", """local runs = redis.call('INCR', 'runs')
+        redis.call('FT.AGGREGATE', 'small', '*', 'WITHCURSOR', 'COUNT', 1)
         return {runs, redis.pcall('FT.SEARCH', 'i', 'word', 'LIMIT', 0, 0)}""", 0))
     time.sleep(0.05)
     expect_equal(send(client, "GET runs", "EVAL \"return redis.call('INCR', 'n')\" 0"), [None, 1])
     expect(is_indexing(client), "all of that has happened during the scan")
     expect_equal(script.receive(), [1, [COUNT]])
+    info = client.ask("FT.INFO", "small")
+    cursors = info[info.index(b"cursor_stats") + 1]
+    expect_equal(cursors[cursors.index(b"index_total") + 1], 1, "the cursors of all its runs")
 
 
 @case(timeout=120)

@@ -51,6 +51,8 @@ def any_part_of_a_chinese_or_japanese_text_is_found(env: Environment) -> None:
             "HSET c x 我们用数据库很快")
     expect_reply(client, "FT.SEARCH c 数据库 HIGHLIGHT",
                  [1, b"c", [b"x", "我们用<b>数据库</b>很快".encode()]])
+    succeed(client, "FT.CREATE s PREFIX 1 s STOPWORDS 2 的 我们 SCHEMA x TEXT", "HSET s x '绿茶 的 杯子'")
+    expect_reply(client, "FT.SEARCH s '我们 绿茶 的 杯子' NOCONTENT", [1, b"s"])
 
 
 @case()
