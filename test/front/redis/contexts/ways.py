@@ -80,7 +80,7 @@ def through_lua(value: Any, protocol: int, version: int) -> Any:
         rounded = int(float(value))
         return rounded if rounded < 2 ** 63 else -2 ** 63
     if isinstance(value, resp.Double):
-        return (resp.Double if protocol == 3 else bytes)(b"%.17g" % float(value))
+        return (resp.Double if protocol == 3 else bytes)(value)
     return bytes(value) if isinstance(value, resp.Verbatim) and protocol == 2 else value
 
 
