@@ -71,7 +71,7 @@ bool founding_is_redis_8(const struct kvapp_node *node)
 
 bool founding_is_due(const struct kvapp_node *node)
 {
-    return node->founding.is_logged &&
+    return node->founding.is_logged && !node->founding.is_skipped &&
            !kv_setting(node_kv(node), SETTING_REDIS_COMPATIBILITY)->is_stored &&
            node->founding.staged_term != raft_term(node->core.raft);
 }

@@ -22,6 +22,7 @@ struct founding {
     uint64_t level_term;  /* the term of that membership */
     uint64_t staged_term; /* the last term in which this server has logged the setting */
     bool prefers_redis_7; /* This server's option asks for 7.0, so it logs that instead. */
+    bool is_skipped;      /* The simulator's scenes show only the entries that Raft needs. */
     bool was_redis_8;     /* when this server dropped its state for a snapshot */
 };
 

@@ -226,6 +226,7 @@ void cluster_start(struct server *server)
         server->node->level.understood = LEVEL_FIRST;
     } else {
         server->was_new = true;
+        server->node->founding.is_skipped = simulation->options->calm;
     }
 }
 
