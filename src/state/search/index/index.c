@@ -125,9 +125,7 @@ bool index_extend(struct search_index *index, struct slice definition, struct ve
 void index_free_old_schemas(struct search_index *index)
 {
     for (size_t at = 0; at < index->old_schemas.size; at += sizeof(struct schema *)) {
-        struct schema *schema;
-        memcpy(&schema, index->old_schemas.data + at, sizeof(struct schema *));
-        schema_free(schema);
+        schema_free(*(struct schema **)(void *)(index->old_schemas.data + at));
     }
     buf_done(&index->old_schemas);
 }

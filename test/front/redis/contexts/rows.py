@@ -103,6 +103,9 @@ EXAMPLES = {
     "ft.config": "FT.CONFIG GET TIMEOUT",
     "ft.cursor": "FT.AGGREGATE 0:i * LOAD 1 @A WITHCURSOR COUNT 1; "
                  "FT.CURSOR READ 0:i <reply> COUNT 9",
+    "ft.hybrid": "FT.CREATE h PREFIX 1 h: SCHEMA x TEXT v VECTOR FLAT 6 TYPE INT8 DIM 2 "
+                 "DISTANCE_METRIC L2; HSET h:1 x a v ab; HSET h:2 x b v cd; "
+                 "FT.HYBRID h SEARCH b VSIM @v $v PARAMS 2 v ab",
     "function|delete": "FUNCTION DELETE contexts",
     "function|load": f"FUNCTION LOAD {OTHER_LIBRARY}",
     "function|restore": "FUNCTION DUMP; FUNCTION FLUSH; FUNCTION RESTORE <reply>",

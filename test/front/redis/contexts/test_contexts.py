@@ -48,7 +48,8 @@ def may_succeed(row: Row) -> bool:
 def scene_name(row: Row) -> str:
     """Rows that affect others have a scene of their own."""
     is_global = may_write(row) and "keys" not in row.flags and row.group != "search"
-    if is_global or row.name in {*rows.CHANGE_CONNECTION, *rows.EXPENSIVE, "ft.cursor"}:
+    has_prelude = row.name in {"ft.cursor", "ft.hybrid"}
+    if is_global or has_prelude or row.name in {*rows.CHANGE_CONNECTION, *rows.EXPENSIVE}:
         return row.name
     if "store" not in row.flags:
         return "scripts" if may_write(row) else "server"

@@ -49,19 +49,19 @@ def both_fusions_equal_a_model(env: Environment) -> None:
     client, points = start(env)
     for _ in range(60):
         query = random.choice(["red", "red|blue", "green -red", "none"])
-        window, k, low = random.randint(1, 40), random.randint(1, 40), random.randrange(COUNT)
+        window, bound, low = random.randint(1, 40), random.randint(1, 40), random.randrange(COUNT)
         reply = client.ask("FT.SEARCH", "i", query, "NOCONTENT", "WITHSCORES", "LIMIT", 0, COUNT)
         text = dict(zip(reply[1::2], map(float, reply[2::2])))
         is_range, is_linear = random.random() < 0.5, random.random() < 0.5
         near = {key: 1 / (1 + point**2) for key, point in points.items()
-                if int(key[1:]) >= low and (point**2 <= k or not is_range)}
-        lists = best(text, window), best(near, window if is_range else min(k, window))
+                if int(key[1:]) >= low and (point**2 <= bound or not is_range)}
+        lists = best(text, window), best(near, window if is_range else min(bound, window))
         scores = dict.fromkeys(lists[0] + lists[1], 0.0)
         for keys, own, weight in zip(lists, (text, near), (0.25, 2)):
             for rank, key in enumerate(keys, 1):
                 scores[key] += weight * own[key] if is_linear else 1 / (3 + rank)
         line = (f"SEARCH '{query}' YIELD_SCORE_AS text VSIM @v $v "
-                f"{'RANGE 2 RADIUS' if is_range else 'KNN 2 K'} {k} FILTER '@n:[{low} +inf]' "
+                f"{'RANGE 2 RADIUS' if is_range else 'KNN 2 K'} {bound} FILTER '@n:[{low} +inf]' "
                 f"YIELD_SCORE_AS near COMBINE "
                 f"{'LINEAR 6 ALPHA 0.25 BETA 2' if is_linear else 'RRF 4 CONSTANT 3'} "
                 f"WINDOW {window} LIMIT 0 100")
