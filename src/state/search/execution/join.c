@@ -7,6 +7,9 @@
 
 enum { BLOCK_WORK = 200, ID_WORK = 6, RECORD_WORK = 400, CACHE_LINE_IDS = 16 };
 
+/* Blocks are scattered. Touching the start of a far one gets its page translated in time. */
+enum { FAR_BLOCKS = 4, FIRST_IDS = 3 * CACHE_LINE_IDS };
+
 static uint32_t count_in_record(struct search *search, const struct term *term, uint32_t id,
                                 const struct field_set *fields)
 {
@@ -93,6 +96,13 @@ static void keep_fields(struct search *search, struct term_join *join)
     join->count = count;
 }
 
+static void prefetch_ids(const struct posting_block *block, size_t count)
+{
+    for (size_t i = 0; i < count; i += CACHE_LINE_IDS) {
+        __builtin_prefetch(block->ids + i, 0, 2);
+    }
+}
+
 bool term_join_next(struct search *search, struct term_join *join)
 {
     const struct postings *postings = &join->term->postings;
@@ -105,10 +115,10 @@ bool term_join_next(struct search *search, struct term_join *join)
         return false;
     }
     const struct posting_block *block = &blocks[join->block++];
-    if (join->block < postings->block_count && join->ids->count / 4 >= postings->block_count) {
-        for (size_t i = 0; i < block[1].count; i += CACHE_LINE_IDS) {
-            __builtin_prefetch(block[1].ids + i);
-        }
+    if (join->block + FAR_BLOCKS <= postings->block_count &&
+        join->ids->count / 4 >= postings->block_count) {
+        prefetch_ids(&block[FAR_BLOCKS], FIRST_IDS);
+        prefetch_ids(&block[1], block[1].count);
     }
     const size_t first = join->next;
     join_block(search, join, block);

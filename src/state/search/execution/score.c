@@ -10,7 +10,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-enum { SCORE_WORK = 6, RECORD_WORK = 100, LOGARITHM_WORK = 1000 };
+enum { SCORE_WORK = 6, RECORD_WORK = 100, LOGARITHM_WORK = 1000, LENGTHS_AHEAD = 48 };
 
 static bool is_standard(enum scorer scorer)
 {
@@ -62,9 +62,11 @@ __attribute__((always_inline)) static inline void score_batch(struct search *sea
     const uint32_t *ids = join->ids->at;
     const uint32_t *details = join->details;
     const size_t count = join->count;
+    const size_t last = join->ids->count - 1;
     const double average = average_length(search->index);
     for (size_t i = 0; i < count; i++) {
         const uint32_t position = join->positions[i];
+        __builtin_prefetch(&lengths[ids[least(position + LENGTHS_AHEAD, last)]]);
         uint32_t frequency = detail_frequency(details[join->places[i]]);
         if (__builtin_expect(frequency == DETAIL_FREQUENCY_MAX, 0)) {
             frequency = posting_high_frequency(search, join->term, ids[position]);
