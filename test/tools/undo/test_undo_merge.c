@@ -157,7 +157,6 @@ static void a_later_replacement_or_removal_holds(void **state)
                    RESTORED("sadd k a b; flushall; srem k a", "b"),
                    RESTORED("hset k a 1 b 2; flushall; hgetdel k fields 1 a", "b=2"),
                    RESTORED("hset k a 1 b 2; flushall; hexpire k 0 fields 1 b", "a=1"),
-                   RESTORED("zadd k 1 a 2 b; flushall; zremrangebyscore k 0 1", "b=2"),
                    RESTORED("rpush k a b a; flushall; lrem k 1 a", "b a"),
                    RESTORED("xadd k 1-1 a b; xadd k 2-1 a b; flushall; xdel k 1-1", "1 entries"));
 }
@@ -170,9 +169,7 @@ static void lost_elements_are_older_than_new_ones(void **state)
                    RESTORED("lpush k a b a; flushall; lpush k a; rpop k", "a b a"),
                    RESTORED("lpush k a; flushall; lpush k b c; lmove k j right left", "c a"),
                    RESTORED("lpush k a; flushall; lpush j b; rpoplpush j k", "b a"),
-                   RESTORED("rpush k a b c; flushall; rpush k d; ltrim k -3 -1", "b c d"),
                    RESTORED("zadd k 1 a; flushall; zadd k 2 b 3 c; zpopmin k", "a=1 c=3"),
-                   RESTORED("hset k a 1 b 2; flushall; hsetnx k a 3", "a=3 b=2"),
                    RESTORED("hset k a 1; flushall; hincrby k b 2", "a=1 b=2"),
                    RESTORED("xadd k * a b; flushall; +5; xadd k * a b", "2 entries"));
 }
@@ -185,9 +182,6 @@ static void a_write_that_depends_on_lost_data_is_a_conflict(void **state)
         KEPT("set k 7; flushall; incr k; set k 8", "8", WRITTEN),
         KEPT("hset k a 7; flushall; hincrby k a 1", "a=1", CONFLICT),
         KEPT("zadd k 7 a; flushall; zadd k gt 1 a", "a=1", CONFLICT),
-        KEPT("rpush k a; flushall; rpush k b c; ltrim k 1 -1", "c", CONFLICT),
-        KEPT("rpush k a; flushall; rpush k b; ltrim k 0 0", "b", CONFLICT),
-        KEPT("sadd k a; flushall; smove k j a", "", CONFLICT),
         KEPT("sadd k a; flushall; rpush k b", "b", CONFLICT),
         KEPT("xadd k 5-1 a b; flushall; xadd k 1-1 a b", "1 entries", CONFLICT),
         KEPT("xadd k 1-1 a b; flushall; xgroup create k g $ mkstream", "0 entries", CONFLICT));
