@@ -1,8 +1,8 @@
 """
 Undoing a FLUSHALL at full size, and under Celery, Sidekiq and BullMQ with 10,000 waiting jobs.
-KVAPP_BACKLOG_JOBS=1000 makes that backlog shorter.
+KVAPP_BACKLOG_JOBS=1000 makes that backlog shorter. Huey and Sidekiq also have scheduled jobs.
 """
-# packages: python3-celery python3-redis ruby-sidekiq nodejs npm
+# packages: python3-celery python3-pip python3-redis ruby-sidekiq nodejs npm
 
 import collections
 import os
@@ -13,6 +13,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import libraries
 import npm
 from archives import Archive
 from cluster import Environment
@@ -22,11 +23,22 @@ from undoing import Shell, ask, check_flushall, still_lost, suggested
 
 JOBS = int(os.environ.get("KVAPP_BACKLOG_JOBS", "10000"))
 LATER_JOBS = 20
+SCHEDULED_JOBS = 60
+DELAY_S = 20
 
 
 @case(timeout=600)
 def three_commands_bring_back_a_million_keys_while_clients_write(env: Environment) -> None:
     check_flushall(env, 1000000, rate=1000)
+
+
+def undo_as_suggested(shell: Shell) -> list[str]:
+    """Returns the keys with conflicts."""
+    find = "kvapp inspect archive --command flush"
+    wait_until(lambda: "FLUSHALL" in shell.run(find), 60, "the FLUSHALL is archived")
+    output = shell.run(suggested(shell.run(suggested(shell.run(find)), None)), None)
+    print("".join("# " + line[:150] + "\n" for line in output.splitlines()), flush=True)
+    return still_lost(output)
 
 
 def undo_flushall(env: Environment, producer: list[str], worker: list[str]) -> list[str]:
@@ -61,11 +73,7 @@ def undo_flushall(env: Environment, producer: list[str], worker: list[str]) -> l
         working.process.send_signal(signal.SIGCONT)
         add(LATER_JOBS)
         wait_until(lambda: len(done) >= LATER_JOBS, 120, "the new jobs")
-        find = "kvapp inspect archive --command flush"
-        wait_until(lambda: "FLUSHALL" in shell.run(find), 60, "the FLUSHALL is archived")
-        output = shell.run(suggested(shell.run(suggested(shell.run(find)), None)), None)
-        print("".join("# " + line[:150] + "\n" for line in output.splitlines()), flush=True)
-    conflicts = still_lost(output)
+        conflicts = undo_as_suggested(shell)
     # BullMQ's ids count the jobs from 1 on, including the very first one before the flush.
     ids = [int(key.split(":")[2]) for key in conflicts if re.fullmatch(r"bull:jobs:\d+", key)]
     named = {job - 1 for job in ids} | {job - 2 for job in ids}
@@ -99,6 +107,57 @@ def bullmq_runs_each_flushed_job_once_unless_its_id_was_reused(env: Environment)
     conflicts = undo_flushall(env, ["node", "bullmq_backlog.js"],
                               ["node", "bullmq_backlog.js", "work"])
     expect("bull:jobs:id" in conflicts and len(conflicts) <= LATER_JOBS + 2, "conflicts", conflicts)
+
+
+def undo_flushed_schedule(env: Environment, producer: list[str], worker: list[str],
+                          key: str) -> list[str]:
+    """
+    Flushes scheduled jobs. Most become due before the undo, while the worker polls the schedule
+    and runs new jobs from it. Returns the keys with conflicts, once each job has run.
+    """
+    cluster = env.cluster(size=1)
+    variables = dict(os.environ, REDIS_URL="redis://%s/0" % cluster.servers[0].client_address,
+                     PYTHONDONTWRITEBYTECODE="1")
+
+    def schedule(first: int, count: int, delay_s: int) -> None:
+        program = Program(env, [*producer, "schedule", str(first), str(count), str(delay_s)],
+                          variables)
+        expect_equal(program.process.wait(), 0, "the producer: %r" % program.others)
+
+    archive = Archive(env)
+    with archive.archiver(cluster):
+        archive.wait_for()
+        done = Program(env, worker, variables).numbers["done"]
+        schedule(0, 1, 1)
+        wait_until(lambda: done, 120, "the worker runs")
+        schedule(1, SCHEDULED_JOBS - 10, DELAY_S)
+        schedule(SCHEDULED_JOBS - 9, 10, 2 * DELAY_S)
+        wait_until(lambda: ask(cluster, ("ZCARD", key)) == [SCHEDULED_JOBS], 10, "the schedule")
+        ask(cluster, ("FLUSHALL",))
+        schedule(SCHEDULED_JOBS + 1, LATER_JOBS, DELAY_S)
+        wait_until(lambda: len(done) > LATER_JOBS, 120, "the new jobs")
+        expect(not set(done) & set(range(1, SCHEDULED_JOBS + 1)), "the old jobs are lost", done)
+        conflicts = undo_as_suggested(Shell(env, KVAPP_CLUSTER=cluster.text))
+    jobs = list(range(1 + SCHEDULED_JOBS + LATER_JOBS))
+    wait_until(lambda: len(done) >= len(jobs), 120, "all jobs")
+    time.sleep(3)
+    expect_equal(sorted(done), jobs, "the jobs that have run")
+    return conflicts
+
+
+@case(timeout=600)
+def huey_runs_each_flushed_scheduled_job_once(env: Environment) -> None:
+    with open(os.path.join(QUEUES, "huey_schedule.py"), encoding="utf-8") as file:
+        program = libraries.python(env, file.read(), "huey==3.6.1")
+    conflicts = undo_flushed_schedule(env, program, [*program, "work"], "huey.schedule.jobs")
+    expect_equal(conflicts, [], "conflicts")
+
+
+@case(timeout=600)
+def sidekiq_runs_each_flushed_scheduled_job_once(env: Environment) -> None:
+    conflicts = undo_flushed_schedule(env, ["ruby", "sidekiq_schedule.rb"],
+                                      ["sidekiq", "-r", "./sidekiq_schedule.rb"], "schedule")
+    expect(all(key.startswith("stat:") for key in conflicts), "only counters conflict", conflicts)
 
 
 run()
