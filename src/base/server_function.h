@@ -10,8 +10,10 @@
 
 #ifdef KVAPP_CLIENT_LIBRARY
 #define ON_SERVER(function) ((__typeof__(&(function)))1)
+#define SERVER_OBJECT(object) NULL
 #else
 #define ON_SERVER(function) (function)
+#define SERVER_OBJECT(object) (&(object)) /* the same for a table of such functions */
 #endif
 
 #endif

@@ -96,7 +96,8 @@ enum command_trait {
     /* It does not name its keys, so it checks the user's permissions itself. */
     USES_USER = 1 << 17,
     APPENDS_ARGUMENTS = 1 << 18, /* It adds its arguments to an end of a list, without lookups. */
-    /* It names keys or elements to remove or expire. Pop commands name no element. */
+    /* It names keys or elements to remove or expire, so undo respects it even if it has found
+     * none. A pop, a move or a range of elements names none. */
     IS_REMOVAL = 1 << 19,
     /* With arguments besides its key, it may remove elements from all over a tree. */
     REMOVES_SCATTERED = 1 << 20,

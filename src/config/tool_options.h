@@ -434,6 +434,10 @@ OPTION(USERS, "users", OPTION_TEXT, "GLOB", OWNER_UNDO,
     .help = "Restore the Redis users whose names match this pattern, with their old passwords "
             "and permissions; '*' stands for all.")
 
+OPTION(SETTLED, "settled", OPTION_TEXT, "GLOB", OWNER_UNDO,
+    .help = "With --merge, do not count the keys that match this pattern as lost, because you have "
+            "repaired them or do not need them. It does not change what undo restores.")
+
 OPTION(SHIFT_TTLS, "shift-ttls", OPTION_FLAG, NULL, OWNER_UNDO,
     .help = "Give keys and hash fields the TTL that they had left at the mistake, and grant "
             "expired or revoked etcd leases again. By default, keys whose TTL or lease has ended "

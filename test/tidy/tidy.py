@@ -113,6 +113,9 @@ ARROWS = {
     "tools": FOR_TOOLS,
     "tools/history": FOR_TOOLS + ["tools"],
     **{user: FOR_TOOLS + ["tools", "tools/history"] for user in HISTORY_USERS},
+    # Undo reaches a type only through its row.
+    "tools/undo": [name for name in FOR_TOOLS if name != "state/types"] + [
+        "tools", "tools/history"],
     "tools/config": [
         "config", "program", "server", "server/configuration", "server/process", "tools",
         "io/tls.h"],

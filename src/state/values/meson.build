@@ -10,6 +10,7 @@ values_sources = files(
     'key_expiry.c',
     'links.c',
     'map.c',
+    'members.c',
     'modules.c',
     'savepoint.c',
     'scan_cursor.c',

@@ -2,8 +2,8 @@
  * The row of a value type: all that the rest of kvapp knows about it. Each type defines its row in
  * its own directory, and state/value_types.h lists them. HACKING.md has the steps for a new type.
  *
- * Digests, weights, snapshots, lazy freeing, COPY, RENAME and undo need no function here, because
- * every value is built from `elements` trees (collection.h).
+ * Digests, weights, snapshots, lazy freeing, COPY and RENAME need no function here, because every
+ * value is built from `elements` trees (collection.h).
  */
 #ifndef STATE_VALUES_VALUE_KIND_H
 #define STATE_VALUES_VALUE_KIND_H
@@ -11,6 +11,7 @@
 #include "base/server_function.h"
 #include "state/values/collection.h"
 #include "state/values/events.h"
+#include "state/values/repair.h"
 #include "state/values/string_value.h"
 
 struct emitter;
@@ -114,6 +115,9 @@ struct value_kind {
      * `after`. If it returns false, they are dropped, and the replica gets a RESTORE. */
     bool (*emit_diff)(struct emitter *out, struct emitter_key key, const struct item *before,
                       const struct item *after);
+
+    /* ---- undo. NULL: a value is restored only as a whole. ---- */
+    const struct value_repair *repair;
 
     /* ---- the view. Strings and streams have none, because the console has pages for them. ---- */
     struct shown_element (*show)(const struct element *element);

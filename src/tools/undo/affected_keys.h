@@ -12,7 +12,7 @@
 
 enum key_state {
     KEY_OPEN,     /* It differs from its intended value. */
-    KEY_CONFLICT, /* Also open, but a later write has made the intended value unknown. */
+    KEY_CONFLICT, /* Also open, but a later write has depended on the mistake. */
     /* In the other states, the key is *settled*: it has its intended value. */
     KEY_RESTORED,
     KEY_REPLACED, /* or deleted, by a later write */
@@ -25,6 +25,7 @@ enum send_result { SEND_NONE, SEND_ACCEPTED, SEND_RACED, SEND_EXPIRED, SEND_REFU
 struct key_note {
     uint64_t first; /* the first and the last entry of the mistake that changed the key */
     uint64_t last;
+    uint64_t guard_index; /* the last entry that has checked its revision */
     uint64_t conflict_index;
     const char *conflict; /* what happened in that entry; static */
     int64_t lease_ttl;    /* of an etcd key's lease */
@@ -46,7 +47,7 @@ static inline bool key_note_is_open(const struct key_note *note)
 }
 
 struct affected_keys {
-    struct store *intended; /* Commands can be executed on it. */
+    struct store *intended;
     struct store *old;
     struct kv *owners[2];  /* of these two */
     struct elements notes; /* database u8, name ─► struct key_note */

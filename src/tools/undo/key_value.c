@@ -5,9 +5,8 @@
 #include "state/etcd/layout.h"
 #include "state/search/definitions/catalog.h"
 #include "state/search/definitions/synonym_list.h"
-#include "state/types/hash/hash_fields.h"
-#include "state/types/sorted_set/sorted_set.h"
 #include "state/values/element_value.h"
+#include "state/values/field_expiry.h"
 #include "state/values/value_kind.h"
 
 static bool has_fields(const struct item *item, uint64_t time_ms)
@@ -65,13 +64,15 @@ void key_value_store_shifted(struct map *map, struct key_name key, const struct 
         return;
     }
     const struct collection hash = collection_of_item(item, time_ms);
-    struct collection copy = collection_new(TYPE_HASH);
+    struct collection copy = collection_new(hash.type);
     struct elements_place place;
     elements_seek(&hash.elements, 0, &place);
     for (struct element field; elements_next(&hash.elements, &place, &field);) {
         if (field_exists(&hash, &field)) {
-            (void)hash_put(&copy, field.key, field_value(&field),
-                           shifted(field.expires_ms, shift_ms));
+            const struct member member = {.exists = true,
+                                          .value = field_value(&field),
+                                          .expires_ms = shifted(field.expires_ms, shift_ms)};
+            value_kind(hash.type)->repair->set(&copy, field.key, &member);
         }
     }
     key_value_remove(map, key);
@@ -141,21 +142,6 @@ static bool dumps_are_equal(const struct item *a, const struct item *b)
     return are_equal;
 }
 
-static bool hashes_are_equal(const struct collection *a, const struct collection *b, bool with_ttls)
-{
-    struct elements_diff diff;
-    elements_diff_begin(&diff, &a->elements, &b->elements);
-    for (struct slice name; named_elements_next(&diff, TYPE_HASH, &name);) {
-        const struct named_element first = named_element_get(a, name);
-        const struct named_element second = named_element_get(b, name);
-        if (!named_elements_are_equal(&first, &second) ||
-            (with_ttls && first.expires_ms != second.expires_ms)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 bool key_values_are_equal(const struct item *a, const struct item *b, uint64_t time_ms,
                           bool with_field_ttls)
 {
@@ -166,14 +152,14 @@ bool key_values_are_equal(const struct item *a, const struct item *b, uint64_t t
     if (type != key_value_type(b)) {
         return false;
     }
-    if (type != TYPE_HASH) {
-        return (type == TYPE_STREAM || value_kind(type)->module != NULL) && dumps_are_equal(a, b);
+    const struct value_kind *kind = value_kind(type);
+    if (!kind->shape.has_members) {
+        return (kind->module != NULL || kind->shape.second_tree == SECOND_TREE_STORED) &&
+               dumps_are_equal(a, b);
     }
     const struct collection first = collection_of_item(a, time_ms);
     const struct collection second = collection_of_item(b, time_ms);
-    const bool has_expired = first.expired_ms != 0 || second.expired_ms != 0;
-    return (has_expired || elements_count(&first.elements) == elements_count(&second.elements)) &&
-           hashes_are_equal(&first, &second, with_field_ttls);
+    return members_are_equal(&first, &second, with_field_ttls);
 }
 
 bool key_value_is_reworded(struct key_name key, const struct item *intended,
@@ -216,60 +202,4 @@ bool changed_keys_next(struct changed_keys *keys, struct key_name *ret_key)
         }
     }
     return false;
-}
-
-/* ---- named elements ---- */
-
-struct named_element named_element_get(const struct collection *collection, struct slice name)
-{
-    struct named_element element = {0};
-    struct element field;
-    struct elements_place place;
-    if (collection->type == TYPE_SORTED_SET) {
-        element.exists = sorted_set_score(collection, name, &element.score);
-    } else if (collection->type == TYPE_SET) {
-        element.exists = elements_find(&collection->elements, name, &place);
-    } else if (field_find(collection, name, &field)) {
-        element = (struct named_element){
-            .exists = true, .value = field_value(&field), .expires_ms = field.expires_ms};
-    }
-    return element;
-}
-
-void named_element_set(struct collection *collection, struct slice name,
-                       const struct named_element *element)
-{
-    if (collection->type == TYPE_SORTED_SET) {
-        (void)sorted_set_remove(collection, name);
-        if (element->exists) {
-            sorted_set_add(collection, name, element->score);
-        }
-    } else if (!element->exists) {
-        (void)elements_delete(&collection->elements, name);
-    } else if (collection->type == TYPE_HASH) {
-        (void)hash_put(collection, name, element->value, element->expires_ms);
-    } else {
-        struct elements_place place;
-        if (!elements_find(&collection->elements, name, &place)) {
-            elements_insert(&collection->elements, &place, &(struct element){.key = name});
-        }
-    }
-}
-
-bool named_elements_are_equal(const struct named_element *a, const struct named_element *b)
-{
-    return a->exists == b->exists &&
-           (!a->exists ||
-            (a->score == b->score && element_value_compare(a->value, b->value, false) == 0));
-}
-
-bool named_elements_next(struct elements_diff *diff, enum value_type type, struct slice *ret_name)
-{
-    if (!elements_diff_next(diff)) {
-        return false;
-    }
-    const struct element *element =
-        diff->before.has_element ? &diff->before.element : &diff->after.element;
-    *ret_name = type == TYPE_SORTED_SET ? sorted_set_decode(element).member : element->key;
-    return true;
 }

@@ -76,26 +76,4 @@ struct changed_keys {
 
 bool changed_keys_next(struct changed_keys *keys, struct key_name *ret_key);
 
-/* ---- the elements of hashes, sets and sorted sets, by name ---- */
-
-struct named_element {
-    bool exists;
-    struct element_value value; /* of a field */
-    uint64_t expires_ms;        /* of a field */
-    double score;
-};
-
-struct named_element named_element_get(const struct collection *collection, struct slice name);
-
-/* Adds, changes or removes the element. Its bytes must belong to another collection. */
-void named_element_set(struct collection *collection, struct slice name,
-                       const struct named_element *element);
-
-/* Ignores the expiry. */
-bool named_elements_are_equal(const struct named_element *a, const struct named_element *b);
-
-/* Returns the name of the next element that may differ between the two collections of the diff. A
- * name may come twice. */
-bool named_elements_next(struct elements_diff *diff, enum value_type type, struct slice *ret_name);
-
 #endif

@@ -1,27 +1,29 @@
 /*
- * Applies a later write to the intended value of a key (affected_keys.h).
+ * Applies a later write to the intended value of a key (affected_keys.h). It knows no commands and
+ * no types, but compares the write's real effect with that of its trial (trial.h):
  *
- * A command that names its elements is also executed on the intended value, so it takes effect
- * there even if it was a no-op on the real key. A pop names no elements, so only those that it
- * actually returned are removed. A change that depends on lost data, or that merge.c does not
- * support, is a conflict. So is any change to a module's value that does not replace all of it.
+ *     the write has failed                           the intended value stays
+ *     both runs replace or delete the key alike      the key is settled
+ *     the write removes something by name            that holds, even if it has found nothing
+ *     the value has parts                            its type merges them: state/values/repair.h
+ *     anything else that differs between the runs    a conflict
  */
 #ifndef TOOLS_UNDO_MERGE_H
 #define TOOLS_UNDO_MERGE_H
 
-#include "state/commands/store.h"
-#include "tools/undo/affected_keys.h"
-
-struct entry;
+#include "tools/undo/trial.h"
 
 struct later_write {
-    const struct entry *entry;
     const struct command *command;
     const struct map *before; /* the cluster's state */
     const struct map *after;
-    struct store *intended; /* at the time and revision of `after` */
-    bool has_failed;        /* The client got an error, or a condition did not hold. */
-    bool has_changed;       /* any key */
+    struct map *intended; /* at the time and revision of `after` */
+    const struct trial *trial;
+    bool has_failed;  /* The client got an error, or a condition did not hold. */
+    bool has_changed; /* any key */
+    bool is_guarded;  /* It depends on the revision of the key that is being merged. */
+    /* for merge.c: whether the trial has stored a value that the cluster lacks */
+    enum { COPIES_UNKNOWN, COPIES_NOTHING, COPIES_LOST_DATA } copies;
 };
 
 enum merge_result {
@@ -32,22 +34,8 @@ enum merge_result {
     MERGE_CONFLICT,
 };
 
-/* For an open key that the write has named or changed. May update note->left_pushes. */
-enum merge_result merge_write(const struct later_write *write, struct key_name key,
+/* For an open key that the write or its trial has changed. May update note->left_pushes. */
+enum merge_result merge_write(struct later_write *write, struct key_name key,
                               struct key_note *note);
-
-/* For each later write: applies a removal that names no single key, such as FLUSHDB. */
-void merge_wide_removal(const struct later_write *write);
-
-/* ---- for merge.c: merge_list.c ---- */
-
-/* Applies the pushes and pops that turned `before` into `after`. */
-void merge_list_ends(const struct command *command, const struct collection *before,
-                     const struct collection *after, struct collection *intended,
-                     struct key_note *note);
-
-/* Whether `list` appears to begin (`is_left`) or end with `part`. Compares only the first and last
- * elements of `part`. */
-bool list_has_at_end(const struct collection *list, const struct collection *part, bool is_left);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * Repairs a hash, set, sorted set or list element by element. A busy key, such as a queue, may
+ * Repairs a value element by element, if its type can. A busy key, such as a queue, may
  * change too often for a conditional write to succeed, whereas a patch needs no condition.
  * Additions never overwrite an element, and the tracker detects anything that a race has left
  * incorrect.
@@ -36,7 +36,7 @@ struct patch_mark {
 
 bool patch_read_mark(const struct command *command, struct patch_mark *ret_mark);
 
-/* Whether both are lists, and differ at most in their order. */
-bool patch_lists_have_same_elements(const struct item *a, const struct item *b);
+/* Whether the values differ only in what a patch cannot repair, such as the order of elements. */
+bool patch_is_complete(const struct item *intended, const struct item *present);
 
 #endif

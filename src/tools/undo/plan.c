@@ -1,6 +1,7 @@
 #include "tools/undo/plan.h"
 
 #include "base/amounts.h"
+#include "base/glob.h"
 #include "state/etcd/keyspace.h"
 #include "state/etcd/versions.h"
 #include "state/search/definitions/catalog.h"
@@ -142,7 +143,19 @@ static enum outcome decide(const struct plan *plan, struct planned_key *key)
         const bool has_expired = key_value_find(intended, key->key, 0, &key->rooms[0]) != NULL;
         return has_expired ? OUTCOME_EXPIRED : decide_without_value(plan, key);
     }
-    return note->state == KEY_CONFLICT ? decide_conflict(plan, key) : decide_write(plan, key);
+    if (note->state != KEY_CONFLICT) {
+        return decide_write(plan, key);
+    }
+    const bool is_mended =
+        key->present != NULL && key_values_are_equal(key->intended, key->present, time_ms, false);
+    return is_mended ? OUTCOME_WRITTEN : decide_conflict(plan, key);
+}
+
+static bool is_settled(const struct plan *plan, struct key_name key)
+{
+    return plan->settled != NULL &&
+           glob_fits(plan->settled,
+                     key.database == INDEXES_DATABASE ? catalog_name_of(key.name) : key.name);
 }
 
 bool plan_next(const struct plan *plan, struct key_cursor *cursor, struct planned_key *ret_key)
@@ -154,6 +167,9 @@ bool plan_next(const struct plan *plan, struct key_cursor *cursor, struct planne
         }
         ret_key->outcome = decide(plan, ret_key);
     } while (ret_key->outcome == OUTCOMES);
+    if (outcome_is_lost(ret_key->outcome) && is_settled(plan, ret_key->key)) {
+        ret_key->outcome = OUTCOME_SETTLED;
+    }
     return true;
 }
 

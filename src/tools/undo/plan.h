@@ -18,6 +18,7 @@ enum outcome {
     OUTCOME_DELETED, /* after the mistake */
     OUTCOME_CREATED, /* by the mistake */
     OUTCOME_EXPIRED,
+    OUTCOME_SETTLED, /* It would count as lost, but the operator has accepted it. */
     /* These are still lost: */
     OUTCOME_CONFLICT,
     OUTCOME_REVOKED, /* The mistake has revoked its lease. */
@@ -40,6 +41,7 @@ struct plan {
     struct tracker *tracker;
     const struct map *present; /* the cluster's state at the replay's position */
     uint64_t now_ms;
+    struct glob *settled; /* or NULL */
     bool merges;
     bool replaces;   /* Writes have no condition. */
     bool is_current; /* The replay is up to date, so it shows the result of each write. */

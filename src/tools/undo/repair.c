@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "program/interrupt.h"
+#include "state/values/value_kind.h"
 #include "tools/common/time_text.h"
 #include "tools/shell/status/info.h"
 
@@ -92,9 +93,7 @@ static void follow(struct repair *repair, bool is_between_rounds)
 /* Workers wait for these types, and expect to find the records that their elements name. */
 static bool is_queue(const struct planned_key *key)
 {
-    const enum value_type type =
-        key->intended == NULL ? TYPE_STRING : key_value_type(key->intended);
-    return type == TYPE_LIST || type == TYPE_SORTED_SET || type == TYPE_STREAM;
+    return key->intended != NULL && value_kind(key->intended->type)->shape.is_awaited;
 }
 
 /* The growth is only an estimate, and the application writes too. So a round takes at most half of

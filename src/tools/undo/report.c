@@ -29,6 +29,7 @@ static const char *const outcome_texts[OUTCOMES] = {
     [OUTCOME_DELETED] = "left deleted, deleted after the mistake",
     [OUTCOME_CREATED] = "kept, created by the mistake",
     [OUTCOME_EXPIRED] = "skipped, TTL or lease has expired",
+    [OUTCOME_SETTLED] = "kept, marked as settled",
     [OUTCOME_CONFLICT] = "in conflict with a later write",
     [OUTCOME_REVOKED] = "skipped, the mistake has revoked the lease",
     [OUTCOME_RACED] = "kept, the cluster has a newer value",
@@ -200,8 +201,9 @@ static void print_lost(const struct plan *plan, const struct tally *tally)
     key_cursor_done(&cursor);
     buf_done(&line);
     if (tally->counts[OUTCOME_CONFLICT] > 0) {
-        printf("Undo does not change a key with a conflict. Set it to the right value yourself.\n"
-               "--output FILE saves the whole old values as an RDB file.\n");
+        printf("Undo does not change a key with a conflict. Set it to the right value yourself,\n"
+               "or accept it as it is with --settled PATTERN. --output FILE saves the whole old\n"
+               "values as an RDB file.\n");
     }
 }
 

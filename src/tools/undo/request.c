@@ -99,6 +99,9 @@ static const char *read_options(struct undo_request *request)
     if (options_given(options, OPTION_OUTPUT) && !request->merges) {
         return "--output needs --merge";
     }
+    if (options_given(options, OPTION_SETTLED) && !request->merges) {
+        return "--settled needs --merge";
+    }
     return request->mistake.is_search ? read_search(request) : read_restore_point(request);
 }
 
@@ -200,6 +203,7 @@ bool undo_request_init(struct undo_request *request, const struct options *optio
     if (!history_option_chain(options, "undo", &request->chain) || !read_times(request)) {
         return false;
     }
+    request->settled = glob_of(options, OPTION_SETTLED);
     request->place = (const char *)options->arguments[0].data;
     select_keys(request);
     return true;
@@ -210,4 +214,5 @@ void undo_request_done(struct undo_request *request)
     glob_free(request->mistake.filter.pattern);
     glob_free(request->mistake.functions);
     glob_free(request->mistake.users);
+    glob_free(request->settled);
 }

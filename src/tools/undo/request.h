@@ -13,6 +13,7 @@ struct undo_request {
     struct mistake mistake;
     struct moment_target target; /* the restore point, unless mistake.is_search */
     bool guesses;                /* Undo has to find the mistake after the restore point. */
+    struct glob *settled;        /* or NULL */
     bool merges;
     bool replaces;
     bool shifts_ttls;

@@ -2,13 +2,13 @@
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
-#include "base/protobuf.h"
 #include "command/reply_value.h"
 #include "state/commands/call.h"
+#include "state/commands/executor/executor.h"
 #include "state/etcd/calls.h"
 #include "state/etcd/layout.h"
-#include "state/etcd/versions.h"
 #include "tools/undo/etcd_operations.h"
+#include "tools/undo/key_lease.h"
 #include "tools/undo/merge.h"
 #include "tools/undo/patch.h"
 
@@ -66,17 +66,6 @@ bool tracker_is_restored(const struct tracker *tracker, const struct item *inten
 
 /* ---- writes of the mistake, and of undo ---- */
 
-static void note_lease(struct key_note *note, const struct item *item, const struct map *before,
-                       const struct map *after)
-{
-    const int64_t id = etcd_version_of(item).lease;
-    struct etcd_lease lease;
-    const bool has_lease = id != 0 && etcd_lease_find(before, id, &lease);
-    note->lease_ttl = has_lease ? lease.ttl : 0;
-    note->is_revoked = has_lease && after->database_count > 0 &&
-                       (!etcd_lease_find(after, id, &lease) || etcd_lease_is_ending(&lease));
-}
-
 static void open_key(struct tracker *tracker, const struct map *before, struct key_name key,
                      struct key_note *note)
 {
@@ -100,11 +89,10 @@ static void open_key(struct tracker *tracker, const struct map *before, struct k
     const uint64_t shift_ms = is_own ? 0 : minus(tracker->shift_to_ms, intended->time_ms);
     key_value_store_shifted(intended, key, item, intended->time_ms, shift_ms);
     if (key.database == ETCD_KEYS_DATABASE) {
-        note_lease(note, item, source, tracker->after);
+        key_lease_note(note, item, source, tracker->after);
     }
 }
 
-/* A patch cannot put lost elements into the middle of a list, so their order does not count. */
 static bool is_repaired(struct tracker *tracker, const struct item *intended,
                         const struct item *present)
 {
@@ -113,7 +101,7 @@ static bool is_repaired(struct tracker *tracker, const struct item *intended,
     }
     return tracker_is_restored(tracker, intended, present, intended_map(tracker)->time_ms) ||
            (tracker->role == ROLE_OWN && intended->facts.expires_ms == present->facts.expires_ms &&
-            patch_lists_have_same_elements(intended, present));
+            patch_is_complete(intended, present));
 }
 
 static void add_mistake(struct tracker *tracker, const struct map *before, struct key_name key,
@@ -174,7 +162,9 @@ static void keep_old_value(struct tracker *tracker, struct key_name key, struct 
 static void set_replaced(struct tracker *tracker, struct key_name key, struct key_note *note)
 {
     struct item rooms[2];
-    const struct item *intended = find(tracker, intended_map(tracker), key, &rooms[0]);
+    const struct store *store =
+        note->state == KEY_CONFLICT ? tracker->keys.old : tracker->keys.intended;
+    const struct item *intended = find(tracker, &store->map, key, &rooms[0]);
     const struct item *present = find(tracker, tracker->after, key, &rooms[1]);
     const bool is_same = intended != NULL && present != NULL &&
                          tracker_is_restored(tracker, intended, present, tracker->after->time_ms);
@@ -222,14 +212,14 @@ static void settle_if_identical(struct tracker *tracker, struct key_name key, st
     const struct item *present = find(tracker, tracker->after, key, &rooms[1]);
     if (intended == NULL && present == NULL) {
         note->state = KEY_REPLACED;
-    } else if (note->state == KEY_OPEN && intended != NULL && present != NULL &&
+    } else if (intended != NULL && present != NULL &&
                intended->facts.expires_ms == present->facts.expires_ms &&
                key_values_are_identical(intended, present)) {
         note->state = note->has_own ? KEY_RESTORED : KEY_REPLACED;
     }
 }
 
-static void add_later(struct tracker *tracker, const struct later_write *write, struct key_name key)
+static void add_later(struct tracker *tracker, struct later_write *write, struct key_name key)
 {
     struct key_note note;
     struct item room;
@@ -245,6 +235,7 @@ static void add_later(struct tracker *tracker, const struct later_write *write, 
         set_conflict(tracker, key, &note, "a lost counter has reissued its id", index);
         note.is_reused = true;
     } else {
+        write->is_guarded = note.guard_index == index;
         const enum merge_result result = merge_write(write, key, &note);
         note.is_used = note.is_used || result == MERGE_USED;
         if (result == MERGE_REPLACED) {
@@ -275,52 +266,34 @@ static void add_all_later(struct tracker *tracker, const struct command *command
                           const struct reply *reply)
 {
     const bool has_any_change = map_digest(&tracker->before) != map_digest(tracker->after);
-    const struct later_write write = {.entry = tracker->entry,
-                                      .command = command,
-                                      .before = &tracker->before,
-                                      .after = tracker->after,
-                                      .intended = tracker->keys.intended,
-                                      .has_failed = !has_any_change && has_failed(command, reply),
-                                      .has_changed = has_any_change};
+    struct later_write write = {.command = command,
+                                .before = &tracker->before,
+                                .after = tracker->after,
+                                .intended = intended_map(tracker),
+                                .trial = &tracker->trial,
+                                .has_failed = !has_any_change && has_failed(command, reply),
+                                .has_changed = has_any_change};
+    if (!has_any_change && (command_is_internal(command) || reply_exceeds_limit(reply))) {
+        return;
+    }
+    trial_run(&tracker->trial, &tracker->keys, tracker->entry, command, &tracker->before,
+              tracker->after);
     struct changed_keys changed = changes_since(tracker, &tracker->before);
     for (struct key_name key; changed_keys_next(&changed, &key);) {
         if (has_changed(tracker, &tracker->before, key)) {
             add_later(tracker, &write, key);
         }
     }
-    if (command_is_internal(command)) {
-        return;
-    }
-    struct command_keys named;
-    command_keys_begin_without_position(&named, command);
-    for (struct slice name; command_keys_next(&named, &name);) {
-        const struct key_name key = {named.database, name};
+    changed = trial_changes(&tracker->trial);
+    for (struct key_name key; changed_keys_next(&changed, &key);) {
         if (!has_changed(tracker, &tracker->before, key)) {
             add_later(tracker, &write, key);
         }
     }
-    merge_wide_removal(&write);
+    trial_end(&tracker->trial);
 }
 
 /* ---- etcd ---- */
-
-/* Gives the intended value the lease that the key has now. */
-static void adopt_lease(struct tracker *tracker, struct key_name key, struct key_note *note)
-{
-    struct item rooms[2];
-    const struct item *intended = find(tracker, intended_map(tracker), key, &rooms[0]);
-    const struct item *present = find(tracker, tracker->after, key, &rooms[1]);
-    if (intended == NULL || present == NULL) {
-        return;
-    }
-    struct buf value = {0};
-    protobuf_put_varint(&value, (uint64_t)etcd_version_of(present).lease);
-    buf_append_slice(&value, etcd_version_of(intended).value);
-    const struct item item = {.value = buf_slice(&value), .facts = intended->facts};
-    key_value_store(intended_map(tracker), key, &item, 0);
-    buf_done(&value);
-    note_lease(note, present, tracker->after, tracker->after);
-}
 
 static void add_later_etcd(struct tracker *tracker, const struct etcd_operation *operation)
 {
@@ -331,7 +304,11 @@ static void add_later_etcd(struct tracker *tracker, const struct etcd_operation 
     while (key_cursor_next(&cursor, &tracker->keys, &key, &note) &&
            key.database == ETCD_KEYS_DATABASE && etcd_operation_has(operation, key.name)) {
         if (key_note_is_open(&note)) {
-            (operation->keeps_value ? adopt_lease : set_replaced)(tracker, key, &note);
+            if (operation->keeps_value) {
+                key_lease_adopt(&note, key, intended_map(tracker), tracker->after);
+            } else {
+                set_replaced(tracker, key, &note);
+            }
             affected_keys_put(&tracker->keys, key, &note);
         }
     }
@@ -459,6 +436,18 @@ static void on_after_write(struct write_observer *observer, const struct map *ma
     tracker->role = ROLE_NONE;
 }
 
+/* WATCH and MSETNX make a write depend on the revision of its key. */
+static void on_guard(struct write_observer *observer, const struct command *guard)
+{
+    struct tracker *tracker = CONTAINER_OF(observer, struct tracker, observer);
+    const struct key_name key = {guard->database, guard->key};
+    struct key_note note;
+    if (guard->has_expected && affected_keys_get(&tracker->keys, key, &note)) {
+        note.guard_index = tracker->entry->index;
+        affected_keys_put(&tracker->keys, key, &note);
+    }
+}
+
 static void on_begin_transaction(struct write_observer *observer)
 {
     struct tracker *tracker = CONTAINER_OF(observer, struct tracker, observer);
@@ -578,13 +567,14 @@ void tracker_init(struct tracker *tracker, const struct mistake *mistake)
 {
     *tracker = (struct tracker){
         .mistake = mistake,
-        .observer = {on_before_write, on_after_write, on_begin_transaction, on_roll_back},
+        .observer = {on_before_write, on_after_write, on_begin_transaction, on_roll_back, on_guard},
     };
     affected_keys_init(&tracker->keys);
 }
 
 void tracker_done(struct tracker *tracker)
 {
+    trial_done(&tracker->trial);
     affected_keys_done(&tracker->keys);
     buf_done(&tracker->own_sessions);
     buf_done(&tracker->reissued);

@@ -16,6 +16,7 @@
 #include "state/commands/effects/effects.h"
 #include "tools/undo/affected_keys.h"
 #include "tools/undo/mistake.h"
+#include "tools/undo/trial.h"
 
 /* The writes of the mistake that the replay has seen so far. */
 struct found_writes {
@@ -51,6 +52,7 @@ struct tracker {
     enum write_role role;
     struct map before; /* a fork, unless the role is ROLE_NONE */
     const struct map *after;
+    struct trial trial;
     uint64_t visited; /* keys */
 };
 

@@ -210,6 +210,7 @@ static int carry_out(struct undo *undo)
         .tracker = &undo->tracker,
         .present = request->is_foreign ? &undo->nothing : kv_map(undo_replay_state(&undo->replay)),
         .now_ms = time_text_now_ms(),
+        .settled = request->settled,
         .merges = request->merges,
         .replaces = request->replaces,
         .is_current = undo->replay.is_current};

@@ -117,22 +117,23 @@ def undo_sees_that_a_long_array_was_replaced_on_purpose(env: Environment) -> Non
 
 
 @case(timeout=120)
-def undo_never_merges_the_values_of_modules(env: Environment) -> None:
+def undo_merges_documents_by_path_and_never_filters(env: Environment) -> None:
     cluster = env.cluster(size=1)
-    keys = "untouched", "replaced", "deleted", "recreated", "redacted", "settled"
+    keys = "untouched", "replaced", "deleted", "recreated", "redacted", "settled", "counted"
     old = b'{"old":1,"secret":2}'
     ask(cluster, *(("JSON.SET", key, "$", old) for key in keys), ("BF.ADD", "filter", "a"))
     shell, undo = undo_flushall(
         env, cluster, ("JSON.SET", "replaced", "$", 2), ("JSON.DEL", "deleted"),
         ("JSON.MERGE", "recreated", "$", '{"new":2}'), ("JSON.DEL", "redacted", "$.secret"),
         ("JSON.SET", "settled", "$", "[]", "NX"), ("JSON.SET", "settled", "$", "[3]"),
-        ("BF.ADD", "filter", "b"))
+        ("JSON.SET", "counted", "$", '{"old":0}', "NX"), ("BF.ADD", "filter", "b"))
     output = shell.run(suggested(shell.run(undo, status=None)), status=4)
-    expect_equal(still_lost(output), ["filter", "recreated", "redacted"], "the conflicts")
+    expect_equal(still_lost(output), ["counted", "filter"], "the conflicts")
     expect("a Bloom filter of length 1" in output and "a JSON document: " in output and
            "old" in output.split("a JSON document: ")[1].split()[0], "the old values", output)
     expect_equal(ask(cluster, *(("JSON.GET", key) for key in keys), ("BF.EXISTS", "filter", "a")),
-                 [old, b"2", None, b'{"new":2}', None, b"[3]", 0], "the keys")
+                 [old, b"2", None, b'{"old":1,"secret":2,"new":2}', b'{"old":1}', b"[3]",
+                  b'{"old":0}', 0], "the keys")
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@ test(
     suite: 'cases',
 )
 test('undo-indexes', python, args: [files('test_indexes.py'), binaries], protocol: 'tap', suite: 'cases')
-foreach name : ['undo_merge', 'undo_plan']
+foreach name : ['undo_merge', 'undo_plan', 'undo_tokens']
     test(
         name,
         executable('test_' + name, 'test_' + name + '.c', dependencies: [tools, sim, cmocka]),

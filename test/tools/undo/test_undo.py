@@ -349,6 +349,25 @@ def conflicts_are_listed_with_their_old_values(env: Environment) -> None:
 
 
 @case(timeout=60)
+def a_conflict_ends_with_a_repair_or_when_it_is_marked_as_settled(env: Environment) -> None:
+    site = Site(env)
+    ask(site.cluster, ("MSET", "count:a", 10, "count:b", 10, "plain", 1),
+        ("HSET", "stock", "a", 10, "b", 20), ("FLUSHALL",),
+        ("INCR", "count:a"), ("INCR", "count:b"), ("HINCRBY", "stock", "a", 1))
+    line = "kvapp undo data --command flushall --merge --yes"
+    output = site.shell.run(line + " --settled '[cp]*'", 4)
+    expect_equal((counts(output), still_lost(output)),
+                 ({"restored": 1, "kept, marked as settled": 2, CONFLICT: 1}, ["stock"]), output)
+    ask(site.cluster, ("INCRBY", "count:a", 10), ("HSET", "stock", "a", 11),
+        ("HSET", "stock", "b", 20))
+    expect_equal(still_lost(site.shell.run(line, 4)), ["count:a", "count:b"], "the relative repair")
+    site.shell.run(line + " --settled 'count:*'")
+    expect_equal(site.ask("MGET", "count:a", "count:b", "plain"), [b"11", b"1", b"1"], "the values")
+    expect("needs --merge" in site.shell.run("kvapp undo data --command flush --settled '*'", 2),
+           "the option is refused where it has no meaning")
+
+
+@case(timeout=60)
 def a_removal_by_a_script_holds_although_it_found_nothing(env: Environment) -> None:
     site = Site(env)
     revoke = "redis.call('SREM', 'admins', 'bob') return redis.call('DEL', 'token')"
@@ -387,6 +406,37 @@ def a_busy_queue_gets_each_lost_job_once(env: Environment) -> None:
         worker.join()
     jobs = taken + site.ask("LRANGE", "queue", 0, -1)
     expect(sorted(jobs) == sorted(lost + added), "each job is there once", len(jobs))
+
+
+@case(timeout=120)
+def a_busy_document_gets_its_lost_members_back(env: Environment) -> None:
+    site = Site(env)
+    odd = 'a "b"\\\n'
+    document = {"price": 5, odd: [1], "views": 0, "parts": {str(i): i for i in range(50000)}}
+    ask(site.cluster, ("JSON.SET", "item", "$", json.dumps(document)),
+        ("JSON.MERGE", "item", "$", json.dumps({"price": None, odd: None, "wrong": 1})),
+        *[("JSON.NUMINCRBY", "item", "$.parts.7", 1)] * 3000)
+    stopping, views = threading.Event(), []
+
+    def work() -> None:
+        with resp.Connection(site.cluster.servers[0].client_address, timeout=60) as connection:
+            while not stopping.is_set():
+                views.append(connection.ask("JSON.NUMINCRBY", "item", "$.views", 1))
+
+    line = "kvapp undo data --command json.merge --merge --yes"
+    worker = threading.Thread(target=work)
+    worker.start()
+    try:
+        with site.shell.held(line) as undo:
+            count = len(views)
+            wait_until(lambda: len(views) > count + 1, 30, "the document changes after the plan")
+            expect_equal(counts(undo.finish()), {"restored": 1}, "the outcomes")
+        expect_equal(counts(site.shell.run(line)), {"restored": 0, SAME: 1}, "a second run")
+    finally:
+        stopping.set()
+        worker.join()
+    document.update(views=len(views), parts={**{str(i): i for i in range(50000)}, "7": 3007})
+    expect(json.loads(site.ask("JSON.GET", "item")) == document, "the document")
 
 
 @case(timeout=60)

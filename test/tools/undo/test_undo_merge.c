@@ -5,6 +5,7 @@
 #include "undo_driver.h"
 
 #include "state/commands/call.h"
+#include "state/types/json/printer.h"
 #include "state/types/sorted_set/sorted_set.h"
 #include "state/types/stream/stream.h"
 
@@ -79,6 +80,9 @@ static void put_value(const struct site *site, struct key_name key, struct buf *
         const struct collection collection = collection_of_item(item, now_ms);
         if (collection.type == TYPE_STREAM) {
             buf_print(out, "%" PRIu64 " entries", stream_of(&collection).length);
+        } else if (collection.type == TYPE_JSON) {
+            struct document document = {.collection = collection};
+            (void)print_json(&document, document_root(&document), SIZE_MAX, out);
         } else {
             put_elements(&collection, out);
         }
@@ -170,8 +174,52 @@ static void lost_elements_are_older_than_new_ones(void **state)
                    RESTORED("lpush k a; flushall; lpush k b c; lmove k j right left", "c a"),
                    RESTORED("lpush k a; flushall; lpush j b; rpoplpush j k", "b a"),
                    RESTORED("zadd k 1 a; flushall; zadd k 2 b 3 c; zpopmin k", "a=1 c=3"),
+                   RESTORED("hset k a 1; flushall; hsetnx k b 3", "a=1 b=3"),
                    RESTORED("hset k a 1; flushall; hincrby k b 2", "a=1 b=2"),
                    RESTORED("xadd k * a b; flushall; +5; xadd k * a b", "2 entries"));
+}
+
+static void what_nobody_has_received_comes_back(void **state)
+{
+    (void)state;
+    CHECK_EXAMPLES(
+        RESTORED("zadd k 1 a 2 b; flushall; zremrangebyscore k 0 9", "a=1 b=2"),
+        RESTORED("zadd k 1 a; flushall; zadd k 2 b 7 c; zremrangebyscore k 0 5", "a=1 c=7"),
+        RESTORED("rpush k a; flushall; lpop k", "a"),
+        RESTORED("rpush k a b c; flushall; rpush k d; ltrim k -3 -1", "a b c d"),
+        RESTORED("rpush k a; flushall; rpush k b c d; ltrim k 1 -2", "a c"),
+        RESTORED("rpush k a; flushall; rpush k b c d; lmove k k left right", "a c d b"),
+        RESTORED("rpush k a; flushall; rpush k b d; linsert k before d c; lset k -1 e", "a b c e"),
+        RESTORED("sadd k a; flushall; smove k j a", "a"),
+        RESTORED("sadd k a; flushall; rename k j", "a"),
+        RESTORED("set k a; flushall; set k b xx", "a"),
+        RESTORED("xadd k 1-1 a b; flushall; xtrim k minid 5", "1 entries"),
+        RESTORED("xadd k 1-1 a b; flushall; xadd k 2-1 a b; xadd k maxlen 1 3-1 a b", "2 entries"));
+}
+
+static void documents_merge_by_path(void **state)
+{
+    (void)state;
+#define DOCUMENT "json.set k $ {\"a\":[1]}; json.set k $.o {\"n\":1}; json.set k $.o.p 4; "
+#define WITHOUT_PRICE DOCUMENT "json.forget k $.o.p; "
+    CHECK_EXAMPLES(RESTORED(WITHOUT_PRICE "json.numincrby k $.o.n 1; json.arrappend k $.a 2",
+                            "{\"a\":[1,2],\"o\":{\"n\":2,\"p\":4}}", .mistake = "json.forget"),
+                   RESTORED(DOCUMENT "flushall; json.del k $.o.n; json.merge k $ {\"a\":2}",
+                            "{\"a\":2,\"o\":{\"p\":4}}"),
+                   KEPT(WITHOUT_PRICE "json.set k $.o 7", "{\"a\":[1],\"o\":7}", WRITTEN,
+                        .mistake = "json.forget"),
+                   KEPT(WITHOUT_PRICE "json.numincrby k $.o.p 1", "{\"a\":[1],\"o\":{\"n\":1}}",
+                        CONFLICT, .mistake = "json.forget"),
+                   KEPT(DOCUMENT "flushall; json.del k $.a[0]", "", CONFLICT));
+}
+
+static void a_key_that_was_repaired_is_no_longer_lost(void **state)
+{
+    (void)state;
+    CHECK_EXAMPLES(
+        KEPT("hset k a 1 b 5; flushall; hincrby k b 1; hset k b 6; hset k a 1", "a=1 b=6", WRITTEN),
+        KEPT("hset k a 1 b 5; flushall; hincrby k b 1; hset k b 6", "b=6", CONFLICT),
+        KEPT("set k 7; flushall; incr k; del k", "", DELETED));
 }
 
 static void a_write_that_depends_on_lost_data_is_a_conflict(void **state)
@@ -182,6 +230,15 @@ static void a_write_that_depends_on_lost_data_is_a_conflict(void **state)
         KEPT("set k 7; flushall; incr k; set k 8", "8", WRITTEN),
         KEPT("hset k a 7; flushall; hincrby k a 1", "a=1", CONFLICT),
         KEPT("zadd k 7 a; flushall; zadd k gt 1 a", "a=1", CONFLICT),
+        KEPT("set k 1; flushall; incr k; incr k; incr k", "3", CONFLICT),
+        KEPT("hset k a 1; flushall; hincrby k a 1; hincrby k a 1", "a=2", CONFLICT),
+        KEPT("hset k a 1 b 2; flushall; hsetnx k a 3", "a=3", CONFLICT),
+        KEPT("set k old; flushall; setnx k new", "new", CONFLICT),
+        KEPT("set k old; flushall; msetnx j 1 k new", "new", CONFLICT),
+        KEPT("sadd k a; flushall; sadd j b; sunionstore k k j", "b", CONFLICT),
+        KEPT("sadd k a; flushall; sadd k b; rename k j", "", CONFLICT),
+        KEPT("sadd k a; flushall; sadd j b; copy j k", "b", CONFLICT),
+        KEPT("rpush k a; flushall; rpush k b; lset k 0 c", "c", CONFLICT),
         KEPT("sadd k a; flushall; rpush k b", "b", CONFLICT),
         KEPT("xadd k 5-1 a b; flushall; xadd k 1-1 a b", "1 entries", CONFLICT),
         KEPT("xadd k 1-1 a b; flushall; xgroup create k g $ mkstream", "0 entries", CONFLICT));
@@ -252,6 +309,9 @@ int main(void)
         cmocka_unit_test(only_the_writes_of_the_mistake_are_reverted),
         cmocka_unit_test(a_later_replacement_or_removal_holds),
         cmocka_unit_test(lost_elements_are_older_than_new_ones),
+        cmocka_unit_test(what_nobody_has_received_comes_back),
+        cmocka_unit_test(documents_merge_by_path),
+        cmocka_unit_test(a_key_that_was_repaired_is_no_longer_lost),
         cmocka_unit_test(a_write_that_depends_on_lost_data_is_a_conflict),
         cmocka_unit_test(a_later_ttl_applies_to_the_old_value),
         cmocka_unit_test(a_write_between_the_plan_and_its_writes_holds),

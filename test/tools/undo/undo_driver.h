@@ -84,7 +84,7 @@ static inline bool translate(const struct command_row *row, const struct slice *
                              struct translation_context context, struct buf *commands)
 {
     struct buf notes = {0};
-    context.level = LEVEL_WORK;
+    context.level = LEVEL_NEWEST;
     struct translation translation = {.row = row,
                                       .arguments = words,
                                       .count = count,

@@ -274,6 +274,13 @@ static uint64_t digest_of_keys(const struct map *map, const struct command *comm
            (target != command->database ? 2 * map->databases[target].items_digest : 0);
 }
 
+void effects_note_guard(struct effects *effects, const struct command *guard)
+{
+    if (effects->observer != NULL) {
+        effects->observer->on_guard(effects->observer, guard);
+    }
+}
+
 void effects_before_write(struct store *store, const struct command *command)
 {
     struct effects *effects = store->effects;

@@ -59,6 +59,8 @@ struct write_observer {
     /* roll_back cancels the writes since begin_transaction. */
     void (*begin_transaction)(struct write_observer *observer);
     void (*roll_back)(struct write_observer *observer);
+    /* A guard has held, so the next writes of its batch depend on its key. */
+    void (*on_guard)(struct write_observer *observer, const struct command *guard);
 };
 
 /* Reports the writes of later entries to the observer, instead of translating them. */
@@ -80,6 +82,9 @@ void effects_after_write(struct store *store, const struct command *command,
 /* The same around changes that no command makes, such as a purge. */
 void effects_before_change(struct store *store);
 void effects_after_change(struct store *store);
+
+/* Call it for each guard that holds. */
+void effects_note_guard(struct effects *effects, const struct command *guard);
 
 /* effects_roll_back drops the effects since effects_begin_transaction. */
 void effects_begin_transaction(struct store *store);

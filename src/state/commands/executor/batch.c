@@ -29,6 +29,7 @@
 #include "base/prefault.h"
 #include "command/command_iterator.h"
 #include "state/commands/call.h"
+#include "state/commands/effects/effects.h"
 #include "state/commands/executor/continuation.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/large/uploads.h"
@@ -44,6 +45,9 @@ static void check_guard(struct store *store, const struct command *command, stru
     const struct item *item = map_find(&store->map, command->key, &room);
     if (condition_holds(command, item, reply)) {
         reply->revision = item == NULL ? 0 : item->facts.modify;
+        if (store->effects != NULL) {
+            effects_note_guard(store->effects, command);
+        }
     }
 }
 

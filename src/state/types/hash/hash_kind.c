@@ -33,4 +33,5 @@ const struct value_kind hash_kind = {
                .load = ON_SERVER(hash_load_expiring)}},
     .emit_diff = ON_SERVER(hash_emit_diff),
     .show = ON_SERVER(show),
+    .repair = SERVER_OBJECT(hash_repair),
 };

@@ -19,4 +19,8 @@ bool hash_load_expiring(struct store *store, struct load *load);
 bool hash_emit_diff(struct emitter *out, struct emitter_key key, const struct item *before,
                     const struct item *after);
 
+/* ---- hash_repair.c ---- */
+
+extern const struct value_repair hash_repair;
+
 #endif

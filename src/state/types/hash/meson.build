@@ -6,4 +6,5 @@ types_sources += files(
     'hash_fields.c',
     'hash_kind.c',
     'hash_rdb.c',
+    'hash_repair.c',
 )

@@ -43,4 +43,5 @@ const struct value_kind json_kind = {
                .large = 1,
                .prepare = ON_SERVER(document_prepare_load),
                .load = ON_SERVER(document_load)}},
+    .repair = SERVER_OBJECT(document_repair),
 };

@@ -15,4 +15,8 @@ bool document_read_module(struct rdb_input *input, unsigned version, struct rdb_
 bool document_prepare_load(struct store *store, struct load *load, struct reply *reply);
 bool document_load(struct store *store, struct load *load);
 
+/* ---- json_repair.c ---- */
+
+extern const struct value_repair document_repair;
+
 #endif

@@ -10,6 +10,7 @@ types_sources += files(
     'json_kind.c',
     'json_rdb.c',
     'json_read.c',
+    'json_repair.c',
     'json_scalar.c',
     'json_write.c',
     'matcher.c',

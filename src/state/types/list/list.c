@@ -359,7 +359,6 @@ static const struct command_row rows[] = {
      .level = LEVEL_COLLECTIONS,
      .arity = 4,
      .flags = ROW_WRITES,
-     .traits = IS_REMOVAL,
      .key_uses = {"RW delete"},
      .verbatim.emit = ON_SERVER(verbatim_call),
      .group = "list",

@@ -23,4 +23,5 @@ const struct value_kind list_kind = {
     .forms = {{.word = "list", .width = 1, .large = 1, .load = ON_SERVER(list_load)}},
     .emit_diff = ON_SERVER(list_emit_diff),
     .show = ON_SERVER(show),
+    .repair = SERVER_OBJECT(list_repair),
 };

@@ -17,4 +17,8 @@ bool list_load(struct store *store, struct load *load);
 bool list_emit_diff(struct emitter *out, struct emitter_key key, const struct item *before,
                     const struct item *after);
 
+/* ---- list_repair.c ---- */
+
+extern const struct value_repair list_repair;
+
 #endif

@@ -4,4 +4,5 @@ types_sources += files(
     'list_kind.c',
     'list_positions.c',
     'list_rdb.c',
+    'list_repair.c',
 )

@@ -5,4 +5,5 @@ types_sources += files(
     'set_effects.c',
     'set_kind.c',
     'set_rdb.c',
+    'set_repair.c',
 )

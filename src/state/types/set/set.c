@@ -398,7 +398,6 @@ static const struct command_row rows[] = {
      .level = LEVEL_COLLECTIONS,
      .arity = 4,
      .flags = ROW_WRITES | ROW_FAST,
-     .traits = IS_REMOVAL,
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_uses = {"RW access delete", "RW insert"},
      .verbatim.emit = ON_SERVER(verbatim_call),

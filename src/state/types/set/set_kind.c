@@ -23,4 +23,5 @@ const struct value_kind set_kind = {
     .forms = {{.word = "set", .width = 1, .load = ON_SERVER(set_load)}},
     .emit_diff = ON_SERVER(set_emit_diff),
     .show = ON_SERVER(show),
+    .repair = SERVER_OBJECT(set_repair),
 };

@@ -17,4 +17,8 @@ bool set_load(struct store *store, struct load *load);
 bool set_emit_diff(struct emitter *out, struct emitter_key key, const struct item *before,
                    const struct item *after);
 
+/* ---- set_repair.c ---- */
+
+extern const struct value_repair set_repair;
+
 #endif

@@ -7,6 +7,7 @@ types_sources += files(
     'sorted_set_kind.c',
     'sorted_set_range.c',
     'sorted_set_rdb.c',
+    'sorted_set_repair.c',
     'sorted_set_reply.c',
     'sorted_set_run.c',
     'geo/angles.c',

@@ -34,4 +34,5 @@ const struct value_kind sorted_set_kind = {
                .load = ON_SERVER(sorted_set_load)}},
     .emit_diff = ON_SERVER(sorted_set_emit_diff),
     .show = ON_SERVER(show),
+    .repair = SERVER_OBJECT(sorted_set_repair),
 };

@@ -18,4 +18,8 @@ bool sorted_set_load_is_valid(size_t place, struct slice string);
 bool sorted_set_emit_diff(struct emitter *out, struct emitter_key key, const struct item *before,
                           const struct item *after);
 
+/* ---- sorted_set_repair.c ---- */
+
+extern const struct value_repair sorted_set_repair;
+
 #endif

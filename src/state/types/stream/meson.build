@@ -20,5 +20,6 @@ types_sources += files(
     'stream_producers.c',
     'stream_rdb.c',
     'stream_read.c',
+    'stream_repair.c',
     'stream_rows.c',
 )

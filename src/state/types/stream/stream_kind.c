@@ -33,4 +33,5 @@ const struct value_kind stream_kind = {
                .is_valid = ON_SERVER(stream_part_is_valid),
                .load = ON_SERVER(stream_load)}},
     .emit_diff = ON_SERVER(stream_emit_diff),
+    .repair = SERVER_OBJECT(stream_repair),
 };

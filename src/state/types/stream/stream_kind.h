@@ -22,4 +22,8 @@ bool stream_load(struct store *store, struct load *load);
 bool stream_emit_diff(struct emitter *out, struct emitter_key key, const struct item *before,
                       const struct item *after);
 
+/* ---- stream_repair.c ---- */
+
+extern const struct value_repair stream_repair;
+
 #endif

@@ -365,7 +365,6 @@ static const struct command_row rows[] = {
      .newer = {.number = 1027, .level = 7, .is_needed = trim_has_references},
      .arity = -4,
      .flags = ROW_WRITES,
-     .traits = IS_REMOVAL,
      .key_uses = {"RW delete"},
      .group = "stream",
      .since = "5.0.0",

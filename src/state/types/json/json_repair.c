@@ -1,0 +1,239 @@
+/*
+ * Merges and patches documents by path, for undo. Each member of an object must either get the same
+ * value in both runs, or change in neither. An array counts as one value, since its indexes name
+ * nothing.
+ */
+#include "state/types/json/document.h"
+#include "state/types/json/json_kind.h"
+#include "state/types/json/path.h"
+#include "state/types/json/printer.h"
+
+enum { BEFORE, AFTER, INTENDED, TRIAL, VERSIONS };
+
+struct value {
+    struct document *document;
+    const uint8_t *at; /* NULL: the path does not exist */
+};
+
+static bool is_object(struct value value)
+{
+    return value.at != NULL && packed_type(value.at) == IS_OBJECT;
+}
+
+/* Finds the members of an object, and is quickest if they are asked for in their order. */
+struct finder {
+    struct value object;
+    struct children next;
+};
+
+static void finder_begin(struct finder *finder, struct value object)
+{
+    finder->object = object;
+    if (is_object(object) && !packed_is_large(object.at)) {
+        children_begin(&finder->next, object.document, object.at, 0);
+    }
+}
+
+static struct value finder_get(struct finder *finder, struct slice name)
+{
+    const struct value object = finder->object;
+    struct value member = {object.document, NULL};
+    struct child child;
+    if (!is_object(object)) {
+        return member;
+    }
+    const bool is_packed = !packed_is_large(object.at);
+    const uint8_t *next = is_packed && finder->next.at < finder->next.end ? finder->next.at : NULL;
+    if (next != NULL && slice_equal(packed_content(next), name)) {
+        member.at = next + packed_size(next);
+    } else if (object_find(object.document, object.at, name, &child)) {
+        member.at = child.value;
+    }
+    if (is_packed && member.at != NULL) {
+        finder->next.at = member.at + packed_size(member.at);
+    }
+    return member;
+}
+
+static bool have_same_bytes(struct value a, struct value b)
+{
+    return a.at == NULL || b.at == NULL
+               ? a.at == b.at
+               : !packed_is_large(a.at) && slice_equal(packed_bytes(a.at), packed_bytes(b.at));
+}
+
+static bool are_equal(struct value a, struct value b)
+{
+    if (have_same_bytes(a, b)) {
+        return true;
+    }
+    if (a.at == NULL || b.at == NULL || packed_type(a.at) != packed_type(b.at)) {
+        return false;
+    }
+    if (!packed_is_container(a.at)) {
+        return packed_is_number(a.at) && packed_compare_numbers(a.at, b.at) == 0;
+    }
+    struct children sides[2];
+    struct finder finder;
+    bool is_equal = container_length(a.document, a.at) == container_length(b.document, b.at);
+    children_begin(&sides[0], a.document, a.at, 0);
+    children_begin(&sides[1], b.document, b.at, 0);
+    finder_begin(&finder, b);
+    for (struct child one, other;
+         is_equal && children_next(&sides[0], &one) && children_next(&sides[1], &other);) {
+        is_equal = are_equal((struct value){a.document, one.value},
+                             one.name != NULL ? finder_get(&finder, packed_content(one.name))
+                                              : (struct value){b.document, other.value});
+    }
+    return is_equal;
+}
+
+static struct value root_of(struct document *document)
+{
+    return (struct value){document, document_root(document)};
+}
+
+/* ---- merging ---- */
+
+static bool agree(const struct value values[VERSIONS]);
+
+/* Compares the members that one version has. Those of the trial only if AFTER lacks them. */
+static bool members_agree(const struct value objects[VERSIONS], size_t version)
+{
+    struct finder finders[VERSIONS];
+    struct children children;
+    for (size_t i = 0; i < VERSIONS; i++) {
+        finder_begin(&finders[i], objects[i]);
+    }
+    children_begin(&children, objects[version].document, objects[version].at, 0);
+    for (struct child child; children_next(&children, &child);) {
+        struct value members[VERSIONS];
+        for (size_t i = 0; i < VERSIONS; i++) {
+            members[i] = finder_get(&finders[i], packed_content(child.name));
+        }
+        if ((version == AFTER || members[AFTER].at == NULL) && !agree(members)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool agree(const struct value values[VERSIONS])
+{
+    if (have_same_bytes(values[BEFORE], values[AFTER]) &&
+        have_same_bytes(values[INTENDED], values[TRIAL])) {
+        return true;
+    }
+    const bool is_lost = values[BEFORE].at == NULL && values[AFTER].at == NULL;
+    if (is_object(values[TRIAL]) && (is_lost || is_object(values[AFTER]))) {
+        return (is_lost || members_agree(values, AFTER)) && members_agree(values, TRIAL);
+    }
+    return are_equal(values[AFTER], values[TRIAL]) ||
+           (are_equal(values[BEFORE], values[AFTER]) && are_equal(values[INTENDED], values[TRIAL]));
+}
+
+static bool are_same_elements(const struct elements_diff_side *a,
+                              const struct elements_diff_side *b)
+{
+    return a->has_element == b->has_element &&
+           (!a->has_element || (slice_equal(a->element.key, b->element.key) &&
+                                slice_equal(a->element.value, b->element.value)));
+}
+
+/* Whether both runs have stored the same elements. That spares most writes to a large document
+ * the walk through all of it. */
+static bool have_same_changes(const struct value_merge *merge)
+{
+    struct elements_diff real;
+    struct elements_diff tried;
+    elements_diff_begin(&real, &merge->before.elements, &merge->after.elements);
+    elements_diff_begin(&tried, &merge->intended.elements, &merge->trial.elements);
+    while (elements_diff_next(&real)) {
+        if (!elements_diff_next(&tried) || !are_same_elements(&real.before, &tried.before) ||
+            !are_same_elements(&real.after, &tried.after)) {
+            return false;
+        }
+    }
+    return !elements_diff_next(&tried);
+}
+
+static bool merge_documents(struct value_merge *merge)
+{
+    struct document documents[VERSIONS] = {{.collection = merge->before},
+                                           {.collection = merge->after},
+                                           {.collection = merge->intended},
+                                           {.collection = merge->trial}};
+    struct value roots[VERSIONS];
+    for (size_t i = 0; i < VERSIONS; i++) {
+        roots[i] = root_of(&documents[i]);
+    }
+    const bool is_merged = have_same_changes(merge) || agree(roots);
+    merge->takes_trial = is_merged || roots[TRIAL].at != NULL;
+    return is_merged;
+}
+
+/* ---- patching ---- */
+
+static void patch_value(struct patcher *patcher, struct buf *path, struct value wanted,
+                        struct value found);
+
+/* Visits the members of `wanted`, or those that only `found` has. */
+static void patch_members(struct patcher *patcher, struct buf *path, struct value wanted,
+                          struct value found, bool removes)
+{
+    const struct value object = removes ? found : wanted;
+    const size_t path_size = path->size;
+    struct children children;
+    struct finder finder;
+    children_begin(&children, object.document, object.at, 0);
+    finder_begin(&finder, removes ? wanted : found);
+    for (struct child child; !patcher->is_stopped && children_next(&children, &child);) {
+        const struct value other = finder_get(&finder, packed_content(child.name));
+        buf_put_u8(path, '[');
+        (void)print_json(object.document, child.name, SIZE_MAX, path);
+        buf_put_u8(path, ']');
+        if (path->size <= PATH_SIZE_MAX && !removes) {
+            patch_value(patcher, path, (struct value){object.document, child.value}, other);
+        } else if (path->size <= PATH_SIZE_MAX && other.at == NULL) {
+            const struct slice word = buf_slice(path);
+            patcher->call(patcher, "json.del", &word, 1);
+        }
+        path->size = path_size;
+    }
+}
+
+static void patch_value(struct patcher *patcher, struct buf *path, struct value wanted,
+                        struct value found)
+{
+    if (is_object(wanted) && is_object(found)) {
+        patch_members(patcher, path, wanted, found, false);
+        patch_members(patcher, path, wanted, found, true);
+    } else if (!are_equal(wanted, found)) {
+        struct buf text = {0};
+        if (print_json(wanted.document, wanted.at, VALUE_SIZE_MAX, &text)) {
+            const struct slice words[] = {buf_slice(path), buf_slice(&text)};
+            patcher->call(patcher, "json.set", words, 2);
+        }
+        buf_done(&text);
+    }
+}
+
+static void patch_document(struct patcher *patcher, const struct collection *intended,
+                           const struct collection *present)
+{
+    struct document documents[] = {{.collection = *intended}, {.collection = *present}};
+    struct buf path = {0};
+    buf_put_u8(&path, '$');
+    patch_value(patcher, &path, root_of(&documents[0]), root_of(&documents[1]));
+    buf_done(&path);
+}
+
+/* A patch appends a lost member, so the order of members does not count. */
+static bool are_alike(const struct collection *a, const struct collection *b)
+{
+    struct document documents[] = {{.collection = *a}, {.collection = *b}};
+    return are_equal(root_of(&documents[0]), root_of(&documents[1]));
+}
+
+const struct value_repair document_repair = {
+    .merge = merge_documents, .patch = patch_document, .are_alike = are_alike};

@@ -1,0 +1,74 @@
+/*
+ * What `kvapp undo` needs from a type whose values have parts, such as fields or elements. A value
+ * of any other type is restored only as a whole.
+ *
+ * Undo executes each write that followed a mistake twice, and the type compares the effects:
+ *
+ *     as it happened         before   ─► after
+ *     without the mistake    intended ─► trial
+ */
+#ifndef STATE_VALUES_REPAIR_H
+#define STATE_VALUES_REPAIR_H
+
+#include "state/tree/elements_diff.h"
+#include "state/values/collection.h"
+
+/* The four values have the same type, and are empty where the key does not exist. */
+struct value_merge {
+    struct collection before;
+    struct collection after;
+    struct collection intended;
+    struct collection trial;
+    bool names_removals; /* The command names what it removes: IS_REMOVAL. */
+
+    /* The next intended value is `trial` if `takes_trial` is set. Otherwise it is the value of this
+     * key in the selected database, which begins as a copy of `intended`. */
+    bool takes_trial;
+    struct map *map;
+    struct slice key;
+    int32_t left_pushes; /* to a list since the mistake, minus those to the right end */
+};
+
+/* Receives the commands of a patch. `words` follow the key. */
+struct patcher {
+    void (*call)(struct patcher *patcher, const char *name, const struct slice *words,
+                 size_t count);
+    bool is_stopped;
+    int32_t left_pushes;
+};
+
+/* A field of a hash, or a member of a set or sorted set. */
+struct member {
+    bool exists;
+    struct element_value value;
+    uint64_t expires_ms;
+    double score;
+};
+
+struct value_repair {
+    /* Keeps what the write has really done, and what nobody has received or removed. Returns false
+     * for a conflict: the write would have had another effect without the mistake. */
+    bool (*merge)(struct value_merge *merge);
+    /* Optional. Sends commands that turn `present` into `intended`, and need no condition. */
+    void (*patch)(struct patcher *patcher, const struct collection *intended,
+                  const struct collection *present);
+    /* Optional. Whether two values differ at most in what a patch cannot repair. */
+    bool (*are_alike)(const struct collection *a, const struct collection *b);
+
+    /* A type with `has_members` provides these, and uses members_merge and members_patch. */
+    struct slice (*name_of)(const struct element *element); /* NULL: the element's key */
+    struct member (*get)(const struct collection *collection, struct slice name);
+    /* Adds, changes or removes a member. Its bytes must belong to another collection. */
+    void (*set)(struct collection *collection, struct slice name, const struct member *member);
+    void (*patch_member)(struct patcher *patcher, struct slice name, const struct member *wanted,
+                         bool is_new);
+};
+
+/* ---- members.c ---- */
+
+bool members_merge(struct value_merge *merge);
+void members_patch(struct patcher *patcher, const struct collection *intended,
+                   const struct collection *present);
+bool members_are_equal(const struct collection *a, const struct collection *b, bool with_expiries);
+
+#endif

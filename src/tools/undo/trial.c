@@ -1,0 +1,107 @@
+#include "tools/undo/trial.h"
+
+#include "state/commands/call.h"
+#include "state/commands/executor/executor.h"
+#include "state/commands/internal_call.h"
+#include "storage/entry.h"
+
+static void lend_key(struct map *map, struct affected_keys *keys, const struct map *real,
+                     struct key_name key)
+{
+    struct key_note note;
+    struct item room;
+    const struct item *item = map_find_stored(real, key.database, key.name, &room);
+    if (item != NULL && !(affected_keys_get(keys, key, &note) && key_note_is_open(&note))) {
+        key_value_store(map, key, item, item->facts.expires_ms);
+    }
+}
+
+/* A command that changes a search index names no key, but needs its definition and aliases. */
+static void lend_definitions(struct map *map, struct affected_keys *keys, const struct map *real)
+{
+    static const struct map nothing;
+    struct changed_keys all = {
+        .before = real, .after = &nothing, .databases = 1U << INDEXES_DATABASE};
+    for (struct key_name key; changed_keys_next(&all, &key);) {
+        lend_key(map, keys, real, key);
+    }
+}
+
+static void lend_uploads(struct map *map, const struct map *real)
+{
+    map_create_databases(map, UPLOADS_DATABASE + 1);
+    if (real->database_count > UPLOADS_DATABASE) {
+        struct database *uploads = &map->databases[UPLOADS_DATABASE];
+        elements_drop(uploads->items.elements.root, &map->garbage);
+        *uploads = real->databases[UPLOADS_DATABASE];
+        uploads->items.known.is_found = false;
+        elements_share(uploads->items.elements.root);
+    }
+}
+
+static void execute(struct store *store, const struct entry *entry, const struct command *command)
+{
+    struct reply reply;
+    struct command logged;
+    /* The result needs the same layout as the real one, or their digests differ. */
+    if (command_decode(entry_command(entry->kind, entry->payload), &logged) == 0) {
+        store->budget.capacity = logged.budget.capacity;
+    }
+    do {
+        reply = (struct reply){0};
+        store->room = LOCAL_REPLY_SIZE_MAX;
+        store->work = (struct work_budget){.shared = UINT64_MAX};
+        store->following = (struct following){0};
+        executor_write(store, command, &reply);
+    } while (command->operation == OPERATION_DELETE_RANGE && reply.more);
+}
+
+void trial_run(struct trial *trial, struct affected_keys *keys, const struct entry *entry,
+               const struct command *command, const struct map *before, const struct map *after)
+{
+    if (trial->owner == NULL) {
+        trial->owner = kv_new(&kv_options_default);
+    }
+    struct store *store = kv_store(trial->owner);
+    struct map *map = &store->map;
+    key_value_drop_fork(map);
+    map_fork(&trial->before, &keys->intended->map);
+    map_fork(map, &trial->before);
+    map->settings[SETTING_REDIS_COMPATIBILITY] = before->settings[SETTING_REDIS_COMPATIBILITY];
+    map->notify = 0;
+    trial->after = map;
+    if (command_is_internal(command)) {
+        return;
+    }
+    struct command_keys named;
+    command_keys_begin_without_position(&named, command);
+    for (struct slice name; command_keys_next(&named, &name);) {
+        lend_key(map, keys, before, (struct key_name){named.database, name});
+    }
+    if (map_items_digest(before, INDEXES_DATABASE) != map_items_digest(after, INDEXES_DATABASE) &&
+        command_is_call(command->operation)) {
+        lend_definitions(map, keys, before);
+    }
+    if ((command->options & OPTION_UPLOADED) != 0) {
+        lend_uploads(map, before);
+    }
+    execute(store, entry, command);
+}
+
+struct changed_keys trial_changes(const struct trial *trial)
+{
+    return (struct changed_keys){
+        .before = &trial->before, .after = trial->after, .databases = ~(1U << UPLOADS_DATABASE)};
+}
+
+void trial_end(struct trial *trial)
+{
+    key_value_drop_fork(&trial->before);
+    key_value_drop_fork(&kv_store(trial->owner)->map);
+}
+
+void trial_done(struct trial *trial)
+{
+    kv_free(trial->owner);
+    *trial = (struct trial){0};
+}
