@@ -177,6 +177,42 @@ def mset_sets_all_values_or_none(env: Environment) -> None:
         expect_equal(client.ask("JSON.MGET", "doc", "new", "."), [b"[]", b'{"a":1,"b":2}'])
 
 
+# ---- legacy paths ----
+
+@case()
+def a_legacy_path_replies_for_the_array_that_redis_changes_last(env: Environment) -> None:
+    large = {f"m{number}": [number] * (1 + number % 7) for number in range(5000)}
+    with connect(lone_server(env)) as client:
+        for document, path, popped, length in (
+                ({"a": [1], "b": {"a": [2, 3]}}, "..a", b"3", 2),
+                ({"z": [1], "b": [2, 3], "zz": 4}, ".*", b"1", 1),
+                ({"a": [1, 2], "b": []}, ".*", None, 0),
+                ({"l": [[1], [2, 3], [4, 5, 6]]}, ".l[2,0,1]", b"1", 1),
+                ({"10": [1], "9": [2, 3], "z": [4, 5, 6]}, ".*", b"3", 2),
+                ({"a": [0, {"b": 1, "a": [2, {"a": [3]}, 4]}]}, "..a",
+                 b'{"b":1,"a":[2,{"a":[]}]}', 2),
+                (large, ".*", b"999", 6),
+                ({"a": [1, 2], "b": [3]}, ".a", b"2", 2)):
+            for request, wanted in ((("JSON.ARRPOP", "doc", path), popped),
+                                    (("JSON.ARRTRIM", "doc", path, 0, 9), length),
+                                    (("JSON.ARRINSERT", "doc", path, 0, 7), length + 1)):
+                for words in request, ("EVAL", CALL, 0, *request):
+                    client.ask("JSON.SET", "doc", "$", text_of(document))
+                    expect_equal(client.ask(*words), wanted, f"{words} of {str(document)[:99]}")
+
+
+@case()
+def a_legacy_path_replies_for_the_first_array_until_the_upgrade(env: Environment) -> None:
+    cluster = samples.start_empty(env, "e2670409", 10)
+    requests = [("JSON.SET", "doc", "$", '{"a":[1],"b":{"a":[2,3]}}'),
+                ("JSON.ARRINSERT", "doc", "..a", 0, 0), ("JSON.ARRPOP", "doc", "..a"),
+                ("JSON.ARRTRIM", "doc", "..a", 0, 9)]
+    with connect(cluster.wait_leader()) as client:
+        expect_equal(client.pipeline(requests), [OK, 2, b"1", 1], "at level 10")
+        env.client(cluster, "upgrade", "finish").check_returncode()
+        expect_equal(client.pipeline(requests), [OK, 3, b"3", 2], "at level 11")
+
+
 # ---- large documents ----
 
 def large_array() -> list[dict[str, Any]]:

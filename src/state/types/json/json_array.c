@@ -60,7 +60,7 @@ static void run_insert(struct update *update, struct reader *arguments)
                               .put_result = put_new_length,
                               .type_error = NO_ARRAY_ERROR,
                               .adds_child = true,
-                              .returns_first = has_index};
+                              .uses_array_order = has_index};
     bool is_valid = update_open(update, arguments) &&
                     (!has_index || parse_integer(store, reader_sized(arguments), &update->index)) &&
                     (arguments->left > 0 || fail_arity(store));
@@ -105,7 +105,11 @@ static void put_popped(struct update *update, const uint8_t *value)
     struct child child;
     children_begin(&children, &update->query.document, value, popped_index(update, value));
     CHECK(children_next(&children, &child));
-    put_formatted(&update->query, update->format, NULL, child.value);
+    if (update->last_array != NULL) { /* Redis has already popped the arrays within the element. */
+        update_put_shortened(update, child, popped_index);
+    } else {
+        put_formatted(&update->query, update->format, NULL, child.value);
+    }
 }
 
 /* Whether the option FORMAT follows the key. As the last argument, that word is a path. */
@@ -121,7 +125,7 @@ static void run_arrpop(struct update *update, struct reader *arguments)
                                      .apply = pop,
                                      .put_result = put_popped,
                                      .type_error = NO_ARRAY_ERROR,
-                                     .returns_first = true};
+                                     .uses_array_order = true};
     struct matcher *query = &update->query;
     const bool is_formatted = has_format(*arguments);
     struct reader key = take_arguments(arguments, 1);
@@ -191,7 +195,7 @@ static void run_arrtrim(struct update *update, struct reader *arguments)
                                      .apply = trim,
                                      .put_result = put_kept_length,
                                      .type_error = NO_ARRAY_ERROR,
-                                     .returns_first = true};
+                                     .uses_array_order = true};
     struct store *store = update->query.store;
     if (update_open(update, arguments) &&
         parse_integer(store, reader_sized(arguments), &update->index) &&
@@ -234,6 +238,7 @@ static const struct command_row rows[] = {
     {.name = "json.arrinsert",
      .number = 4402,
      .level = LEVEL_MODULE_TYPES,
+     .newer = {.number = 4405, .level = LEVEL_LAST_ARRAY},
      .arity = -5,
      .flags = ROW_WRITES | ROW_DENYOOM,
      .elements.first = 4,
@@ -248,6 +253,7 @@ static const struct command_row rows[] = {
     {.name = "json.arrpop",
      .number = 4403,
      .level = LEVEL_MODULE_TYPES,
+     .newer = {.number = 4406, .level = LEVEL_LAST_ARRAY},
      .arity = -2,
      .flags = ROW_WRITES,
      .traits = USES_PROTOCOL,
@@ -261,6 +267,7 @@ static const struct command_row rows[] = {
     {.name = "json.arrtrim",
      .number = 4404,
      .level = LEVEL_MODULE_TYPES,
+     .newer = {.number = 4407, .level = LEVEL_LAST_ARRAY},
      .arity = 5,
      .flags = ROW_WRITES,
      .group = "json",

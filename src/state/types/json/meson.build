@@ -1,4 +1,5 @@
 types_sources += files(
+    'array_order.c',
     'cbor.c',
     'chunks.c',
     'chunks_write.c',

@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/pause.h"
 #include "base/sorter.h"
+#include "state/types/json/array_order.h"
 
 enum {
     /* The matches may take this much memory even if the store is full, so that deleting works. */
@@ -20,6 +21,7 @@ void update_clear(struct update *update)
     buf_done(&update->matches);
     buf_done(&update->places);
     buf_done(&update->order);
+    buf_done(&update->last_place);
     *update = (struct update){.query = update->query};
 }
 
@@ -68,6 +70,7 @@ struct finder {
     struct match_sink sink;
     struct update *update;
     uint64_t memory_max; /* that has been granted so far */
+    bool finds_last_array;
 };
 
 static bool has_memory(struct finder *finder)
@@ -95,6 +98,10 @@ static bool on_match(struct match_sink *sink, const uint8_t *value)
     const enum verdict verdict = edit->check == NULL ? EDIT_CHANGES : edit->check(update, value);
     value = verdict == EDIT_WRONG_TYPE ? NULL : value;
     buf_append(&update->matches, &value, sizeof value);
+    if (finder->finds_last_array && value != NULL &&
+        array_order_keep_last(&update->query, sink, &update->last_place)) {
+        update->last_array = value;
+    }
     if (verdict == EDIT_CHANGES && update->query.error == NULL) {
         if (sink->depth + edit->adds_child + update->parsing.depth > PACKED_DEPTH_MAX) {
             update->query.error = "ERR the document would have more than 127 levels of nesting";
@@ -156,9 +163,12 @@ static void sort_places(struct update *update)
 bool update_find(struct update *update, const struct edit *edit)
 {
     uint64_t positions[PACKED_DEPTH_MAX];
+    const struct path *path = &update->query.path;
     struct finder finder = {.sink = {.on_match = on_match, .positions = positions},
                             .update = update,
-                            .memory_max = FREE_MEMORY};
+                            .memory_max = FREE_MEMORY,
+                            .finds_last_array = edit->uses_array_order && path->is_legacy &&
+                                                !path->is_single && update->query.store->is_newer};
     update->edit = edit;
     buf_clear(&update->matches);
     buf_clear(&update->places);
@@ -368,16 +378,80 @@ bool update_commit(struct update *update)
 
 const uint8_t *update_legacy_match(struct update *update)
 {
+    if (update->last_array != NULL) {
+        return update->last_array;
+    }
     const size_t count = update_match_count(update);
     for (size_t i = 0; i < count; i++) {
         const uint8_t *value =
-            update_match(update, update->edit->returns_first ? i : count - 1 - i);
+            update_match(update, update->edit->uses_array_order ? i : count - 1 - i);
         if (value != NULL) {
             return value;
         }
     }
     reply_put_error(&update->query.store->page, update->edit->type_error);
     return NULL;
+}
+
+struct shortened {
+    struct subtree subtree; /* It may be empty. */
+    const uint8_t *value;
+    removed_function *removed;
+};
+
+/* A text_function for a struct shortened. The recursion ends at PACKED_DEPTH_MAX. */
+static bool print_shortened(struct printer *printer, void *context)
+{
+    const struct shortened *self = context;
+    struct update *update = self->subtree.update;
+    struct descent descent = {.rest = self->subtree};
+    if (descent.rest.first == descent.rest.end) {
+        print_value(printer, self->value);
+        return true;
+    }
+    const bool is_match = (*descent.rest.first)[0] == descent.rest.depth;
+    const uint64_t removed = is_match ? self->removed(update, self->value) : UINT64_MAX;
+    uint64_t position = 0;
+    uint64_t index = 0;
+    uint64_t count = 0;
+    struct children children;
+    descent.rest.first += is_match;
+    bool has_places = next_child(&descent, &position);
+    print_open(printer, packed_type(self->value));
+    children_begin(&children, printer->document, self->value, 0);
+    for (struct child child; !printer->has_stopped && matcher_spend(&update->query) &&
+                             children_next(&children, &child);) {
+        struct shortened inner = {{.update = update}, child.value, self->removed};
+        if (has_places && child.position == position) {
+            inner.subtree = descent.child;
+            has_places = next_child(&descent, &position);
+        }
+        if (index++ != removed) {
+            print_before_child(printer, count++);
+            if (child.name != NULL) {
+                print_name(printer, packed_content(child.name));
+            }
+            (void)print_shortened(printer, &inner);
+        }
+    }
+    print_close(printer, packed_type(self->value), count);
+    return true;
+}
+
+void update_put_shortened(struct update *update, struct child element, removed_function *removed)
+{
+    const uint64_t *array = (const uint64_t *)(void *)update->last_place.data;
+    const uint64_t *const *order = (const uint64_t *const *)(void *)update->order.data;
+    struct subtree within = {.update = update, .depth = array[0] + 1};
+    for (const uint64_t *const *at = order; at != order + update->count; at++) {
+        if ((*at)[0] > array[0] && common_depth(*at, array) == array[0] &&
+            (*at)[within.depth] == element.position) {
+            within.first = within.first == NULL ? at : within.first;
+            within.end = at + 1;
+        }
+    }
+    (void)put_printed(&update->query, NULL, print_shortened,
+                      &(struct shortened){within, element.value, removed});
 }
 
 void update_each(struct update *update, const struct edit *edit)

@@ -30,7 +30,7 @@ struct edit {
     /* For update_each: puts the result for a value that has not been changed yet. */
     void (*put_result)(struct update *update, const uint8_t *value);
     const char *type_error; /* for update_each, if a legacy path has no match of the right type */
-    bool returns_first;     /* A legacy path returns the first such match, and not the last. */
+    bool uses_array_order;  /* to choose the match of a legacy path: update_legacy_match */
     bool ignores_content;   /* so the matches within a match need no change */
     bool adds_child;        /* The operand goes into the match, and not in its place. */
 };
@@ -54,6 +54,8 @@ struct update {
     struct buf order;     /* the addresses of the places, in the order of the document */
     uint64_t count;       /* of places, without repeats and those that `ignores_content` covers */
     uint64_t copied_size; /* of the largest string that the edit extends */
+    const uint8_t *last_array; /* in the order of array_order.h; NULL if that does not apply */
+    struct buf last_place;     /* of that array */
 };
 
 static inline size_t update_match_count(const struct update *update)
@@ -106,8 +108,16 @@ bool update_commit(struct update *update);
 /* All three steps, with the usual reply: an array of results, or one for a legacy path. */
 void update_each(struct update *update, const struct edit *edit);
 
-/* Returns the match whose result a legacy path gets. If there is none, puts an error. */
+/* Returns the match whose result a legacy path gets, which is the last one of the right type. If
+ * there is none, puts an error. With `uses_array_order`, the order is that of array_order.h, and a
+ * call with its first number gets the first match instead. */
 const uint8_t *update_legacy_match(struct update *update);
+
+/* Returns the index of the element that an edit removes from an array. */
+typedef uint64_t removed_function(struct update *update, const uint8_t *array);
+
+/* Puts the text that an element of `last_array` has once each match within it has lost one. */
+void update_put_shortened(struct update *update, struct child element, removed_function *removed);
 
 /* For a row's `verbatim.accepts`: whether Redis selects the same with the second argument. */
 bool has_portable_path(struct reader arguments);
