@@ -46,7 +46,8 @@ def documents_keep_the_old_layout_until_the_upgrade_is_finished(
     upgrade(env, cluster, leader, "--priority", "9")
     wait_until(lambda: cluster.wait_leader() is leader, 30, "the upgraded leader")
     with resp.Connection(leader.client_address, timeout=60) as client:
-        documents = play_new_documents(client, 100) + play_new_documents(client, 4, True)
+        documents = (play_new_documents(client, 100, level=10)
+                     + play_new_documents(client, 4, True, level=10))
         sizes = sizes_of_new_counts(client, "old")
         expect(min(sizes) > 3, "the old layout", sizes)
     cluster.wait_equal(60)
@@ -56,6 +57,7 @@ def documents_keep_the_old_layout_until_the_upgrade_is_finished(
     expect_equal(env.client(cluster, "upgrade", "finish").returncode, 0, "upgrade finish")
     with resp.Connection(leader.client_address, timeout=60) as client:
         for document in documents:
+            document.level = 11
             expect_replies(client, [content(document)])
             play(client, document)
         sizes = sizes_of_new_counts(client, "new")

@@ -3,6 +3,7 @@ A model of the JSON commands on Python's own values, with random documents, path
 The functions in READS and WRITES return a request and its reply in RESP2, and update the model.
 """
 
+import copy
 import dataclasses
 import json
 import math
@@ -237,6 +238,7 @@ class Document:
     def __init__(self, key: str, has_numbers: bool = False) -> None:
         """A document with a long array of numbers takes the model much longer."""
         self.key = key
+        self.level = 11  # the feature level of the cluster that has it
         self.holder: list[Any] = [random_document(has_numbers)]  # empty if the key does not exist
 
     def any_path(self) -> Path:
@@ -450,6 +452,26 @@ def write_clear(document: Document) -> Step:
             change(outermost(matches), lambda value: 0 if is_number(value) else type(value)()))
 
 
+def array_order(match: Match) -> list[tuple[int, Any]]:
+    """Redis changes arrays in this order: names, then numbers downwards, then their container."""
+    return [(1, -int(key)) if re.fullmatch(r"\+?[0-9]+", str(key)) else (0, key.encode())
+            for key in match.place] + [(2, 0)]
+
+
+def legacy_result(name: str, matches: list[Match], edit: Callable[[Any], tuple[Any, Any]],
+                  level: int) -> Any:
+    if name not in ("ARRINSERT", "ARRPOP", "ARRTRIM"):
+        return edit(matches[-1].value)[1]
+    if level < 11:
+        return edit(matches[0].value)[1]
+    last = max(matches, key=array_order)
+    depth = len(last.place)
+    inner = [match for match in matches if match.place[:-1][:depth] == last.place]
+    value, inner = copy.deepcopy((last.value, inner)) if inner else (last.value, [])
+    change(inner, lambda array: edit(array)[0])
+    return edit(value)[1]
+
+
 def write_each(document: Document, path: Path, request: tuple[Any, ...], types: tuple[str, ...],
                edit: Callable[[Any], tuple[Any, Any]]) -> Step:
     """`edit` returns a new value and the result, and leaves its argument unchanged."""
@@ -462,7 +484,7 @@ def write_each(document: Document, path: Path, request: tuple[Any, ...], types: 
             raise Refused()
         reply: Any = [results.get(match.place) for match in path.matches]
         if path.is_legacy:
-            reply = results[matches[0 if name in ("ARRINSERT", "ARRPOP", "ARRTRIM") else -1].place]
+            reply = legacy_result(name, matches, edit, document.level)
         change(matches, lambda value: edit(value)[0])
         return text_of(reply) if name.startswith("NUM") else reply
     return attempt(("JSON." + name, document.key, path.text, *arguments), execute)

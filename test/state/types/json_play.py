@@ -55,12 +55,13 @@ def play(client: resp.Connection, document: Document) -> None:
 
 
 def play_new_documents(client: resp.Connection, count: int,
-                       has_numbers: bool = False) -> list[Document]:
+                       has_numbers: bool = False, level: int = 11) -> list[Document]:
     """Returns the documents that remain, since later ones replace earlier ones."""
     documents = {}
     for number in range(count):
         key = f"{'numbers' if has_numbers else 'document'}:{number % 20}"
         document = documents[key] = Document(key, has_numbers)
+        document.level = level
         expect_replies(client, [creation(document)])
         play(client, document)
     return list(documents.values())
