@@ -58,11 +58,9 @@ size_t text_decode_utf16(struct slice bytes, enum text_encoding encoding, struct
     return at;
 }
 
-const char *text_decode(struct slice bytes, struct buf *out)
+/* `rest` follows the byte order mark. */
+static const char *decode_as(enum text_encoding encoding, struct slice rest, struct buf *out)
 {
-    size_t mark_size = 0;
-    const enum text_encoding encoding = text_encoding_of(bytes, &mark_size);
-    const struct slice rest = slice_of(bytes.data + mark_size, bytes.size - mark_size);
     if (encoding == TEXT_UNKNOWN) {
         return "this looks like UTF-16 or UTF-32 text; save the file as UTF-8";
     }
@@ -74,4 +72,33 @@ const char *text_decode(struct slice bytes, struct buf *out)
                ? NULL
                : "this is UTF-16 text that ends in the middle of a character; save the file again, "
                  "preferably as UTF-8";
+}
+
+const char *text_decode(struct slice bytes, struct buf *out)
+{
+    size_t mark_size = 0;
+    const enum text_encoding encoding = text_encoding_of(bytes, &mark_size);
+    return decode_as(encoding, slice_of(bytes.data + mark_size, bytes.size - mark_size), out);
+}
+
+const char *text_decode_json(struct buf *text)
+{
+    size_t mark_size = 0;
+    enum text_encoding encoding = text_encoding_of(buf_slice(text), &mark_size);
+    const uint8_t *bytes = text->data;
+    if (text->size >= TEXT_MARK_SIZE_MAX &&
+        ((bytes[0] == 0 && bytes[1] == 0) || (bytes[2] == 0 && bytes[3] == 0))) {
+        encoding = TEXT_UNKNOWN; /* UTF-32, since JSON has no NUL */
+    } else if (encoding == TEXT_UNKNOWN) {
+        encoding = bytes[0] == 0 ? TEXT_UTF16_BIG : TEXT_UTF16_LITTLE;
+    }
+    if (encoding == TEXT_UTF8 && mark_size == 0) {
+        return NULL;
+    }
+    struct buf encoded = *text;
+    *text = (struct buf){0};
+    const char *problem =
+        decode_as(encoding, slice_of(bytes + mark_size, encoded.size - mark_size), text);
+    buf_done(&encoded);
+    return problem;
 }

@@ -28,4 +28,8 @@ size_t text_decode_utf16(struct slice bytes, enum text_encoding encoding, struct
  * what is wrong with the encoding and what to do. */
 const char *text_decode(struct slice bytes, struct buf *out);
 
+/* Converts JSON text to UTF-8 without a byte order mark, in place. UTF-16 needs no mark, because
+ * JSON begins with an ASCII character. Returns the same as text_decode. */
+const char *text_decode_json(struct buf *text);
+
 #endif

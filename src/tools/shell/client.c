@@ -234,11 +234,17 @@ static size_t split_lines(struct buf *text, struct buf *words)
     return count;
 }
 
-/* Executes a command that ends with standard input: all of its bytes as one argument, or an
- * argument for each line, in any encoding that text_decode reads. */
+enum input_form {
+    INPUT_BYTES, /* one argument, unchanged */
+    INPUT_JSON,  /* one argument, converted to UTF-8 */
+    INPUT_LINES, /* an argument for each line, converted to UTF-8 */
+};
+
+/* Executes a command that ends with standard input. */
 static enum exit_status run_with_input(struct cli *cli, const struct options *options,
-                                       bool has_lines)
+                                       enum input_form form)
 {
+    const bool has_lines = form == INPUT_LINES;
     struct buf input = {0};
     size_t size = 1;
     /* Stop reading when the input is too large for a value. The command then fails anyway. */
@@ -254,6 +260,8 @@ static enum exit_status run_with_input(struct cli *cli, const struct options *op
         buf_append_slice(&input, buf_slice(&text));
     }
     buf_done(&text);
+    const char *problem =
+        form == INPUT_JSON && input.size <= STRING_SIZE_MAX ? text_decode_json(&input) : NULL;
     *buf_reserve(&input, 1) = 0; /* Commands expect a zero byte after every argument. */
     const struct slice all = buf_slice(&input);
     struct buf words = {0};
@@ -264,6 +272,8 @@ static enum exit_status run_with_input(struct cli *cli, const struct options *op
     }
     if (ferror(stdin)) {
         (void)output_usage(&cli->output, "Error: standard input cannot be read");
+    } else if (problem != NULL) {
+        exit_status = output_usage(&cli->output, "Error: standard input: %s", problem);
     } else if (has_lines && split_lines(&input, &words) == 0) {
         exit_status = output_usage(
             &cli->output, "Error: -x reads one rule per line from standard input, which is empty");
@@ -298,7 +308,13 @@ static enum exit_status run_once(struct cli *cli, const struct options *options)
         return run_exactly(cli, options);
     }
     if (count - 1 < command->arguments_max) {
-        return run_with_input(cli, options, takes_rules);
+        /* The first argument of a JSON command is a key, which may have any bytes. */
+        const bool is_json =
+            count > 1 && command->group != NULL && strcmp(command->group, "json") == 0;
+        return run_with_input(cli, options,
+                              takes_rules ? INPUT_LINES
+                              : is_json   ? INPUT_JSON
+                                          : INPUT_BYTES);
     }
     /* There is no room for another argument, so do not wait for it. */
     return cli_show_usage(cli, command);

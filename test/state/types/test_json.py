@@ -213,6 +213,43 @@ def a_legacy_path_replies_for_the_first_array_until_the_upgrade(env: Environment
         expect_equal(client.pipeline(requests), [OK, 3, b"3", 2], "at level 11")
 
 
+# ---- files ----
+
+@case()
+def the_client_reads_json_files_in_utf_8_and_utf_16(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    document = ["\u4e00 Zo\u00eb \U0001f600 \ufeff"]
+    text = json.dumps(document, ensure_ascii=False, indent=1).replace("\n", "\r\n")
+    for encoding in "utf-8", "utf-16-le", "utf-16-be":
+        for mark in "", "\ufeff":
+            for words in ("JSON.SET", "doc", "$"), ("json.arrappend", "doc", "$"):
+                done = env.client(cluster, *words, "-x", stdin=(mark + text).encode(encoding))
+                expect_equal(done.returncode, 0, str(done))
+            expect_equal(resp.ask(cluster.client_addresses[0], "JSON.GET", "doc"),
+                         text_of([*document, document]), encoding)
+
+
+@case()
+def the_client_names_an_encoding_that_it_cannot_read(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    for file, words in (("[1]".encode("utf-32"), b"UTF-32"), ("[1]".encode("utf-32-be"), b"UTF-32"),
+                        ("1".encode("utf-32-le"), b"UTF-32"),
+                        ("12".encode("utf-16")[:-1], b"middle of a character")):
+        done = env.client(cluster, "json.set", "doc", "$", "-x", stdin=file)
+        expect(done.returncode == 2 and words in done.stderr, "a refusal", done)
+
+
+@case()
+def the_client_converts_no_other_values(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    for file in "[1]".encode("utf-8-sig"), "[1]".encode("utf-16"), "[1]".encode("utf-16-be"):
+        for words in ("put", "string"), ("hset", "hash", "field"):
+            env.client(cluster, *words, "-x", stdin=file).check_returncode()
+        with connect(cluster.servers[0]) as client:
+            expect_equal(client.pipeline([("GET", "string"), ("HGET", "hash", "field")]),
+                         [file, file])
+
+
 # ---- large documents ----
 
 def large_array() -> list[dict[str, Any]]:
