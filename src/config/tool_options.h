@@ -45,7 +45,7 @@ OPTION(QUIET, "quiet", OPTION_FLAG, NULL, OWNER_CLIENT | OWNER_IMPORT | OWNER_EX
     .environment = "KVAPP_QUIET", .letter = 'q',
     .help = "Print only results, warnings and errors: no greeting, hints or progress.",
     .other_owners = OWNER_IMPORT | OWNER_EXPORT,
-    .other_help = "Print only the summary and errors.")
+    .other_help = "Print only errors, the summary of an import, and what an export leaves out.")
 
 OPTION(KEYSPACE, "keyspace", OPTION_TEXT, "NAME", OWNER_CLIENT,
     .help = "Use this keyspace, like select in the shell: a Redis database from 0 to 15, or etcd. "

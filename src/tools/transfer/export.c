@@ -231,22 +231,35 @@ static bool write_file(struct export *export, struct export_counts *ret_counts)
     return is_finished;
 }
 
+static void report_losses(FILE *out, const char *prefix, const struct export_counts *counts,
+                          uint64_t etcd_keys)
+{
+    if (counts->expiring_hashes > 0) {
+        (void)fprintf(out,
+                      "%s%" PRIu64 " hashes lose their field TTLs, which Redis 7.0 does not "
+                      "support; --target redis-7.4 or valkey-9.0 keeps them\n",
+                      prefix, counts->expiring_hashes);
+    }
+    if (etcd_keys > 0) {
+        (void)fprintf(out,
+                      "%s%" PRIu64 " etcd keys are left out, because an RDB file cannot contain "
+                      "them; use a backup or `etcdctl make-mirror` to copy them\n",
+                      prefix, etcd_keys);
+    }
+}
+
 static void report(const struct export *export, const struct export_counts *counts,
                    uint64_t etcd_keys, const uint64_t type_keys[VALUE_TYPES], bool has_indexes)
 {
     /* Standard output may be the file. */
     FILE *out = export->destination.stream == STDOUT_FILENO ? stderr : stdout;
     if (options_number(export->options, OPTION_QUIET) != 0) {
+        report_losses(stderr, "Warning: ", counts, etcd_keys);
         return;
     }
     (void)fprintf(out, "Exported: %" PRIu64 " keys, %" PRIu64 " bytes\n", counts->keys,
                   counts->bytes);
-    if (counts->expiring_hashes > 0) {
-        (void)fprintf(out,
-                      "  %" PRIu64 " hashes lose their field TTLs, which Redis 7.0 does not "
-                      "support; --target redis-7.4 or valkey-9.0 keeps them\n",
-                      counts->expiring_hashes);
-    }
+    report_losses(out, "  ", counts, etcd_keys);
     for (unsigned type = LATER_TYPE_FIRST; type < VALUE_TYPES; type++) {
         if (type_keys[type] > 0 && value_kinds[type]->module != NULL) {
             (void)fprintf(out,
@@ -258,12 +271,6 @@ static void report(const struct export *export, const struct export_counts *coun
     if (has_indexes) {
         (void)fputs("  The search indexes are included for kvapp import; Redis ignores them\n",
                     out);
-    }
-    if (etcd_keys > 0) {
-        (void)fprintf(out,
-                      "  %" PRIu64 " etcd keys are left out, because an RDB file cannot contain "
-                      "them; use a backup or `etcdctl make-mirror` to copy them\n",
-                      etcd_keys);
     }
 }
 

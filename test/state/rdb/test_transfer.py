@@ -429,6 +429,20 @@ def an_export_is_compressed_and_keeps_field_ttls_for_newer_targets(env: Environm
 
 
 @case()
+def even_a_quiet_export_says_that_it_drops_field_ttls(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with resp.Connection(cluster.wait_leader().client_address) as connection:
+        connection.ask("HSET", "h", "a", 1)
+        expect_equal(transfer(env, cluster, "export", "--quiet", "-").stderr, b"", "without TTLs")
+        connection.ask("HEXPIRE", "h", 1000, "FIELDS", 1, "a")
+    for words, is_dropped in (((), True), (("--quiet",), True),
+                              (("--quiet", "--target", "redis-7.4"), False)):
+        done = transfer(env, cluster, "export", *words, "-")
+        expect_equal((done.returncode, b"lose their field TTLs" in done.stderr), (0, is_dropped),
+                     str(words))
+
+
+@case()
 def an_import_says_that_it_waits_for_a_cluster_without_a_majority(env):
     cluster = env.cluster()
     leader = cluster.wait_leader()
