@@ -125,7 +125,7 @@ bool source_compare_users(struct source *source, uint64_t *ret_different_count);
 /* users.c: copies and deletes users, and stores the baseline for a rollback (user_records.h). */
 bool source_cut_over_users(struct source *source);
 
-/* users.c: only warns of logins that would stop working, or that would open the cluster. */
+/* users.c: only warns of users that cannot be copied, or whose access would change. */
 bool source_check_users(struct source *source);
 
 /* settings.c: both warn about source settings that the cluster lacks. source_copy_settings also

@@ -7,6 +7,7 @@
  */
 #include "tools/migrate/redis/source.h"
 
+#include "state/access/user.h"
 #include "tools/migrate/redis/user_records.h"
 
 enum copy_mode {
@@ -96,6 +97,72 @@ static bool write_user(struct user_copy *copy, const struct known_user *user, st
     return user_records_write(&copy->records, user->name, &record);
 }
 
+/* ACL SETUSER has no dry run. But it is atomic, and its error quotes the first invalid rule. */
+#define INVALID_RULE "kvapp-migrate-dry-run"
+
+/* Sends rules that end with INVALID_RULE, so the reply is always an error. */
+static bool try_rules(struct target *target, const char *name, struct slice rules,
+                      struct response *ret_error)
+{
+    struct acl_request request;
+    acl_request_init(&request, name, rules);
+    const bool is_sent = target_call(target, request.words, ret_error);
+    acl_request_done(&request);
+    return is_sent;
+}
+
+/* Appends each reason why the cluster would refuse the user, after "; ". Changes nothing. */
+static bool find_refusals(struct target *target, const char *name, struct slice rules,
+                          struct buf *out)
+{
+    enum { REASONS_MAX = 20 };
+    struct buf tried = {0};
+    bool is_sent = true;
+    if (strlen(name) > USER_NAME_SIZE_MAX) {
+        buf_print(out, "; its name has more than %d bytes", USER_NAME_SIZE_MAX);
+    }
+    buf_print(&tried, "%.*s " INVALID_RULE, SHOWN(rules));
+    for (size_t i = 0; i < REASONS_MAX; i++) {
+        struct response error;
+        is_sent = try_rules(target, name, buf_slice(&tried), &error);
+        if (!is_sent || text_contains(error.text, slice_of_string("'" INVALID_RULE "'"))) {
+            break;
+        }
+        buf_print(out, "; %.*s", SHOWN(error.text));
+        const struct slice rule = acl_refused_rule(buf_slice(&tried), error.text);
+        if (rule.size == 0) {
+            break;
+        }
+        const size_t at = (size_t)(rule.data - tried.data);
+        tried.size -= rule.size + 1;
+        memmove(tried.data + at, slice_end(rule) + 1, tried.size - at);
+    }
+    buf_done(&tried);
+    return is_sent;
+}
+
+/* For --check and --verify: says what write_user would do. */
+static bool preview_user(struct user_copy *copy, const struct known_user *user, struct slice rules)
+{
+    const bool is_new = user->digest[0] == '\0';
+    struct buf reasons = {0};
+    const bool is_tried = find_refusals(copy->target, user->name, rules, &reasons);
+    if (is_tried && reasons.size > 0) {
+        migrate_say("Warning: the user %s cannot be %s%.*s. Change it at the source, or %s it in "
+                    "the cluster yourself.",
+                    user->name, is_new ? "migrated" : "updated", SHOWN(reasons),
+                    is_new ? "create" : "update");
+        copy->different_count++;
+    } else if (is_tried && copy->mode == COPY_COMPARES) {
+        migrate_say("The user %s %s%s", user->name,
+                    is_new ? "is missing in the cluster" : "has changed at the source",
+                    copy->is_followed ? "; the cut-over copies it" : "");
+        copy->different_count += !copy->is_followed;
+    }
+    buf_done(&reasons);
+    return is_tried;
+}
+
 /* For a user that the migration may change. */
 static bool update_user(struct user_copy *copy, const struct known_user *user, struct slice rules)
 {
@@ -107,18 +174,11 @@ static bool update_user(struct user_copy *copy, const struct known_user *user, s
                     "cluster. Give it a password at the source.",
                     user->name);
     }
-    if (copy->mode == COPY_PREVIEWS ||
-        (!is_new && strcmp(user->record.at_source, at_source) == 0)) {
+    if (!is_new && strcmp(user->record.at_source, at_source) == 0) {
         return true;
     }
-    if (copy->mode == COPY_COMPARES) {
-        migrate_say("The user %s %s%s", user->name,
-                    is_new ? "is missing in the cluster" : "has changed at the source",
-                    copy->is_followed ? "; the cut-over copies it" : "");
-        copy->different_count += !copy->is_followed;
-        return true;
-    }
-    return write_user(copy, user, rules);
+    return copy->mode < COPY_WRITES ? preview_user(copy, user, rules)
+                                    : write_user(copy, user, rules);
 }
 
 /* ---- users that the migration leaves alone ---- */
@@ -136,10 +196,31 @@ static bool has_passwords(const struct known_user *user, struct slice rules)
     return true;
 }
 
+/* Redis 6.0 has no rules for channels. */
+static bool is_restricted(struct slice rules)
+{
+    return !acl_same_permissions(rules, slice_of_string("~* &* +@all")) &&
+           !acl_same_permissions(rules, slice_of_string("~* +@all"));
+}
+
+/* Takes the reply to ACL GETUSER. */
+static bool may_do_everything(struct response user)
+{
+    return has_flag(user, "on") && slice_is_word(response_field(user, "commands").text, "+@all") &&
+           slice_is_word(response_field(user, "keys").text, "~*") &&
+           slice_is_word(response_field(user, "channels").text, "&*");
+}
+
 static void report_kept_user(struct user_copy *copy, const struct known_user *user,
                              struct slice rules)
 {
     const bool is_default = strcmp(user->name, "default") == 0;
+    if (is_default && acl_is_enabled(rules) && is_restricted(rules) &&
+        may_do_everything(user->reply)) {
+        migrate_say("Warning: the user default is restricted at the source, but may do everything "
+                    "in the cluster, and the migration does not change that. Set its rules with "
+                    "ACL SETUSER.");
+    }
     if (is_default && acl_is_open(rules) && copy->requires_login) {
         migrate_say("Warning: the source accepts clients without a login, but the cluster does "
                     "not, and the migration does not change that. Create a user for these clients "
