@@ -110,6 +110,7 @@ tools_lib = static_library(
     'migrate/redis/rollback_plan.c',
     'migrate/redis/rollback_users.c',
     'migrate/redis/scan.c',
+    'migrate/redis/search_settings.c',
     'migrate/redis/settings.c',
     'migrate/redis/silent_changes.c',
     'migrate/redis/site.c',

@@ -5,25 +5,77 @@
 
 static const struct {
     const char *name;
-    const char *option; /* of BF.INSERT */
+    const char *name_in_valkey;
+    const char *argument; /* of RedisBloom 2, or NULL */
+    const char *option;   /* of BF.INSERT */
     double own;
 } settings[BF_SETTINGS] = {
-    [BF_ERROR_RATE] = {"bf-error-rate", "ERROR", 0.01},
-    [BF_INITIAL_SIZE] = {"bf-initial-size", "CAPACITY", 100},
-    [BF_EXPANSION_FACTOR] = {"bf-expansion-factor", "EXPANSION", 2},
+    [BF_ERROR_RATE] = {"bf-error-rate", "bf.bloom-fp-rate", "error_rate", "ERROR", 0.01},
+    [BF_INITIAL_SIZE] = {"bf-initial-size", "bf.bloom-capacity", "initial_size", "CAPACITY", 100},
+    [BF_EXPANSION_FACTOR] = {"bf-expansion-factor", "bf.bloom-expansion", NULL, "EXPANSION", 2},
 };
 
-struct bloom_defaults bloom_defaults_of(struct response reply)
+static void take_value(struct bloom_defaults *defaults, size_t index, struct slice text)
 {
-    struct bloom_defaults defaults = {0};
-    for (size_t i = 0; reply.type == '*' && i < BF_SETTINGS; i++) {
-        const struct slice text = response_field(reply, settings[i].name).text;
-        double value = 0;
-        if (number_parse_double(text, &value) && value != settings[i].own) {
-            text_copy(defaults.values[i], sizeof defaults.values[i], text);
+    double value = 0;
+    if (number_parse_double(text, &value)) {
+        defaults->are_known = true;
+        text_copy(defaults->values[index], sizeof defaults->values[index],
+                  value != settings[index].own ? text : slice_of_string(""));
+    }
+}
+
+/* Takes the reply to CONFIG GET. */
+static void take_settings(struct bloom_defaults *defaults, struct response reply)
+{
+    for (size_t i = 0; i < BF_SETTINGS; i++) {
+        take_value(defaults, i, response_field(reply, settings[i].name).text);
+        take_value(defaults, i, response_field(reply, settings[i].name_in_valkey).text);
+    }
+}
+
+/* Takes an element of MODULE LIST, which has the arguments since Redis 7.0. */
+static void take_arguments(struct bloom_defaults *defaults, struct response module)
+{
+    struct response arguments = response_field(module, "args");
+    if (!slice_is_word(response_field(module, "name").text, "bf") || arguments.type != '*') {
+        return;
+    }
+    defaults->are_known = true;
+    while (arguments.text.size > 0) {
+        const struct slice name = response_next(&arguments).text;
+        const struct slice text = response_next(&arguments).text;
+        for (size_t i = 0; i < BF_SETTINGS; i++) {
+            if (settings[i].argument != NULL && slice_is_word(name, settings[i].argument)) {
+                take_value(defaults, i, text);
+            }
         }
     }
-    return defaults;
+}
+
+bool bloom_defaults_read(struct channel *channel, struct bloom_defaults *ret_defaults)
+{
+    static const char *const patterns[] = {"bf-*", "bf.bloom-*"};
+    struct bloom_defaults defaults = {0};
+    struct response reply = {0};
+    for (size_t i = 0; i < sizeof patterns / sizeof patterns[0] && !defaults.are_known; i++) {
+        if (!channel_call(channel, WORDS("CONFIG", "GET", patterns[i]), &reply)) {
+            return false;
+        }
+        take_settings(&defaults, reply);
+    }
+    if (!defaults.are_known) {
+        const bool hides_settings = reply.type != '*';
+        if (!channel_call(channel, WORDS("MODULE", "LIST"), &reply)) {
+            return false;
+        }
+        while (reply.type == '*' && reply.text.size > 0) {
+            take_arguments(&defaults, response_next(&reply));
+        }
+        defaults.are_known &= !hides_settings;
+    }
+    *ret_defaults = defaults;
+    return true;
 }
 
 void bloom_defaults_warn(const struct bloom_defaults *defaults)

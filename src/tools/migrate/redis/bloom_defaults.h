@@ -1,23 +1,23 @@
 /*
  * Redis replicates a command that creates a Bloom filter without the parameters that it took from
- * its bf-* settings. The migration adds them, so that both sides create the same filter.
+ * its settings. The migration adds them, so that both sides create the same filter.
  */
 #ifndef TOOLS_MIGRATE_REDIS_BLOOM_DEFAULTS_H
 #define TOOLS_MIGRATE_REDIS_BLOOM_DEFAULTS_H
 
-#include "protocol/resp/resp_client.h"
+#include "tools/connection/resp_channel.h"
 
 enum bloom_setting { BF_ERROR_RATE, BF_INITIAL_SIZE, BF_EXPANSION_FACTOR, BF_SETTINGS };
 
 /* A value is empty if it is unknown, or equal to kvapp's. */
 struct bloom_defaults {
     char values[BF_SETTINGS][64];
+    bool are_known; /* False if the source has no such module, or may be hiding a value. */
 };
 
-#define BLOOM_DEFAULTS_REQUEST WORDS("CONFIG", "GET", "bf-*")
-
-/* Takes the reply to that request, which may be an error. */
-struct bloom_defaults bloom_defaults_of(struct response reply);
+/* Redis 8 and Valkey have settings, and RedisBloom 2 has module arguments. Returns false with
+ * channel->error. */
+bool bloom_defaults_read(struct channel *channel, struct bloom_defaults *ret_defaults);
 
 /* Warns of each setting that the cluster lacks after the cut-over. */
 void bloom_defaults_warn(const struct bloom_defaults *defaults);

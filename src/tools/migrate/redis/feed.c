@@ -190,11 +190,8 @@ static bool introduce(struct feed *feed)
         }
     }
     struct response reply;
-    if (!channel_call(&feed->channel, BLOOM_DEFAULTS_REQUEST, &reply)) {
-        return false;
-    }
-    feed->bloom = bloom_defaults_of(reply);
-    return channel_call(&feed->channel, words, &reply) &&
+    return bloom_defaults_read(&feed->channel, &feed->bloom) &&
+           channel_call(&feed->channel, words, &reply) &&
            channel_call(&feed->channel, WORDS("REPLCONF", "version", "9.0.0"), &reply);
 }
 

@@ -3,6 +3,7 @@
 #include "tools/migrate/redis/source.h"
 
 #include "tools/migrate/redis/bloom_defaults.h"
+#include "tools/migrate/redis/search_settings.h"
 
 enum { VALUE_SIZE = 64 };
 
@@ -102,14 +103,38 @@ static bool compare_compatibility(struct source *source, bool copies)
     return reconcile(source, &setting, is_redis_8 ? "8.4" : "7.0", copies);
 }
 
+static bool compare_search(struct source *source, bool copies)
+{
+    const struct compared_setting dialect = {"search-default-dialect", "1",
+                                             WORDS("CONFIG", "GET", "search-default-dialect"),
+                                             response_field, is_same};
+    const struct compared_setting timeout = {"search-timeout", "5000",
+                                             WORDS("CONFIG", "GET", "search-timeout"),
+                                             response_field, is_same};
+    struct search_settings theirs = {0};
+    return source_read_search_settings(source, &theirs) &&
+           (theirs.dialect[0] == '\0' || reconcile(source, &dialect, theirs.dialect, copies)) &&
+           (theirs.timeout[0] == '\0' || reconcile(source, &timeout, theirs.timeout, copies));
+}
+
 static bool check_filter_defaults(struct source *source)
 {
+    struct shard *shard = &source->shards[0];
+    struct bloom_defaults defaults = {0};
     struct response reply = {0};
-    if (!shard_call(&source->shards[0], BLOOM_DEFAULTS_REQUEST, &reply)) {
+    if (!shard_call(shard, WORDS("COMMAND", "INFO", "BF.ADD"), &reply)) {
         return false;
     }
-    const struct bloom_defaults defaults = bloom_defaults_of(reply);
+    const bool has_filters = response_next(&reply).number > 0;
+    if (!bloom_defaults_read(&shard->channel, &defaults)) {
+        return shard_fail(shard);
+    }
     bloom_defaults_warn(&defaults);
+    if (has_filters && !defaults.are_known) {
+        migrate_say("Warning: the source's defaults for Bloom filters cannot be read. kvapp "
+                    "creates filters with an error rate of 0.01 and a capacity of 100, unless the "
+                    "command has these parameters.");
+    }
     return true;
 }
 
@@ -120,16 +145,14 @@ static bool compare_all(struct source *source, bool copies)
     const struct compared_setting events = {"notify-keyspace-events", "",
                                             WORDS("CONFIG", "GET", "notify-keyspace-events"),
                                             response_field, has_events};
-    const struct compared_setting dialect = {"search-default-dialect", "1",
-                                             WORDS("CONFIG", "GET", "search-default-dialect"),
-                                             response_field, is_same};
     return compare(source, &policy, copies) && compare(source, &events, copies) &&
-           compare(source, &dialect, copies) && compare_compatibility(source, copies);
+           compare_search(source, copies) && compare_compatibility(source, copies) &&
+           (source->is_kvapp || check_filter_defaults(source));
 }
 
 bool source_compare_settings(struct source *source)
 {
-    return compare_all(source, false) && check_filter_defaults(source);
+    return compare_all(source, false);
 }
 
 bool source_copy_settings(struct source *source)

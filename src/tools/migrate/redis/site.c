@@ -136,7 +136,7 @@ static bool read_users_digest(struct channel *channel, uint64_t *ret_digest)
     const uint64_t digest = hash_bytes(users.text.data, users.text.size);
     if (!channel_call(channel,
                       WORDS("CONFIG", "GET", "maxmemory-policy", "notify-keyspace-events",
-                            "search-default-dialect", "redis-compatibility"),
+                            "search-default-dialect", "search-timeout", "redis-compatibility"),
                       &settings)) {
         return false;
     }
