@@ -2,6 +2,7 @@
 #include "tools/migrate/redis/source.h"
 
 #include "base/number.h"
+#include "state/values/modules.h"
 #include "state/values/value_kind.h"
 #include "tools/migrate/redis/cycle.h"
 #include "tools/migrate/redis/indexes.h"
@@ -30,6 +31,7 @@ struct check {
     uint64_t bad_key_count;
     uint64_t key_count;
     uint64_t type_counts[VALUE_TYPES];
+    uint32_t sampled_types; /* type_bit */
     struct missing_types missing;
     struct memory_estimate memory;
 };
@@ -124,8 +126,13 @@ static bool check_key(struct check *check, struct slice key, struct buf *noted)
         report_key(check, key, problem);
     } else {
         const uint64_t size = reply.type == ':' ? (uint64_t)reply.number : 0;
-        const struct noted_key one = {key, type, size,
-                                      memory_estimate_wants(&check->memory, key, size)};
+        struct noted_key one = {key, type, size, memory_estimate_wants(&check->memory, key, size)};
+        /* One key of each type shows whether kvapp can read the source's version of its format. */
+        if (known < VALUE_TYPES && size <= SAMPLED_KEY_SIZE_MAX) {
+            one.is_sampled |=
+                value_kinds[known]->module != NULL && (check->sampled_types & type_bit(known)) == 0;
+            check->sampled_types |= type_bit(known);
+        }
         buf_append(noted, &one, sizeof one);
     }
     return true;
@@ -139,7 +146,13 @@ static bool look_closer(struct check *check, const struct noted_key *key)
         if (!channel_read(check->scan.channel, &dump)) {
             return false;
         }
-        memory_estimate_add(&check->memory, key->name, key->size, dump.text);
+        struct buf problem = {0};
+        memory_estimate_add(&check->memory, key->name, key->size, dump.text, &problem);
+        if (problem.size > 0) {
+            buf_put_u8(&problem, 0);
+            report_key(check, key->name, (const char *)problem.data);
+        }
+        buf_done(&problem);
     }
     const bool may_be_large = key->size == 0 || key->size > VALUE_SIZE_MAX;
     return key->type->scan == NULL || !may_be_large || check_members(check, key->name, key->type);

@@ -11,7 +11,6 @@
 enum {
     SAMPLE_COUNT = 10000,
     SAMPLE_SIZE = 32 * 1024 * 1024,
-    LARGE_KEY_SIZE = 1024 * 1024,
 };
 
 void memory_estimate_init(struct memory_estimate *estimate, uint64_t key_count, uint64_t memory)
@@ -35,7 +34,7 @@ static uint64_t weight_of(uint64_t size)
 
 bool memory_estimate_wants(struct memory_estimate *estimate, struct slice key, uint64_t size)
 {
-    if (size >= LARGE_KEY_SIZE) {
+    if (size > SAMPLED_KEY_SIZE_MAX) {
         estimate->large_size += size;
         return false;
     }
@@ -66,7 +65,7 @@ static bool apply_part(struct load_arguments *load)
 }
 
 void memory_estimate_add(struct memory_estimate *estimate, struct slice key, uint64_t size,
-                         struct slice dump)
+                         struct slice dump, struct buf *problem)
 {
     struct rdb_input input = {0};
     uint8_t type;
@@ -95,6 +94,9 @@ void memory_estimate_add(struct memory_estimate *estimate, struct slice key, uin
             /* The value is too large for one call, although its module reported little memory. */
             estimate->large_size += estimate->stride * loading.load.arguments.size;
         }
+    }
+    if (input.has_error) {
+        buf_print(problem, "kvapp cannot read the value: %s", input.error);
     }
     load_arguments_done(&loading.load);
     buf_done(&name);

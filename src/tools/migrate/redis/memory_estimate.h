@@ -7,6 +7,8 @@
 
 #include "base/bytes.h"
 
+enum { SAMPLED_KEY_SIZE_MAX = 1024 * 1024 - 1 };
+
 struct memory_estimate {
     struct kv *kv;
     uint64_t stride; /* One in `stride` keys is sampled. */
@@ -24,9 +26,9 @@ void memory_estimate_done(struct memory_estimate *estimate);
  * sample. */
 bool memory_estimate_wants(struct memory_estimate *estimate, struct slice key, uint64_t size);
 
-/* Adds a sampled key, given its DUMP payload. */
+/* Adds a sampled key, given its DUMP payload. If kvapp cannot read the value, appends why. */
 void memory_estimate_add(struct memory_estimate *estimate, struct slice key, uint64_t size,
-                         struct slice dump);
+                         struct slice dump, struct buf *problem);
 
 uint64_t memory_estimate_bytes(const struct memory_estimate *estimate);
 
