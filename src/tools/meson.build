@@ -105,6 +105,7 @@ tools_lib = static_library(
     'migrate/redis/links.c',
     'migrate/redis/memory_estimate.c',
     'migrate/redis/mirror.c',
+    'migrate/redis/missed_keys.c',
     'migrate/redis/one_way.c',
     'migrate/redis/roll_back.c',
     'migrate/redis/rollback_plan.c',

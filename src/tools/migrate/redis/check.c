@@ -331,11 +331,7 @@ static bool check_types(struct check *check)
     if (!target_read_abilities(&migration->target, &abilities)) {
         return migrate_fail_at_target(migration);
     }
-    for (size_t i = 0; i < check->missing.count; i++) {
-        const struct missing_type *type = &check->missing.at[i];
-        migrate_say("kvapp does not support the type %s: %" PRIu64 " key%s", type->text,
-                    type->key_count, type->key_count == 1 ? "" : "s");
-    }
+    scan_report_types(&check->missing);
     for (unsigned type = LATER_TYPE_FIRST; type < VALUE_TYPES; type++) {
         if (check->type_counts[type] > 0 && abilities.level < value_kinds[type]->level) {
             check->problem_count++;

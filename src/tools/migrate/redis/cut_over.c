@@ -11,6 +11,7 @@
 #include "program/interrupt.h"
 #include "tools/migrate/redis/fence.h"
 #include "tools/migrate/redis/mirror.h"
+#include "tools/migrate/redis/missed_keys.h"
 #include "tools/migrate/redis/one_way.h"
 #include "tools/migrate/redis/position.h"
 #include "tools/migrate/redis/site.h"
@@ -52,7 +53,7 @@ static bool check_mirror(struct source *source)
         migrate_say("Warning: the running `kvapp migrate` is version 0.5, which misses flushes, "
                     "and changes to functions and consumer groups.");
     }
-    return mirror_is_possible(source);
+    return mirror_is_possible(source) && missed_keys_check_types(source);
 }
 
 static bool check_links(struct source *source)
@@ -107,7 +108,8 @@ static bool drain(void *context)
     for (size_t i = 0; i < source->count && is_done; i++) {
         is_done = shard_await_all(source, &source->shards[i]);
     }
-    return is_done && site_drain(source);
+    const bool is_mirrored = mirror_token(source->shards[0].link.position) != NULL;
+    return is_done && (!is_mirrored || missed_keys_check_rest(source)) && site_drain(source);
 }
 
 static bool prove(void *context)

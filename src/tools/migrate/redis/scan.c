@@ -3,6 +3,8 @@
 #include "base/escape.h"
 #include "tools/migrate/migrate.h"
 
+#include <inttypes.h>
+
 void scan_report(const struct scan *scan, struct slice key, const char *finding)
 {
     enum { SHOWN_SIZE_MAX = 200 };
@@ -10,6 +12,15 @@ void scan_report(const struct scan *scan, struct slice key, const char *finding)
     escape_text(slice_of(key.data, key.size < SHOWN_SIZE_MAX ? key.size : SHOWN_SIZE_MAX), &name);
     migrate_say("\"%.*s\" in database %s: %s", SHOWN(name), scan->database, finding);
     buf_done(&name);
+}
+
+void scan_report_types(const struct missing_types *types)
+{
+    for (size_t i = 0; i < types->count; i++) {
+        const struct missing_type *type = &types->at[i];
+        migrate_say("kvapp does not support the type %s: %" PRIu64 " key%s", type->text,
+                    type->key_count, type->key_count == 1 ? "" : "s");
+    }
 }
 
 static bool demand(struct scan *scan, const char *const *words, struct response *ret_reply)

@@ -3,6 +3,7 @@
 #define TOOLS_MIGRATE_REDIS_SCAN_H
 
 #include "tools/connection/resp_channel.h"
+#include "tools/transfer/missing_types.h"
 
 /* The caller embeds this struct. */
 struct scan {
@@ -19,5 +20,8 @@ bool scan_all(struct scan *scan);
 
 /* Prints a finding about a key of the current database. */
 void scan_report(const struct scan *scan, struct slice key, const char *finding);
+
+/* Prints how many keys each unsupported type has. */
+void scan_report_types(const struct missing_types *types);
 
 #endif
