@@ -45,6 +45,8 @@ class MockSource:
                 del data[:end]
                 if words[:2] != [b"REPLCONF", b"ACK"]:
                     client.sendall(self.reply_to(words) or redis.ask_raw(*words))
+                while words[0] == b"PSUBSCRIBE":  # The last request of --scan on this connection.
+                    client.sendall(redis.receive_raw(60 * PATIENCE_S))
 
     def stop_quietly(self) -> None:
         self.listener.shutdown(socket.SHUT_RDWR)
