@@ -1,6 +1,7 @@
 # Live migration from Redis and etcd, and back.
 foreach file : [
     'test_arrival.py',
+    'test_check.py',
     'test_etcd.py',
     'test_etcd_guards.py',
     'test_effects.py',
