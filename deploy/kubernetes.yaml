@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: c214d5714ccefff7f6f4a522bf1cc16a356de7837514e530d2a6dfed48a8acc2
+# Checksum of the chart: 991b8cfda7b08eb4bf5262018a629f4442c810033ce5acf72d9b4296ed50d2b6
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

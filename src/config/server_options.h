@@ -300,6 +300,11 @@ SERVER_OPTION(REDIS_COMPATIBILITY, "redis-compatibility", OPTION_ENUM, "VERSION"
             "commands are available with both. Clusters that were created by kvapp 0.7 or older "
             "keep 7.0 until this is set.")
 
+SERVER_OPTION(JSON_EMPTY_DOCUMENTS, "json-empty-documents", OPTION_ENUM, "ACTION", GROUP_REDIS,
+    CLUSTER_WIDE, .initial = "delete", .choices = "delete|keep",
+    .help = "What JSON.DEL does with a document whose last member or element it removes. Redis 8 "
+            "deletes the key. Redis Stack and Valkey keep it.")
+
 SERVER_OPTION(REQUIREPASS, "requirepass", OPTION_TEXT, "PASSWORD", GROUP_SECURITY,
     CLUSTER_WIDE,
     .help = "The password of the default user. An empty value removes it. Other users of the "

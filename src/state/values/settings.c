@@ -38,6 +38,8 @@ static const struct setting_row {
     [SETTING_REDIS_COMPATIBILITY] = {"redis-compatibility", "7.0", KIND_CHOICE,
                                      .choices = "7.0, 8.4", .level = LEVEL_REDIS_8,
                                      .stores_initial = true},
+    [SETTING_JSON_EMPTY_DOCUMENTS] = {"json-empty-documents", "delete", KIND_CHOICE,
+                                      .choices = "delete, keep", .level = LEVEL_EMPTY_JSON},
 };
 
 enum setting_id setting_find(struct slice name)

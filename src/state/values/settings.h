@@ -26,11 +26,15 @@ enum setting_id {
     SETTING_SEARCH_DIALECT,
     SETTING_SEARCH_TIMEOUT,      /* in ms; 0: none */
     SETTING_REDIS_COMPATIBILITY, /* New clusters set it: node/founding.h. */
+    SETTING_JSON_EMPTY_DOCUMENTS,
     SETTINGS,
 };
 
 /* The values of SETTING_REDIS_COMPATIBILITY. */
 enum redis_compatibility { COMPATIBLE_WITH_7_0, COMPATIBLE_WITH_8_4 };
+
+/* The values of SETTING_JSON_EMPTY_DOCUMENTS. */
+enum empty_documents { EMPTY_DOCUMENTS_DELETED, EMPTY_DOCUMENTS_KEPT };
 
 /* The values of SETTING_MAXMEMORY_POLICY. */
 enum eviction_policy {

@@ -212,7 +212,11 @@ static void delete_key(struct map *map, struct slice key)
     map_delete(map, map_find(map, key, &room));
 }
 
-/* Deletes the key, too, if its root becomes empty. */
+static bool deletes_empty_documents(const struct map *map)
+{
+    return map->settings[SETTING_JSON_EMPTY_DOCUMENTS].number == EMPTY_DOCUMENTS_DELETED;
+}
+
 static void run_del(struct update *update, struct reader *arguments)
 {
     static const struct edit deleting = {.apply = delete_value, .ignores_content = true};
@@ -230,8 +234,8 @@ static void run_del(struct update *update, struct reader *arguments)
         }
     } else if (update_find(update, &deleting)) {
         reply_put_integer(&store->page, (int64_t)update->count);
-        if (update_commit(update) && update->count > 0 && query_open(query, key) &&
-            packed_is_empty(query->root)) {
+        if (update_commit(update) && update->count > 0 && deletes_empty_documents(&store->map) &&
+            query_open(query, key) && packed_is_empty(query->root)) {
             delete_key(&store->map, key);
         }
     }
