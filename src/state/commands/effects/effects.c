@@ -199,10 +199,16 @@ static void end_comparison(struct store *store, const struct replica *replica)
     savepoint_release(&store->effects->before, map);
 }
 
+struct buf *effects_trail(struct effects *effects)
+{
+    return effects == NULL || effects->observer != NULL ? NULL : &effects->out.trail;
+}
+
 void effects_before_change(struct store *store)
 {
     if (store->effects->observer == NULL) {
         end_loading(store);
+        buf_clear(&store->effects->out.trail);
         savepoint_begin(&store->effects->before, &store->map);
     }
 }

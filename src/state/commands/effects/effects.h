@@ -79,7 +79,11 @@ void effects_before_write(struct store *store, const struct command *command);
 void effects_after_write(struct store *store, const struct command *command,
                          const struct reply *reply);
 
-/* The same around changes that no command makes, such as a purge. */
+/* Returns a buffer in which the current write may tell its type's `emit_diff` where to look, or
+ * NULL. It must only make the comparison faster. Takes NULL. */
+struct buf *effects_trail(struct effects *effects);
+
+/* Call these around changes that no command makes, such as a purge. */
 void effects_before_change(struct store *store);
 void effects_after_change(struct store *store);
 

@@ -22,6 +22,7 @@ void emitter_done(struct emitter *out)
 {
     buf_done(&out->bytes);
     buf_done(&out->fields);
+    buf_done(&out->trail);
 }
 
 bool emitter_fits(struct emitter *out, uint64_t size)

@@ -23,6 +23,7 @@ struct emitter {
     struct buf bytes;
     size_t start;      /* of the finished effects in `bytes` */
     struct buf fields; /* whose expiry must be sent: origin u8, key and field, both sized */
+    struct buf trail;  /* effects_trail */
     size_t limit;
     struct emitter_state state;
     /* the command that is being written */

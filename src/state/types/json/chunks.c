@@ -22,7 +22,8 @@ struct slice chunks_node(struct document *document, uint64_t id, uint64_t number
     uint8_t key[CHILD_KEY_SIZE];
     struct slice node;
     document->work += SEEK_WORK;
-    return elements_get(&document->collection.elements, child_key(id, number, key), &node)
+    return elements_get(&document->collection.elements, lookup_key(document, id, number, key),
+                        &node)
                ? node
                : slice_of("", 0);
 }

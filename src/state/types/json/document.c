@@ -25,6 +25,17 @@ struct slice child_key(uint64_t id, uint64_t position, uint8_t room[CHILD_KEY_SI
     return slice_of(room, CHILD_KEY_SIZE);
 }
 
+struct slice lookup_key(struct document *document, uint64_t id, uint64_t position,
+                        uint8_t room[CHILD_KEY_SIZE])
+{
+    enum { TRAIL_SIZE_MAX = LIMIT(4096, 24) * CHILD_KEY_SIZE };
+    const struct slice key = child_key(id, position, room);
+    if (document->trail != NULL && document->trail->size < TRAIL_SIZE_MAX) {
+        buf_append_slice(document->trail, key);
+    }
+    return key;
+}
+
 void name_key(uint64_t id, struct slice name, struct buf *out)
 {
     put_prefix(buf_extend(out, KEY_PREFIX_SIZE), 2 * id + 1);
@@ -172,7 +183,7 @@ struct child container_child(struct document *document, const uint8_t *container
     uint8_t room[CHILD_KEY_SIZE];
     struct slice bytes;
     CHECK(elements_get(&document->collection.elements,
-                       child_key(container_id(container), position, room), &bytes));
+                       lookup_key(document, container_id(container), position, room), &bytes));
     document->work += SEEK_WORK;
     return child_at(container, bytes.data, position);
 }

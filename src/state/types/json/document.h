@@ -31,6 +31,7 @@ struct document {
     uint64_t next_id;     /* the same */
     uint64_t split_until; /* the same: see document_begin_write */
     uint64_t work;        /* that these functions have done (work_budget.h); the caller resets it */
+    struct buf *trail;    /* If set, gets the keys of the children and nodes that are looked up. */
 };
 
 /* Returns NULL if the key does not exist. Like all values, the root is valid until a write. */
@@ -100,6 +101,10 @@ static inline uint64_t container_id(const uint8_t *large)
 
 /* Returns a child's key, which is stored in `room`. */
 struct slice child_key(uint64_t id, uint64_t position, uint8_t room[CHILD_KEY_SIZE]);
+
+/* As child_key, for a lookup. Adds the key to the document's trail, unless that is full. */
+struct slice lookup_key(struct document *document, uint64_t id, uint64_t position,
+                        uint8_t room[CHILD_KEY_SIZE]);
 
 /* Appends the key under which an object stores the position of a name. */
 void name_key(uint64_t id, struct slice name, struct buf *out);

@@ -2,7 +2,6 @@
 #include "base/amounts.h"
 #include "base/number.h"
 #include "state/commands/call.h"
-#include "state/commands/effects/verbatim.h"
 #include "state/types/json/update.h"
 #include "state/values/value_kind.h"
 
@@ -148,11 +147,6 @@ static void run_arrpop(struct update *update, struct reader *arguments)
     update_each(update, &edit);
 }
 
-static bool is_portable_arrpop(struct reader arguments)
-{
-    return !has_format(arguments) && has_portable_path(arguments);
-}
-
 /* ---- JSON.ARRTRIM ---- */
 
 struct kept_range {
@@ -233,7 +227,6 @@ static const struct command_row rows[] = {
      .complexity = "O(log n)",
      .summary = "Appends values to arrays",
      .syntax = "key path json...",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
      .execute = ON_SERVER(execute_insert)},
     {.name = "json.arrinsert",
      .number = 4402,
@@ -248,7 +241,6 @@ static const struct command_row rows[] = {
      .complexity = "O(log n)",
      .summary = "Inserts values into arrays",
      .syntax = "key path index json...",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
      .execute = ON_SERVER(execute_insert)},
     {.name = "json.arrpop",
      .number = 4403,
@@ -262,7 +254,6 @@ static const struct command_row rows[] = {
      .complexity = "O(log n)",
      .summary = "Removes and returns an element of arrays",
      .syntax = "key [path [index]]",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(is_portable_arrpop)},
      .execute = ON_SERVER(execute_arrpop)},
     {.name = "json.arrtrim",
      .number = 4404,
@@ -275,7 +266,6 @@ static const struct command_row rows[] = {
      .complexity = "O(n)",
      .summary = "Keeps only a range of arrays",
      .syntax = "key path start stop",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
      .execute = ON_SERVER(execute_arrtrim)},
 };
 

@@ -36,6 +36,7 @@ const struct value_kind json_kind = {
     .dump = ON_SERVER(document_dump),
     .dump_size = ON_SERVER(document_dump_size),
     .fingerprint = ON_SERVER(document_fingerprint),
+    .emit_diff = ON_SERVER(document_emit_diff),
     .encoding = ON_SERVER(encoding),
     .forms = {{.word = "rejson-rl",
                .width = 1,

@@ -3,6 +3,7 @@
 #define STATE_TYPES_JSON_JSON_KIND_H
 
 #include "state/commands/dump/load.h"
+#include "state/commands/effects/emitter.h"
 
 /* The versions of the module's type. Redis 8.8 writes CBOR, but every release reads text. */
 enum { JSON_RDB_OLD_TEXT = 2, JSON_RDB_TEXT = 3, JSON_RDB_CBOR = 4 };
@@ -18,5 +19,10 @@ bool document_load(struct store *store, struct load *load);
 /* ---- json_repair.c ---- */
 
 extern const struct value_repair document_repair;
+
+/* ---- json_effects.c ---- */
+
+bool document_emit_diff(struct emitter *out, struct emitter_key key, const struct item *before,
+                        const struct item *after);
 
 #endif

@@ -2,7 +2,6 @@
 #include "base/amounts.h"
 #include "base/portable_math.h"
 #include "state/commands/call.h"
-#include "state/commands/effects/verbatim.h"
 #include "state/types/json/update.h"
 #include "state/values/value_kind.h"
 
@@ -170,11 +169,6 @@ static void run_strappend(struct update *update, struct reader *arguments)
     }
 }
 
-static bool is_portable_strappend(struct reader arguments)
-{
-    return reader_count_sized(arguments) == 2 || has_portable_path(arguments);
-}
-
 /* ---- booleans ---- */
 
 static enum verdict check_boolean(struct update *update, const uint8_t *value)
@@ -240,7 +234,6 @@ static const struct command_row rows[] = {
      .complexity = "O(log n)",
      .summary = "Adds to numbers",
      .syntax = "key path number:double",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
      .execute = ON_SERVER(execute_arithmetic)},
     {.name = "json.nummultby",
      .number = 4302,
@@ -254,7 +247,6 @@ static const struct command_row rows[] = {
      .complexity = "O(log n)",
      .summary = "Multiplies numbers",
      .syntax = "key path number:double",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
      .execute = ON_SERVER(execute_arithmetic)},
     {.name = "json.numpowby",
      .number = 4303,
@@ -268,7 +260,6 @@ static const struct command_row rows[] = {
      .complexity = "O(log n)",
      .summary = "Raises numbers to a power",
      .syntax = "key path number:double",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
      .execute = ON_SERVER(execute_arithmetic)},
     {.name = "json.strappend",
      .number = 4304,
@@ -281,7 +272,6 @@ static const struct command_row rows[] = {
      .complexity = "O(n)",
      .summary = "Appends to strings",
      .syntax = "key [path] json",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(is_portable_strappend)},
      .execute = ON_SERVER(execute_strappend)},
     {.name = "json.toggle",
      .number = 4305,
@@ -293,7 +283,6 @@ static const struct command_row rows[] = {
      .complexity = "O(log n)",
      .summary = "Negates booleans",
      .syntax = "key path",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
      .execute = ON_SERVER(execute_toggle)},
 };
 

@@ -1,8 +1,6 @@
 /* The commands that set, merge and delete the values of JSON documents. */
 #include "state/commands/call.h"
-#include "state/commands/effects/verbatim.h"
 #include "state/types/json/merge.h"
-#include "state/types/json/name_index.h"
 #include "state/types/json/update.h"
 #include "state/values/savepoint.h"
 #include "state/values/value_kind.h"
@@ -175,26 +173,6 @@ static void run_mset(struct update *update, struct reader *arguments)
     }
 }
 
-/* Redis would round the numbers with FPHA, and its older modules lack that option. */
-static bool is_portable_set(struct reader arguments)
-{
-    return reader_count_sized(arguments) <= 4 && has_portable_path(arguments);
-}
-
-/* Redis checks all triples against the state before the command, so no key may be repeated. */
-static bool is_portable_mset(struct reader arguments)
-{
-    struct name_index keys = name_index_new();
-    bool is_portable = true;
-    while (is_portable && arguments.left > 0) {
-        struct reader triple = take_arguments(&arguments, 3);
-        is_portable =
-            has_portable_path(triple) && name_index_put(&keys, reader_sized(&triple), NULL);
-    }
-    name_index_done(&keys);
-    return is_portable;
-}
-
 /* ---- JSON.DEL and JSON.CLEAR ---- */
 
 static void delete_value(struct update *update, const uint8_t *value, struct buf *out)
@@ -305,7 +283,6 @@ static const struct command_row rows[] = {
      .complexity = "O(n)",
      .summary = "Empties containers and sets numbers to 0",
      .syntax = "key [path]",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
      .traits = IS_REMOVAL,
      .execute = ON_SERVER(execute_clear)},
     {.name = "json.del",
@@ -318,7 +295,6 @@ static const struct command_row rows[] = {
      .complexity = "O(n)",
      .summary = "Deletes values",
      .syntax = "key [path]",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
      .traits = IS_REMOVAL,
      .execute = ON_SERVER(execute_del)},
     {.name = "json.forget",
@@ -332,7 +308,6 @@ static const struct command_row rows[] = {
      .complexity = "O(n)",
      .summary = "The same as JSON.DEL",
      .syntax = "key [path]",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
      .traits = IS_REMOVAL,
      .execute = ON_SERVER(execute_del)},
     {.name = "json.merge",
@@ -347,7 +322,6 @@ static const struct command_row rows[] = {
      .complexity = "O(n)",
      .summary = "Applies a JSON Merge Patch to values",
      .syntax = "key path json",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
      .execute = ON_SERVER(execute_set)},
     {.name = "json.mset",
      .number = 4205,
@@ -361,7 +335,6 @@ static const struct command_row rows[] = {
      .complexity = "O(n)",
      .summary = "Sets values in several documents, atomically",
      .syntax = "{key path json}...",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(is_portable_mset)},
      .execute = ON_SERVER(execute_mset)},
     {.name = "json.set",
      .number = 4206,
@@ -374,7 +347,6 @@ static const struct command_row rows[] = {
      .complexity = "O(n)",
      .summary = "Sets values, or creates a document",
      .syntax = "key path json [NX | XX] [FPHA {FP16 | BF16 | FP32 | FP64}]",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(is_portable_set)},
      .execute = ON_SERVER(execute_set)},
 };
 

@@ -8,6 +8,7 @@ types_sources += files(
     'document_write.c',
     'filter.c',
     'json_array.c',
+    'json_effects.c',
     'json_kind.c',
     'json_rdb.c',
     'json_read.c',
@@ -25,4 +26,5 @@ types_sources += files(
     'reply.c',
     'text_parts.c',
     'update.c',
+    'versions.c',
 )

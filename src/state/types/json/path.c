@@ -13,7 +13,6 @@ struct path_parser {
     struct slice text;
     size_t at;
     size_t nesting;
-    uint32_t filter_count;
     uint32_t pattern_count;
     bool is_in_root_term;
 };
@@ -41,7 +40,6 @@ static struct slice rest_of(const struct path_parser *parser)
 static void skip_spaces(struct path_parser *parser)
 {
     while (ascii_is_space(peek(parser))) {
-        parser->path->is_portable &= peek(parser) == ' ';
         parser->at++;
     }
 }
@@ -107,7 +105,6 @@ static uint32_t read_bare_selector(struct path_parser *parser)
         return fail(parser, name.size == 0 ? "expected a name or *" : "invalid UTF-8");
     }
     const struct path_node node = {.kind = PATH_NAME, .value = (uint32_t)parser->path->values.size};
-    parser->path->is_portable &= bits < 0x80;
     packed_put_string(&parser->path->values, name, slice_of(NULL, 0));
     return add_node(parser, node);
 }
@@ -123,12 +120,6 @@ static uint32_t read_literal(struct path_parser *parser, enum path_kind kind)
     parser->at += parsing.error_at;
     if (size == 0) {
         return fail(parser, parsing.error);
-    }
-    /* Redis has no exponents here, and fewer escapes. */
-    for (size_t i = 0; i < size; i++) {
-        parser->path->is_portable &= packed_is_number(values->data + node.value)
-                                         ? (rest.data[i] | 0x20) != 'e'
-                                         : rest.data[i] != '\\';
     }
     return add_node(parser, node);
 }
@@ -168,7 +159,6 @@ static uint32_t read_term(struct path_parser *parser)
     if (is_root && parser->is_in_root_term) {
         return fail(parser, "a filter's path that starts with $ cannot contain another");
     }
-    parser->path->is_portable &= !is_root || parser->filter_count <= 1; /* a defect of Redis */
     const bool was_in_root_term = parser->is_in_root_term;
     struct siblings segments = {0};
     parser->is_in_root_term |= is_root;
@@ -184,7 +174,6 @@ static uint32_t read_term(struct path_parser *parser)
 /* Reads the list after "in", as further terms of a PATH_EQUAL. */
 static uint32_t read_list(struct path_parser *parser, struct siblings *terms)
 {
-    parser->path->is_portable = false;
     if (!take(parser, "[")) {
         return fail(parser, "expected [");
     }
@@ -218,7 +207,6 @@ static uint32_t read_comparison(struct path_parser *parser)
         struct path_node node = {.kind = operators[i].kind, .child = terms.first};
         if (node.kind == PATH_MATCHES) {
             node.value = parser->pattern_count++;
-            parser->path->is_portable = false; /* The classes of Unicode characters may differ. */
         }
         if (node.value == PATH_PATTERNS_MAX) {
             return fail(parser, "more than 16 regular expressions");
@@ -237,7 +225,6 @@ static uint32_t read_condition(struct path_parser *parser)
     }
     parser->nesting++;
     if (take(parser, "!")) {
-        parser->path->is_portable = false;
         node = add_parent(parser, PATH_NOT, read_condition(parser));
     } else if (take(parser, "(")) {
         node = read_alternatives(parser);
@@ -281,7 +268,6 @@ static uint32_t read_selector(struct path_parser *parser)
         return add_node(parser, (struct path_node){.kind = PATH_WILDCARD});
     }
     if (take(parser, "?")) {
-        parser->filter_count++;
         parser->path->is_single = false;
         return add_parent(parser, PATH_FILTER, read_alternatives(parser));
     }
@@ -299,10 +285,6 @@ static uint32_t read_selector(struct path_parser *parser)
     } else if (!node.has_start) {
         return fail(parser, "expected a name in quotes, an index, a slice, * or a filter");
     }
-    /* For an index before the start of an array, Redis selects the first element. That matters
-     * only if the path also matches something else. */
-    parser->path->is_portable &=
-        node.step > 0 && (node.kind == PATH_SLICE || node.start >= -1 || parser->path->is_single);
     return add_node(parser, node);
 }
 
@@ -315,8 +297,6 @@ static uint32_t read_selectors(struct path_parser *parser)
             return 0;
         }
     } while (take(parser, ","));
-    /* Redis changes a value twice if it is selected twice. */
-    parser->path->is_portable &= selectors.first == selectors.last;
     return take(parser, "]") ? selectors.first : fail(parser, "expected a comma or ]");
 }
 
@@ -325,7 +305,6 @@ static bool read_segment(struct path_parser *parser, enum path_kind kind, struct
 {
     struct path *path = parser->path;
     if (kind == PATH_DESCENDANTS) {
-        path->is_portable = false; /* Redis differs in how it changes nested matches. */
         path->is_single = false;
     }
     const uint32_t first = take(parser, "[") ? read_selectors(parser) : read_bare_selector(parser);
@@ -362,7 +341,6 @@ bool path_parse(struct path *path, struct slice text)
         .values = path->values,
         .is_legacy = first != '$' || (text.size > 1 && text.data[1] != '.' && text.data[1] != '['),
         .is_single = true,
-        .is_portable = true,
     };
     if (text.size == 1 && (first == '$' || first == '.')) {
         return true;

@@ -69,8 +69,7 @@ struct path {
     uint32_t first;    /* segment; 0: the path is the root */
     uint32_t last;
     bool is_legacy;
-    bool is_single;   /* It has only names and indexes, so it has at most one match. */
-    bool is_portable; /* It means the same to Redis 8. */
+    bool is_single; /* It has only names and indexes, so it has at most one match. */
     const char *error;
     size_t error_at;
 };

@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/pause.h"
 #include "base/sorter.h"
+#include "state/commands/effects/effects.h"
 #include "state/types/json/array_order.h"
 
 enum {
@@ -29,6 +30,7 @@ void update_run(struct store *store, struct reader *arguments, struct reply *rep
                 void run(struct update *update, struct reader *arguments))
 {
     struct update update = {.query = {.store = store, .reply = reply}};
+    update.query.document.trail = effects_trail(store->effects);
     run(&update, arguments);
     update_clear(&update);
     query_release(&update.query);
@@ -52,16 +54,6 @@ bool update_add_operand(struct update *update, struct slice argument)
     buf_done(&room);
     update->operand_count++;
     return is_valid;
-}
-
-bool has_portable_path(struct reader arguments)
-{
-    struct path path = {0};
-    (void)reader_sized(&arguments);
-    const bool is_portable =
-        arguments.left == 0 || (path_parse(&path, reader_sized(&arguments)) && path.is_portable);
-    path_done(&path);
-    return is_portable;
 }
 
 /* ---- finding ---- */

@@ -119,7 +119,4 @@ typedef uint64_t removed_function(struct update *update, const uint8_t *array);
 /* Puts the text that an element of `last_array` has once each match within it has lost one. */
 void update_put_shortened(struct update *update, struct child element, removed_function *removed);
 
-/* For a row's `verbatim.accepts`: whether Redis selects the same with the second argument. */
-bool has_portable_path(struct reader arguments);
-
 #endif
