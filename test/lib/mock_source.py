@@ -18,6 +18,7 @@ class MockSource:
 
     def __init__(self, env: Environment, reply_to: Callable[[list[bytes]], bytes | None]) -> None:
         self.redis, self.reply_to = Redis(env), reply_to
+        self.offset = 0  # of the replication stream, for primary_with
         port = env.ports.take()
         self.url = f"redis://{HOST}:{port}"
         self.listener = socket.create_server((HOST, port))
@@ -53,7 +54,23 @@ class MockSource:
         self.listener.close()
 
 
+def bulk(data: bytes) -> bytes:
+    return b"$%d\r\n%s\r\n" % (len(data), data)
+
+
 def primary_with(env: Environment, file: bytes, *commands: tuple[Any, ...]) -> MockSource:
-    sync = b"+FULLRESYNC %s 0\r\n$%d\r\n%s" % (STREAM_ID, len(file), file)
-    sync += b"".join(resp.encode(*command) for command in commands)
-    return MockSource(env, lambda words: sync if words[0].upper() == b"PSYNC" else None)
+    stream = b"".join(resp.encode(*command) for command in commands)
+    has_synced = threading.Event()
+
+    def reply_to(words: list[bytes]) -> bytes | None:
+        if words[0].upper() == b"PSYNC":
+            has_synced.set()
+            return b"+FULLRESYNC %s 0\r\n$%d\r\n%s%s" % (STREAM_ID, len(file), file, stream)
+        if words == [b"INFO", b"replication"] and has_synced.is_set():
+            return bulk(b"role:master\r\nmaster_replid:%s\r\nmaster_repl_offset:%d\r\n"
+                        % (STREAM_ID, source.offset))
+        return None
+
+    source = MockSource(env, reply_to)
+    source.offset = len(stream)
+    return source

@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 import resp
 from cluster import HOST, Environment, Server
 from migrating import PATIENCE_S, Migrate, Redis, info, links
-from mock_source import MockSource, primary_with
+from mock_source import MockSource, bulk, primary_with
 from module_values import (cbor_document, file_of, payload_of, record, suggestions, text_document,
                            value)
 from tap import case, expect, expect_equal, run, wait_until
@@ -31,6 +31,10 @@ def replicated_commands_are_applied_even_if_a_filter_is_full(env: Environment) -
         *(("JSON.ARRAPPEND", "document", "$..a", number) for number in range(600)),
         ("BF.RESERVE", "filter", 0.000001, 1, "NONSCALING"), ("BF.ADD", "filter", "first"),
         ("BF.ADD", "filter", "refused"), ("SET", "end", 1))
+    replies = {b"DUMP": bulk(payload_of(text_document(b'{"a":%a}' % list(range(600))))),
+               b"PEXPIRETIME": b":-1\r\n"}
+    reply_to = source.reply_to
+    source.reply_to = lambda words: replies.get(words[0]) or reply_to(words)
     migrate = Migrate(env, cluster, source.url).wait_for("caught up")
     wait_until(lambda: ask(cluster, ("GET", "end"))[0] or migrate.process.poll() is not None,
                PATIENCE_S, "the end of the stream")
