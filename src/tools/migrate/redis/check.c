@@ -275,6 +275,27 @@ static bool check_psync(struct check *check)
     return true;
 }
 
+/* A migration reads each changed document again: dirty_keys.h. */
+static bool check_recopying(struct check *check)
+{
+    struct shard *shard = check->shard;
+    const char *commands[] = {"DUMP", check->source->major_version >= 7 ? "PEXPIRETIME" : "PTTL"};
+    for (size_t i = 0; i < 2 && check->type_counts[TYPE_JSON] > 0 && !check->source->is_kvapp;
+         i++) {
+        struct response reply;
+        if (!shard_call(shard, WORDS(commands[i], "kvapp-check"), &reply)) {
+            return false;
+        }
+        if (response_is_error(&reply, "NOPERM") || response_is_error(&reply, "ERR")) {
+            check->problem_count++;
+            migrate_say("Problem: %s refuses %s (%.*s). Following JSON documents needs it on all "
+                        "keys.",
+                        shard->address, commands[i], SHOWN(reply.text));
+        }
+    }
+    return true;
+}
+
 static bool check_settings(struct check *check)
 {
     struct shard *shard = check->shard;
@@ -378,7 +399,7 @@ static bool check_all(struct check *check)
         check->scan = (struct scan){.channel = &check->shard->channel, .on_page = on_page};
         check->problem_count += source->uses_scan && !mirror_is_possible(source);
         if ((!source->uses_scan && !check_psync(check)) || !check_settings(check) ||
-            !check_commands(check) || !scan_all(&check->scan)) {
+            !check_commands(check) || !scan_all(&check->scan) || !check_recopying(check)) {
             return false;
         }
     }

@@ -1,5 +1,6 @@
 #include "tools/migrate/redis/follower.h"
 
+#include "base/amounts.h"
 #include "program/interrupt.h"
 
 #include <string.h>
@@ -12,6 +13,8 @@ enum {
     REPORT_US = 5 * 1000 * 1000,
     CAUGHT_UP_LAG = 1024 * 1024,
     PINGS_SIZE = 100, /* An idle source sends less than this between two reports. */
+    RECOPIED_BYTES_PER_US = 32,
+    REST_US_MAX = 1000 * 1000,
 };
 
 static void report(struct follower *follower, uint64_t committed)
@@ -74,6 +77,31 @@ static bool on_wait(struct channel *channel)
     return !interrupt_pending() && follower_poll(follower);
 }
 
+static bool on_dumps_wait(struct channel *channel)
+{
+    return !interrupt_pending() && follower_poll(CONTAINER_OF(channel, struct follower, dumps));
+}
+
+void follower_continue_at(struct follower *follower, struct position position)
+{
+    follower->position = position;
+    follower->submitted = position;
+    follower->input.scanned = 0;
+    dirty_keys_done(&follower->keys);
+    dirty_keys_init(&follower->keys, &position);
+}
+
+bool follower_demand_sync(struct follower *follower, const char *reason)
+{
+    if (follower->base.group != NULL) {
+        migrate_say("%s: %s, so all shards are copied again", follower->base.name, reason);
+        return applier_end(&follower->base.applier, LINK_NEEDS_COPY);
+    }
+    migrate_say("%s: %s, so it is copied again", follower->base.name, reason);
+    follower->feed.received = (struct position){0};
+    return channel_fail(&follower->feed.channel, "a full sync is needed");
+}
+
 /* ---- the steps of follow.h ---- */
 
 static struct follower *follower_of(struct link_follower *base)
@@ -93,7 +121,12 @@ static void choose_next_server(struct follower *follower)
 static enum source_offer resume(struct follower *follower)
 {
     char text[LINK_TEXT_SIZE];
+    if (!follower_shares_history(follower)) {
+        (void)follower_demand_sync(follower, "a failover may have lost writes that were copied");
+        return OFFER_NOTHING;
+    }
     memcpy(follower->position.id, follower->feed.received.id, sizeof follower->position.id);
+    follower->submitted = follower->position;
     position_format(&follower->position, text);
     migrate_say("%s: resuming at offset %" PRIu64, follower->base.name,
                 follower->feed.received.offset);
@@ -116,13 +149,14 @@ static enum source_offer connect_source(struct link_follower *base)
 {
     struct follower *follower = follower_of(base);
     struct feed *feed = &follower->feed;
-    if (follower->is_kvapp && follower->has_connected) {
+    if (follower->source->is_kvapp && follower->has_connected) {
         choose_next_server(follower);
     }
     follower->has_connected = true;
+    channel_close(&follower->dumps); /* The address may lead to another server now. */
     /* A restarted kvapp server may lack a part of the stream that the others still have. */
-    feed->declines_copy =
-        follower->is_kvapp && follower->declined_count + 1 < follower->migration->url.servers.count;
+    feed->declines_copy = follower->source->is_kvapp &&
+                          follower->declined_count + 1 < follower->migration->url.servers.count;
     switch (feed_connect(feed, base->name)) {
     case FEED_CONTINUES:
         follower->declined_count = 0;
@@ -159,15 +193,24 @@ static bool copy(struct link_follower *base, char ret_position[LINK_TEXT_SIZE])
     follower->has_caught_up = false;
     follower->position = follower->feed.start;
     buf_clear(&follower->input.bytes);
-    follower->input.scanned = 0;
     if (!follower_load_file(follower)) {
         /* Even if the whole file has arrived, the stream after it must not be resumed. */
         follower->feed.received = (struct position){0};
         return false;
     }
     feed_end_rdb(&follower->feed);
+    follower_continue_at(follower, follower->position);
     position_format(&follower->position, ret_position);
     return true;
+}
+
+/* DUMP blocks the source, so a large document that keeps changing must not be copied without
+ * pauses. Returns the length of the next one. */
+static uint64_t take_rest_us(struct follower *follower)
+{
+    const uint64_t rest_us = least(follower->large_copied / RECOPIED_BYTES_PER_US, REST_US_MAX);
+    follower->large_copied = 0;
+    return rest_us;
 }
 
 static void follow_stream(struct link_follower *base)
@@ -175,10 +218,16 @@ static void follow_stream(struct link_follower *base)
     struct follower *follower = follower_of(base);
     struct feed *feed = &follower->feed;
     uint64_t heard_us = io_now_us(feed->channel.io);
+    uint64_t rest_us = 0;
+    (void)follower_apply_stream(follower); /* what a failed copy has left */
     while (follower_poll(follower) && channel_is_up(&feed->channel)) {
-        if (feed_read_stream(feed, &follower->input.bytes)) {
+        if (io_now_us(feed->channel.io) < heard_us + rest_us &&
+            feed->written - feed->read < CAUGHT_UP_LAG) {
+            (void)channel_sleep(feed->channel.io, 1);
+        } else if (feed_read_stream(feed, &follower->input.bytes)) {
             (void)follower_apply_stream(follower);
             heard_us = io_now_us(feed->channel.io);
+            rest_us = take_rest_us(follower);
         } else {
             (void)channel_wait(&feed->channel, 0);
         }
@@ -207,16 +256,18 @@ enum link_end follower_run(struct follower *follower, struct migration *migratio
     follower->base.name = follower->shard->address;
     follower->base.nothing_copied = POSITION_NOTHING_COPIED;
     follower->migration = migration;
-    follower->position = position_parse(follower->shard->link.position);
+    follower_continue_at(follower, position_parse(follower->shard->link.position));
     follower->is_quiet = options_number(migration->options, OPTION_QUIET) != 0;
     follower->reported_us = io_clock_us(migration->io);
     follower->feed = (struct feed){
-        .channel =
-            source_channel(migration, follower->is_kvapp ? KVAPP_TIMEOUT_MS : SOURCE_TIMEOUT_MS),
+        .channel = source_channel(migration, follower->source->is_kvapp ? KVAPP_TIMEOUT_MS
+                                                                        : SOURCE_TIMEOUT_MS),
         .psync = options_string(migration->options, OPTION_PSYNC_COMMAND),
         .received = follower->position,
     };
     follower->feed.channel.on_wait = on_wait;
+    follower->dumps = source_channel(migration, SOURCE_TIMEOUT_MS);
+    follower->dumps.on_wait = on_dumps_wait;
     if (group != NULL && group->copies) {
         follower->feed.received.id[0] = '\0';
     }
@@ -231,6 +282,8 @@ enum link_end follower_run(struct follower *follower, struct migration *migratio
     (void)follow_run(&follower->base);
     applier_done(&follower->base.applier);
     feed_done(&follower->feed);
+    channel_close(&follower->dumps);
+    dirty_keys_done(&follower->keys);
     buf_done(&follower->input.bytes);
     return follower->base.applier.end;
 }

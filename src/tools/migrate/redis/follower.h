@@ -4,11 +4,14 @@
  *     feed ─► temporary file ─► full_sync.c, then stream.c ─► applier ─► the cluster
  *       ▲                                                        │
  *       └────────────── ACK of the committed offset ◄────────────┘
+ *
+ * Unless the source is kvapp, recopy.c copies the keys of JSON commands over a second connection.
  */
 #ifndef TOOLS_MIGRATE_REDIS_FOLLOWER_H
 #define TOOLS_MIGRATE_REDIS_FOLLOWER_H
 
 #include "tools/migrate/follow.h"
+#include "tools/migrate/redis/dirty_keys.h"
 #include "tools/migrate/redis/feed.h"
 #include "tools/migrate/redis/source.h"
 
@@ -21,23 +24,26 @@ struct stream_input {
 struct follower {
     struct link_follower base; /* Its name is the address of the server in use. */
     const struct shard *shard;
-    bool is_kvapp;            /* Any of the URL's servers can continue the stream. */
-    bool ignores_zero_scores; /* as in struct source */
+    const struct source *source; /* Other threads share it. */
     const struct migration *migration;
     bool has_connected;
     size_t declined_count; /* full syncs that were declined since the last connection */
     struct feed feed;
-    struct position position; /* of the commands given to the applier */
+    struct position position;  /* of the commands given to the applier */
+    struct position submitted; /* of the last transaction; `input` begins there */
     struct stream_input input;
-    uint64_t copy_count; /* transactions of all full syncs, for their positions */
+    struct dirty_keys keys;
+    struct channel dumps;
+    uint64_t large_copied; /* bytes of the large keys that were copied since the last pause */
+    uint64_t copy_count;   /* transactions of full syncs and split copies, for their positions */
     bool has_caught_up;
     bool is_quiet;
     uint64_t reported_us;
     uint64_t reported_offset;
 };
 
-/* Follows the shard's link until it ends. The caller sets `shard`, `is_kvapp`,
- * `ignores_zero_scores`, and the group and `may_replace` of the base. */
+/* Follows the shard's link until it ends. The caller sets `shard`, `source`, and the group and
+ * `may_replace` of the base. */
 enum link_end follower_run(struct follower *follower, struct migration *migration,
                            const atomic_bool *stops);
 
@@ -48,7 +54,21 @@ bool follower_poll(struct follower *follower);
  * the source's connection was lost. */
 bool follower_load_file(struct follower *follower);
 
-/* stream.c: submits all complete commands and transactions of `input`. */
+/* Makes the stream continue at this position, with which `input` begins. */
+void follower_continue_at(struct follower *follower, struct position position);
+
+/* Ends the connection, so that the next one begins with a full sync. Returns false. */
+bool follower_demand_sync(struct follower *follower, const char *reason);
+
+/* stream.c: submits all complete commands and transactions of `input`. After a failure, `input` has
+ * those that were not submitted. */
 bool follower_apply_stream(struct follower *follower);
+
+/* recopy.c: gives the dirty keys to the applier. A failure ends the link or the connection. */
+bool follower_copy_dirty_keys(struct follower *follower);
+
+/* recopy.c: whether the stream that the feed has resumed has all writes that copies include. After
+ * a failover, the new primary may lack some. */
+bool follower_shares_history(struct follower *follower);
 
 #endif

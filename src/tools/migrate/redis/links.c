@@ -150,8 +150,7 @@ static enum link_end run_followers(struct source *source, bool copies, bool may_
         worker->follower.base.group = source->count > 1 ? &group : NULL;
         worker->follower.base.is_first = started == 0;
         worker->follower.base.may_replace = may_replace;
-        worker->follower.is_kvapp = source->is_kvapp;
-        worker->follower.ignores_zero_scores = source->ignores_zero_scores;
+        worker->follower.source = source;
         channel_close(&source->shards[started].channel);
         if (pthread_create(&worker->thread, NULL, work, worker) != 0) {
             (void)migrate_fail("cannot start a thread; check `ulimit -u`");

@@ -102,18 +102,17 @@ static bool read_success(struct mirror *mirror, struct response *ret_reply)
             applier_fail(&mirror->base.applier, "the source: %.*s", SHOWN(ret_reply->text)));
 }
 
-static void add_key(struct mirror *mirror, const struct changed_key *key, int64_t expires_ms)
+void mirror_put_copy(struct buf *out, struct slice key, struct slice dump, int64_t expires_ms)
 {
-    struct buf *out = applier_add_in(&mirror->base.applier, key->database);
-    if (mirror->value.size == 0 || expires_ms < -1) {
-        request_put_key(out, WORDS("DEL"), key->name);
+    if (dump.size == 0 || expires_ms < -1) {
+        request_put_key(out, WORDS("DEL"), key);
         return;
     }
     request_begin(out, 6);
     request_add(out, slice_of_string("RESTORE"));
-    request_add(out, key->name);
+    request_add(out, key);
     request_add(out, slice_of_string(decimal(expires_ms < 0 ? 0 : (uint64_t)expires_ms).text));
-    request_add(out, buf_slice(&mirror->value));
+    request_add(out, dump);
     request_add(out, slice_of_string("REPLACE"));
     request_add(out, slice_of_string("ABSTTL"));
 }
@@ -134,7 +133,9 @@ static bool copy_key(struct mirror *mirror, const struct changed_key *key)
     }
     const int64_t now_ms = reply.number < 0 ? 0 : (int64_t)io_wall_ms(mirror->dumps.io);
     stream_keys_note(&mirror->streams, key, buf_slice(&mirror->value));
-    add_key(mirror, key, expiry.type == ':' ? expiry.number : now_ms + reply.number);
+    mirror_put_copy(applier_add_in(&mirror->base.applier, key->database), key->name,
+                    buf_slice(&mirror->value),
+                    expiry.type == ':' ? expiry.number : now_ms + reply.number);
     return !applier_is_full(&mirror->base.applier) || submit(mirror);
 }
 

@@ -23,6 +23,9 @@ const char *mirror_token(const char *position);
 /* Whether the process that stored this position supports MIRROR_REFRESH. */
 bool mirror_can_refresh(const char *position);
 
+/* Appends the command that stores a key, given the replies to DUMP and PEXPIRETIME. */
+void mirror_put_copy(struct buf *out, struct slice key, struct slice dump, int64_t expires_ms);
+
 /* Whether the source can be followed in this way. If not, prints why. */
 bool mirror_is_possible(struct source *source);
 

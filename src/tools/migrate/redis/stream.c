@@ -1,6 +1,7 @@
 /*
  * Turns the replication stream into transactions for the applier. Many commands share a
  * transaction, and a MULTI of the source is never split. Most commands are passed on byte for byte.
+ * Those on dirty keys are skipped: dirty_keys.h.
  */
 #include "tools/migrate/redis/follower.h"
 
@@ -199,7 +200,7 @@ static bool filter_suggestion(struct follower *follower, struct response argumen
     const bool is_zero =
         number_parse_double(response_next(&arguments).text, &score) && suggestion_score(score) == 0;
     follower->base.applier.work += MODULE_WORK;
-    return suggestion_text_fits(text) && !(is_zero && follower->ignores_zero_scores);
+    return suggestion_text_fits(text) && !(is_zero && follower->source->ignores_zero_scores);
 }
 
 #define NAME(text)                                                                                 \
@@ -292,35 +293,50 @@ static bool passes(struct follower *follower, struct response command)
     return true;
 }
 
-/* Adds one command, or a whole MULTI. */
-static void add_unit(struct follower *follower, struct slice unit)
+/* Adds one command, or a whole MULTI. kvapp sends JSON values, which need no copy. */
+static bool add_unit(struct follower *follower, struct slice unit)
 {
+    struct applier *applier = &follower->base.applier;
+    const uint64_t marked_count = follower->keys.marked_count;
     struct response command;
     follower->position.offset += unit.size;
     for (const uint8_t *begin = unit.data; response_decode(&unit, &command) == 0;
          begin = unit.data) {
-        if (passes(follower, command)) {
-            buf_append(applier_add_in(&follower->base.applier, follower->position.database), begin,
+        const enum command_fate fate =
+            follower->source->is_kvapp
+                ? COMMAND_REPEATED
+                : dirty_keys_take(&follower->keys, command, &follower->position);
+        if (fate == COMMAND_NEEDS_SYNC) {
+            return follower_demand_sync(follower, "SWAPDB or FUNCTION preceded an interruption");
+        }
+        if (fate == COMMAND_REPEATED && passes(follower, command)) {
+            buf_append(applier_add_in(applier, follower->position.database), begin,
                        (size_t)(unit.data - begin));
         }
     }
+    applier->work += MODULE_WORK * (follower->keys.marked_count - marked_count);
+    return true;
 }
 
 static bool submit(struct follower *follower)
 {
     char position[LINK_TEXT_SIZE];
+    if (!follower_copy_dirty_keys(follower)) {
+        return false;
+    }
     position_format(&follower->position, position);
+    follower->submitted = follower->position;
     return applier_submit(&follower->base.applier, position);
 }
 
-bool follower_apply_stream(struct follower *follower)
+/* Adds the complete units of `input`, and submits the transactions that are full. */
+static bool add_units(struct follower *follower)
 {
     struct stream_input *input = &follower->input;
     struct applier *applier = &follower->base.applier;
     const uint8_t *unit = input->bytes.data;
     struct slice rest = slice_of(unit + input->scanned, input->bytes.size - input->scanned);
     bool is_in_multi = input->scanned > 0;
-    bool has_unsubmitted = false;
     struct response command;
     int err = 0;
     while (applier->end == LINK_RUNS && (err = response_decode(&rest, &command)) == 0 &&
@@ -328,20 +344,38 @@ bool follower_apply_stream(struct follower *follower)
         const struct slice name = response_next(&command).text;
         is_in_multi = is_in_multi ? !slice_is_word(name, "exec") : slice_is_word(name, "multi");
         /* SKIPINITIALSCAN excludes only the keys that earlier transactions have written. */
-        if (has_unsubmitted && changes_index(name, command)) {
-            has_unsubmitted = !submit(follower);
+        if (follower->position.offset > follower->submitted.offset &&
+            changes_index(name, command) && !submit(follower)) {
+            return false;
         }
-        if (!is_in_multi) {
-            add_unit(follower, slice_of(unit, (size_t)(rest.data - unit)));
-            unit = rest.data;
-            has_unsubmitted = !applier_is_full(applier) || !submit(follower);
+        if (is_in_multi) {
+            continue;
         }
-    }
-    if (err != KV_ERR_INCOMPLETE) {
-        return applier_fail(applier, "the source's stream is malformed after offset %" PRIu64,
-                            follower->position.offset);
+        if (!add_unit(follower, slice_of(unit, (size_t)(rest.data - unit))) ||
+            (applier_is_full(applier) && !submit(follower))) {
+            return false;
+        }
+        unit = rest.data;
     }
     input->scanned = (size_t)(rest.data - unit);
-    buf_consume(&input->bytes, (size_t)(unit - input->bytes.data));
-    return !has_unsubmitted || submit(follower);
+    return err == KV_ERR_INCOMPLETE ||
+           applier_fail(applier, "the source's stream is malformed after offset %" PRIu64,
+                        follower->position.offset);
+}
+
+bool follower_apply_stream(struct follower *follower)
+{
+    const uint64_t begin = follower->submitted.offset;
+    if (follower->input.bytes.size == 0) {
+        return true;
+    }
+    const bool is_applied =
+        add_units(follower) &&
+        (follower->position.offset == follower->submitted.offset || submit(follower));
+    buf_consume(&follower->input.bytes, (size_t)(follower->submitted.offset - begin));
+    if (!is_applied) {
+        applier_discard(&follower->base.applier);
+        follower_continue_at(follower, follower->submitted);
+    }
+    return is_applied;
 }
