@@ -4,6 +4,7 @@
 
 #include "tools/migrate/redis/bloom_defaults.h"
 #include "tools/migrate/redis/search_settings.h"
+#include "tools/migrate/redis/source_modules.h"
 
 enum { VALUE_SIZE = 64 };
 
@@ -117,6 +118,18 @@ static bool compare_search(struct source *source, bool copies)
            (theirs.timeout[0] == '\0' || reconcile(source, &timeout, theirs.timeout, copies));
 }
 
+/* Applications may rely on a document that they have emptied. Only kvapp has a setting for that. */
+static bool compare_empty_documents(struct source *source, bool copies)
+{
+    const struct compared_setting setting = {"json-empty-documents", "delete",
+                                             WORDS("CONFIG", "GET", "json-empty-documents"),
+                                             response_field, is_same};
+    bool keeps = false;
+    return source->is_kvapp ? compare(source, &setting, copies)
+                            : shard_keeps_empty_documents(&source->shards[0], &keeps) &&
+                                  (!keeps || reconcile(source, &setting, "keep", copies));
+}
+
 static bool check_filter_defaults(struct source *source)
 {
     struct shard *shard = &source->shards[0];
@@ -147,6 +160,7 @@ static bool compare_all(struct source *source, bool copies)
                                             response_field, has_events};
     return compare(source, &policy, copies) && compare(source, &events, copies) &&
            compare_search(source, copies) && compare_compatibility(source, copies) &&
+           compare_empty_documents(source, copies) &&
            (source->is_kvapp || check_filter_defaults(source));
 }
 

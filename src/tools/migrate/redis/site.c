@@ -136,7 +136,8 @@ static bool read_users_digest(struct channel *channel, uint64_t *ret_digest)
     const uint64_t digest = hash_bytes(users.text.data, users.text.size);
     if (!channel_call(channel,
                       WORDS("CONFIG", "GET", "maxmemory-policy", "notify-keyspace-events",
-                            "search-default-dialect", "search-timeout", "redis-compatibility"),
+                            "search-default-dialect", "search-timeout", "redis-compatibility",
+                            "json-empty-documents"),
                       &settings)) {
         return false;
     }

@@ -36,6 +36,31 @@ bool shard_find_module(struct shard *shard, const struct value_kind *kind, bool 
     return true;
 }
 
+bool shard_keeps_empty_documents(struct shard *shard, bool *ret_keeps)
+{
+    enum { DELETING_VERSION = 80000 };
+    struct response modules = {0};
+    if (!shard_call(shard, WORDS("MODULE", "LIST"), &modules)) {
+        return false;
+    }
+    if (modules.type != '*') { /* Managed services forbid MODULE, but allow HELLO. */
+        if (!shard_call(shard, WORDS("HELLO", "2"), &modules)) {
+            return false;
+        }
+        modules = modules.type == '*' ? response_field(modules, "modules") : modules;
+    }
+    bool keeps = false;
+    while (modules.type == '*' && modules.text.size > 0 && !keeps) {
+        const struct response module = response_next(&modules);
+        const struct slice name = response_field(module, "name").text;
+        keeps = slice_is_word(name, "json") ||
+                (slice_is_word(name, "rejson") &&
+                 response_field(module, "ver").number < DELETING_VERSION);
+    }
+    *ret_keeps = keeps;
+    return true;
+}
+
 static bool find_missing(struct source *source, uint32_t types, uint32_t *ret_missing)
 {
     uint32_t missing = 0;

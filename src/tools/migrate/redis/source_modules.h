@@ -10,6 +10,9 @@
 
 bool shard_find_module(struct shard *shard, const struct value_kind *kind, bool *ret_exists);
 
+/* Whether JSON.DEL keeps a document whose last child it removes, as in Valkey and RedisJSON 2. */
+bool shard_keeps_empty_documents(struct shard *shard, bool *ret_keeps);
+
 /* For --check and --cut-over: names the modules that applications must not start to use. */
 bool source_note_missing_modules(struct source *source);
 
