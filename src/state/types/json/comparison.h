@@ -5,10 +5,8 @@
 
 #include "base/bytes.h"
 
-/* Hashes the content, with every bit of its numbers. */
+/* Hashes the content, with every bit of its numbers. A number with more digits than a double needs
+ * differs from the nearest double, because Valkey keeps those digits. */
 uint64_t document_fingerprint(struct slice text);
-
-/* Whether the texts differ at most in the last bits of doubles, which Redis's parser may change. */
-bool documents_are_close(struct slice first, struct slice second);
 
 #endif

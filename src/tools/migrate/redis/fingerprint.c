@@ -21,7 +21,6 @@ struct hashing {
     uint64_t count;
     uint64_t group;
     uint64_t consumer;
-    struct buf *document;
 };
 
 static uint64_t mix(uint64_t context, struct slice bytes)
@@ -104,18 +103,14 @@ static bool on_element(struct rdb_sink *sink, const struct slice *strings, size_
 {
     struct hashing *hashing = CONTAINER_OF(sink, struct hashing, sink);
     hashing->sum += hash_element(hashing, strings, count);
-    if (hashing->kind == RDB_KIND_KNOWN_MODULE + TYPE_JSON) {
-        buf_append_slice(hashing->document, strings[0]);
-    }
     hashing->count++;
     return true;
 }
 
-bool fingerprint_of_dump(struct slice dump, uint64_t now_ms, struct buf *document,
-                         uint64_t *ret_fingerprint)
+bool fingerprint_of_dump(struct slice dump, uint64_t now_ms, uint64_t *ret_fingerprint)
 {
     struct rdb_input input = {0};
-    struct hashing hashing = {.sink.take = on_element, .now_ms = now_ms, .document = document};
+    struct hashing hashing = {.sink.take = on_element, .now_ms = now_ms};
     uint8_t type;
     if (!rdb_open_dump(&input, dump, &type)) {
         return false;

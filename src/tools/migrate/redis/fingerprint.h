@@ -6,8 +6,7 @@
 
 /* Hashes the result of DUMP. Ignores fields that have expired by `now_ms`, and what Redis does not
  * replicate exactly: the times and counters of consumer groups. Returns false if the value cannot
- * be read. Appends the text of a JSON document to `document`. */
-bool fingerprint_of_dump(struct slice dump, uint64_t now_ms, struct buf *document,
-                         uint64_t *ret_fingerprint);
+ * be read. */
+bool fingerprint_of_dump(struct slice dump, uint64_t now_ms, uint64_t *ret_fingerprint);
 
 #endif

@@ -6,7 +6,6 @@
 #include "tools/migrate/redis/source.h"
 
 #include "base/memory.h"
-#include "state/types/json/comparison.h"
 #include "tools/migrate/redis/fingerprint.h"
 #include "tools/migrate/redis/indexes.h"
 #include "tools/migrate/redis/scan.h"
@@ -28,8 +27,6 @@ struct suspect {
     struct slice key;
     struct key_state states[3];
     bool has_changed;
-    size_t document_at; /* of the source's text in `documents`, if the key is a JSON document */
-    size_t document_size;
 };
 
 enum reading { AT_SOURCE, AT_CLUSTER, AT_SOURCE_AGAIN };
@@ -39,7 +36,6 @@ struct verification {
     struct source *source;
     struct shard *shard;
     struct buf change_stream; /* the key to skip because it is not replicated; may be empty */
-    struct buf documents;
     struct suspect *suspects;
     size_t suspect_count;
     uint64_t key_count;
@@ -53,8 +49,7 @@ static bool states_equal(const struct key_state *a, const struct key_state *b)
            (a->expires_ms == b->expires_ms || a->expires_ms == 0);
 }
 
-static bool read_state(struct channel *channel, uint64_t now_ms, struct buf *document,
-                       struct key_state *state)
+static bool read_state(struct channel *channel, uint64_t now_ms, struct key_state *state)
 {
     struct response reply;
     if (!channel_read(channel, &reply)) {
@@ -65,8 +60,7 @@ static bool read_state(struct channel *channel, uint64_t now_ms, struct buf *doc
         state->kind = KEY_OF_OTHER_SHARD;
     } else if (reply.type == '$' && reply.number < 0) {
         state->kind = KEY_ABSENT;
-    } else if (reply.type == '$' &&
-               fingerprint_of_dump(reply.text, now_ms, document, &state->fingerprint)) {
+    } else if (reply.type == '$' && fingerprint_of_dump(reply.text, now_ms, &state->fingerprint)) {
         state->kind = KEY_PRESENT;
     }
     if (!channel_read(channel, &reply)) {
@@ -82,27 +76,6 @@ static bool select_database(struct verification *verification, struct channel *c
     return channel_demand(channel, WORDS("SELECT", verification->scan.database), &reply);
 }
 
-/* Takes the text that read_state has appended to `documents` from `begin` on. The cluster's
- * document counts as equal if only Redis's inexact parser has made it differ. */
-static void take_document(struct verification *verification, struct suspect *suspect,
-                          enum reading reading, size_t begin)
-{
-    struct buf *texts = &verification->documents;
-    struct key_state *states = suspect->states;
-    if (reading == AT_SOURCE && !verification->source->is_kvapp) {
-        suspect->document_at = begin;
-        suspect->document_size = texts->size - begin;
-        return;
-    }
-    if (reading == AT_CLUSTER && suspect->document_size > 0 &&
-        states[AT_CLUSTER].fingerprint != states[AT_SOURCE].fingerprint &&
-        documents_are_close(slice_of(texts->data + suspect->document_at, suspect->document_size),
-                            slice_of(texts->data + begin, texts->size - begin))) {
-        states[AT_CLUSTER].fingerprint = states[AT_SOURCE].fingerprint;
-    }
-    texts->size = begin;
-}
-
 static bool read_states(struct verification *verification, enum reading reading)
 {
     struct channel *channel = reading == AT_CLUSTER
@@ -115,10 +88,7 @@ static bool read_states(struct verification *verification, enum reading reading)
         request_put_key(&channel->out, WORDS("PEXPIRETIME"), verification->suspects[i].key);
     }
     for (size_t i = 0; is_read && i < verification->suspect_count; i++) {
-        struct suspect *suspect = &verification->suspects[i];
-        const size_t begin = verification->documents.size;
-        is_read = read_state(channel, now_ms, &verification->documents, &suspect->states[reading]);
-        take_document(verification, suspect, reading, begin);
+        is_read = read_state(channel, now_ms, &verification->suspects[i].states[reading]);
     }
     return is_read || migrate_fail("%s", channel->error);
 }
@@ -139,7 +109,6 @@ static void drop_equal(struct verification *verification)
 
 static bool compare_round(struct verification *verification, bool waits)
 {
-    buf_clear(&verification->documents);
     if (!read_states(verification, AT_SOURCE) ||
         (waits && !shard_await_cluster(verification->source, verification->shard)) ||
         !read_states(verification, AT_CLUSTER)) {
@@ -280,7 +249,6 @@ bool source_verify(struct source *source)
         is_complete = verify_shard(&verification);
     }
     free(verification.suspects);
-    buf_done(&verification.documents);
     buf_done(&verification.change_stream);
     uint64_t library_count = 0;
     uint64_t index_count = 0;
