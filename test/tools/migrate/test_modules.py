@@ -65,17 +65,27 @@ def filters_get_the_default_parameters_of_the_source(env: Environment) -> None:
 
 
 @case(timeout=60)
-def verify_tolerates_only_the_rounding_of_the_parser_of_redis(env: Environment) -> None:
-    dump = payload_of(text_document(b'{"a":1.0,"b":[0.3]}'))
-    source = MockSource(env, lambda words: resp.encode(dump)[4:] if words[0] == b"DUMP" else None)
-    cluster = env.cluster(size=1)
-    for key, text in (("close", '{"b":[0.30000000000000004],"a":0.9999999999999999}'),
-                      ("far", '{"a":1.00000000000001,"b":[0.3]}'),
-                      ("swapped", '{"a":0.3,"b":[1.0]}')):
+def verify_compares_json_numbers_exactly(env: Environment) -> None:
+    pairs = {"same": ("[1.0,0.10000000000000001,18446744073709551615]",
+                      "[1.00,0.1,18446744073709551615]"),
+             "zeros": ('[100000000000000000000,"\\"1234567890123456789"]',
+                       '[1e20,"\\"1234567890123456789"]'),
+             "close": ("[0.3]", "[0.30000000000000004]"), "type": ("[1]", "[1.0]"),
+             "far": ("[1.0]", "[1.00000000000001]"),
+             "long": ("[123456789012345678901234]",) * 2,
+             "swapped": ('{"a":1.0,"b":[0.3]}', '{"a":0.3,"b":[1.0]}')}
+
+    def reply_to(words: list[bytes]) -> bytes | None:
+        if words[0] != b"DUMP":
+            return None
+        return bulk(payload_of(text_document(pairs[words[1].decode()][0].encode())))
+
+    source, cluster = MockSource(env, reply_to), env.cluster(size=1)
+    for key, (_, text) in pairs.items():
         source.redis.send(("SET", key, 1))
         ask(cluster, ("JSON.SET", key, "$", text))
     Migrate(env, cluster, source.url, "--verify").expect_exit(
-        1, '"far" in', '"swapped" in', "3 keys: 2 differ")
+        1, *(f'"{key}" in' for key in list(pairs)[2:]), "7 keys: 5 differ")
 
 
 @case(timeout=60)
