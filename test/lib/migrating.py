@@ -3,6 +3,7 @@ Redis servers and `kvapp migrate` processes for tests. The server is Debian's, u
 $KVAPP_TEST_REDIS has the path of another redis-server or valkey-server.
 """
 
+import json
 import os
 import subprocess
 import tempfile
@@ -74,9 +75,10 @@ class Redis(Process):
         return info(self.address, name)
 
 
-def redis_cluster(env: Environment) -> list[Redis]:
+def redis_cluster(env: Environment, *arguments: str) -> list[Redis]:
     buses = [env.ports.take(), env.ports.take()]
-    shards = [Redis(env, "--cluster-enabled", "yes", "--cluster-port", str(bus)) for bus in buses]
+    shards = [Redis(env, "--cluster-enabled", "yes", "--cluster-port", str(bus), *arguments)
+              for bus in buses]
     shards[0].send(("CLUSTER", "ADDSLOTSRANGE", 0, 4000, 9000, 16383))
     shards[1].send(("CLUSTER", "ADDSLOTSRANGE", 4001, 8999),
                    ("CLUSTER", "MEET", HOST, shards[0].port, buses[0]))
@@ -155,6 +157,8 @@ def read_value(connection: resp.Connection, key: bytes) -> Any:
         return set(connection.ask("SMEMBERS", key))
     if kind == b"list":
         return connection.ask("LRANGE", key, 0, -1)
+    if kind == b"ReJSON-RL":  # The text tells 1 from 1.0 and true.
+        return json.dumps(json.loads(connection.ask("JSON.GET", key)), sort_keys=True)
     string = connection.ask("GET", key)
     # Only Redis caches the result of PFCOUNT in a HyperLogLog's header.
     return string[:8] + string[16:] if string and string.startswith(b"HYLL") else string

@@ -10,6 +10,7 @@ foreach file : [
     'test_follow.py',
     'test_guards.py',
     'test_indexes.py',
+    'test_json.py',
     'test_modules.py',
     'test_one_way.py',
     'test_procedure.py',
