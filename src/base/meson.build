@@ -26,6 +26,7 @@ base_sources = files(
     'json.c',
     'last_words.c',
     'log_terms.c',
+    'lru_cache.c',
     'memory.c',
     'metrics_text.c',
     'milestones.c',

@@ -6,7 +6,7 @@
 #ifndef STATE_SCRIPTS_LUA_INTERPRETER_H
 #define STATE_SCRIPTS_LUA_INTERPRETER_H
 
-#include "state/scripts/lru_cache.h"
+#include "base/lru_cache.h"
 #include "state/scripts/script_state.h"
 
 /* The part of the arena that still equals the image of the last run: see lua_image.c. */

@@ -5,7 +5,7 @@
 #ifndef STATE_SCRIPTS_SCRIPT_CACHE_H
 #define STATE_SCRIPTS_SCRIPT_CACHE_H
 
-#include "state/scripts/lru_cache.h"
+#include "base/lru_cache.h"
 
 enum {
     SCRIPT_DIGEST_SIZE = 40, /* hexadecimal digits */

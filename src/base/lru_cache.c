@@ -1,4 +1,4 @@
-#include "state/scripts/lru_cache.h"
+#include "base/lru_cache.h"
 
 #include "base/hash.h"
 #include "base/memory.h"

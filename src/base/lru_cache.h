@@ -1,7 +1,7 @@
 /* A map from bytes to bytes that drops its least recently used entries. All operations take
  * constant time. */
-#ifndef STATE_SCRIPTS_LRU_CACHE_H
-#define STATE_SCRIPTS_LRU_CACHE_H
+#ifndef BASE_LRU_CACHE_H
+#define BASE_LRU_CACHE_H
 
 #include "base/bytes.h"
 #include "base/hash_table.h"
