@@ -69,6 +69,8 @@ enum {
     ANSWER_SIZE_MAX = LIMIT(64 * 1024, 512),
     /* bytes of a script's messages in the log */
     LOGGED_MESSAGES_SIZE_MAX = LIMIT(512 * 1024, 2048),
+    /* bytes that name the user and the scripts of an entry: command/origin.h */
+    ORIGIN_SIZE_MAX = LIMIT(32 * 1024, 1024),
     /* servers in one cluster */
     MEMBERS_MAX = 9,
     /* "host:port" with its NUL: 255 + 1 + 5, rounded up */
@@ -79,7 +81,8 @@ STATIC_CHECK(COMMAND_SIZE_MAX > VALUE_SIZE_MAX + 2 * KEY_SIZE_MAX + 256, "a put 
 STATIC_CHECK(REPLY_SIZE_MAX > VALUE_SIZE_MAX, "every value fits a reply");
 STATIC_CHECK(REPLY_SIZE_MAX > BATCH_COUNT_MAX * 64, "every batch has room for its empty replies");
 STATIC_CHECK(LOCAL_REPLY_SIZE_MAX >= LARGE_BATCH_COUNT_MAX * 64, "and so has a large one");
-STATIC_CHECK(APPEND_SIZE_MAX > COMMAND_SIZE_MAX + ANSWER_SIZE_MAX + LOGGED_MESSAGES_SIZE_MAX + 64,
+STATIC_CHECK(APPEND_SIZE_MAX > COMMAND_SIZE_MAX + ANSWER_SIZE_MAX + LOGGED_MESSAGES_SIZE_MAX +
+                                   ORIGIN_SIZE_MAX + 64,
              "an entry fits an append");
 STATIC_CHECK(FRAME_SIZE_MAX >= APPEND_SIZE_MAX + 4096, "an append fits a frame");
 

@@ -3,6 +3,7 @@ command_sources = files(
     'command.c',
     'command_row.c',
     'operation_parts.c',
+    'origin.c',
     'reply.c',
 )
 command_lib = static_library(

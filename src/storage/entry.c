@@ -18,6 +18,33 @@ enum {
 
 STATIC_CHECK(ENTRY_HEADER_SIZE == AT_ZERO + 3, "the reserved bytes end the header");
 
+STATIC_CHECK(ORIGIN_SIZE_MAX <= UINT16_MAX, "the size of an origin has two bytes");
+
+/* Returns the payload without its origin. */
+static struct slice inner_payload(enum entry_kind kind, struct slice payload)
+{
+    if (kind != ENTRY_WITH_ORIGIN) {
+        return payload;
+    }
+    const size_t size = ENTRY_ORIGIN_OFFSET + entry_origin(kind, payload).size;
+    return slice_of(payload.data + size, payload.size - size);
+}
+
+static bool payload_is_valid(enum entry_kind kind, struct slice payload)
+{
+    if (kind == ENTRY_WITH_ORIGIN &&
+        (payload.size < ENTRY_ORIGIN_OFFSET ||
+         entry_origin(kind, payload).size >= payload.size - ENTRY_ORIGIN_OFFSET)) {
+        return false;
+    }
+    const enum entry_kind inner = entry_inner_kind(kind, payload);
+    struct forwarded_command forwarded;
+    if (entry_is_forwarded(inner)) {
+        return forwarded_command_decode(entry_forwarded(kind, payload), &forwarded) == 0;
+    }
+    return kind != ENTRY_WITH_ORIGIN || inner == ENTRY_COMMAND;
+}
+
 void entry_encode(const struct entry *entry, uint8_t *at)
 {
     CHECK(entry->payload.size <= ENTRY_PAYLOAD_MAX);
@@ -60,10 +87,7 @@ int entry_decode(struct slice bytes, struct entry *ret_entry, size_t *ret_size)
         return KV_ERR_CHECKSUM;
     }
     const struct slice payload = slice_of(at + ENTRY_HEADER_SIZE, payload_size);
-    struct forwarded_command forwarded;
-    if (entry_is_forwarded((enum entry_kind)kind) &&
-        forwarded_command_decode(entry_forwarded((enum entry_kind)kind, payload), &forwarded) !=
-            0) {
+    if (kind != ENTRY_COMMAND && !payload_is_valid((enum entry_kind)kind, payload)) {
         return KV_ERR_MALFORMED;
     }
     *ret_entry = (struct entry){
@@ -99,25 +123,34 @@ int forwarded_command_decode(struct slice payload, struct forwarded_command *ret
 
 struct slice entry_command(enum entry_kind kind, struct slice payload)
 {
-    if (kind == ENTRY_COMMAND) {
-        return payload;
+    if (entry_inner_kind(kind, payload) == ENTRY_COMMAND) {
+        return inner_payload(kind, payload);
     }
     struct forwarded_command forwarded = {0};
     (void)forwarded_command_decode(entry_forwarded(kind, payload), &forwarded);
     return forwarded.command;
 }
 
+struct slice entry_origin(enum entry_kind kind, struct slice payload)
+{
+    return kind == ENTRY_WITH_ORIGIN
+               ? slice_of(payload.data + ENTRY_ORIGIN_OFFSET, get_u16(payload.data + 1))
+               : slice_of(NULL, 0);
+}
+
 struct slice entry_messages(enum entry_kind kind, struct slice payload)
 {
-    struct reader reader = reader_of(payload);
-    return kind == ENTRY_PUBLISHING ? reader_sized(&reader) : slice_of(NULL, 0);
+    struct reader reader = reader_of(inner_payload(kind, payload));
+    return entry_inner_kind(kind, payload) == ENTRY_PUBLISHING ? reader_sized(&reader)
+                                                               : slice_of(NULL, 0);
 }
 
 struct slice entry_forwarded(enum entry_kind kind, struct slice payload)
 {
-    struct reader reader = reader_of(payload);
-    if (kind == ENTRY_PUBLISHING) {
+    struct reader reader = reader_of(inner_payload(kind, payload));
+    const enum entry_kind inner = entry_inner_kind(kind, payload);
+    if (inner == ENTRY_PUBLISHING) {
         (void)reader_sized(&reader);
     }
-    return entry_is_forwarded(kind) ? reader_bytes(&reader, reader.left) : slice_of(NULL, 0);
+    return entry_is_forwarded(inner) ? reader_bytes(&reader, reader.left) : slice_of(NULL, 0);
 }

@@ -34,10 +34,21 @@ enum entry_kind {
      * The tag is 0 if the script's client is connected to the leader. */
     ENTRY_PUBLISHING = 4,
     ENTRY_DECISION = 5, /* payload: a decision of protocol/peer/quarantine.h */
+    /* payload: the inner kind u8 │ an origin of command/origin.h (size u16, bytes) │ the payload of
+     * that kind, which is ENTRY_COMMAND, ENTRY_FORWARDED or ENTRY_PUBLISHING. */
+    ENTRY_WITH_ORIGIN = 6,
     ENTRY_KINDS,
 };
 
-/* Whether the payload contains a struct forwarded_command. */
+enum { ENTRY_ORIGIN_OFFSET = 3 }; /* in the payload */
+
+/* Returns the kind of an entry that was decoded before, as if it had no origin. */
+static inline enum entry_kind entry_inner_kind(enum entry_kind kind, struct slice payload)
+{
+    return kind == ENTRY_WITH_ORIGIN ? (enum entry_kind)payload.data[0] : kind;
+}
+
+/* Whether the payload of this inner kind contains a struct forwarded_command. */
 static inline bool entry_is_forwarded(enum entry_kind kind)
 {
     return kind == ENTRY_FORWARDED || kind == ENTRY_PUBLISHING;
@@ -57,7 +68,8 @@ struct forwarded_command {
 };
 
 enum {
-    ENTRY_PAYLOAD_MAX = 4 + LOGGED_MESSAGES_SIZE_MAX + 8 + 4 + ANSWER_SIZE_MAX + COMMAND_SIZE_MAX,
+    ENTRY_PAYLOAD_MAX = ENTRY_ORIGIN_OFFSET + ORIGIN_SIZE_MAX + 4 + LOGGED_MESSAGES_SIZE_MAX + 8 +
+                        4 + ANSWER_SIZE_MAX + COMMAND_SIZE_MAX,
 };
 
 struct entry {
@@ -96,6 +108,7 @@ int forwarded_command_decode(struct slice payload, struct forwarded_command *ret
 
 /* These return a part of an entry that was decoded before; empty: it has no such part. */
 struct slice entry_command(enum entry_kind kind, struct slice payload);
+struct slice entry_origin(enum entry_kind kind, struct slice payload);
 struct slice entry_messages(enum entry_kind kind, struct slice payload);
 struct slice entry_forwarded(enum entry_kind kind, struct slice payload); /* still encoded */
 

@@ -114,6 +114,48 @@ static void a_forwarded_entry_has_a_tag_an_answer_and_a_command(void **state)
     buf_done(&payload);
 }
 
+static int decode_with_origin(struct slice payload)
+{
+    struct entry entry = {.index = 3, .kind = ENTRY_WITH_ORIGIN, .payload = payload};
+    uint8_t bytes[100];
+    size_t decoded;
+    entry_encode(&entry, bytes);
+    return entry_decode(slice_of(bytes, entry_encoded_size(payload.size)), &entry, &decoded);
+}
+
+static void an_origin_precedes_the_payload_of_any_write(void **state)
+{
+    (void)state;
+    const struct slice command = slice_of_string("hello");
+    const struct slice origin = slice_of_string("\4shop");
+    for (enum entry_kind kind = 0; kind < ENTRY_KINDS; kind++) {
+        struct buf bytes = {0};
+        buf_put_u8(&bytes, (uint8_t)kind);
+        buf_put_u16(&bytes, (uint16_t)origin.size);
+        buf_append_slice(&bytes, origin);
+        if (kind == ENTRY_PUBLISHING) {
+            buf_put_sized(&bytes, slice_of_string("news"));
+        }
+        if (entry_is_forwarded(kind)) {
+            forwarded_command_encode(&(struct forwarded_command){.tag = 7}, &bytes);
+        }
+        for (size_t cut = 0; cut <= bytes.size; cut++) {
+            assert_int_equal(decode_with_origin(slice_of(bytes.data, cut)), KV_ERR_MALFORMED);
+        }
+        buf_append_slice(&bytes, command);
+        const struct slice payload = buf_slice(&bytes);
+        const bool is_write = kind == ENTRY_COMMAND || entry_is_forwarded(kind);
+        assert_int_equal(decode_with_origin(payload), is_write ? 0 : KV_ERR_MALFORMED);
+        if (is_write) {
+            assert_true(slice_equal(entry_command(ENTRY_WITH_ORIGIN, payload), command));
+            assert_true(slice_equal(entry_origin(ENTRY_WITH_ORIGIN, payload), origin));
+            assert_int_equal(entry_messages(ENTRY_WITH_ORIGIN, payload).size,
+                             kind == ENTRY_PUBLISHING ? 4 : 0);
+        }
+        buf_done(&bytes);
+    }
+}
+
 static void random_bytes_are_no_entry(void **state)
 {
     (void)state;
@@ -556,6 +598,7 @@ int main(void)
         cmocka_unit_test(every_flipped_bit_of_an_entry_is_noticed),
         cmocka_unit_test(an_impossible_entry_is_refused_before_its_bytes_are_there),
         cmocka_unit_test(a_forwarded_entry_has_a_tag_an_answer_and_a_command),
+        cmocka_unit_test(an_origin_precedes_the_payload_of_any_write),
         cmocka_unit_test(random_bytes_are_no_entry),
         cmocka_unit_test(a_batch_is_only_valid_at_its_own_offset),
         cmocka_unit_test(an_impossible_batch_is_refused),

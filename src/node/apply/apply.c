@@ -92,8 +92,9 @@ bool apply_has_client(struct loans *loans)
 {
     const struct kvapp_node *node = CONTAINER_OF(loans, struct kvapp_node, machine.loans);
     const struct entry *entry = &node->apply.entry;
-    if (entry->kind == ENTRY_FORWARDED) {
-        return node->shared.callbacks->has_forwarded(node, entry->payload);
+    if (entry_inner_kind(entry->kind, entry->payload) == ENTRY_FORWARDED) {
+        return node->shared.callbacks->has_forwarded(node,
+                                                     entry_forwarded(entry->kind, entry->payload));
     }
     return !pending_writes_empty(&node->pending_writes) ||
            !orphaned_writes_none(&node->orphaned_writes);
@@ -152,7 +153,7 @@ static const struct caller *reply_to_writer(struct kvapp_node *node, const struc
     const bool changes_users = user_changes_applied(node, entry->index);
     const uint64_t served_for = waits_applied(node, entry->index, reply);
     const struct caller *writer = is_client ? request.caller : NULL;
-    if (entry_is_forwarded(entry->kind)) {
+    if (entry_is_forwarded(entry_inner_kind(entry->kind, entry->payload))) {
         const struct caller *forwarder = node->shared.callbacks->on_forwarded_applied(
             node, entry_forwarded(entry->kind, entry->payload), reply);
         writer = forwarder != NULL ? forwarder : writer;
