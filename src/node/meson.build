@@ -72,6 +72,7 @@ node_lib = static_library(
     'reads/starved_reads.c',
     'requests/request.c',
     'requests/request_queue.c',
+    'requests/user_names.c',
     'scripts/deferred_scripts.c',
     'scripts/script_checks.c',
     'scripts/script_kill.c',

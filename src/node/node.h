@@ -49,6 +49,7 @@
 #include "node/quarantine/quarantine.h"
 #include "node/reads/reads.h"
 #include "node/reads/searches.h"
+#include "node/requests/user_names.h"
 #include "node/scripts/script_runner.h"
 #include "node/shared.h"
 #include "node/snapshots/catch_up.h"
@@ -145,6 +146,7 @@ struct kvapp_node {
     struct write_queue queue;
     struct proposer proposer;
     struct staging staging;
+    struct user_names user_names;
     struct script_runner *scripts;
     struct pending_writes pending_writes;
     struct commit_stall commit_stall;

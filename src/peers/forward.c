@@ -139,6 +139,9 @@ bool forward_send_checked(const struct request *client, struct slice command, co
         request.has_users = true;
         request.users = *users;
     }
+    if (client->user != 0 && level_is_spoken_by(&node->shared, forwarded->to, LEVEL_ORIGINS)) {
+        request.user = user_names_find(&node->user_names, client->user);
+    }
     request.is_traced =
         client->is_traced && level_is_spoken_by(&node->shared, forwarded->to, LEVEL_STEPS);
     request.takes_stream = client->takes_stream && (client->is_read || !client->is_behind) &&

@@ -120,6 +120,7 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
         .id = request.tag,
         .context = from,
         .tag = request.term != 0 && !is_read ? request.tag : 0,
+        .user = user_names_add(&node->user_names, request.user),
         .reads = KVAPP_READS_LEADER,
         .is_read = is_read,
         .started_us = io_now_us(node->io),

@@ -332,6 +332,7 @@ static void free_parts(struct kvapp_node *node)
     buf_done(&node->membership.received);
     write_queue_done(&node->queue);
     staging_done(&node->staging);
+    user_names_done(&node->user_names);
     raft_free(node->core.raft);
     own_facts_done(&node->facts);
     admin_reset_done(&node->server->admin_reset);

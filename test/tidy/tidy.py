@@ -34,7 +34,8 @@ FOR_TOOLS = [
     "server/configuration", "state/access", "state/commands", "state/etcd", "state/machine",
     "state/rdb", "state/tree", "state/types", "state/values", "storage", "io/address.h",
     "io/background_thread.h", "io/crash.h", "io/io.h", "io/request_file.h", "io/tls.h",
-    "io/tls_check.h", "kvapp/raft.h", "state/scripts/library.h", "state/search"]
+    "io/tls_check.h", "kvapp/raft.h", "state/scripts/library.h", "state/search",
+    "state/redis/syntax.h"]
 HISTORY_USERS = ["tools/inspect", "tools/recovery", "tools/rewind", "tools/undo"]
 
 # Who may include whom: directories, or single headers. A file belongs to the deepest directory that
@@ -64,7 +65,9 @@ ARROWS = {
     "state/redis": [
         "command", "protocol", "state/access", "state/commands", "state/tree",
         "state/values/modules.h"],
-    "state/scripts": ["protocol", "state/commands", "state/machine", "state/rdb", "state/redis"],
+    "state/scripts": [
+        "protocol", "state/commands", "state/machine", "state/rdb", "state/redis",
+        "command/origin.h"],
     "protocol": ["command", "kvapp/raft.h", "storage/entry.h"],
     "node": [
         "command", "io", "protocol", "raft", "state/commands", "state/machine", "state/tree",

@@ -30,6 +30,7 @@ struct pending {
     struct pending *next; /* of a part of an upload: what is sent when the part is stored */
     uint64_t upload_id;   /* of the call that follows the parts; 0: it has no upload */
     struct etcd_audited *audited;
+    uint64_t user; /* as in struct request */
     uint64_t due_ms;
     struct retry retry;
     bool is_read;
@@ -250,6 +251,7 @@ static void send_now(struct front *front, struct pending *pending)
     const struct request request = {
         .caller = pending->is_read ? &submitter->reads : &submitter->writes,
         .id = (uintptr_t)pending,
+        .user = pending->user,
         .started_us = io_now_us(front->io),
         .size = pending->size,
         .reads = pending->is_stale ? KVAPP_READS_STALE : front_reads(front),
@@ -310,6 +312,10 @@ static struct pending *prepare_call(struct front *front, struct etcd_call *call,
     struct pending *pending = prepare_encoded(front, call, &command, bytes);
     if (client != NULL) {
         note_rights(pending);
+    }
+    /* The call itself names a user of etcd. */
+    if (client != NULL && !client->is_of_etcd && !pending->is_read) {
+        pending->user = submit_user(front->node, client->name);
     }
     return pending;
 }

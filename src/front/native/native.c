@@ -260,6 +260,7 @@ static void take_command(struct client_connection *connection, const struct read
         err = command_check(&command);
     }
     request.is_read = err == 0 && !operation_is_write(command.operation);
+    request.user = request.is_read ? 0 : login_user(connection);
     if (err == 0 && type == FRAME_READ_REQUEST && !request.is_read) {
         err = KV_ERR_INVALID;
     }

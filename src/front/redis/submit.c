@@ -160,6 +160,7 @@ static void send_command(struct client_connection *connection, struct slice comm
     struct redis_connection *redis = redis_of(connection);
     struct request request = {
         .caller = &connection->caller,
+        .user = redis_sent_write(redis) ? login_user(connection) : 0,
         .timeline = &redis->timeline,
         .started_us = io_now_us(front->io),
         .size = (uint32_t)command.size,

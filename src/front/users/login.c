@@ -136,6 +136,13 @@ void login_close(struct client_connection *connection)
     connection->user = NULL;
 }
 
+uint64_t login_user(const struct client_connection *connection)
+{
+    return connection->user == NULL
+               ? 0
+               : submit_user(connection->front->node, slice_of_string(connection->user));
+}
+
 void login_as(struct client_connection *connection, struct account *account)
 {
     /* Nobody has checked a password of `default` while it has none. */

@@ -44,6 +44,9 @@ void login_close(struct client_connection *connection);
 /* Returns the users as this server knows them. See login_update. */
 struct accounts *login_accounts(const struct client_connection *connection);
 
+/* Returns request.user for a write of the connection. */
+uint64_t login_user(const struct client_connection *connection);
+
 /* Reloads the users if they have changed, updates the permissions of all connections, and ends the
  * connections of deleted users. Call it once per turn, and before a command reads the users. */
 void login_update(struct front *front);

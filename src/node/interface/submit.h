@@ -38,6 +38,9 @@ bool node_is_overloaded(const struct kvapp_node *node);
  * it needs the leader and cannot be forwarded. The reads of a caller see its earlier writes. */
 void submit_anywhere(struct request request, struct slice command);
 
+/* Returns the value of request.user for the user with this name, which the log then records. */
+uint64_t submit_user(struct kvapp_node *node, struct slice name);
+
 /* Whether submit_anywhere can route the request now. */
 bool submit_has_route(const struct request *request);
 

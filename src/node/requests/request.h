@@ -42,6 +42,7 @@ struct request {
                       in the log; 0: not forwarded */
     uint64_t term; /* the Raft term in which its entry was proposed; 0: not proposed yet */
     uint64_t index;      /* of its log entry; 0: it has none, or not yet */
+    uint64_t user;       /* who has sent a write: see submit_user; 0: the default user */
     uint64_t started_us; /* when the caller submitted the request */
     uint64_t deadline_ms;
     struct buf *prepared; /* the reply of a script, which is known before its entry is committed;

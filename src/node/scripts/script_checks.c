@@ -23,8 +23,9 @@ bool script_effects_rejected(struct kvapp_node *node, const struct request *requ
                              struct slice entries, size_t messages_size)
 {
     struct reader reader = reader_of(entries);
+    const size_t runs_size = reader_count_sized(reader) * node->scripts->state.runs.bytes.size;
     if ((disk_is_full(&node->disk_full) &&
-         !disk_full_has_room(&node->disk_full, entries.size + messages_size)) ||
+         !disk_full_has_room(&node->disk_full, entries.size + runs_size + messages_size)) ||
         disk_full_quorum(&node->disk_full) == PEER_DISK_PACKED) {
         disk_full_refuse(&node->disk_full, request);
         return true;

@@ -12,7 +12,11 @@ void script_stage(struct script_runner *runner, struct request request)
 {
     struct kvapp_node *node = runner->node;
     struct caller *caller = request.caller;
-    if (runner->entries.size == 0) {
+    const bool has_effects = runner->entries.size > 0;
+    const uint64_t user = has_effects ? request.user : 0;
+    const struct slice runs =
+        has_effects ? buf_slice(&runner->state.runs.bytes) : slice_of(NULL, 0);
+    if (!has_effects) {
         buf_put_sized(&runner->entries, command_encoded_purge());
         if (runner->state.messages.size == 0) {
             request.tag = 0; /* If the leader dies, it can run again, so the log needs no answer. */
@@ -22,10 +26,11 @@ void script_stage(struct script_runner *runner, struct request request)
     const struct slice messages = buf_slice(&runner->state.messages);
     struct reader entries = reader_of(buf_slice(&runner->entries));
     while (entries.left > 0) {
-        const struct slice command = reader_sized(&entries);
-        stage_command(node, runner->next_index, runner->state.now_ms, command,
-                      entries.left > 0 ? slice_of(NULL, 0) : messages,
-                      entries.left > 0 ? NULL : &request);
+        const struct entry entry = {.index = runner->next_index,
+                                    .time_ms = runner->state.now_ms,
+                                    .payload = reader_sized(&entries)};
+        stage_effects(node, entry, entries.left > 0 ? slice_of(NULL, 0) : messages,
+                      entries.left > 0 ? NULL : &request, user, runs);
         caller->write_index = runner->next_index;
         runner->next_index++;
     }

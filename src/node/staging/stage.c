@@ -1,11 +1,23 @@
 #include "node/staging/stage.h"
 
+#include "command/origin.h"
 #include "node/node.h"
 #include "state/commands/call.h"
 
 enum { SCRATCH_KEPT = 4096 };
 
 static const struct entry_budget no_budget;
+
+/* Begins the payload of the next entry with its origin, unless that is the default one. */
+static void put_origin(struct kvapp_node *node, uint64_t user, struct slice runs)
+{
+    struct buf *out = &node->staging.scratch;
+    if ((user != 0 || runs.size > 0) && node->level.used >= LEVEL_ORIGINS) {
+        (void)buf_extend(out, ENTRY_ORIGIN_OFFSET);
+        origin_encode(user_names_find(&node->user_names, user), runs, out);
+        put_u16(out->data + 1, (uint16_t)(out->size - ENTRY_ORIGIN_OFFSET));
+    }
+}
 
 /* Stages a command with its budget, if it has one, and with what other servers need to know of its
  * request: the tag and the answer of a script if it was forwarded, and the messages that a script
@@ -15,6 +27,7 @@ static void stage_entry(struct kvapp_node *node, struct entry entry, struct slic
 {
     struct buf *around = &node->staging.scratch;
     struct slice command = entry.payload;
+    const bool has_origin = around->size > 0;
     entry.term = raft_term(node->core.raft);
     entry.kind = ENTRY_COMMAND;
     if (request != NULL && (request->tag != 0 || messages.size > 0)) {
@@ -28,6 +41,10 @@ static void stage_entry(struct kvapp_node *node, struct entry entry, struct slic
         }
         forwarded_command_encode(&forwarded, around);
         entry.kind = messages.size > 0 ? ENTRY_PUBLISHING : ENTRY_FORWARDED;
+    }
+    if (has_origin) {
+        around->data[0] = (uint8_t)entry.kind;
+        entry.kind = ENTRY_WITH_ORIGIN;
     }
     size_t before = around->size;
     if (budget->weight_max != 0) {
@@ -43,12 +60,14 @@ static void stage_entry(struct kvapp_node *node, struct entry entry, struct slic
     buf_shrink(around, SCRATCH_KEPT);
 }
 
-void stage_request(struct kvapp_node *node, struct entry entry, struct slice messages,
-                   const struct request *request, const struct entry_budget *budget)
+static void stage_with_origin(struct kvapp_node *node, struct entry entry, struct slice messages,
+                              const struct request *request, const struct entry_budget *budget,
+                              uint64_t user, struct slice runs)
 {
     const uint64_t index = entry.index;
-    const size_t size = entry.payload.size + messages.size;
     wait_queue_staged(node, index, entry.payload);
+    put_origin(node, user, runs);
+    const size_t size = node->staging.scratch.size + entry.payload.size + messages.size;
     if (node->level.used < LEVEL_DATABASES && level_of(newest_members(node)) < LEVEL_DATABASES) {
         struct buf scratch = {0};
         entry.payload = command_for_one_database(entry.payload, &scratch);
@@ -70,6 +89,19 @@ void stage_request(struct kvapp_node *node, struct entry entry, struct slice mes
     if (request->started_us < node->staging.submitted_us) {
         node->staging.submitted_us = request->started_us;
     }
+}
+
+void stage_request(struct kvapp_node *node, struct entry entry, struct slice messages,
+                   const struct request *request, const struct entry_budget *budget)
+{
+    stage_with_origin(node, entry, messages, request, budget, request == NULL ? 0 : request->user,
+                      slice_of(NULL, 0));
+}
+
+void stage_effects(struct kvapp_node *node, struct entry entry, struct slice messages,
+                   const struct request *request, uint64_t user, struct slice runs)
+{
+    stage_with_origin(node, entry, messages, request, &no_budget, user, runs);
 }
 
 void stage_command(struct kvapp_node *node, uint64_t index, uint64_t time_ms, struct slice command,

@@ -33,6 +33,11 @@ void stage_request(struct kvapp_node *node, struct entry entry, struct slice mes
 void stage_command(struct kvapp_node *node, uint64_t index, uint64_t time_ms, struct slice command,
                    struct slice messages, const struct request *request);
 
+/* Stages an entry with the effects of scripts. Only the last entry of a series has a request.
+ * `user` is as in a request, and `runs` as in command/origin.h. */
+void stage_effects(struct kvapp_node *node, struct entry entry, struct slice messages,
+                   const struct request *request, uint64_t user, struct slice runs);
+
 /* Stages an entry that only advances the time, and removes expired keys. */
 void stage_purge(struct kvapp_node *node, uint64_t index, uint64_t time_ms);
 

@@ -48,6 +48,11 @@ static bool must_forward(const struct request *request)
            reads_need_leader(node);
 }
 
+uint64_t submit_user(struct kvapp_node *node, struct slice name)
+{
+    return user_names_add(&node->user_names, name);
+}
+
 bool submit_has_route(const struct request *request)
 {
     struct kvapp_node *node = request->caller->node;

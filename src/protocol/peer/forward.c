@@ -1,8 +1,9 @@
 #include "protocol/peer/forward.h"
 
+#include "command/origin.h"
 #include "protocol/native/timeline.h"
 
-enum { FLAG_TRACED = 1 << 0, FLAG_STREAM = 1 << 1 };
+enum { FLAG_TRACED = 1 << 0, FLAG_STREAM = 1 << 1, FLAG_USER = 1 << 2 };
 
 void forward_request_encode(const struct forward_request *request, struct buf *out)
 {
@@ -15,10 +16,14 @@ void forward_request_encode(const struct forward_request *request, struct buf *o
     if (request->has_users) {
         buf_put_u64(out, request->users);
     }
-    const uint32_t flags =
-        (request->is_traced ? FLAG_TRACED : 0) | (request->takes_stream ? FLAG_STREAM : 0);
+    const bool has_user = request->has_users && request->user.size > 0;
+    const uint32_t flags = (request->is_traced ? FLAG_TRACED : 0) |
+                           (request->takes_stream ? FLAG_STREAM : 0) | (has_user ? FLAG_USER : 0);
     if (request->term != 0 && flags != 0) {
         buf_put_u32(out, flags);
+    }
+    if (has_user) {
+        buf_put_sized(out, request->user);
     }
     frame_end(out, mark);
 }
@@ -34,9 +39,15 @@ int forward_request_decode(struct slice payload, struct forward_request *ret_req
     request.users = request.has_users ? reader_u64(&reader) : 0;
     const bool has_flags = reader.left > 0;
     const uint32_t flags = has_flags ? reader_u32(&reader) : 0;
-    const bool is_known = !has_flags || (flags != 0 && flags <= (FLAG_TRACED | FLAG_STREAM));
+    const bool is_known =
+        !has_flags || (flags != 0 && flags <= (FLAG_TRACED | FLAG_STREAM | FLAG_USER));
     request.is_traced = (flags & FLAG_TRACED) != 0;
     request.takes_stream = (flags & FLAG_STREAM) != 0;
+    const bool has_user = (flags & FLAG_USER) != 0;
+    request.user = has_user ? reader_sized(&reader) : slice_of(NULL, 0);
+    if ((has_user && request.user.size == 0) || request.user.size > ORIGIN_NAME_SIZE_MAX) {
+        return KV_ERR_MALFORMED;
+    }
     if (!reader_finished(&reader) || !is_known || (has_term && request.term == 0)) {
         return KV_ERR_MALFORMED;
     }

@@ -4,9 +4,11 @@
  * and the response uses the leader's connection to the follower.
  *
  *     request    tag u64 │ command (size u32, bytes) │ [term u64] │ [users u64] │ [flags u32]
+ *                │ [user (size u32, bytes)]
  *     response   tag u64 │ reply │ sentence │ [steps]; each of the three: size u32, bytes
  *
- * The flags are 1: is_traced, and 2: takes_stream. They are left out if both are unset.
+ * The flags are 1: is_traced, 2: takes_stream, and 4: the user follows. They are left out if all
+ * are unset.
  *
  * Data of more than REPLY_SIZE_MAX bytes come in several responses. Each but the last has exactly
  * that many bytes, and the status KV_ERR_REPLY_TOO_LARGE. A response with tag 0 is a keepalive.
@@ -65,6 +67,7 @@ struct forward_request {
     uint64_t users;    /* the users_digest of the users that it knew then */
     bool is_traced;    /* The response should have the leader's steps. Only with a term. */
     bool takes_stream; /* The follower can stream a large reply itself. Only with a term. */
+    struct slice user; /* of a write, as in command/origin.h. Only with `has_users`. */
 };
 
 struct forward_response {

@@ -155,6 +155,7 @@ void lua_interpreter_reset(struct lua_interpreter *interpreter)
 {
     buf_done(&interpreter->image);
     lru_cache_clear(&interpreter->images);
+    lru_cache_clear(&interpreter->digests);
     buf_done(&interpreter->scratch);
     buf_done(&interpreter->arguments);
     buf_done(&interpreter->reply);

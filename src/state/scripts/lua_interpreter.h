@@ -32,10 +32,11 @@ struct lua_interpreter {
     uint64_t (*busy_us)(void); /* CPU time; NULL in the simulator: only instructions count */
     uint64_t steps_max;        /* the limit without busy_us; 0: the default */
     struct lua_limit limit;
-    size_t freed;            /* total size of ended runs that exceeded LUA_MEMORY_MIN */
-    uint8_t *arena;          /* see lua_memory.h */
-    struct buf image;        /* of the arena with a new state; empty: there is none */
-    struct lru_cache images; /* with a compiled script or a loaded library, by its text */
+    size_t freed;             /* total size of ended runs that exceeded LUA_MEMORY_MIN */
+    uint8_t *arena;           /* see lua_memory.h */
+    struct buf image;         /* of the arena with a new state; empty: there is none */
+    struct lru_cache images;  /* with a compiled script or a loaded library, by its text */
+    struct lru_cache digests; /* for script_recall_sha */
     struct resident_code code;
     struct lua_State *lua; /* the state in the image */
     struct buf scratch;    /* a string that a library puts together */

@@ -10,6 +10,7 @@
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/functions.h"
 #include "state/machine/kv.h"
+#include "state/scripts/script_cache.h"
 #include "state/scripts/script_header.h"
 #include "state/scripts/script_transaction.h"
 
@@ -380,6 +381,25 @@ static bool read_header(struct script_state *state, struct lua_script *script,
                        header.may_fill_memory, writer);
 }
 
+/* Copies the name that the log gets for a script, since a pause may invalidate the request. Returns
+ * an empty name if the log needs none. */
+static struct slice copy_logged_name(struct lua_interpreter *interpreter,
+                                     const struct script_state *state,
+                                     const struct script_request *request,
+                                     uint8_t room[ORIGIN_NAME_SIZE_MAX])
+{
+    STATIC_CHECK((int)FUNCTION_NAME_SIZE_MAX <= (int)ORIGIN_NAME_SIZE_MAX, "every name fits");
+    if (request->caller.read_only || state->level < LEVEL_ORIGINS) {
+        return slice_of(NULL, 0);
+    }
+    const struct slice name = request->caller.calls_function
+                                  ? request->text
+                                  : script_recall_sha(&interpreter->digests, request->text);
+    const size_t size = least(name.size, ORIGIN_NAME_SIZE_MAX);
+    memcpy(room, name.data, size);
+    return slice_of(room, size);
+}
+
 /* Runs a script or a function. Returns false if the state must not be used any more. */
 static bool answer_script(struct lua_interpreter *interpreter, struct script_state *state,
                           const struct script_caller *caller, struct lua_script *script,
@@ -421,7 +441,14 @@ bool script_answer(struct lua_interpreter *interpreter, struct script_state *sta
     script_calls_next(&state->calls);
     const struct raw_request words = script_words(&bytes);
     subject_set_words(&words);
+    uint8_t room[ORIGIN_NAME_SIZE_MAX];
+    const struct slice name = copy_logged_name(interpreter, state, &request, room);
+    const uint64_t first_effect = kv_fork_effects_count(state->kv);
     const bool done = answer_script(interpreter, state, &request.caller, &script, &writer);
+    if (done && name.size > 0 && kv_fork_effects_count(state->kv) > first_effect) {
+        origin_runs_add(&state->runs, first_effect, kv_fork_effects_count(state->kv),
+                        request.caller.calls_function ? ORIGIN_FUNCTION : ORIGIN_SCRIPT, name);
+    }
     subject_set_words(NULL);
     state->running = slice_of(NULL, 0);
     state->steps += STEPS_PER_SCRIPT;

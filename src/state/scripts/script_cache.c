@@ -27,6 +27,24 @@ void script_digest(struct slice text, char ret_digest[SCRIPT_DIGEST_SIZE + 1])
     CHECK(SHA1End(&context, ret_digest) != NULL);
 }
 
+struct slice script_recall_sha(struct lru_cache *digests, struct slice text)
+{
+    enum { DIGESTS_SIZE_MAX = 64 * 1024 };
+    const uint64_t facts[] = {hash_bytes(text.data, text.size), text.size};
+    const struct slice key = slice_of(facts, sizeof facts);
+    struct slice known;
+    if (lru_cache_find(digests, key, &known)) {
+        return known;
+    }
+    lru_cache_trim(digests, DIGESTS_SIZE_MAX);
+    uint8_t *sha = lru_cache_put(digests, key, SHA1_DIGEST_LENGTH);
+    SHA1_CTX context;
+    SHA1Init(&context);
+    SHA1Update(&context, text.data, text.size);
+    SHA1Final(sha, &context);
+    return slice_of(sha, SHA1_DIGEST_LENGTH);
+}
+
 bool script_cache_has(struct script_cache *cache, struct slice text,
                       char ret_digest[SCRIPT_DIGEST_SIZE + 1])
 {

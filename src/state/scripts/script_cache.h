@@ -25,6 +25,11 @@ struct script_cache {
 /* Computes a script's SHA-1 as text, with a zero byte at the end. */
 void script_digest(struct slice text, char ret_digest[SCRIPT_DIGEST_SIZE + 1]);
 
+/* Returns a script's binary SHA-1, valid until the next call. `digests` keeps recent results by a
+ * fast hash of the text, since SHA-1 often takes longer than the script. Never pauses, because the
+ * text may belong to a request that fails during a pause. */
+struct slice script_recall_sha(struct lru_cache *digests, struct slice text);
+
 /* Returns whether the script is cached, and in either case its digest. */
 bool script_cache_has(struct script_cache *cache, struct slice text,
                       char ret_digest[SCRIPT_DIGEST_SIZE + 1]);

@@ -46,6 +46,7 @@ void script_state_done(struct script_state *state)
     buf_done(&state->notes);
     buf_done(&state->upload_bytes);
     buf_done(&state->calls.records);
+    buf_done(&state->runs.bytes);
     *state = (struct script_state){0};
 }
 
@@ -65,6 +66,7 @@ void script_state_free_if_large(struct script_state *state)
 void script_state_next(struct script_state *state, uint64_t seed)
 {
     kv_fork_begin(state->kv, state->now_ms);
+    origin_runs_clear(&state->runs);
     prng_init(&state->random, seed);
     state->stop = STOP_NONE;
     state->has_ended = false;

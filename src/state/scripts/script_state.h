@@ -12,6 +12,7 @@
 #define STATE_SCRIPTS_SCRIPT_STATE_H
 
 #include "base/prng.h"
+#include "command/origin.h"
 #include "state/commands/large/uploads.h"
 #include "state/machine/kv.h"
 #include "state/redis/accounts.h"
@@ -83,6 +84,7 @@ struct script_state {
                     const struct resp_request *request);
     struct map_counts reads;   /* what reads outside of scripts have found, for INFO */
     struct script_calls calls; /* of scripts whose changes are not logged yet */
+    struct origin_runs runs;   /* which scripts have made the effects of the current request */
     /* For changes that are too large for a series: how many bytes they may have, and the upload
      * that takes them. The owner of the state sets the limit and the id. */
     size_t upload_size_max;

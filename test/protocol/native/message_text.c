@@ -477,8 +477,12 @@ static void forward_text(const struct forward_request *request, struct buf *out)
     if (request->has_users) {
         NUMBER(request, users);
     }
-    if (request->term != 0 && request->is_traced) {
-        text_put_number(out, "traced", 1);
+    const uint64_t flags = (request->is_traced ? 1U : 0) | (request->user.size > 0 ? 4U : 0);
+    if (request->term != 0 && flags != 0) {
+        text_put_number(out, "traced", flags);
+    }
+    if (request->user.size > 0) {
+        BYTES(request, user);
     }
 }
 

@@ -402,6 +402,9 @@ static void any_read(struct prng *prng, struct buf *arena, struct message *messa
         message->forward.term = any_u64(prng);
         message->forward.has_users = message->forward.term != 0 && any_bool(prng);
         message->forward.users = message->forward.has_users ? any_u64(prng) : 0;
+        if (message->forward.has_users && any_bool(prng)) {
+            message->forward.user = any_bytes(prng, arena, 1, 256);
+        }
         break;
     case MESSAGE_FORWARD_RESPONSE:
         message->forward_answer.tag = any_u64(prng);

@@ -754,6 +754,10 @@ static void record_forward(struct buf *out)
     record(out, "forward_request", "the same, but only in term 5", &message);
     message.forward.is_traced = true;
     record(out, "forward_request", "the same for a client that traces it", &message);
+    message.forward.has_users = true;
+    message.forward.users = 77;
+    message.forward.user = slice_of_string("shop");
+    record(out, "forward_request", "the same for the user shop", &message);
     message = (struct message){
         .kind = MESSAGE_FORWARD_RESPONSE,
         .forward_answer = {.tag = 2007, .reply = {.revision = 9, .count = 1}},
