@@ -26,6 +26,19 @@ void history_add_base(struct history *history, struct history_point at, const ch
     history->bases[history->base_count++] = base;
 }
 
+uint32_t history_level_before(const struct history *history, const struct history_range *range,
+                              uint64_t index)
+{
+    uint32_t level = 0;
+    for (size_t i = 0; i < history->base_count; i++) {
+        const struct history_base *base = &history->bases[i];
+        if (&history->ranges[base->range] == range && base->at.index < index) {
+            level = base->level;
+        }
+    }
+    return level;
+}
+
 bool history_has_gap(const struct history *history, struct history_point from,
                      struct history_point to)
 {

@@ -39,6 +39,7 @@ struct history_range {
 struct history_base {
     struct history_point at; /* The time may be later than that of the state, but never earlier. */
     size_t range;            /* position in history->ranges */
+    uint32_t level;          /* the feature level there; 0: the first one, or not known */
     char name[HISTORY_NAME_SIZE]; /* of its file; empty: the empty state before entry 1 */
 };
 
@@ -99,6 +100,11 @@ struct history {
 void history_add_range(struct history *history, const struct history_range *range);
 /* Appends a base to the newest range. `name` is copied. */
 void history_add_base(struct history *history, struct history_point at, const char *name);
+
+/* Returns the `level` of the range's newest base before the entry `index`. The log may have raised
+ * the level since. */
+uint32_t history_level_before(const struct history *history, const struct history_range *range,
+                              uint64_t index);
 
 /* Whether a gap may hide entries between `from` and `to`, which bound both index and time. */
 bool history_has_gap(const struct history *history, struct history_point from,

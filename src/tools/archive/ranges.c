@@ -65,7 +65,8 @@ static void add_ranges(struct catalog *catalog, const struct archive_chain *chai
             range = &catalog->ranges[catalog->range_count++];
         }
         struct history_base *base = &catalog->bases[catalog->base_count++];
-        *base = (struct history_base){.at = at, .range = catalog->range_count - 1};
+        *base = (struct history_base){
+            .at = at, .range = catalog->range_count - 1, .level = backup->facts.level};
         (void)snprintf(base->name, sizeof base->name, "%s", backup->file.name);
     }
 }

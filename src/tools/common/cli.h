@@ -25,6 +25,7 @@ struct backup_facts {
     struct backup_origin origin;
     uint64_t index;   /* of the last log entry in the backup */
     uint64_t time_ms; /* the cluster time there; 0: that part of the file is damaged */
+    uint32_t level;   /* the feature level; 0: the first one */
 };
 
 /* The operations on backup files that src/tools/shell needs. The shell must not depend on

@@ -176,6 +176,7 @@ bool backup_read_facts(struct slice bytes, struct backup_facts *ret_facts)
     }
     *ret_facts = (struct backup_facts){.origin.cluster_id = header.cluster_id,
                                        .index = header.index,
+                                       .level = membership.level,
                                        .time_ms = read_time_ms(bytes, &header)};
     for (size_t i = 0; i < membership.count; i++) {
         const struct raft_member *member = &membership.members[i];

@@ -190,6 +190,7 @@ static void add_ranges(struct directory_history *directory, enum directory_end e
         log_range = 0;
         history_add_range(history, &range);
         history_add_base(history, range.last, "");
+        history->bases[0].level = membership_level(buf_slice(&dir->initial_members));
     }
     for (size_t i = 0; i < dir->snapshot_count; i++) {
         const struct data_snapshot *snapshot = &dir->snapshots[i];
@@ -204,6 +205,8 @@ static void add_ranges(struct directory_history *directory, enum directory_end e
         log_range = continues ? history->range_count - 1 : log_range;
         history->ranges[history->range_count - 1].last = range.last;
         history_add_base(history, range.last, snapshot_name(snapshot->index).text);
+        history->bases[history->base_count - 1].level =
+            membership_level(buf_slice(&snapshot->walk.membership));
     }
     if (log_range == SIZE_MAX) {
         return;

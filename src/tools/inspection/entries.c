@@ -300,6 +300,12 @@ static void describe_member(const struct raft_member *member, bool joint, struct
     buf_print(out, ")");
 }
 
+uint32_t membership_level(struct slice encoded)
+{
+    struct raft_membership membership;
+    return membership_decode(encoded, &membership) == 0 ? membership.level : 0;
+}
+
 void membership_describe(struct slice encoded, struct buf *out)
 {
     struct raft_membership membership;

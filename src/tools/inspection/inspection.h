@@ -191,4 +191,7 @@ void command_describe_arguments(const struct command *command, struct buf *out);
  * membership begins with "of two sets". */
 void membership_describe(struct slice encoded, struct buf *out);
 
+/* Returns the feature level; 0: the first one, or the membership is malformed. */
+uint32_t membership_level(struct slice encoded);
+
 #endif
