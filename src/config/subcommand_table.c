@@ -219,15 +219,17 @@ const struct subcommand subcommand_table[] = {
             "running, since inspect changes nothing. For an archive, it reads all files, warns\n"
             "about damage, and lists only what the intact files can restore.\n"
             "\n"
-            "With --key, --pattern, --command, --since or --until, it lists the committed writes\n"
-            "that match all of these, and suggests the next command:\n"
+            "With --key, --pattern, --command, --field, --path, --script, --by-user, --since or\n"
+            "--until, it lists the committed writes that match all of these, with their scripts\n"
+            "and users, and suggests the next command:\n"
             "\n"
             "    kvapp inspect data --command flush\n"
+            "    kvapp inspect data --field price --by-user shop --since '1h ago'\n"
             "    kvapp inspect s3://backups/kvapp --key user:42 --since '2h ago'\n"
             "\n"
             "Exit status: 0 success; 1 the data directory is damaged, or a search is incomplete\n"
-            "because of a gap; 2 usage error, PLACE cannot be read, or the output could not be\n"
-            "written.\n",
+            "because of a gap or a log without scripts and users; 2 usage error, PLACE cannot be\n"
+            "read, or the output could not be written.\n",
         .takes_arguments = true,
     },
     {
@@ -294,9 +296,11 @@ const struct subcommand subcommand_table[] = {
             "PLACE and the time formats are as for `kvapp rewind`.\n"
             "\n"
             "Exit status: 0 success; 1 the point in time cannot be restored, nothing matches,\n"
-            "PLACE belongs to another cluster, or keys were refused; 2 usage error, or PLACE\n"
-            "cannot be read; 3 the keys do not fit, or the cluster did not accept the writes or\n"
-            "did not reply; 4 with --merge, something is still lost.\n",
+            "the log lacks the scripts or users to search for, PLACE belongs to another cluster,\n"
+            "or keys were refused; 2 usage error, or PLACE cannot be read; 3 the keys do not fit,\n"
+            "or the cluster did not accept the writes or did not reply; 4 with --merge, something\n"
+            "that the selected writes destroyed is still lost, or with --check-end, later writes\n"
+            "match the search too.\n",
         .takes_arguments = true,
     },
     {

@@ -381,6 +381,22 @@ OPTION(COMMAND, "command", OPTION_TEXT, "NAME", OWNER_INSPECT | OWNER_UNDO,
     .help = "Select the writes of this command, such as flushall, del, hset, put or txn, also in "
             "transactions and scripts. Any other word matches part of a name, such as flush.")
 
+OPTION(FIELD, "field", OPTION_TEXT, "NAME", OWNER_INSPECT | OWNER_UNDO,
+    .help = "Select the writes that name this hash field, such as HSET, HINCRBY and HDEL. A write "
+            "is selected as a whole, with its other fields.")
+
+OPTION(JSON_PATH, "path", OPTION_TEXT, "PATH", OWNER_INSPECT | OWNER_UNDO,
+    .help = "Select the JSON writes whose path is this one or below it, such as '$.price' or "
+            "'$..price'. Writes to a parent, such as JSON.SET or JSON.MERGE at $, do not match.")
+
+OPTION(SCRIPT, "script", OPTION_TEXT, "SHA|NAME", OWNER_INSPECT | OWNER_UNDO,
+    .help = "Select the writes of the script whose SHA-1 begins with these 7 or more digits, or "
+            "of the function with this name. The log has them from feature level 11 on.")
+
+OPTION(BY_USER, "by-user", OPTION_TEXT, "NAME", OWNER_INSPECT | OWNER_UNDO,
+    .help = "Select the writes of this Redis or etcd user, including those of its scripts. The "
+            "log has Redis users from feature level 11 on.")
+
 OPTION(SINCE, "since", OPTION_TEXT, "TIME", OWNER_INSPECT | OWNER_UNDO,
     .help = "Select the writes since this time, such as '10m ago'. `kvapp rewind --help` shows "
             "the time formats.")
@@ -426,6 +442,10 @@ OPTION(MISTAKE, "mistake", OPTION_TEXT, "N[-M]", OWNER_UNDO,
 OPTION(MERGE, "merge", OPTION_FLAG, NULL, OWNER_UNDO,
     .help = "Also return lost elements to collections that were used after the mistake, list the "
             "conflicts, and exit with status 4 if anything is still lost.")
+
+OPTION(CHECK_END, "check-end", OPTION_FLAG, NULL, OWNER_UNDO,
+    .help = "Exit with status 4 if later writes also match the search, instead of only warning "
+            "about them. `kvapp inspect` suggests it if the mistake may continue after its list.")
 
 OPTION(FUNCTIONS, "functions", OPTION_TEXT, "GLOB", OWNER_UNDO,
     .help = "Restore the function libraries whose names match this pattern; '*' stands for all.")

@@ -4,20 +4,24 @@
  *
  *     {"restorable":[{"first_revision":...}, ...], "omitted_entries":...,
  *      "writes":[{"revision":..., "time_ms":..., "command":"flushall", "text":"FLUSHALL"}, ...]}
+ *
+ * A write may also have a "user", and a "script" or a "function".
  */
 #include "tools/inspect/inspect.h"
 
 #include "base/amounts.h"
-#include "base/glob.h"
+#include "base/escape.h"
 #include "tools/common/progress.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
 #include "tools/history/history_place.h"
 #include "tools/inspect/suggestion.h"
-#include "tools/inspection/logged_writes.h"
+#include "tools/inspection/write_search.h"
 #include "tools/shell/output.h"
 
 #include <inttypes.h>
+
+enum { SHA_DIGITS_SHOWN = 12 };
 
 struct search {
     struct history_visitor visitor;
@@ -32,6 +36,7 @@ struct search {
 
     const struct history_range *range; /* that is being read */
     uint64_t count;
+    struct write_span unknown; /* The log does not tell whether these writes match. */
     struct buf line;
     struct suggestion suggestion;
 };
@@ -79,7 +84,39 @@ void inspect_print_ranges(const struct history *history, bool is_json)
 
 /* ---- searching ---- */
 
-static void print_write(struct search *search, const struct logged_write *write)
+static void set_origin(json_t *object, struct write_origin origin)
+{
+    struct buf text = {0};
+    if (origin_has_user(origin)) {
+        escape_text(origin.user, &text);
+        output_set(object, "user", json_stringn((char *)text.data, text.size));
+    }
+    buf_clear(&text);
+    origin_put_script(origin, &text);
+    if (text.size > 0) {
+        output_set(object, origin.kind == ORIGIN_SCRIPT ? "script" : "function",
+                   json_stringn((char *)text.data, text.size));
+    }
+    buf_done(&text);
+}
+
+static void describe_origin(struct write_origin origin, struct buf *out)
+{
+    if (origin.kind == ORIGIN_SCRIPT || origin.kind == ORIGIN_FUNCTION) {
+        buf_print(out, "  (%s ", origin.kind == ORIGIN_SCRIPT ? "script" : "function");
+        origin_put_script(origin, out);
+        out->size -= origin.kind == ORIGIN_SCRIPT ? 2 * ORIGIN_SHA_SIZE - SHA_DIGITS_SHOWN : 0;
+        buf_print(out, ")");
+    }
+    if (origin_has_user(origin)) {
+        buf_print(out, "  (user ");
+        escape_text(origin.user, out);
+        buf_print(out, ")");
+    }
+}
+
+static void print_write(struct search *search, const struct logged_write *write,
+                        struct write_origin origin)
 {
     const struct entry *entry = write->entry;
     buf_clear(&search->line);
@@ -94,6 +131,7 @@ static void print_write(struct search *search, const struct logged_write *write)
         }
         output_set(object, "command", json_string(logged_write_name(write)));
         output_set(object, "text", json_stringn((char *)search->line.data, search->line.size));
+        set_origin(object, origin);
         printf("%s", search->count > 0 ? "," : "");
         print_json(object);
         return;
@@ -102,11 +140,18 @@ static void print_write(struct search *search, const struct logged_write *write)
     if (search->count == 0) {
         printf("  %10s  %-*s  %s\n", "REVISION", (int)strlen(time.text), "TIME", "COMMAND");
     }
+    describe_origin(origin, &search->line);
     const bool is_by_key = search->filter.key.data != NULL || search->filter.pattern != NULL;
     printf("  %10" PRIu64 "  %s  %.*s%s\n", entry->index, time.text,
            SLICE_ARGS(buf_slice(&search->line)),
            is_by_key && search->writes.has_several ? "  (one of several writes in the request)"
                                                    : "");
+}
+
+/* A suggestion needs to know whether the list is complete, so it takes one more match. */
+static bool is_finished(const struct search *search)
+{
+    return search->is_json ? search->count >= search->limit : search->suggestion.is_cut;
 }
 
 static bool on_write(struct logged_writes *writes, const struct logged_write *write)
@@ -116,18 +161,24 @@ static bool on_write(struct logged_writes *writes, const struct logged_write *wr
     if (entry->index < search->from.index || entry->time_ms < search->from.time_ms) {
         return true;
     }
-    if (!logged_write_matches(write, &search->filter)) {
+    const struct write_origin origin = logged_writes_origin(writes, write);
+    const enum write_match match = write_search_match(&search->filter, write, origin);
+    const bool is_note = logged_write_is_backup_note(write);
+    if (match == WRITE_DIFFERS || (is_note && search->filter.command == NULL)) {
         return true;
     }
-    /* The archiver logs its progress all the time. */
-    if (!slice_has_prefix(slice_of_string(logged_write_name(write)),
-                          slice_of_string("kv.backup"))) {
-        suggestion_add(&search->suggestion, search->range, write);
-    } else if (search->filter.command == NULL) {
-        return true;
+    if (search->count >= search->limit) {
+        search->suggestion.is_cut = true;
+    } else if (match == WRITE_UNKNOWN) {
+        write_span_add(&search->unknown, entry->index);
+    } else {
+        if (!is_note) {
+            suggestion_add(&search->suggestion, search->range, write);
+        }
+        print_write(search, write, origin);
+        search->count++;
     }
-    print_write(search, write);
-    return ++search->count < search->limit;
+    return !is_finished(search);
 }
 
 static bool on_entry(struct history_visitor *visitor, const struct entry *entry, bool is_void)
@@ -143,7 +194,7 @@ static bool on_entry(struct history_visitor *visitor, const struct entry *entry,
     if (!is_void) {
         logged_writes_add(&search->writes, entry);
     }
-    return search->count < search->limit && !ferror(stdout);
+    return !is_finished(search) && !ferror(stdout);
 }
 
 static bool on_mark(struct history_visitor *visitor, uint64_t index, uint64_t digest)
@@ -160,7 +211,7 @@ static uint64_t first_to_read(const struct search *search, const struct history 
     const struct history_range *range = search->range;
     if ((search->chain != 0 && search->chain != range->chain) ||
         range->last.index < search->from.index || range->last.time_ms < search->from.time_ms ||
-        range->first.index >= search->to.index || search->count >= search->limit) {
+        range->first.index >= search->to.index || is_finished(search)) {
         return 0;
     }
     uint64_t index = range->first.index;
@@ -180,8 +231,9 @@ static bool search_ranges(struct search *search, struct history *history)
     bool is_complete = true;
     for (size_t i = 0; i < history->range_count; i++) {
         search->range = &history->ranges[i];
-        search->writes = (struct logged_writes){.on_write = on_write};
         const uint64_t from = first_to_read(search, history);
+        search->writes = (struct logged_writes){
+            .on_write = on_write, .level = history_level_before(history, search->range, from)};
         const bool is_read =
             from == 0 || history->source->read(history, search->range, from, &search->visitor);
         progress_end(&search->progress);
@@ -197,6 +249,9 @@ static bool search_ranges(struct search *search, struct history *history)
 
 static void suggest_commands(const struct search *search, const struct history *history)
 {
+    if (search->unknown.count > 0) {
+        return; /* Undo would refuse the search, or miss a part of the mistake. */
+    }
     if (search->count == 0) {
         printf("  none; scripts and transactions are logged as the commands that they run\n");
         if (history->ranges[history->range_count - 1].chain != 0) {
@@ -213,7 +268,7 @@ bool inspect_is_search(const struct options *options)
 {
     return options_given(options, OPTION_KEY) || options_given(options, OPTION_PATTERN) ||
            options_given(options, OPTION_COMMAND) || options_given(options, OPTION_SINCE) ||
-           options_given(options, OPTION_UNTIL);
+           options_given(options, OPTION_UNTIL) || write_search_is_specific(options);
 }
 
 static uint64_t number_or(const struct options *options, enum option_id id, uint64_t fallback)
@@ -240,13 +295,7 @@ static bool read_options(struct search *search, const struct options *options)
         return false;
     }
     search->suggestion.options = options;
-    search->filter.command = options_string(options, OPTION_COMMAND);
-    search->filter.key = options->values[OPTION_KEY].text;
-    if (options_given(options, OPTION_PATTERN)) {
-        search->filter.pattern = glob_new(options->values[OPTION_PATTERN].text);
-        search->filter.prefix = glob_prefix(options->values[OPTION_PATTERN].text);
-    }
-    return true;
+    return write_filter_init(&search->filter, options, "inspect");
 }
 
 static bool print_history(struct search *search, struct history *history, bool lists_writes)
@@ -292,6 +341,8 @@ int inspect_history(const char *place, const struct options *options)
         exit_status = tool_error("inspect", EXIT_USAGE, "%s", error);
     } else if (!print_history(&search, history, lists_writes)) {
         exit_status = EXIT_FAILED;
+    } else if (search.unknown.count > 0) {
+        exit_status = write_search_fail_unknown(&search.filter, search.unknown, "inspect");
     } else if (lists_writes && history_has_gap(history, search.from, search.to)) {
         (void)fflush(stdout);
         exit_status = tool_error("inspect", EXIT_FAILED,
@@ -299,7 +350,7 @@ int inspect_history(const char *place, const struct options *options)
                                  "the next backup; a member's data directory may still have them");
     }
     history_free(history);
-    glob_free(search.filter.pattern);
+    write_filter_done(&search.filter);
     buf_done(&search.line);
     return inspect_flush("inspect", exit_status);
 }

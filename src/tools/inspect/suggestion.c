@@ -2,6 +2,7 @@
 
 #include "state/commands/internal_call.h"
 #include "tools/common/shell_quote.h"
+#include "tools/inspection/write_search.h"
 
 #include <inttypes.h>
 
@@ -48,6 +49,15 @@ static bool has_target(struct suspect_writes writes, enum write_target target)
     return (writes.targets >> target & 1) != 0;
 }
 
+/* Whether the mistake may continue after the last of these writes: --limit has ended the list, or a
+ * series of writes reaches the end of a history that may lag. */
+static bool may_continue(const struct suggestion *suggestion, struct suspect_writes writes)
+{
+    const struct options *options = suggestion->options;
+    const bool has_end = options_given(options, OPTION_UNTIL) || options_given(options, OPTION_TO);
+    return suggestion->is_cut || (!has_end && writes.first < writes.last);
+}
+
 static void print_undo(const struct suggestion *suggestion, const struct history *history,
                        struct suspect_writes writes, const char *command)
 {
@@ -56,18 +66,13 @@ static void print_undo(const struct suggestion *suggestion, const struct history
     if (command != NULL) {
         shell_quote_print_option(stdout, "command", command);
     }
-    if (options_given(options, OPTION_KEY)) {
-        shell_quote_print_option(stdout, "key", options_string(options, OPTION_KEY));
-    }
-    if (options_given(options, OPTION_PATTERN)) {
-        shell_quote_print_option(stdout, "pattern", options_string(options, OPTION_PATTERN));
-    }
+    write_search_print(options, stdout);
     printf(" --from %" PRIu64 " --to %" PRIu64, writes.first, writes.last);
     if (!has_target(writes, WRITES_KEYS)) {
         printf("%s%s", has_target(writes, WRITES_FUNCTIONS) ? " --functions '*'" : "",
                has_target(writes, WRITES_USERS) ? " --users '*'" : "");
     }
-    printf(" --merge\n");
+    printf(" --merge%s\n", may_continue(suggestion, writes) ? " --check-end" : "");
 }
 
 /* Functions and users come back only if the operator has searched for their commands. */
@@ -103,8 +108,9 @@ static void suggest_undo(const struct suggestion *suggestion, const struct histo
 }
 
 /*
- * A search with both ends is the mistake, and so is a search for a command. Any other search also
- * lists ordinary writes, so the suggestion narrows it to the last deletion or series of flushes.
+ * A search with both ends is the mistake, and so is a search for a command, field, path, script or
+ * user. Any other search also lists ordinary writes, so the suggestion narrows it to the last
+ * deletion or series of flushes.
  */
 void suggestion_print(const struct suggestion *suggestion, const struct history *history)
 {
@@ -115,10 +121,14 @@ void suggestion_print(const struct suggestion *suggestion, const struct history 
         (options_given(options, OPTION_UNTIL) || options_given(options, OPTION_TO));
     const bool is_mixed = suggestion->has_deletions && suggestion->has_others;
     struct suspect_writes writes = suggestion->all;
+    if (suggestion->is_cut) {
+        printf("\nWarning: more writes match than --limit allows. The commands below cover only "
+               "the\nlisted ones.\n");
+    }
     if (writes.first <= 1) {
         return;
     }
-    if (!is_window && (command == NULL || is_mixed)) {
+    if (!is_window && !write_search_is_specific(options) && (command == NULL || is_mixed)) {
         const bool is_flush = strncmp(suggestion->latest_name, "flush", strlen("flush")) == 0;
         writes = suggestion->latest;
         writes.first = command != NULL || is_flush ? writes.first : writes.last;

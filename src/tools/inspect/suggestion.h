@@ -18,6 +18,7 @@ struct suspect_writes {
 /* The caller zeroes it, and sets `options`. */
 struct suggestion {
     const struct options *options; /* of the search */
+    bool is_cut;                   /* More writes match than --limit allows. */
     uint64_t chain; /* the last chain with a match, which the fields below describe */
     struct suspect_writes all;
     bool has_deletions;

@@ -10,6 +10,7 @@
 #include "state/etcd/calls.h"
 #include "state/etcd/messages.h"
 #include "tools/inspection/inspection.h"
+#include "tools/inspection/named_parts.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -124,7 +125,7 @@ static bool add_command(struct logged_writes *writes, const struct entry *entry,
     }
     writes->has_several = writes->has_several || count > 1;
     rest = command_iterator_of(command);
-    for (struct command one; command_next(&rest, &one);) {
+    for (struct command one; command_next(&rest, &one); writes->position++) {
         if (!add_single(writes, entry, &one)) {
             return false;
         }
@@ -165,11 +166,21 @@ static void add_etcd_upload(struct logged_writes *writes, const struct entry *en
 void logged_writes_add(struct logged_writes *writes, const struct entry *entry)
 {
     struct command command;
+    if (entry->kind == ENTRY_MEMBERSHIP) {
+        writes->level = membership_level(entry->payload);
+    }
     if (command_decode(entry_command(entry->kind, entry->payload), &command) != 0 ||
         command_check_logged(&command) != 0) {
         return;
     }
     writes->has_several = false;
+    if ((command.options & OPTION_CONTINUES) == 0) {
+        writes->first_index = entry->index;
+        writes->position = 0;
+    } else if (writes->last_index + 1 != entry->index) {
+        writes->first_index = 0;
+    }
+    writes->last_index = entry->index;
     if (command.operation == OPERATION_PART) {
         add_part(writes, &command, entry->time_ms);
     } else if (command.operation == OPERATION_DROP_PARTS) {
@@ -182,6 +193,39 @@ void logged_writes_add(struct logged_writes *writes, const struct entry *entry)
     } else {
         (void)add_command(writes, entry, &command);
     }
+}
+
+/* ---- origins ---- */
+
+struct write_origin logged_write_origin(const struct logged_write *write, uint64_t position,
+                                        uint32_t level)
+{
+    enum { STAMP_SIZE = 8 }; /* precedes the name of etcd's user */
+    const bool is_etcd = command_is_internal(write->command);
+    const struct slice caller =
+        is_etcd ? internal_call_of(write->command).caller : slice_of(NULL, 0);
+    const struct slice origin = entry_origin(write->entry->kind, write->entry->payload);
+    if (caller.size > STAMP_SIZE) {
+        return (struct write_origin){
+            .user = slice_of(caller.data + STAMP_SIZE, caller.size - STAMP_SIZE)};
+    }
+    if (origin.size == 0 && level < LEVEL_ORIGINS) {
+        return (struct write_origin){.user = origin_unknown_user(),
+                                     .kind = is_etcd ? ORIGIN_COMMAND : ORIGIN_UNKNOWN};
+    }
+    return origin_of_write(origin, position);
+}
+
+struct write_origin logged_writes_origin(const struct logged_writes *writes,
+                                         const struct logged_write *write)
+{
+    struct write_origin origin = logged_write_origin(write, writes->position, writes->level);
+    /* Without the start of a series or an upload, the position is not known. */
+    if (writes->first_index == 0 || (write->command->operation == OPERATION_JOIN &&
+                                     (write->command->options & OPTION_EFFECTS) != 0)) {
+        origin.kind = ORIGIN_UNKNOWN;
+    }
+    return origin;
 }
 
 /* ---- names ---- */
@@ -275,7 +319,7 @@ static bool name_matches(const char *wanted, const char *name, const char *other
            (strcasestr(typed, wanted) != NULL && command_row_named(word) == NULL);
 }
 
-static bool key_matches(const struct write_filter *filter, struct slice key)
+bool write_filter_has_key(const struct write_filter *filter, struct slice key)
 {
     return (filter->key.data == NULL || slice_equal(filter->key, key)) &&
            (filter->pattern == NULL || glob_fits(filter->pattern, key));
@@ -326,7 +370,7 @@ static bool keys_match(const struct write_filter *filter, const struct command *
     struct command_keys keys;
     command_keys_begin(&keys, command);
     for (struct slice key; command_keys_next(&keys, &key);) {
-        if (key_matches(filter, key)) {
+        if (write_filter_has_key(filter, key)) {
             return true;
         }
     }
@@ -335,7 +379,7 @@ static bool keys_match(const struct write_filter *filter, const struct command *
     while (command_has(command, ROW_STORES) && arguments.left > 0) {
         const struct slice word = reader_sized(&arguments);
         if ((slice_is_word(word, "store") || slice_is_word(word, "storedist")) &&
-            arguments.left > 0 && key_matches(filter, reader_sized(&arguments))) {
+            arguments.left > 0 && write_filter_has_key(filter, reader_sized(&arguments))) {
             return true;
         }
     }
@@ -359,12 +403,12 @@ static bool etcd_operation_matches(const struct write_filter *filter, enum etcd_
         return false;
     }
     if (is_put) {
-        return key_matches(filter, put_request_of(request).key);
+        return write_filter_has_key(filter, put_request_of(request).key);
     }
     const struct span span = delete_request_of(request).span;
     const struct slice none = slice_of(NULL, 0);
     return span_is_one_key(span)
-               ? key_matches(filter, span.key)
+               ? write_filter_has_key(filter, span.key)
                : range_matches(filter, span.key, span_is_endless(span) ? none : span.range_end,
                                none);
 }
@@ -389,6 +433,10 @@ bool logged_write_matches(const struct logged_write *write, const struct write_f
     if (command->operation == OPERATION_JOIN) {
         return true;
     }
+    if ((filter->field.data != NULL || filter->path != NULL) &&
+        !named_parts_match(command, filter)) {
+        return false;
+    }
     struct slice request;
     const enum etcd_kind kind = etcd_request_of(command, &request);
     if (kind != ETCD_INTERNAL) {
@@ -409,6 +457,12 @@ bool logged_write_deletes(const struct logged_write *write)
                "acl|deluser function|delete function|flush ft.aliasdel ft._aliasdelifx") ||
            (write->command->operation != OPERATION_JOIN &&
             logged_write_matches(write, &(struct write_filter){.command = "del"}));
+}
+
+bool logged_write_is_backup_note(const struct logged_write *write)
+{
+    return slice_has_prefix(slice_of_string(logged_write_name(write)),
+                            slice_of_string("kv.backup"));
 }
 
 enum write_target logged_write_target(const struct logged_write *write)

@@ -1,14 +1,22 @@
 #include "tools/undo/mistake.h"
 
 #include "base/glob.h"
+#include "tools/undo/selection.h"
+
+bool mistake_spans(const struct mistake *mistake, const struct entry *entry, uint64_t first_index)
+{
+    return mistake->first <= mistake->last && mistake->first <= entry->index &&
+           first_index <= mistake->last && mistake->since_ms <= entry->time_ms &&
+           entry->time_ms <= mistake->until_ms;
+}
 
 bool mistake_has_write(const struct mistake *mistake, const struct logged_write *write,
                        uint64_t first_index)
 {
-    const struct entry *entry = write->entry;
-    return mistake->first <= mistake->last && mistake->first <= entry->index &&
-           first_index <= mistake->last && mistake->since_ms <= entry->time_ms &&
-           entry->time_ms <= mistake->until_ms &&
+    if (mistake->is_search && mistake->selection != NULL) {
+        return selection_takes(mistake->selection, write, first_index);
+    }
+    return mistake_spans(mistake, write->entry, first_index) &&
            (!mistake->is_search || logged_write_matches(write, &mistake->filter));
 }
 

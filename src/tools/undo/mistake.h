@@ -2,12 +2,14 @@
 #ifndef TOOLS_UNDO_MISTAKE_H
 #define TOOLS_UNDO_MISTAKE_H
 
-#include "tools/inspection/logged_writes.h"
+#include "tools/inspection/write_search.h"
 #include "tools/undo/key_value.h"
 
 STATIC_CHECK(STORED_DATABASES <= 32, "each database has a bit");
 
 enum { REDIS_DATABASES = (1 << DATABASES) - 1 }; /* their bits */
+
+struct selection;
 
 /* All pointers are borrowed. */
 struct mistake {
@@ -16,8 +18,9 @@ struct mistake {
     uint64_t last;
     uint64_t since_ms;
     uint64_t until_ms;
-    bool is_search;             /* Otherwise `filter` selects only keys, and not writes. */
-    struct write_filter filter; /* as for kvapp inspect */
+    bool is_search;              /* Otherwise `filter` selects only keys, and not writes. */
+    struct write_filter filter;  /* as for kvapp inspect */
+    struct selection *selection; /* NULL: the search ignores scripts and users */
 
     /* The keys: */
     uint32_t databases; /* a bit for each one */
@@ -26,7 +29,11 @@ struct mistake {
     struct glob *users;     /* for USERS_DATABASE */
 };
 
-/* `first_index` is the entry that began the write's request, which may be a series. */
+/* Whether the write is within the bounds. `first_index` is the entry that began its request, which
+ * may be a series. */
+bool mistake_spans(const struct mistake *mistake, const struct entry *entry, uint64_t first_index);
+
+/* Call it once for each write, just before the replay executes it. */
 bool mistake_has_write(const struct mistake *mistake, const struct logged_write *write,
                        uint64_t first_index);
 

@@ -33,7 +33,7 @@ static const char *read_search(struct undo_request *request)
     const struct options *options = request->options;
     struct mistake *mistake = &request->mistake;
     if (!options_given(options, OPTION_COMMAND) && !options_given(options, OPTION_SINCE) &&
-        !options_given(options, OPTION_FROM)) {
+        !options_given(options, OPTION_FROM) && !write_search_is_specific(options)) {
         return "specify the mistake with --command, --since or --from, or the point in time before "
                "it with one of --to-time, --to-revision and --to-etcd-revision; `kvapp inspect` "
                "finds both";
@@ -57,6 +57,10 @@ static const char *read_restore_point(struct undo_request *request)
     if (options_given(options, OPTION_COMMAND) || options_given(options, OPTION_SINCE) ||
         options_given(options, OPTION_FROM) || options_given(options, OPTION_TO)) {
         return "a search with --command, --since, --from or --to needs no point in time";
+    }
+    if (write_search_is_specific(options) || options_given(options, OPTION_CHECK_END)) {
+        return "--field, --path, --script, --by-user and --check-end are for a search, which needs "
+               "no point in time";
     }
     if (count_key_options(options) > 1 ||
         (count_key_options(options) == 0 && !asks_for_code_or_users(options))) {
@@ -165,12 +169,6 @@ static void select_keys(struct undo_request *request)
 {
     const struct options *options = request->options;
     struct mistake *mistake = &request->mistake;
-    mistake->filter = (struct write_filter){.command = options_string(options, OPTION_COMMAND),
-                                            .key = options->values[OPTION_KEY].text,
-                                            .pattern = glob_of(options, OPTION_PATTERN)};
-    if (mistake->filter.pattern != NULL) {
-        mistake->filter.prefix = glob_prefix(options->values[OPTION_PATTERN].text);
-    }
     mistake->etcd_prefix = options->values[OPTION_ETCD_PREFIX].text;
     mistake->functions = glob_of(options, OPTION_FUNCTIONS);
     mistake->users = glob_of(options, OPTION_USERS);
@@ -200,18 +198,22 @@ bool undo_request_init(struct undo_request *request, const struct options *optio
         (void)tool_error("undo", EXIT_USAGE, "%s", problem);
         return false;
     }
-    if (!history_option_chain(options, "undo", &request->chain) || !read_times(request)) {
+    if (!history_option_chain(options, "undo", &request->chain) || !read_times(request) ||
+        !write_filter_init(&request->mistake.filter, options, "undo")) {
         return false;
     }
     request->settled = glob_of(options, OPTION_SETTLED);
     request->place = (const char *)options->arguments[0].data;
     select_keys(request);
+    request->selection.mistake = &request->mistake;
+    request->selection.checks_end = options_number(options, OPTION_CHECK_END) != 0;
+    request->mistake.selection = &request->selection;
     return true;
 }
 
 void undo_request_done(struct undo_request *request)
 {
-    glob_free(request->mistake.filter.pattern);
+    write_filter_done(&request->mistake.filter);
     glob_free(request->mistake.functions);
     glob_free(request->mistake.users);
     glob_free(request->settled);

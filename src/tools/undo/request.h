@@ -4,13 +4,14 @@
 
 #include "config/options.h"
 #include "history/moment.h"
-#include "tools/undo/mistake.h"
+#include "tools/undo/selection.h"
 
 struct undo_request {
     const struct options *options;
     const char *place;
     uint64_t chain; /* 0: not given */
     struct mistake mistake;
+    struct selection selection;
     struct moment_target target; /* the restore point, unless mistake.is_search */
     bool guesses;                /* Undo has to find the mistake after the restore point. */
     struct glob *settled;        /* or NULL */

@@ -12,7 +12,11 @@ struct search {
 static bool on_write(struct logged_writes *writes, const struct logged_write *write)
 {
     struct search *search = CONTAINER_OF(writes, struct search, writes);
-    if (mistake_has_write(search->mistake, write, write->entry->index)) {
+    const struct mistake *mistake = search->mistake;
+    /* The replay decides about a write that may match. */
+    if (mistake_spans(mistake, write->entry, write->entry->index) &&
+        write_search_match(&mistake->filter, write, logged_writes_origin(writes, write)) !=
+            WRITE_DIFFERS) {
         search->found = write->entry->index;
     }
     return search->found == 0;
@@ -48,6 +52,7 @@ static uint64_t search_range(struct history *history, size_t at, const struct mi
             from = larger(from, base->at.index + 1);
         }
     }
+    search.writes.level = history_level_before(history, range, from);
     if (from <= least(range->last.index, mistake->last)) {
         (void)history->source->read(history, range, from, &search.visitor);
     }

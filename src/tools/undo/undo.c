@@ -118,6 +118,11 @@ static int check_restore_point(const struct undo *undo)
 
 static int check_search(const struct undo *undo, struct history *history)
 {
+    const struct undo_request *request = &undo->request;
+    if (request->selection.unknown.count > 0) {
+        return write_search_fail_unknown(&request->mistake.filter, request->selection.unknown,
+                                         "undo");
+    }
     if (undo->tracker.found.count == 0) {
         (void)history_fail(history, "%s: no write matches the search", history->name);
         return history_report(history, "undo");
@@ -147,6 +152,9 @@ static int finish(struct undo *undo, const struct tally *tally)
     (void)fflush(stdout);
     if (output != NULL && !report_write_lost(&undo->plan, output)) {
         return tool_error("undo", EXIT_FAILED, "%s: %s", output, strerror(errno));
+    }
+    if (selection_is_partial(&undo->request.selection)) {
+        return EXIT_STILL_LOST;
     }
     return undo->request.merges && tally->lost > 0 ? EXIT_STILL_LOST : EXIT_DONE;
 }
@@ -215,6 +223,7 @@ static int carry_out(struct undo *undo)
         .replaces = request->replaces,
         .is_current = undo->replay.is_current};
     report_mistake(&undo->replay);
+    selection_report(&undo->request.selection);
     report_blind_spots(&undo->replay);
     (void)fflush(stdout);
     struct tally tally = tally_of(&undo->plan);

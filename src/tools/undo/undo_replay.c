@@ -22,6 +22,7 @@ static bool apply(struct moment *moment, const struct entry *entry, struct slice
     if (guesses) {
         guess_before_entry(&replay->guess, kv_map(kv));
     }
+    selection_begin_entry(replay->request->mistake.selection, &moment->state, entry);
     tracker_begin_entry(tracker, kv, entry);
     const bool is_applied = replay->apply(moment, entry, command);
     tracker_end_entry(tracker);

@@ -18,6 +18,7 @@ struct effects {
     struct write_observer *observer; /* If set, the fields below are unused. */
     struct emitter out;
     struct emitter_state transaction; /* at the start of the transaction */
+    uint64_t observed_count;          /* of the current entry's finished writes, with an observer */
     /* the current write */
     verbatim_function *emit; /* NULL: the states are compared */
     uint64_t digest_before;  /* with `emit` */
@@ -70,6 +71,11 @@ void effects_observe(struct effects *effects, struct write_observer *observer)
     effects->observer = observer;
 }
 
+uint64_t effects_observed_position(const struct effects *effects)
+{
+    return effects->observed_count;
+}
+
 struct slice effects_bytes(const struct effects *effects)
 {
     if (effects == NULL || finished(effects)->size == 0) {
@@ -105,6 +111,7 @@ void effects_begin_entry(struct effects *effects)
 {
     buf_move(&effects->out.bytes, finished(effects));
     emitter_begin_entry(&effects->out);
+    effects->observed_count = 0;
 }
 
 void effects_end_entry(struct store *store)
@@ -314,6 +321,7 @@ void effects_after_write(struct store *store, const struct command *command,
     struct effects *effects = store->effects;
     if (effects->observer != NULL) {
         effects->observer->after_write(effects->observer, &store->map, command, reply);
+        effects->observed_count++;
     } else if (effects->emit != NULL) {
         /* A write that lacks memory may have changed keys, but its transaction is rolled back. */
         if (digest_of_keys(&store->map, command) != effects->digest_before &&

@@ -66,6 +66,10 @@ struct write_observer {
 /* Reports the writes of later entries to the observer, instead of translating them. */
 void effects_observe(struct effects *effects, struct write_observer *observer);
 
+/* Returns the position of the write that the observer is told about, among those that the current
+ * entry executes. The last entry of a series executes the whole series. */
+uint64_t effects_observed_position(const struct effects *effects);
+
 /* ---- for the state machine, only if store->effects is set ---- */
 
 void effects_begin_entry(struct effects *effects);
