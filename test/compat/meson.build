@@ -17,7 +17,8 @@ compat_program = executable(
 )
 foreach name, suites : {
     'configuration': ['releases'], 'full_replies': [], 'mixed_json': ['releases'],
-    'mixed_leases': ['releases'], 'mixed_protections': ['releases'], 'module_types': [],
+    'mixed_leases': ['releases'], 'mixed_origins': ['releases'],
+    'mixed_protections': ['releases'], 'module_types': [],
     'program': [], 'redis_version': ['releases'], 'roles': ['releases'], 'samples': [],
     'search_level': [], 'surface': [], 'upgrade': ['releases'], 'witness_status': ['releases'],
 }
