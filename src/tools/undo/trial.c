@@ -67,7 +67,9 @@ void trial_run(struct trial *trial, struct affected_keys *keys, const struct ent
     key_value_drop_fork(map);
     map_fork(&trial->before, &keys->intended->map);
     map_fork(map, &trial->before);
-    map->settings[SETTING_REDIS_COMPATIBILITY] = before->settings[SETTING_REDIS_COMPATIBILITY];
+    for (enum setting_id id = 0; id < SETTINGS; id++) {
+        map->settings[id] = (id == SETTING_CHANGES_STREAM ? map : before)->settings[id];
+    }
     map->notify = 0;
     trial->after = map;
     if (command_is_internal(command)) {

@@ -210,6 +210,9 @@ static void documents_merge_by_path(void **state)
                         .mistake = "json.forget"),
                    KEPT(WITHOUT_PRICE "json.numincrby k $.o.p 1", "{\"a\":[1],\"o\":{\"n\":1}}",
                         CONFLICT, .mistake = "json.forget"),
+                   KEPT("kv.config json-empty-documents keep; json.set k $ {\"a\":1}; "
+                        "json.numincrby k $.a 1; json.del k $.a",
+                        "{}", WRITTEN, .mistake = "json.numincrby"),
                    KEPT(DOCUMENT "flushall; json.del k $.a[0]", "", CONFLICT));
 }
 
