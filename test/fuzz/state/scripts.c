@@ -33,6 +33,8 @@ static void describe(const struct map *map, unsigned database, const struct item
     if (item != NULL && database == INDEXES_DATABASE) { /* SKIPINITIALSCAN stores a revision. */
         const struct catalog_entry entry = {catalog_name_of(item->key), item->value};
         catalog_list_commands((enum catalog_kind)item->key.data[0], &entry, true, out);
+    } else if (item != NULL && database == TRUST_DATABASE && item->key.data[0] == 'd') {
+        buf_put_u8(out, 1); /* KV.TRUST DISCONNECT stores only a revision. */
     } else if (item != NULL && !map_is_expired(map, item) && !has_only_expired_fields(map, item)) {
         buf_put_u8(out, item->type & ITEM_TYPE);
         buf_put_u64(out, item->facts.expires_ms);
