@@ -319,6 +319,11 @@ static const struct rule {
     {"language", "search", .words = "english german"},
     {"score", "search", .words = "0 0.5 1"},
     {"scorer", "search", .words = "BM25STD TFIDF"},
+    {"vector-option-count", "search", .words = "6"},
+    {"dimensions", "search", .words = "1"},
+    {"vector-index", "search", .words = "v"},
+    {"vector-field", "search", .words = "@V"},
+    {"blob", "search", .words = "aaaa bbbb"},
     {"option", "search", .words = "SORTABLE INDEXMISSING NOINDEX"},
 
     {"string", "suggestion", .put = put_suggestion},

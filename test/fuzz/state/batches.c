@@ -145,6 +145,16 @@ void batch_add_request(struct run *run, struct batch *batch, const struct kv *kv
     if (strcmp(row->name, "function|restore") == 0 && origin != FROM_SCRIPT) {
         /* The log has a policy and libraries in place of the client's payload. */
         add(run, batch, kv, origin, row, "{FLUSH | APPEND | REPLACE} function-code...");
+    } else if (strcmp(row->name, "ft.create") == 0 && origin != FROM_SCRIPT &&
+               generate_one_in(&run->generator, 3)) {
+        /* The rows cannot say how many arguments a counted list has. */
+        add(run, batch, kv, origin, row,
+            "vector-index SCHEMA A TAG V VECTOR {FLAT | HNSW} vector-option-count TYPE FLOAT32 "
+            "DIM dimensions DISTANCE_METRIC L2");
+    } else if (strcmp(row->name, "ft.hybrid") == 0 && generate_one_in(&run->generator, 2)) {
+        add(run, batch, kv, origin, row,
+            "vector-index SEARCH query VSIM vector-field blob [FILTER query] [COMBINE {RRF | "
+            "LINEAR}]");
     } else if (origin != FROM_SCRIPT || (row->flags & (ROW_NOSCRIPT | ROW_SHOWS_REVISION)) == 0) {
         add(run, batch, kv, origin, row, row->syntax);
     }
