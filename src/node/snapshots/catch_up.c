@@ -85,10 +85,20 @@ void catch_up_hear(struct kvapp_node *node, const struct copy_response *response
     }
 }
 
+static bool has_older_leader(const struct kvapp_node *node)
+{
+    struct peer_view leader;
+    return shared_find_peer(&node->shared, node->core.leader, &leader) && leader.is_reached &&
+           leader.protocol < LEVEL_CATCH_UP;
+}
+
 void catch_up_step(struct kvapp_node *node)
 {
     struct catch_up *catch_up = &node->catch_up;
     const uint64_t now_ms = shared_now_ms(&node->shared);
+    if (catch_up->skips_log && has_older_leader(node)) {
+        *catch_up = (struct catch_up){0}; /* It would never say that the data fits again. */
+    }
     if (catch_up->wanted_index != 0 &&
         (raft_last_index(node->core.raft) >= catch_up->wanted_index ||
          !(catch_up->skips_log || disk_is_full(&node->disk_full)))) {
