@@ -171,6 +171,8 @@ struct command_row {
      * only reads, else "RW access update".
      */
     const char *key_uses[2];
+    /* With IS_REMOVAL: whether these arguments name what it removes. NULL: they always do. */
+    bool (*names_removal)(struct reader arguments);
     const char *group;
     const char *since;
     const char *complexity;

@@ -1,5 +1,6 @@
 /* Compares, merges and patches the types whose elements have names. The functions are declared in
  * repair.h. */
+#include "base/hash.h"
 #include "state/values/element_value.h"
 #include "state/values/value_kind.h"
 
@@ -68,6 +69,20 @@ void members_patch(struct patcher *patcher, const struct collection *intended,
     }
 }
 
+static void note_conflict(struct conflicts *conflicts, struct slice name, bool is_open)
+{
+    const uint32_t hash = (uint32_t)hash_bytes(name.data, name.size) | 1;
+    uint32_t *slot = NULL;
+    for (size_t i = 0; i < sizeof conflicts->hashes / sizeof conflicts->hashes[0]; i++) {
+        conflicts->hashes[i] = conflicts->hashes[i] == hash ? 0 : conflicts->hashes[i];
+        slot = conflicts->hashes[i] == 0 ? &conflicts->hashes[i] : slot;
+    }
+    if (is_open && slot != NULL) {
+        *slot = hash;
+    }
+    conflicts->has_others |= is_open && slot == NULL;
+}
+
 /* After a conflict the member follows the trial, so that a counter never catches up with it. */
 static bool merge_member(const struct value_merge *merge, struct slice name,
                          struct collection *result)
@@ -78,10 +93,16 @@ static bool merge_member(const struct value_merge *merge, struct slice name,
     const struct member intended = repair->get(&merge->intended, name);
     const struct member trial = repair->get(&merge->trial, name);
     const bool is_written = !are_equal(&before, &after);
+    const bool is_lost = intended.exists && !are_equal(&intended, &before);
     struct member merged = trial;
     bool is_merged = true;
-    if (!after.exists && is_written) {
-        merged = after;
+    if (merge->is_guarded && !merge->takes && is_lost && !are_equal(&intended, &trial)) {
+        merged = intended;
+        is_merged = false;
+    } else if (!after.exists && is_written) {
+        /* A range may have included it only because of the mistake. */
+        is_merged = !is_lost || !trial.exists || merge->returns_taken;
+        merged = is_merged ? after : trial;
     } else if (!trial.exists) {
         merged = merge->names_removals ? trial : intended;
         is_merged = !is_written;
@@ -90,10 +111,19 @@ static bool merge_member(const struct value_merge *merge, struct slice name,
         merged = after.exists ? trial : intended;
         is_merged = !after.exists;
     } else if (after.expires_ms != before.expires_ms) {
-        merged.expires_ms = after.expires_ms;
+        is_merged = !expires_sooner(after.expires_ms, trial.expires_ms);
+        merged.expires_ms = is_merged ? after.expires_ms : trial.expires_ms;
+    }
+    if (!is_merged || are_equal(&merged, &after)) {
+        note_conflict(merge->conflicts, name, !is_merged);
     }
     repair->set(result, name, &merged);
     return is_merged;
+}
+
+static bool trial_has_shrunk(const struct value_merge *merge)
+{
+    return elements_count(&merge->trial.elements) < elements_count(&merge->intended.elements);
 }
 
 bool members_merge(struct value_merge *merge)
@@ -103,7 +133,8 @@ bool members_merge(struct value_merge *merge)
     struct collection result;
     bool is_merged = true;
     CHECK(collection_open(merge->map, merge->key, merge->trial.type, &result));
-    for (size_t i = 0; i < 2; i++) {
+    /* What only the trial has taken stays, so that run need not be read. */
+    for (size_t i = 0; i < (merge->takes && trial_has_shrunk(merge) ? 1 : 2); i++) {
         struct names names;
         names_begin(&names, runs[i][0], runs[i][1]);
         for (struct slice name; names_next(&names, &name);) {

@@ -13,6 +13,18 @@
 #include "state/tree/elements_diff.h"
 #include "state/values/collection.h"
 
+/* The members whose conflicts are open. A key's conflict ends with the last one. */
+struct conflicts {
+    uint32_t hashes[3]; /* of their names; 0: none */
+    bool has_others;    /* More members, or the key as a whole. */
+};
+
+static inline bool conflicts_have_ended(const struct conflicts *conflicts)
+{
+    return !conflicts->has_others &&
+           (conflicts->hashes[0] | conflicts->hashes[1] | conflicts->hashes[2]) == 0;
+}
+
 /* The four values have the same type, and are empty where the key does not exist. */
 struct value_merge {
     struct collection before;
@@ -20,14 +32,24 @@ struct value_merge {
     struct collection intended;
     struct collection trial;
     bool names_removals; /* The command names what it removes: IS_REMOVAL. */
+    bool takes;          /* It removes whatever it finds, as a pop or a trim does. */
+    bool returns_taken;
+    bool is_guarded; /* Its client may have decided by the real value, with WATCH. */
 
     /* The next intended value is `trial` if `takes_trial` is set. Otherwise it is the value of this
      * key in the selected database, which begins as a copy of `intended`. */
     bool takes_trial;
     struct map *map;
     struct slice key;
-    int32_t left_pushes; /* to a list since the mistake, minus those to the right end */
+    int32_t left_pushes;         /* to a list since the mistake, minus those to the right end */
+    struct conflicts *conflicts; /* for members_merge */
 };
+
+/* 0 stands for never. */
+static inline bool expires_sooner(uint64_t expires_ms, uint64_t other_ms)
+{
+    return expires_ms != 0 && (other_ms == 0 || expires_ms < other_ms);
+}
 
 /* Receives the commands of a patch. `words` follow the key. */
 struct patcher {

@@ -7,6 +7,7 @@
 #define TOOLS_UNDO_AFFECTED_KEYS_H
 
 #include "state/machine/kv.h"
+#include "state/values/repair.h"
 #include "state/values/savepoint.h"
 #include "tools/undo/key_value.h"
 
@@ -30,15 +31,16 @@ struct key_note {
     const char *conflict; /* what happened in that entry; static */
     int64_t lease_ttl;    /* of an etcd key's lease */
     int32_t left_pushes;  /* later pushes to the left end of a list, minus those to the right */
-    uint8_t state;        /* enum key_state */
-    uint8_t result;       /* enum send_result */
-    uint8_t attempts;     /* writes of this process */
-    bool had_value : 1;   /* The key existed before the mistake. */
-    bool has_old : 1;     /* `old` has the intended value from before the later writes. */
-    bool is_used : 1;     /* A later write has changed its elements. */
-    bool is_reused : 1;   /* Its name was reused for other data; the conflict is permanent. */
-    bool is_revoked : 1;  /* The mistake has revoked its lease. */
-    bool has_own : 1;     /* Undo has written it since it was last settled. */
+    struct conflicts conflicts;
+    uint8_t state;         /* enum key_state */
+    uint8_t result;        /* enum send_result */
+    uint8_t attempts;      /* writes of this process */
+    bool had_value : 1;    /* The key existed before the mistake. */
+    bool has_old : 1;      /* `old` has the intended value from before the later writes. */
+    bool is_used : 1;      /* A later write has changed its elements. */
+    bool is_permanent : 1; /* No later write ends its conflict. */
+    bool is_revoked : 1;   /* The mistake has revoked its lease. */
+    bool has_own : 1;      /* Undo has written it since it was last settled. */
 };
 
 static inline bool key_note_is_open(const struct key_note *note)

@@ -18,6 +18,8 @@ struct merging {
     bool names_removals;
     /* by the command's row: */
     bool has_keys;
+    bool takes;
+    bool returns_taken;
     bool overwrites_any;
     bool is_overwritten;
     bool is_own_source; /* It is overwritten with something that is computed from it. */
@@ -26,6 +28,23 @@ struct merging {
 static bool is_use(const char *use, const char *start)
 {
     return use != NULL && strncmp(use, start, strlen(start)) == 0;
+}
+
+static bool use_has(const char *use, const char *word)
+{
+    return use != NULL && strstr(use, word) != NULL;
+}
+
+static bool names_removals(const struct command *command)
+{
+    const struct command_row *row = command_row(command);
+    return command_has_trait(command, IS_REMOVAL) &&
+           (row->names_removal == NULL || row->names_removal(reader_of(command->arguments)));
+}
+
+bool merge_only_takes(const struct command *command)
+{
+    return use_has(command_row(command)->key_uses[0], "delete") && !names_removals(command);
 }
 
 static void read_key_uses(struct merging *merging)
@@ -44,6 +63,8 @@ static void read_key_uses(struct merging *merging)
             keys.database == merging->key.database && slice_equal(name, merging->key.name);
         merging->overwrites_any |= overwrites;
         merging->is_overwritten |= overwrites && is_this;
+        merging->takes |= is_this && use_has(use, "delete") && !merging->names_removals;
+        merging->returns_taken |= is_this && use_has(use, "access delete");
         is_read |= !overwrites && is_this;
     }
     merging->is_own_source =
@@ -74,10 +95,22 @@ static uint64_t expiry_of(const struct item *item)
     return item == NULL ? 0 : item->facts.expires_ms;
 }
 
+static bool has_new_expiry(const struct merging *merging)
+{
+    return merging->after != NULL && expiry_of(merging->after) != expiry_of(merging->before);
+}
+
+/* Whether the write has set a TTL under a condition that the lost value does not meet. */
+static bool has_wrong_expiry(const struct merging *merging)
+{
+    return has_new_expiry(merging) && merging->trial != NULL &&
+           expires_sooner(expiry_of(merging->after), expiry_of(merging->trial));
+}
+
 /* A TTL that the client has really set or removed comes first. */
 static uint64_t merged_expiry(const struct merging *merging)
 {
-    return merging->after != NULL && expiry_of(merging->after) != expiry_of(merging->before)
+    return has_new_expiry(merging) && !has_wrong_expiry(merging)
                ? expiry_of(merging->after)
                : expiry_of(merging->trial != NULL ? merging->trial : merging->intended);
 }
@@ -122,14 +155,13 @@ static bool has_relied_on_mistake(const struct merging *merging, bool is_conditi
 /* The key is missing after both runs, and the write has not just taken its last elements. */
 static enum merge_result merge_deletion(const struct merging *merging)
 {
-    if (has_relied_on_mistake(merging, merging->is_own_source || (merging->write->is_guarded &&
-                                                                  !merging->names_removals))) {
+    if (has_relied_on_mistake(merging, merging->is_own_source || merging->write->is_guarded)) {
         return MERGE_CONFLICT;
     }
     if (merging->names_removals || merging->intended == NULL || !copies_lost_data(merging)) {
         return MERGE_REPLACED;
     }
-    return merging->write->has_changed ? MERGE_CONFLICT : MERGE_DONE;
+    return merging->write->has_changed ? MERGE_MOVED : MERGE_DONE;
 }
 
 /* Both runs end with the same value, so at most the TTL is still lost. */
@@ -142,7 +174,7 @@ static enum merge_result merge_replacement(const struct merging *merging)
         return MERGE_REPLACED;
     }
     intend(merging, merging->after);
-    return MERGE_USED;
+    return has_wrong_expiry(merging) ? MERGE_CONFLICT : MERGE_USED;
 }
 
 /* A renewal revives an intended value that has expired: the key has lived on. */
@@ -197,6 +229,10 @@ static bool merge_parts(const struct merging *merging, enum value_type type, str
                                 .intended = collection_in(merging, merging->intended, type),
                                 .trial = collection_in(merging, merging->trial, type),
                                 .names_removals = merging->names_removals,
+                                .takes = merging->takes,
+                                .returns_taken = merging->returns_taken,
+                                .is_guarded = merging->write->is_guarded,
+                                .conflicts = &note->conflicts,
                                 .map = map,
                                 .key = merging->key.name,
                                 .left_pushes = note->left_pushes};
@@ -268,15 +304,22 @@ static enum merge_result merge_values(const struct merging *merging, struct key_
         return merge_expired(merging, stored);
     }
     const bool is_used = has_used(merging);
-    const bool is_merged = !has_parts ? merge_indivisible(merging)
-                                      : !is_overwritten && has_type(merging->trial, type) &&
-                                            (!is_used || (has_type(merging->before, type) &&
-                                                          has_type(merging->after, type))) &&
-                                            merge_parts(merging, type, note);
+    const bool has_same_parts =
+        has_parts && !is_overwritten && has_type(merging->trial, type) &&
+        (!is_used || (has_type(merging->before, type) && has_type(merging->after, type)));
+    const bool is_merged = has_same_parts ? merge_parts(merging, type, note)
+                                          : !has_parts && merge_indivisible(merging);
     if (!is_merged && merging->intended == NULL) {
         intend(merging, NULL);
     }
-    return !is_merged ? MERGE_CONFLICT : is_used ? MERGE_USED : MERGE_DONE;
+    if (has_wrong_expiry(merging)) {
+        return MERGE_CONFLICT;
+    }
+    if (!is_merged) {
+        return has_same_parts && value_kind(type)->shape.has_members ? MERGE_MEMBER_CONFLICT
+                                                                     : MERGE_CONFLICT;
+    }
+    return is_used ? MERGE_USED : MERGE_DONE;
 }
 
 enum merge_result merge_write(struct later_write *write, struct key_name key, struct key_note *note)
@@ -291,7 +334,7 @@ enum merge_result merge_write(struct later_write *write, struct key_name key, st
                               .intended =
                                   key_value_find(&write->trial->before, key, time_ms, &rooms[2]),
                               .trial = key_value_find(write->trial->after, key, time_ms, &rooms[3]),
-                              .names_removals = command_has_trait(write->command, IS_REMOVAL)};
+                              .names_removals = names_removals(write->command)};
     merging.has_changed = key_value_has_changed(merging.before, merging.after);
     if (key.database == ETCD_KEYS_DATABASE || command_is_internal(write->command)) {
         return merging.has_changed ? MERGE_REPLACED : MERGE_DONE; /* It has no trial. */

@@ -32,9 +32,14 @@ enum merge_result {
     MERGE_REPLACED, /* It has replaced or deleted the key on purpose. */
     MERGE_EXPIRED,  /* It came after the intended value had expired. */
     MERGE_CONFLICT,
+    MERGE_MEMBER_CONFLICT, /* A conflict of the members in note->conflicts. */
+    MERGE_MOVED,           /* Also a conflict: it would have moved the lost value to another key. */
 };
 
-/* For an open key that the write or its trial has changed. May update note->left_pushes. */
+/* Whether the command removes whatever it finds. If it has found nothing, it needs no trial. */
+bool merge_only_takes(const struct command *command);
+
+/* For an open key that the write or its trial has changed. Updates the note for the type. */
 enum merge_result merge_write(struct later_write *write, struct key_name key,
                               struct key_note *note);
 

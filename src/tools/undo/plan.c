@@ -131,7 +131,7 @@ static enum outcome decide(const struct plan *plan, struct planned_key *key)
     if (note->state == KEY_REPLACED) {
         return key->present != NULL ? OUTCOME_WRITTEN : decide_without_value(plan, key);
     }
-    if (note->is_reused) {
+    if (note->is_permanent) {
         return decide_conflict(plan, key);
     }
     key->intended =

@@ -176,6 +176,7 @@ static void set_conflict(struct tracker *tracker, struct key_name key, struct ke
                          const char *reason, uint64_t index)
 {
     struct item room;
+    note->conflicts.has_others = true;
     if (note->state == KEY_CONFLICT) {
         return;
     }
@@ -219,13 +220,35 @@ static void settle_if_identical(struct tracker *tracker, struct key_name key, st
     }
 }
 
+static void merge_into_note(struct tracker *tracker, struct later_write *write, struct key_name key,
+                            struct key_note *note)
+{
+    write->is_guarded = note->guard_index == tracker->entry->index;
+    const enum merge_result result = merge_write(write, key, note);
+    if (result == MERGE_REPLACED) {
+        set_replaced(tracker, key, note);
+    } else if (result == MERGE_EXPIRED) {
+        note->state = KEY_EXPIRED;
+    } else if (result == MERGE_DONE || result == MERGE_USED) {
+        note->is_used = note->is_used || result == MERGE_USED || note->state == KEY_CONFLICT;
+        note->state = conflicts_have_ended(&note->conflicts) ? KEY_OPEN : note->state;
+        settle_if_identical(tracker, key, note);
+    } else {
+        const struct logged_write logged = {tracker->entry, write->command};
+        const bool has_others = note->conflicts.has_others || result != MERGE_MEMBER_CONFLICT;
+        set_conflict(tracker, key, note, logged_write_name(&logged), tracker->entry->index);
+        note->conflicts.has_others = has_others;
+        note->is_permanent = result == MERGE_MOVED;
+    }
+}
+
 static void add_later(struct tracker *tracker, struct later_write *write, struct key_name key)
 {
     struct key_note note;
     struct item room;
     const uint64_t index = tracker->entry->index;
     if (!affected_keys_get(&tracker->keys, key, &note) || !key_note_is_open(&note) ||
-        note.is_reused) {
+        note.is_permanent) {
         return;
     }
     keep_old_value(tracker, key, &note);
@@ -233,21 +256,9 @@ static void add_later(struct tracker *tracker, struct later_write *write, struct
         set_conflict(tracker, key, &note, "an undo of a part of this mistake", index);
     } else if (has_reissued_name(tracker, key)) {
         set_conflict(tracker, key, &note, "a lost counter has reissued its id", index);
-        note.is_reused = true;
+        note.is_permanent = true;
     } else {
-        write->is_guarded = note.guard_index == index;
-        const enum merge_result result = merge_write(write, key, &note);
-        note.is_used = note.is_used || result == MERGE_USED;
-        if (result == MERGE_REPLACED) {
-            set_replaced(tracker, key, &note);
-        } else if (result == MERGE_EXPIRED) {
-            note.state = KEY_EXPIRED;
-        } else if (result == MERGE_CONFLICT) {
-            const struct logged_write logged = {tracker->entry, write->command};
-            set_conflict(tracker, key, &note, logged_write_name(&logged), index);
-        } else {
-            settle_if_identical(tracker, key, &note);
-        }
+        merge_into_note(tracker, write, key, &note);
     }
     if (note.state == KEY_CONFLICT && write->command->operation == OPERATION_ADD &&
         !write->has_failed && find(tracker, tracker->after, key, &room) != NULL) {
@@ -273,7 +284,8 @@ static void add_all_later(struct tracker *tracker, const struct command *command
                                 .trial = &tracker->trial,
                                 .has_failed = !has_any_change && has_failed(command, reply),
                                 .has_changed = has_any_change};
-    if (!has_any_change && (command_is_internal(command) || reply_exceeds_limit(reply))) {
+    if (!has_any_change &&
+        (command_is_internal(command) || reply_exceeds_limit(reply) || merge_only_takes(command))) {
         return;
     }
     trial_run(&tracker->trial, &tracker->keys, tracker->entry, command, &tracker->before,

@@ -368,6 +368,20 @@ def a_conflict_ends_with_a_repair_or_when_it_is_marked_as_settled(env: Environme
 
 
 @case(timeout=60)
+def a_write_under_watch_does_not_replace_a_lost_value(env: Environment) -> None:
+    site = Site(env)
+    ask(site.cluster, ("HSET", "field", "a", 100), ("HSET", "other", "a", 100),
+        ("JSON.SET", "path", "$", '{"a":100}'), ("SET", "deleted", 100), ("FLUSHALL",),
+        ("JSON.MERGE", "path", "$", "{}"))
+    for write in (("HSET", "field", "a", 5), ("HSET", "other", "b", 5),
+                  ("JSON.SET", "path", "$.a", 5), ("DEL", "deleted")):
+        ask(site.cluster, ("WATCH", write[1]), ("MULTI",), write, ("EXEC",))
+    output = site.shell.run("kvapp undo data --command flushall --merge --yes", 4)
+    expect_equal(still_lost(output), ["deleted", "field", "path"], output)
+    expect_equal(site.ask("HMGET", "other", "a", "b"), [b"100", b"5"], "the merged hash")
+
+
+@case(timeout=60)
 def a_removal_by_a_script_holds_although_it_found_nothing(env: Environment) -> None:
     site = Site(env)
     revoke = "redis.call('SREM', 'admins', 'bob') return redis.call('DEL', 'token')"

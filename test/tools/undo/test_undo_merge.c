@@ -202,18 +202,32 @@ static void documents_merge_by_path(void **state)
     (void)state;
 #define DOCUMENT "json.set k $ {\"a\":[1]}; json.set k $.o {\"n\":1}; json.set k $.o.p 4; "
 #define WITHOUT_PRICE DOCUMENT "json.forget k $.o.p; "
-    CHECK_EXAMPLES(RESTORED(WITHOUT_PRICE "json.numincrby k $.o.n 1; json.arrappend k $.a 2",
-                            "{\"a\":[1,2],\"o\":{\"n\":2,\"p\":4}}", .mistake = "json.forget"),
-                   RESTORED(DOCUMENT "flushall; json.del k $.o.n; json.merge k $ {\"a\":2}",
-                            "{\"a\":2,\"o\":{\"p\":4}}"),
-                   KEPT(WITHOUT_PRICE "json.set k $.o 7", "{\"a\":[1],\"o\":7}", WRITTEN,
-                        .mistake = "json.forget"),
-                   KEPT(WITHOUT_PRICE "json.numincrby k $.o.p 1", "{\"a\":[1],\"o\":{\"n\":1}}",
-                        CONFLICT, .mistake = "json.forget"),
-                   KEPT("kv.config json-empty-documents keep; json.set k $ {\"a\":1}; "
-                        "json.numincrby k $.a 1; json.del k $.a",
-                        "{}", WRITTEN, .mistake = "json.numincrby"),
-                   KEPT(DOCUMENT "flushall; json.del k $.a[0]", "", CONFLICT));
+    CHECK_EXAMPLES(
+        RESTORED(WITHOUT_PRICE "json.numincrby k $.o.n 1; json.arrappend k $.a 2",
+                 "{\"a\":[1,2],\"o\":{\"n\":2,\"p\":4}}", .mistake = "json.forget"),
+        RESTORED(DOCUMENT "flushall; json.del k $.o.n; json.merge k $ {\"a\":2}",
+                 "{\"a\":2,\"o\":{\"p\":4}}"),
+        KEPT(WITHOUT_PRICE "json.set k $.o 7", "{\"a\":[1],\"o\":7}", WRITTEN,
+             .mistake = "json.forget"),
+        KEPT(WITHOUT_PRICE "json.numincrby k $.o.* 1", "{\"a\":[1],\"o\":{\"n\":2}}", CONFLICT,
+             .mistake = "json.forget"),
+        KEPT("kv.config json-empty-documents keep; json.set k $ {\"a\":1}; "
+             "json.numincrby k $.a 1; json.del k $.a",
+             "{}", WRITTEN, .mistake = "json.numincrby"),
+        RESTORED(WITHOUT_PRICE "json.numincrby k $.o.p 1; json.del k $.a",
+                 "{\"o\":{\"n\":1,\"p\":4}}", .mistake = "json.forget"),
+        RESTORED(
+            "json.set k $ [{\"a\":1}]; json.set k $[0].b 2; json.del k $[*].a; json.set k $[0].b 3",
+            "[{\"a\":1,\"b\":3}]", .mistake = "json.del"));
+#define QUEUE "json.set k $ {\"q\":[1]}; json.clear k $.q; "
+    CHECK_EXAMPLES(RESTORED(QUEUE "json.arrpop k $.q 0; json.del k $.q[0]", "{\"q\":[1]}",
+                            .mistake = "json.clear"),
+                   KEPT(QUEUE "json.arrappend k $.q 2; json.arrtrim k $.q -1 -1", "{\"q\":[2]}",
+                        CONFLICT, .mistake = "json.clear"),
+                   KEPT(QUEUE "json.set k $.q []", "{\"q\":[]}", WRITTEN, .mistake = "json.clear"),
+                   RESTORED("json.set k $ {\"a\":1}; flushall; json.del k $.*", "{\"a\":1}"),
+                   KEPT(WITHOUT_PRICE "json.del k $.o.*", "{\"a\":[1],\"o\":{}}", CONFLICT,
+                        .mistake = "json.forget"));
 }
 
 static void a_key_that_was_repaired_is_no_longer_lost(void **state)
@@ -221,7 +235,10 @@ static void a_key_that_was_repaired_is_no_longer_lost(void **state)
     (void)state;
     CHECK_EXAMPLES(
         KEPT("hset k a 1 b 5; flushall; hincrby k b 1; hset k b 6; hset k a 1", "a=1 b=6", WRITTEN),
-        KEPT("hset k a 1 b 5; flushall; hincrby k b 1; hset k b 6", "b=6", CONFLICT),
+        RESTORED("hset k a 1 b 5; flushall; hincrby k b 1; hset k b 6", "a=1 b=6"),
+        RESTORED("hset k a 1 b 5; flushall; hsetnx k b 1; hdel k b", "a=1"),
+        KEPT("hset k a 1 b 5; flushall; hincrby k a 1; hincrby k b 1; hset k b 6", "a=1 b=6",
+             CONFLICT),
         KEPT("set k 7; flushall; incr k; del k", "", DELETED));
 }
 
@@ -240,6 +257,10 @@ static void a_write_that_depends_on_lost_data_is_a_conflict(void **state)
         KEPT("set k old; flushall; msetnx j 1 k new", "new", CONFLICT),
         KEPT("sadd k a; flushall; sadd j b; sunionstore k k j", "b", CONFLICT),
         KEPT("sadd k a; flushall; sadd k b; rename k j", "", CONFLICT),
+        KEPT("sadd k a; flushall; sadd k b; rename k j; del k", "", CONFLICT),
+        KEPT("set k old; flushall; set k new nx px 5; +9; set k new nx", "new", CONFLICT),
+        KEPT("hset k a 1; expire k 99; flushall; hset k b 2; pexpire k 5 nx; +9", "", CONFLICT),
+        KEPT("zadd k 100 a; flushall; zincrby k 1 a; zremrangebyscore k 0 5", "", CONFLICT),
         KEPT("sadd k a; flushall; sadd j b; copy j k", "b", CONFLICT),
         KEPT("rpush k a; flushall; rpush k b; lset k 0 c", "c", CONFLICT),
         KEPT("sadd k a; flushall; rpush k b", "b", CONFLICT),

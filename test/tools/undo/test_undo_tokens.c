@@ -113,8 +113,7 @@ static bool is_unconditional(const struct slice *words, size_t count, const stru
     size_t mentions = 0;
     for (size_t i = 1; i < count; i++) {
         mentions += slice_is_word(words[i], key->name);
-        if (slice_is_one_of(words[i], "nx fnx") &&
-            memmem(words[0].data, words[0].size, "expire", 6) == NULL) {
+        if (slice_is_one_of(words[i], "nx fnx")) {
             return false;
         }
     }

@@ -254,6 +254,7 @@ static const struct command_row rows[] = {
      .complexity = "O(log n)",
      .summary = "Removes and returns an element of arrays",
      .syntax = "key [path [index]]",
+     .key_uses = {"RW access delete"},
      .execute = ON_SERVER(execute_arrpop)},
     {.name = "json.arrtrim",
      .number = 4404,
@@ -266,6 +267,7 @@ static const struct command_row rows[] = {
      .complexity = "O(n)",
      .summary = "Keeps only a range of arrays",
      .syntax = "key path start stop",
+     .key_uses = {"RW access delete"},
      .execute = ON_SERVER(execute_arrtrim)},
 };
 

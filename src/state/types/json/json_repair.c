@@ -1,7 +1,7 @@
 /*
  * Merges and patches documents by path, for undo. Each member of an object must either get the same
- * value in both runs, or change in neither. An array counts as one value, since its indexes name
- * nothing.
+ * value in both runs, or change in neither. So must each element of an array whose length is the
+ * same throughout. Any other array counts as one value, since its indexes name nothing.
  */
 #include "state/types/json/document.h"
 #include "state/types/json/json_kind.h"
@@ -95,41 +95,136 @@ static struct value root_of(struct document *document)
 
 /* ---- merging ---- */
 
-static bool agree(const struct value values[VERSIONS]);
+struct comparison {
+    const struct value_merge *merge;
+    bool has_missed;  /* The trial has changed a value that the real document lacks. */
+    bool has_matched; /* It has given a value what the real one has. */
+};
 
-/* Compares the members that one version has. Those of the trial only if AFTER lacks them. */
-static bool members_agree(const struct value objects[VERSIONS], size_t version)
+static bool agree(struct comparison *comparison, const struct value values[VERSIONS]);
+
+/* The members of an object, or none. */
+struct members {
+    struct children children;
+    struct child at;
+    bool has_one;
+};
+
+static void members_next(struct members *members)
+{
+    members->has_one = children_next(&members->children, &members->at);
+}
+
+static void members_begin(struct members *members, struct value object)
+{
+    members->has_one = false;
+    if (is_object(object)) {
+        children_begin(&members->children, object.document, object.at, 0);
+        members_next(members);
+    }
+}
+
+/* Compares the members that differ between version `run` and the next one. A write keeps the order
+ * of the other members, so they need no lookup. No member is compared twice. */
+static bool members_agree(struct comparison *comparison, const struct value objects[VERSIONS],
+                          size_t run)
 {
     struct finder finders[VERSIONS];
-    struct children children;
+    struct members old;
+    struct members new;
     for (size_t i = 0; i < VERSIONS; i++) {
         finder_begin(&finders[i], objects[i]);
     }
-    children_begin(&children, objects[version].document, objects[version].at, 0);
-    for (struct child child; children_next(&children, &child);) {
+    members_begin(&old, objects[run]);
+    members_begin(&new, objects[run + 1]);
+    while (old.has_one || new.has_one) {
+        const bool is_old = old.has_one;
+        const struct slice name = packed_content(is_old ? old.at.name : new.at.name);
+        const bool is_pair = is_old && new.has_one &&slice_equal(name, packed_content(new.at.name));
         struct value members[VERSIONS];
-        for (size_t i = 0; i < VERSIONS; i++) {
-            members[i] = finder_get(&finders[i], packed_content(child.name));
+        if (!is_pair || !have_same_bytes((struct value){.at = old.at.value},
+                                         (struct value){.at = new.at.value})) {
+            for (size_t i = 0; i < VERSIONS; i++) {
+                members[i] = finder_get(&finders[i], name);
+            }
+            const bool is_compared =
+                (!is_old && members[run].at != NULL) ||
+                (run != BEFORE && !have_same_bytes(members[BEFORE], members[AFTER]));
+            if (!is_compared && !agree(comparison, members)) {
+                return false;
+            }
         }
-        if ((version == AFTER || members[AFTER].at == NULL) && !agree(members)) {
+        if (is_old) {
+            members_next(&old);
+        }
+        if (is_pair || !is_old) {
+            members_next(&new);
+        }
+    }
+    return true;
+}
+
+static bool are_parallel_arrays(const struct value values[VERSIONS])
+{
+    for (size_t i = 0; i < VERSIONS; i++) {
+        if (values[i].at == NULL || packed_type(values[i].at) != IS_ARRAY ||
+            container_length(values[i].document, values[i].at) !=
+                container_length(values[0].document, values[0].at)) {
             return false;
         }
     }
     return true;
 }
 
-static bool agree(const struct value values[VERSIONS])
+static bool elements_agree(struct comparison *comparison, const struct value arrays[VERSIONS])
+{
+    struct children children[VERSIONS];
+    struct value elements[VERSIONS];
+    for (size_t i = 0; i < VERSIONS; i++) {
+        children_begin(&children[i], arrays[i].document, arrays[i].at, 0);
+    }
+    do {
+        for (size_t i = 0; i < VERSIONS; i++) {
+            struct child child;
+            if (!children_next(&children[i], &child)) {
+                return true;
+            }
+            elements[i] = (struct value){arrays[i].document, child.value};
+        }
+    } while (agree(comparison, elements));
+    return false;
+}
+
+static bool whole_values_agree(struct comparison *comparison, const struct value values[VERSIONS])
+{
+    const struct value_merge *merge = comparison->merge;
+    const bool is_missing = values[BEFORE].at == NULL && values[AFTER].at == NULL;
+    if (are_equal(values[INTENDED], values[TRIAL])) {
+        return are_equal(values[BEFORE], values[AFTER]) || are_equal(values[AFTER], values[TRIAL]);
+    }
+    if (!(is_missing && merge->names_removals) && !are_equal(values[AFTER], values[TRIAL])) {
+        comparison->has_missed = true;
+        return is_missing;
+    }
+    comparison->has_matched = true;
+    return !(merge->takes || merge->is_guarded) || values[INTENDED].at == NULL ||
+           are_equal(values[INTENDED], values[BEFORE]);
+}
+
+static bool agree(struct comparison *comparison, const struct value values[VERSIONS])
 {
     if (have_same_bytes(values[BEFORE], values[AFTER]) &&
         have_same_bytes(values[INTENDED], values[TRIAL])) {
         return true;
     }
-    const bool is_lost = values[BEFORE].at == NULL && values[AFTER].at == NULL;
-    if (is_object(values[TRIAL]) && (is_lost || is_object(values[AFTER]))) {
-        return (is_lost || members_agree(values, AFTER)) && members_agree(values, TRIAL);
+    /* A document may be deleted with its last member. */
+    if (is_object(values[INTENDED]) && is_object(values[TRIAL]) &&
+        is_object(values[values[AFTER].at != NULL ? AFTER : BEFORE])) {
+        return members_agree(comparison, values, BEFORE) &&
+               members_agree(comparison, values, INTENDED);
     }
-    return are_equal(values[AFTER], values[TRIAL]) ||
-           (are_equal(values[BEFORE], values[AFTER]) && are_equal(values[INTENDED], values[TRIAL]));
+    return are_parallel_arrays(values) ? elements_agree(comparison, values)
+                                       : whole_values_agree(comparison, values);
 }
 
 static bool are_same_elements(const struct elements_diff_side *a,
@@ -167,8 +262,15 @@ static bool merge_documents(struct value_merge *merge)
     for (size_t i = 0; i < VERSIONS; i++) {
         roots[i] = root_of(&documents[i]);
     }
-    const bool is_merged = have_same_changes(merge) || agree(roots);
-    merge->takes_trial = is_merged || roots[TRIAL].at != NULL;
+    struct comparison comparison = {.merge = merge};
+    const bool agrees = have_same_changes(merge) || agree(&comparison, roots);
+    if (agrees && comparison.has_missed && !comparison.has_matched &&
+        are_equal(roots[BEFORE], roots[AFTER])) {
+        return true; /* The write has not found the lost value, and has said so. */
+    }
+    /* After a conflict the document follows the trial, unless that would drop lost values. */
+    const bool is_merged = agrees && !comparison.has_missed;
+    merge->takes_trial = is_merged || !(merge->takes || merge->is_guarded);
     return is_merged;
 }
 

@@ -272,6 +272,20 @@ static void execute_clear(struct store *store, struct reader *arguments, struct 
 
 /* ---- rows ---- */
 
+/* An index, a wildcard or a filter selects whatever happens to be there. */
+static bool has_path_of_names(struct reader arguments)
+{
+    struct path path = {0};
+    (void)reader_sized(&arguments);
+    bool has_only_names =
+        arguments.left == 0 || (path_parse(&path, reader_sized(&arguments)) && path.is_single);
+    for (uint32_t at = path.first; has_only_names && at != 0; at = path_node(&path, at)->next) {
+        has_only_names = path_node(&path, path_node(&path, at)->child)->kind == PATH_NAME;
+    }
+    path_done(&path);
+    return has_only_names;
+}
+
 static const struct command_row rows[] = {
     {.name = "json.clear",
      .number = 4201,
@@ -284,6 +298,8 @@ static const struct command_row rows[] = {
      .summary = "Empties containers and sets numbers to 0",
      .syntax = "key [path]",
      .traits = IS_REMOVAL,
+     .key_uses = {"RW access delete"},
+     .names_removal = ON_SERVER(has_path_of_names),
      .execute = ON_SERVER(execute_clear)},
     {.name = "json.del",
      .number = 4202,
@@ -296,6 +312,8 @@ static const struct command_row rows[] = {
      .summary = "Deletes values",
      .syntax = "key [path]",
      .traits = IS_REMOVAL,
+     .key_uses = {"RW access delete"},
+     .names_removal = ON_SERVER(has_path_of_names),
      .execute = ON_SERVER(execute_del)},
     {.name = "json.forget",
      .number = 4203,
@@ -309,6 +327,8 @@ static const struct command_row rows[] = {
      .summary = "The same as JSON.DEL",
      .syntax = "key [path]",
      .traits = IS_REMOVAL,
+     .key_uses = {"RW access delete"},
+     .names_removal = ON_SERVER(has_path_of_names),
      .execute = ON_SERVER(execute_del)},
     {.name = "json.merge",
      .number = 4204,
