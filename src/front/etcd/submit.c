@@ -413,6 +413,7 @@ void etcd_submit_attempt(struct etcd_call *call, const struct etcd_client *clien
     struct pending *pending =
         prepare_call(call->front, call, client, number, request, extends ? &no_upload : NULL);
     pending->attempt = attempt;
+    pending->retry.outlasts_stall = true;
     pending->retry.is_idempotent = true;
     send_now(call->front, pending);
 }

@@ -75,6 +75,7 @@ struct retry {
     uint64_t patience_ms; /* how long to try; 0: as long as an election may take */
     bool is_idempotent;   /* The command may also be repeated if its outcome is unknown. */
     bool outlasts_outage; /* The time does not count while there is no leader. */
+    bool outlasts_stall;  /* It is retried while no majority stores writes. */
     uint64_t due_ms;      /* of the next attempt */
     uint64_t deadline_ms;
     enum read_place read_place; /* for the next attempt, if the leader may answer the read */

@@ -155,8 +155,8 @@ enum retry_verdict retry_after(struct retry *retry, const struct request *reques
     const bool is_safe =
         retry_is_safe(status) || needs_stream || (retry->is_idempotent && is_unknown);
     /* A stall has lasted longer than an election already. */
-    const bool is_stalled =
-        status == KV_ERR_BUSY && !request->is_read && commit_stall_refuses(node);
+    const bool is_stalled = status == KV_ERR_BUSY && !request->is_read && !retry->outlasts_stall &&
+                            commit_stall_refuses(node);
     if (moves || (is_safe && now_ms < retry->deadline_ms && !is_stalled)) {
         return RETRY_AGAIN;
     }
