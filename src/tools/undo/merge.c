@@ -25,11 +25,6 @@ struct merging {
     bool is_own_source; /* It is overwritten with something that is computed from it. */
 };
 
-static bool is_use(const char *use, const char *start)
-{
-    return use != NULL && strncmp(use, start, strlen(start)) == 0;
-}
-
 static bool use_has(const char *use, const char *word)
 {
     return use != NULL && strstr(use, word) != NULL;
@@ -58,7 +53,7 @@ static void read_key_uses(struct merging *merging)
         const char *use = uses[merging->has_keys && uses[1] != NULL];
         /* Redis describes one destination as updated instead, but it too is filled from others. */
         const bool overwrites =
-            is_use(use, "OW") || (is_use(use, "RW update") && is_use(uses[1], "RO"));
+            use_has(use, "OW") || (use_has(use, "RW update") && use_has(uses[1], "RO"));
         const bool is_this =
             keys.database == merging->key.database && slice_equal(name, merging->key.name);
         merging->overwrites_any |= overwrites;
