@@ -216,6 +216,10 @@ static void add_no_member(const struct kvapp_node *node, struct health *health)
     if (refusal(node) != NULL) {
         health_add(health, HEALTH_NO_MEMBER, node->config.id,
                    "another server rejects this server: \"%s\"", refusal(node));
+    } else if (catch_up_awaits_snapshot(node)) {
+        health_add(health, HEALTH_NO_MEMBER, node->config.id,
+                   "node %" PRIu64 " has been added to the cluster, but has no data yet",
+                   node->config.id);
     } else {
         health_add(health, HEALTH_NO_MEMBER, node->config.id,
                    "node %" PRIu64
