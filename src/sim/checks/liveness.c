@@ -5,6 +5,7 @@
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/checks/service.h"
+#include "sim/checks/troubles.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_clients.h"
 #include "sim/clients/workload.h"
@@ -171,6 +172,11 @@ static bool must_be_gone(const struct cluster *cluster, const struct server *ser
     return false;
 }
 
+static bool can_catch_up(const struct server *server)
+{
+    return server_is_sound(server) && !troubles_is_too_small(server);
+}
+
 /* Whether no membership change is in progress and all learners that can be promoted are voters. */
 static bool members_settled(const struct cluster *cluster, const struct kvapp_node *leader)
 {
@@ -181,7 +187,7 @@ static bool members_settled(const struct cluster *cluster, const struct kvapp_no
     for (size_t i = 0; i < newest->membership.count; i++) {
         const struct raft_member *member = &newest->membership.members[i];
         if (!member->voter && !member->keep_learner &&
-            server_is_sound(&cluster->servers[member->id - 1])) {
+            can_catch_up(&cluster->servers[member->id - 1])) {
             return false;
         }
     }
@@ -200,7 +206,7 @@ static bool all_settled(struct simulation *simulation)
     for (size_t i = 0; i < cluster->count; i++) {
         const struct server *server = &cluster->servers[i];
         const bool is_member = server_is_member(server);
-        if (is_member && server_is_sound(server) && !is_settled(cluster, server, leader->node)) {
+        if (is_member && can_catch_up(server) && !is_settled(cluster, server, leader->node)) {
             return false;
         }
         if (!is_member && server->node != NULL && must_be_gone(cluster, server)) {

@@ -29,10 +29,10 @@ static bool cannot_store(const struct troubles *troubles, const struct server *s
            (troubles->leader != NULL && server->view.log_count < troubles->leader->view.base);
 }
 
-/* A learner is rightly not ready while the data does not fit its memory. */
-static bool is_too_small(const struct kvapp_node *node)
+bool troubles_is_too_small(const struct server *server)
 {
-    return node->catch_up.is_too_small &&
+    const struct kvapp_node *node = server->node;
+    return node != NULL && node->catch_up.is_too_small &&
            memory_capacity(&node->memory) < node->catch_up.leader.state_size;
 }
 
@@ -41,7 +41,7 @@ static bool has_own_trouble(const struct troubles *troubles, const struct server
     const struct kvapp_node *node = server->node;
     return node->shared.state != NODE_SERVING || server->stopping || !server_is_sound(server) ||
            !server_is_member(server) || sim_host_is_paused(server->host) ||
-           cannot_store(troubles, server) || is_too_small(node);
+           cannot_store(troubles, server) || troubles_is_too_small(server);
 }
 
 static bool has_bad_client_link(const struct server *server)

@@ -26,6 +26,9 @@ struct troubles {
 /* Call it every few milliseconds, after each injected fault, and before reporting a failure. */
 void troubles_update(struct troubles *troubles, struct simulation *simulation);
 
+/* Whether the data exceeds the memory of a learner, which then rightly falls behind. */
+bool troubles_is_too_small(const struct server *server);
+
 /* Whether the server has been calm from `since_us` until the last update. */
 bool troubles_is_calm(const struct troubles *troubles, const struct server *server,
                       uint64_t since_us);
