@@ -28,7 +28,7 @@ struct finder {
 
 static void finder_begin(struct finder *finder, struct value object)
 {
-    finder->object = object;
+    *finder = (struct finder){.object = object};
     if (is_object(object) && !packed_is_large(object.at)) {
         children_begin(&finder->next, object.document, object.at, 0);
     }
