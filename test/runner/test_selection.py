@@ -23,7 +23,8 @@ def a_test_file_selects_the_programs_that_use_it(env: Environment) -> None:
     expect_equal(selected(env, "test/e2e/test_lock.py"), {"tidy", "e2e-lock"})
     expect_equal(selected(env, "test/base/test_regex.c"), {"tidy", "regex"})
     expect_equal(selected(env, "test/state/types/json_model.py"),
-                 {"tidy", "types-json_model", "types-json_numbers", "compat-mixed_json"})
+                 {"tidy", "types-json_model", "types-json_numbers", "compat-mixed_json",
+                  "migration-json"})
 
 
 @case(only="portable")
