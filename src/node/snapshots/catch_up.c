@@ -97,7 +97,8 @@ void catch_up_step(struct kvapp_node *node)
     struct catch_up *catch_up = &node->catch_up;
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (catch_up->skips_log && has_older_leader(node)) {
-        *catch_up = (struct catch_up){0}; /* It would never say that the data fits again. */
+        /* An older leader never reports the size of the data, so stop waiting for it to fit. */
+        *catch_up = (struct catch_up){0};
     }
     if (catch_up->wanted_index != 0 &&
         (raft_last_index(node->core.raft) >= catch_up->wanted_index ||

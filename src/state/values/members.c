@@ -100,14 +100,14 @@ static bool merge_member(const struct value_merge *merge, struct slice name,
         merged = intended;
         is_merged = false;
     } else if (!after.exists && is_written) {
-        /* A range may have included it only because of the mistake. */
+        /* A range removal may have matched the member only because the mistake changed it. */
         is_merged = !is_lost || !trial.exists || merge->returns_taken;
         merged = is_merged ? after : trial;
     } else if (!trial.exists) {
         merged = merge->names_removals ? trial : intended;
         is_merged = !is_written;
     } else if (!are_equal(&after, &trial) && (is_written || !are_equal(&intended, &trial))) {
-        /* A write that only changes existing members has not found a lost one, and has said so. */
+        /* If the real write did not find the member, its client knows that nothing changed. */
         merged = after.exists ? trial : intended;
         is_merged = !after.exists;
     } else if (after.expires_ms != before.expires_ms) {
@@ -133,7 +133,7 @@ bool members_merge(struct value_merge *merge)
     struct collection result;
     bool is_merged = true;
     CHECK(collection_open(merge->map, merge->key, merge->trial.type, &result));
-    /* What only the trial has taken stays, so that run need not be read. */
+    /* Members that only the trial has popped or trimmed are kept, so its changes are skipped. */
     for (size_t i = 0; i < (merge->takes && trial_has_shrunk(merge) ? 1 : 2); i++) {
         struct names names;
         names_begin(&names, runs[i][0], runs[i][1]);

@@ -285,7 +285,7 @@ static enum merge_result merge_values(const struct merging *merging, struct key_
         (!has_parts || merging->names_removals || is_overwritten || merging->overwrites_any)) {
         return merge_deletion(merging);
     }
-    /* A write that has taken lost elements in the trial may also end with the real value. */
+    /* Equal results do not prove a replacement: the trial may have popped the lost elements. */
     const bool may_replace = !has_parts || is_overwritten ||
                              (is_new(merging->before, merging->after) &&
                               !key_value_has_changed(merging->intended, merging->trial));
