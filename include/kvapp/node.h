@@ -298,6 +298,8 @@ struct kvapp_node_options {
     /* The node votes and stores the log and snapshots, but never loads the data or serves clients.
      * It refuses proposals, and its applied index stays 0 [false]. */
     bool witness;
+    /* The console may run commands and edit keys, with its user's permissions [false]. */
+    bool http_edit;
 };
 
 /* ---- changing options while the node runs ---- */

@@ -386,6 +386,11 @@ SERVER_OPTION(HTTP_BROWSE, "http-browse", OPTION_ENUM, "WHO", GROUP_MONITORING,
             "browsers that reach the client port. anywhere: everybody who reaches the HTTP port, "
             "as on the client port.")
 
+SERVER_OPTION(HTTP_EDIT, "http-edit", OPTION_ENUM, "no|yes", GROUP_MONITORING,
+    FIELD(http_edit), .initial = "no", .choices = "no|yes", .is_new = true,
+    .help = "Whether the web console may edit keys and run commands, with the permissions of its "
+            "user. This needs TLS or a loopback address. `kvapp init` turns it on.")
+
 SERVER_OPTION(ETCD_PORT, "etcd-port", OPTION_U64, "N", GROUP_COMMON,
     FIELD(etcd_port), RANGE(0, 65535), .initial = "0",
     .help = "A port for etcd clients, such as 2379, with gRPC, the JSON gateway, /version and "

@@ -61,6 +61,9 @@ struct buf *audit_begin(const struct client_connection *connection, const char *
     if (connection->user != NULL) {
         audit_text(record, "user", slice_of_string(connection->user));
     }
+    if (connection->console.is_active) {
+        audit_text(record, "via", slice_of_string("console"));
+    }
     return record;
 }
 
@@ -137,12 +140,23 @@ static struct expected_end *find(const struct client_connection *connection, uin
     return NULL;
 }
 
+static void emit_pending(const struct client_connection *connection, const struct buf *record)
+{
+    struct buf *copy = memory_new(1, sizeof *copy);
+    buf_append_slice(copy, buf_slice(record));
+    buf_print(copy, ", \"pending\": true");
+    audit_end(connection, copy);
+}
+
 /* Keeps the record until the request ends. `place` is that of its command in the batch. `is_call`:
  * the reply has the form of command/reply_value.h. */
 static void expect(struct client_connection *connection, const struct request *request,
                    uint32_t place, bool is_call, struct buf *record)
 {
     struct expected_end *end = find(connection, request->id);
+    if (connection->console.is_active) {
+        emit_pending(connection, record);
+    }
     if (end == NULL) {
         end = memory_new(1, sizeof *end);
         end->connection = connection;
@@ -155,6 +169,11 @@ static void expect(struct client_connection *connection, const struct request *r
     buf_put_sized(&end->events, buf_slice(record));
     buf_done(record);
     free(record);
+}
+
+static const char *recorded_prefixes(const struct client_connection *connection)
+{
+    return connection->console.is_active ? "*" : connection->front->config->audit_keys;
 }
 
 /* Whether one of the prefixes, which have commas between them, is that of the key. A "*" behind a
@@ -226,7 +245,7 @@ static void expect_users(struct client_connection *connection, const struct requ
 static void expect_command(struct client_connection *connection, const struct request *request,
                            const struct command *command, uint32_t place)
 {
-    const char *prefixes = connection->front->config->audit_keys;
+    const char *prefixes = recorded_prefixes(connection);
     /* These may delete recorded keys without naming them. */
     if (prefixes[0] != '\0' && command_has_trait(command, DELETES_UNNAMED)) {
         expect_key(connection, request, command, place, command->key);
@@ -271,7 +290,7 @@ void audit_expect_key(struct client_connection *connection, const struct request
                       const char *command, uint8_t database, struct slice key)
 {
     const struct front *front = connection->front;
-    if (front->options->audit != NULL && is_recorded(front->config->audit_keys, key)) {
+    if (front->options->audit != NULL && is_recorded(recorded_prefixes(connection), key)) {
         struct buf *record = begin_write(connection, command, database);
         audit_text(record, "key", key);
         expect(connection, request, 0, false, record);
@@ -281,7 +300,7 @@ void audit_expect_key(struct client_connection *connection, const struct request
 void audit_expect_range(struct client_connection *connection, const struct request *request,
                         const char *command, struct slice key, struct slice end)
 {
-    const char *prefixes = connection->front->config->audit_keys;
+    const char *prefixes = recorded_prefixes(connection);
     if (end.size > 0 ? prefixes[0] != '\0' : is_recorded(prefixes, key)) {
         struct buf *record = audit_begin(connection, "write");
         audit_text(record, "command", slice_of_string(command));

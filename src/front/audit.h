@@ -8,6 +8,10 @@
  * A request is recorded when it ends, so that the record has its outcome: call an audit_expect_
  * function first, and audit_ended at the end. Writes are recorded only for keys that have a prefix
  * in the option audit_keys.
+ *
+ * The console's writes are recorded whatever their keys, and twice: also before they are submitted,
+ * with "pending": true. So a write has a record even if the server dies before it knows the
+ * outcome.
  */
 #ifndef FRONT_AUDIT_H
 #define FRONT_AUDIT_H

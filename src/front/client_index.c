@@ -122,6 +122,12 @@ void client_note_user(struct client_connection *connection, struct slice name)
     }
 }
 
+void client_forget_users(struct client_connection *connection)
+{
+    buf_done(&connection->entry.users);
+    connection->entry.has_many_users = false;
+}
+
 bool client_has_noted_users(const struct client_connection *connection)
 {
     return connection->entry.users.size > 0;

@@ -47,6 +47,7 @@ struct client_connection *client_index_next(const struct client_index *index,
 /* Records that the user has authenticated a request. This is for etcd and HTTP, where each request
  * has its own credentials, so that one connection can carry the requests of several users. */
 void client_note_user(struct client_connection *connection, struct slice name);
+void client_forget_users(struct client_connection *connection);
 
 /* Whether client_note_user was called. */
 bool client_has_noted_users(const struct client_connection *connection);

@@ -197,7 +197,8 @@ void connection_end(struct client_connection *connection)
 static bool take_bytes(struct client_connection *connection, struct slice bytes)
 {
     const enum memory_pressure pressure = memory_pressure(connection->front->memory);
-    int result = connection->protocol->take(connection, bytes);
+    int result = connection->protocol->take(
+        connection, connection->console.is_active ? slice_of(NULL, 0) : bytes);
     if (result == 0 && (unfinished_waits(connection) ||
                         (pressure == PRESSURE_CRITICAL && !connection->port->is_http))) {
         result = FRAME_READER_PAUSE;
@@ -502,6 +503,32 @@ static bool make_room(struct port *port)
         }
     }
     return false;
+}
+
+void connection_hand_over(struct client_connection *connection, struct port *port,
+                          const struct protocol *protocol)
+{
+    CHECK(connection_is_open(connection) && connection->waiting == 0 &&
+          connection->ahead.size == 0);
+    if (port->is_http && port->count >= port->count_max) {
+        (void)make_room(port);
+    }
+    if (connection->spare != NULL) {
+        spare_note_probe(connection);
+        spare_lost(connection);
+        spare_end(connection);
+    }
+    unfinished_lost(connection);
+    connection->protocol->close(connection);
+    connection->port->count--;
+    list_remove(&connection->link);
+    list_remove(&connection->dirty);
+    list_remove(&connection->stuck); /* take_bytes puts it back if it is paused. */
+    connection->port = port;
+    port->count++;
+    list_push(&port->connections, &connection->link);
+    connection_mark_dirty(connection);
+    protocol_use(connection, protocol);
 }
 
 static void admit(struct port *port, struct io_stream *stream, int64_t error, bool is_at_etcd_port)

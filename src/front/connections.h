@@ -95,6 +95,15 @@ struct protocol {
     void (*count_commands)(const struct front *front, struct command_counts *counts);
 };
 
+/* The one request for which the console's write route has handed a connection over
+ * (web/port/command_route.h). Its protocol gets no further bytes from the client. */
+struct console_request {
+    bool is_active;
+    bool is_etcd;
+    bool has_etcd_user; /* client_user is one of etcd's users, and not an ACL user. */
+    uint8_t database;
+};
+
 struct client_connection {
     struct caller caller;
     uint64_t id; /* as in CLIENT LIST */
@@ -119,6 +128,8 @@ struct client_connection {
     bool closing;
     bool has_begun; /* The first bytes have arrived, and were decrypted if the client uses TLS. */
     bool is_at_etcd_port;
+    bool is_tunnel; /* It has come to the HTTP port through the client port: web/port/tunnel.h. */
+    struct console_request console;
     bool renews_leases;   /* It has sent an etcd keepalive, so a busy node does not pause it. */
     struct spare *spare;  /* NULL: the connection is within the limits */
     uint8_t preface_size; /* how many bytes of a preface have arrived, while there is no protocol */
@@ -168,6 +179,10 @@ bool connection_is_full(const struct client_connection *connection);
 void connection_mark_dirty(struct client_connection *connection);
 /* Stops reading from the connection, and closes it after the last reply. */
 void connection_end(struct client_connection *connection);
+/* Frees the protocol's state, and continues with another protocol at another port. The connection
+ * must have no open request. Buffered replies are still sent. */
+void connection_hand_over(struct client_connection *connection, struct port *port,
+                          const struct protocol *protocol);
 /* Closes the connection immediately, and discards unsent replies. */
 void connection_abort(struct client_connection *connection);
 

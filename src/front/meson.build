@@ -48,6 +48,7 @@ front_browse_lib = static_library(
     'web/browse/indexes.c',
     'web/browse/key_list.c',
     'web/browse/memory.c',
+    'web/browse/permissions.c',
     'web/browse/read_log.c',
     'web/browse/reply.c',
     'web/browse/scan.c',
@@ -62,12 +63,14 @@ front_browse_lib = static_library(
 )
 front_browse = declare_dependency(link_with: front_browse_lib, include_directories: inc)
 
-# Connections of the HTTP port, which serve the pages and the key browser.
+# Connections of the HTTP port, which serve the pages, the key browser and the write route.
 front_http_lib = static_library(
     'front_http',
+    'web/port/command_route.c',
     'web/port/http.c',
+    'web/port/tunnel.c',
     include_directories: inc,
-    dependencies: [base, front, front_browse, protocol, io],
+    dependencies: [base, front, front_browse, node, protocol, redis, io],
 )
 front_http = declare_dependency(link_with: front_http_lib, include_directories: inc)
 

@@ -9,7 +9,7 @@ void protocol_use(struct client_connection *connection, const struct protocol *p
     protocol->open(connection);
 }
 
-static const struct protocol *protocol_by_byte(const struct port *port, uint8_t first)
+const struct protocol *protocol_by_byte(const struct port *port, uint8_t first)
 {
     const struct protocol *const *protocol = port->protocols;
     while (!(*protocol)->begins_with(first)) {
@@ -22,9 +22,14 @@ static const struct protocol *protocol_by_byte(const struct port *port, uint8_t 
 static const struct protocol *protocol_by_preface(const struct client_connection *connection)
 {
     const struct port *port = connection->port;
-    const bool may_want_ticket = port->ticket != NULL && !connection->is_at_etcd_port &&
-                                 connection->first_byte == (uint8_t)port->ticket->preface[0];
-    return may_want_ticket ? port->ticket : port->grpc;
+    const struct protocol *const of_console[] = {port->ticket, port->tunnel};
+    for (size_t i = 0; i < sizeof of_console / sizeof of_console[0]; i++) {
+        if (of_console[i] != NULL && !connection->is_at_etcd_port &&
+            connection->first_byte == (uint8_t)of_console[i]->preface[0]) {
+            return of_console[i];
+        }
+    }
+    return port->grpc;
 }
 
 struct slice protocol_choose(struct client_connection *connection, struct slice bytes)

@@ -8,6 +8,9 @@
  * partial preface that arrived before `bytes`, which may be empty. */
 struct slice protocol_choose(struct client_connection *connection, struct slice bytes);
 
+/* Returns the protocol of a connection that has no preface, and begins with this byte. */
+const struct protocol *protocol_by_byte(const struct port *port, uint8_t first);
+
 /* Sets the protocol, and creates its state. */
 void protocol_use(struct client_connection *connection, const struct protocol *protocol);
 

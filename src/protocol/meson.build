@@ -4,6 +4,7 @@ protocol_lib = static_library(
     'grpc/grpc_client.c',
     'grpc/gzip.c',
     'http/browser_ports.c',
+    'http/command_list.c',
     'http/http_body.c',
     'http/http_request.c',
     'http/http_response.c',

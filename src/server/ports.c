@@ -383,6 +383,7 @@ static int open_ports(struct kvapp_node *node, char *error, size_t error_size)
             return err;
         }
     }
+    http_offer_tunnel(node);
     if (node->config.monitoring_host[0] == 0) {
         return 0;
     }

@@ -86,7 +86,9 @@ ARROWS = {
         "state/values", "state/etcd/auth.h", "state/etcd/keyspace.h", "state/etcd/versions.h",
         "state/machine/memory_scan.h", "command/reply_value.h", "state/commands/call.h",
         "state/search/definitions/catalog.h", "state/search/definitions/schema.h"],
-    "front/web/port": ["front", "front/web/browse", "io", "protocol", "peers/reports.h"],
+    "front/web/port": [
+        "front", "front/web/browse", "front/web/pages", "io", "protocol", "peers/reports.h",
+        "state/etcd/auth.h"],
     "front/redis": FOR_FRONTS + [
         "command", "front", "io", "protocol", "state/commands", "state/redis", "state/scripts",
         "config/option_table.h", "state/types/string/growth.h", "state/values/events.h",

@@ -34,10 +34,14 @@ static void set_name(struct etcd_client *client, const char *name)
     client->name = slice_of_string(client->room);
 }
 
-/* Browsers show their certificates by themselves, so these do not count at the gateway. */
-static const char *certified_name(const struct etcd_call *call)
+/* Returns the user that the connection has proved, or "". Browsers show their certificates by
+ * themselves, so these do not count at the gateway. */
+static const char *connection_user(const struct etcd_call *call, bool is_of_etcd)
 {
     const struct client_connection *connection = call->connection;
+    if (!call->is_over && connection->console.is_active) {
+        return connection->console.has_etcd_user == is_of_etcd ? client_user(connection) : "";
+    }
     const bool counts = !call->is_over && connection->stream != NULL && !call->is_json;
     return counts ? io_tls_peer(connection->stream) : "";
 }
@@ -98,7 +102,7 @@ enum etcd_error etcd_client_of(struct etcd_call *call, struct etcd_client *ret_c
     struct token_claim claim = {.facts = auth_facts(auth)};
     *ret_client = (struct etcd_client){.is_of_etcd = claim.facts.enabled != 0};
     if (call->token.size == 0) {
-        set_name(ret_client, certified_name(call));
+        set_name(ret_client, connection_user(call, ret_client->is_of_etcd));
     } else if (!token_read_name(call->token, ret_client->room, &ret_client->name)) {
         set_name(ret_client, "");
     }

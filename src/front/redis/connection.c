@@ -47,6 +47,11 @@ static void open_state(struct client_connection *connection)
     list_init(&redis->waiting);
     list_init(&redis->ready);
     redis->version = 2;
+    if (connection->console.is_active) {
+        redis->version = 3;
+        redis->database = connection->console.database;
+        buf_print(&redis->name, "console");
+    }
     redis->active_us = io_now_us(front->io);
     connection->state = redis;
     connection->caller.keeps_writes = true; /* in the batch */

@@ -2,6 +2,7 @@
 
 #include "front/front.h"
 #include "io/address.h"
+#include "protocol/http/http_request.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -133,6 +134,29 @@ bool http_host_is_loopback(struct slice host)
     }
     (void)snprintf(address, sizeof address, "%.*s:1", (int)size, (const char *)host.data);
     return address_is_loopback(address);
+}
+
+struct slice http_host_of_origin(struct slice origin)
+{
+    const char *scheme =
+        slice_has_prefix(origin, slice_of_string("https:")) ? "https://" : "http://";
+    return slice_has_prefix(origin, slice_of_string(scheme))
+               ? slice_of(origin.data + strlen(scheme), origin.size - strlen(scheme))
+               : slice_of(NULL, 0);
+}
+
+static bool is_same_text(struct slice one, struct slice other)
+{
+    return one.size > 0 && one.size == other.size &&
+           strncasecmp((const char *)one.data, (const char *)other.data, one.size) == 0;
+}
+
+bool http_host_is_own_origin(const struct front *front, const struct http_request *request)
+{
+    const struct slice host = http_host_of_origin(request->origin);
+    return is_same_text(host, request->host) ||
+           is_same_text(slice_of(host.data, host_size(host)),
+                        slice_of_string(front->config->proxy_host));
 }
 
 struct slice http_host_port(struct slice host)

@@ -13,6 +13,7 @@
 #include <stdbool.h>
 
 struct front;
+struct http_request;
 struct node_config;
 
 /* `host` is the value of a Host header, with or without a port. */
@@ -20,6 +21,13 @@ bool http_host_is_known(const struct front *front, struct slice host);
 
 /* Whether the header names this machine: localhost, or a loopback address. */
 bool http_host_is_loopback(struct slice host);
+
+/* Returns the "host:port" of an Origin header, or an empty slice if it is not an HTTP origin. */
+struct slice http_host_of_origin(struct slice origin);
+
+/* Whether the request comes from a page of this port: its Origin has the host that it is addressed
+ * to, or the one in --http-url. */
+bool http_host_is_own_origin(const struct front *front, const struct http_request *request);
 
 /* Returns what follows the name in the header, such as ":8080". */
 struct slice http_host_port(struct slice host);

@@ -22,6 +22,7 @@ struct console_login {
     char hash[PASSWORD_HASH_SIZE + 1]; /* of the password that was accepted */
     bool has_password;                 /* That password was not empty. */
     bool is_open;                      /* The user accepted any password. */
+    uint64_t time_ms;                  /* when the password was checked */
     uint64_t version; /* the revision that created an ACL user; the stamp of an etcd password */
 };
 

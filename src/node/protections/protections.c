@@ -199,6 +199,13 @@ static void describe_http_browse(const struct kvapp_node *node, struct buf *out)
     }
 }
 
+static void describe_http_edit(const struct kvapp_node *node, struct buf *out)
+{
+    if (has_http(node)) {
+        buf_print(out, "%s", node->options.http_edit ? "yes" : "no");
+    }
+}
+
 /* The names may differ, but "*" turns off the protection against DNS rebinding. */
 static void describe_http_names(const struct kvapp_node *node, struct buf *out)
 {
@@ -235,6 +242,7 @@ const struct protection protection_table[PROTECTION_COUNT] = {
     {"http-host", describe_http_host, .by_strictness = {"loopback", "exposed"},
      .remedy = "Set http-host to a loopback address on all members or on none"},
     {"http-browse", describe_http_browse, .by_strictness = {"off", "auto", "anywhere"}},
+    {"http-edit", describe_http_edit, .by_strictness = {"no", "yes"}},
     {"http-names", describe_http_names, .by_strictness = {"restricted", "*"},
      .remedy = "Replace * in http-names with the names that clients use"},
 };

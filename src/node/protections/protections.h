@@ -13,7 +13,7 @@
 
 struct kvapp_node;
 
-enum { PROTECTION_COUNT = 13, PROTECTION_CHOICES_MAX = 3 };
+enum { PROTECTION_COUNT = 14, PROTECTION_CHOICES_MAX = 3 };
 
 struct protection {
     const char *option;

@@ -299,6 +299,7 @@ static const struct {
     {"host", .take = take_host},
     {"connection", .take = take_connection},
     {"content-length", .take = take_content_length},
+    {"content-type", .field = offsetof(struct http_request, content_type)},
     {"transfer-encoding", .take = take_transfer_encoding},
     {"expect", .take = take_expect},
     {"authorization", .field = offsetof(struct http_request, authorization)},
@@ -431,7 +432,7 @@ bool http_request_login(const struct http_request *request, struct buf *out, str
     return take_until(ret_password, ':', ret_user);
 }
 
-static void put_unescaped(struct slice text, struct buf *out)
+void http_put_unescaped(struct slice text, char plus, struct buf *out)
 {
     for (size_t i = 0; i < text.size; i++) {
         const int high =
@@ -441,7 +442,7 @@ static void put_unescaped(struct slice text, struct buf *out)
             buf_put_u8(out, (uint8_t)(high * 16 + low));
             i += 2;
         } else {
-            buf_put_u8(out, text.data[i] == '+' ? (uint8_t)' ' : text.data[i]);
+            buf_put_u8(out, text.data[i] == '+' ? (uint8_t)plus : text.data[i]);
         }
     }
 }
@@ -453,7 +454,7 @@ bool http_query_find(struct slice query, const char *name, struct buf *out)
         struct slice found;
         (void)take_until(&query, '&', &value);
         if (take_until(&value, '=', &found) && slice_equal(found, slice_of_string(name))) {
-            put_unescaped(value, out);
+            http_put_unescaped(value, ' ', out);
             return true;
         }
     }
@@ -475,10 +476,12 @@ const char *http_reason(int status)
         {405, "Method Not Allowed"},
         {408, "Request Timeout"},
         {409, "Conflict"},
+        {413, "Content Too Large"},
         {415, "Unsupported Media Type"},
         {417, "Expectation Failed"},
         {421, "Misdirected Request"},
         {426, "Upgrade Required"},
+        {428, "Precondition Required"},
         {429, "Too Many Requests"},
         {431, "Request Header Fields Too Large"},
         {500, "Internal Server Error"},

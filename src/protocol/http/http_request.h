@@ -21,11 +21,12 @@ struct http_request {
     struct slice host;          /* "host" or "host:port"; empty: the client does not name one */
     struct slice authorization; /* the header's value; empty: there is none */
     struct slice browse_login;  /* the value of Kvapp-Login, which has the form of a query */
-    bool is_persistent;         /* The client may send another request on this connection. */
-    bool expects;               /* Before it sends the body, the client waits for a reply. */
-    bool is_by_script;          /* X-Requested-With: sent by a web page's script */
-    bool accepts_html;          /* Accept begins with text/html, as when a browser navigates. */
-    bool is_post;               /* `method` is then HTTP_OTHER */
+    struct slice content_type;
+    bool is_persistent; /* The client may send another request on this connection. */
+    bool expects;       /* Before it sends the body, the client waits for a reply. */
+    bool is_by_script;  /* X-Requested-With: sent by a web page's script */
+    bool accepts_html;  /* Accept begins with text/html, as when a browser navigates. */
+    bool is_post;       /* `method` is then HTTP_OTHER */
     bool is_version_1_0;
     bool has_origin; /* A browser sends the request for a web page. */
     struct slice origin;
@@ -62,6 +63,9 @@ int http_request_decode(struct slice bytes, struct http_request *ret_request, si
 /* Appends the value of a parameter in a query such as "a=1&b=%20". Returns false if the query has
  * no such parameter. A "%" without two hexadecimal digits stands for itself. */
 bool http_query_find(struct slice query, const char *name, struct buf *out);
+
+/* Appends percent-encoded text as it was before, with `plus` in place of each "+". */
+void http_put_unescaped(struct slice text, char plus, struct buf *out);
 
 /* Returns the reason phrase for a status, such as "Not Found". */
 const char *http_reason(int status);

@@ -60,6 +60,12 @@ void http_put_status(int status, const char *reason, struct buf *out)
     buf_print(out, "HTTP/1.1 %d %s\r\n", status, reason != NULL ? reason : http_reason(status));
 }
 
+void http_put_console_status(int status, struct buf *out)
+{
+    http_put_status(status == 401 ? 403 : status, NULL, out);
+    buf_print(out, "Kvapp-Status: %d\r\n", status);
+}
+
 /* The names of days and months do not depend on the locale of the program. */
 void http_put_date(uint64_t wall_ms, struct buf *out)
 {

@@ -46,6 +46,10 @@ bool http_server_is_closing(const struct http_server *server);
 
 /* Begins a response. With NULL, the reason phrase is the usual one. */
 void http_put_status(int status, const char *reason, struct buf *out);
+/* The same for the console, which reads the status from the header Kvapp-Status. That also tells
+ * this server's responses from a proxy's error pages. The status line never has 401, because the
+ * browser would then forget its password for a proxy that has basic authentication of its own. */
+void http_put_console_status(int status, struct buf *out);
 void http_put_date(uint64_t wall_ms, struct buf *out);
 
 /* Ends the headers, and appends the body unless the request is HEAD. */

@@ -153,6 +153,9 @@ static void add_own_options(struct init *init)
     if (init->server.at[OPTION_DATA_DIR] == NULL) {
         option_set_put(&init->server, OPTION_DATA_DIR, CONFIG_AUTO_DATA_DIR);
     }
+    if (init->server.at[OPTION_HTTP_EDIT] == NULL) {
+        option_set_put(&init->server, OPTION_HTTP_EDIT, "yes");
+    }
     host_list_write(&init->members, &text);
     option_set_put(&init->server, OPTION_CLUSTER, (const char *)text.data);
     struct address_list listed = init->members;

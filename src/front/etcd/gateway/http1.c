@@ -45,9 +45,13 @@ static struct buf *out_of(const struct gateway *gateway)
     return send_buffer_begin(&gateway->connection->out);
 }
 
-static void put_status(int status, struct buf *out)
+static void put_status(const struct gateway *gateway, int status, struct buf *out)
 {
-    http_put_status(status, NULL, out);
+    if (gateway->connection->console.is_active) {
+        http_put_console_status(status, out);
+    } else {
+        http_put_status(status, NULL, out);
+    }
     buf_print(out, "X-Content-Type-Options: nosniff\r\n%s",
               status == 426 ? "Sec-WebSocket-Version: 13\r\n" : "");
 }
@@ -56,7 +60,7 @@ static void send_whole(void *context, int status, const char *type, struct slice
 {
     struct gateway *gateway = context;
     struct buf *out = out_of(gateway);
-    put_status(status, out);
+    put_status(gateway, status, out);
     http_put_body(&gateway->server, type, body, out);
     connection_reply_end(gateway->connection);
 }
@@ -68,7 +72,7 @@ static void send_chunk(void *context, struct slice json, bool ends_message)
     (void)ends_message;
     if (!gateway->has_head) {
         gateway->has_head = true;
-        put_status(200, out);
+        put_status(gateway, 200, out);
         http_begin_chunks(&gateway->server, JSON_CONTENT_TYPE, out);
     }
     http_put_chunk(&gateway->server, json, out);

@@ -271,7 +271,10 @@ static bool is_allowed(const struct client_connection *connection)
 {
     const enum kvapp_debug_command allowed = connection->front->options->debug_command;
     return allowed == KVAPP_DEBUG_YES ||
-           (allowed == KVAPP_DEBUG_LOCAL && address_is_loopback(connection_peer(connection).text));
+           (allowed == KVAPP_DEBUG_LOCAL &&
+            /* An HTTP proxy on this machine may forward anybody's request. */
+            (!connection->console.is_active || connection->is_tunnel) &&
+            address_is_loopback(connection_peer(connection).text));
 }
 
 /* Holds requests back while the server sleeps. Some DEBUG commands are scripts: puts that EVAL into

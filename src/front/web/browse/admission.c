@@ -11,7 +11,9 @@
 #include "io/address.h"
 #include "protocol/http/http_request.h"
 
-#define OPTION_REMEDY "To trust everyone who can reach the HTTP port, set --http-browse anywhere"
+#define OPTION_REMEDY                                                                              \
+    "Use `kvapp console` instead, or set --http-browse anywhere to trust everyone who can reach "  \
+    "the HTTP port"
 #define TICKET_REMEDY                                                                              \
     "open this page on localhost and enter the ticket from `kvapp client kv.ticket`. "
 
@@ -31,9 +33,11 @@ bool admission_looks_local(const struct client_connection *connection,
     return address_is_loopback(peer) && http_host_is_loopback(request->host);
 }
 
-static bool is_open_anywhere(const struct front *front)
+/* Whether the viewer reaches the client port, or counts as if it did. */
+static bool is_trusted_as_client(const struct client_connection *connection)
 {
-    return front->options->http_browse == KVAPP_BROWSE_ANYWHERE;
+    return connection->is_tunnel ||
+           connection->front->options->http_browse == KVAPP_BROWSE_ANYWHERE;
 }
 
 enum ticket_state { TICKET_ABSENT, TICKET_WRONG, TICKET_VALID };
@@ -85,7 +89,7 @@ bool admission_check(const struct client_connection *connection, const struct ht
         return refuse(403, "the key browser is disabled by --http-browse off", ret_refusal);
     }
     const enum ticket_state ticket = ticket_of(connection, request);
-    if (is_open_anywhere(front) || ticket == TICKET_VALID) {
+    if (is_trusted_as_client(connection) || ticket == TICKET_VALID) {
         return true;
     }
     if (ticket == TICKET_WRONG) {
@@ -110,6 +114,12 @@ struct credentials {
 static void set_name(struct viewer *viewer, struct slice name)
 {
     text_copy(viewer->name, sizeof viewer->name, name);
+}
+
+static uint64_t age_ms(const struct client_connection *connection,
+                       const struct console_login *login)
+{
+    return login->has_password ? front_now_ms(connection->front) - login->time_ms : 0;
 }
 
 bool admission_etcd_accepts(struct slice user, const char *hash)
@@ -158,6 +168,9 @@ static bool log_in_to_etcd(struct viewer *viewer, const struct items *auth,
     if (!exists) {
         return refuse(401, "etcd authentication is enabled: log in as an etcd user", ret_refusal);
     }
+    if (!given->is_given && known != given->certified) {
+        viewer->login_age_ms = age_ms(connection, &given->session->etcd);
+    }
     set_name(viewer, name);
     connection->user = viewer->name;
     client_note_user(connection, name);
@@ -184,6 +197,7 @@ static bool log_in_by_acl(struct viewer *viewer, const struct credentials *given
     } else if (account != NULL) {
         login_as(connection, account);
         has_password = given->session->acl.has_password;
+        viewer->login_age_ms = age_ms(connection, &given->session->acl);
     } else if (!is_certified && !login_try(connection, default_name, slice_of(NULL, 0))) {
         return refuse(401,
                       connection->has_logged_in
@@ -202,16 +216,35 @@ static bool log_in_by_acl(struct viewer *viewer, const struct credentials *given
     return true;
 }
 
+/* In a tunnel, the header Authorization has the login of `kvapp console`. That of an ACL user is
+ * not tried as an etcd user, where each request would count as a wrong guess. */
+static void take_tunnel_login(const struct viewer *viewer, const struct http_request *request,
+                              struct buf *room, struct credentials *given)
+{
+    struct slice name;
+    struct slice password;
+    if (given->is_given || !http_request_login(request, room, &name, &password) ||
+        (viewer->has_etcd_login &&
+         (accounts_accept(login_accounts(viewer->connection), name, password) ||
+          admission_has_etcd_user(viewer->auth, given->session)))) {
+        return;
+    }
+    given->name = name;
+    given->password = password;
+    given->is_given = true;
+}
+
 bool admission_log_in(struct viewer *viewer, const struct map *map,
                       const struct http_request *request, struct http_refusal *ret_refusal)
 {
     struct client_connection *connection = viewer->connection;
-    const bool is_anywhere = is_open_anywhere(connection->front);
+    const bool is_anywhere = is_trusted_as_client(connection);
+    struct buf basic = {0};
     struct buf name = {0};
     struct buf password = {0};
     (void)http_query_find(request->browse_login, "user", &name);
     (void)http_query_find(request->browse_login, "password", &password);
-    const struct credentials given = {
+    struct credentials given = {
         .name = buf_slice(&name),
         .password = buf_slice(&password),
         .is_given = name.size > 0 || password.size > 0,
@@ -220,10 +253,16 @@ bool admission_log_in(struct viewer *viewer, const struct map *map,
         .session = console_session_find(connection->front, request),
     };
     login_reset(connection); /* A proxy may send requests of several users on one connection. */
-    viewer_begin(viewer, map);
+    if (map != NULL) {
+        viewer_begin(viewer, map);
+    }
+    if (connection->is_tunnel) {
+        take_tunnel_login(viewer, request, &basic, &given);
+    }
     const bool is_in = viewer->has_etcd_login
-                           ? log_in_to_etcd(viewer, auth_items(map), &given, ret_refusal)
+                           ? log_in_to_etcd(viewer, viewer->auth, &given, ret_refusal)
                            : log_in_by_acl(viewer, &given, ret_refusal);
+    buf_done(&basic);
     buf_done(&name);
     buf_done(&password);
     return is_in;

@@ -5,7 +5,8 @@
  * A proxy may forward anybody's request from loopback, and add its own password or certificate. So
  * by default only the header Kvapp-Login counts, which no proxy adds: it has a password that the
  * viewer knows, the ticket (ticket.h), or the id of a session that was opened with them
- * (front/web/sessions.h).
+ * (front/web/sessions.h). A request that came through the client port needs no such proof
+ * (front/web/port/tunnel.h).
  */
 #ifndef FRONT_WEB_BROWSE_ADMISSION_H
 #define FRONT_WEB_BROWSE_ADMISSION_H
@@ -36,7 +37,8 @@ bool admission_check(const struct client_connection *connection, const struct ht
                      struct http_refusal *ret_refusal);
 
 /* Checks the login, and sets the viewer's user. The map and the server's accounts must be up to
- * date. A refusal with status 0 means: call it again at connection->login_due_ms. */
+ * date; only the write route passes no map, for an ACL user. A refusal with status 0 means: call it
+ * again at connection->login_due_ms. */
 bool admission_log_in(struct viewer *viewer, const struct map *map,
                       const struct http_request *request, struct http_refusal *ret_refusal);
 

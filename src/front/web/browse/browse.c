@@ -56,6 +56,7 @@ static const struct route {
     bool reads_indexes;
 } routes[] = {
     {"keyspaces", route_keyspaces, route_keyspaces, .is_audited = false},
+    {"permissions", route_permissions, route_permissions, .is_audited = false},
     {"keys", route_keys, route_keys, .is_audited = true},
     {"memory", route_memory, route_memory, .is_audited = true},
     {"value", route_value, route_etcd_value, .is_audited = true},

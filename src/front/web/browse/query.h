@@ -92,6 +92,9 @@ typedef enum route_step route_function(struct query *query);
 enum route_step route_keyspaces(struct query *query);
 enum route_step route_keys(struct query *query);
 
+/* permissions.c */
+enum route_step route_permissions(struct query *query);
+
 /* memory.c */
 enum route_step route_memory(struct query *query);
 

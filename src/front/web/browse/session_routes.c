@@ -1,7 +1,7 @@
 /*
  * The console's login and logout (front/web/sessions.h). One name and password are tried as an ACL
  * user and as an etcd user. A session holds one user of each kind, and a login replaces only those
- * that it matches.
+ * that it matches. In a tunnel, the ACL user is that of `kvapp console`, and no login changes it.
  *
  * Unlike the other routes, these need no leader, so the status page works during an outage.
  */
@@ -12,6 +12,7 @@
 #include "base/protobuf.h"
 #include "front/front.h"
 #include "front/users/login.h"
+#include "front/users/login_native.h"
 #include "front/web/browse/admission.h"
 #include "front/web/http_pages.h"
 #include "front/web/sessions.h"
@@ -35,7 +36,8 @@ static void find_match(struct client_connection *connection, const struct http_r
 {
     const struct accounts *accounts = login_present_accounts(connection->front);
     const struct map *map = view_map(connection->front->node);
-    struct console_login login = {.has_password = password.size > 0};
+    struct console_login login = {.has_password = password.size > 0,
+                                  .time_ms = front_now_ms(connection->front)};
     struct http_refusal ignored;
     struct slice user;
     *ret_match = (struct match){0};
@@ -44,7 +46,7 @@ static void find_match(struct client_connection *connection, const struct http_r
     if (!slice_equal(slice_of_string(login.name), name)) {
         return; /* It must not be taken for the user with a shorter name. */
     }
-    if (accounts_accept(accounts, name, password)) {
+    if (!connection->is_tunnel && accounts_accept(accounts, name, password)) {
         const struct account *account = accounts_find(accounts, name);
         ret_match->acl = login;
         ret_match->acl.is_open = user_is_open(account->user);
@@ -161,32 +163,63 @@ static bool is_repetition(const struct front *front, const struct http_request *
     return is_listed;
 }
 
+static bool has_credentials(const struct http_request *request)
+{
+    struct buf given = {0};
+    (void)http_query_find(request->browse_login, "user", &given);
+    (void)http_query_find(request->browse_login, "password", &given);
+    (void)http_query_find(request->browse_login, "ticket", &given);
+    const bool has_any = given.size > 0;
+    buf_done(&given);
+    return has_any;
+}
+
 /* Logs in if the request has credentials. Returns as log_in does. */
 static bool take_credentials(struct client_connection *connection,
                              const struct http_request *request, struct http_refusal *ret_refusal)
 {
     struct buf name = {0};
     struct buf password = {0};
-    struct buf ticket = {0};
     (void)http_query_find(request->browse_login, "user", &name);
     (void)http_query_find(request->browse_login, "password", &password);
-    (void)http_query_find(request->browse_login, "ticket", &ticket);
     const bool is_done =
-        name.size + password.size + ticket.size == 0 || is_repetition(connection->front, request) ||
+        !has_credentials(request) || is_repetition(connection->front, request) ||
         log_in(connection, request, buf_slice(&name), buf_slice(&password), ret_refusal);
     buf_done(&name);
     buf_done(&password);
-    buf_done(&ticket);
     return is_done;
 }
 
-static void put_session(struct front *front, struct console_session *session, struct buf *out)
+/* Logs in as the user of `kvapp console`. Returns false if the response has to wait. */
+static bool log_in_to_tunnel(struct client_connection *connection,
+                             const struct http_request *request)
 {
+    struct buf login = {0};
+    struct slice name;
+    struct slice password;
+    const char *accepted;
+    const bool is_done = !http_request_login(request, &login, &name, &password) ||
+                         login_native(connection, name, password, &accepted);
+    buf_done(&login);
+    return is_done;
+}
+
+static void put_session(const struct client_connection *connection, struct console_session *session,
+                        struct buf *out)
+{
+    struct front *front = connection->front;
     const struct map *map = view_map(front->node);
     buf_put_u8(out, '{');
     json_put_number(out, "id", front->config->id);
     json_put_number(out, "members", view_members(front->node).count);
-    if (console_session_account(front, session) != NULL) {
+    json_put_hash(out, "cluster", view_of(front->node).cluster_id);
+    json_put_bool(out, "may_edit", front->options->http_edit);
+    if (connection->is_tunnel) {
+        json_put_bool(out, "is_tunnel", true);
+    }
+    if (connection->is_tunnel && !login_is_missing(connection)) {
+        json_put_text(out, "user", connection->account->name);
+    } else if (console_session_account(front, session) != NULL) {
         json_put_text(out, "user", session->acl.name);
     }
     if (session != NULL && session->etcd.name[0] != '\0' &&
@@ -213,7 +246,10 @@ bool browse_write_session(struct client_connection *connection, const struct htt
     if (!request->is_by_script) {
         refusal = (struct http_refusal){403, browse_script_sentence};
     } else if (slice_equal(request->path, slice_of_string(login_path))) {
-        if (!take_credentials(connection, request, &refusal)) {
+        const bool is_done = connection->is_tunnel && !has_credentials(request)
+                                 ? log_in_to_tunnel(connection, request)
+                                 : take_credentials(connection, request, &refusal);
+        if (!is_done) {
             return false;
         }
     } else if (session != NULL) {
@@ -224,7 +260,7 @@ bool browse_write_session(struct client_connection *connection, const struct htt
         http_page_refuse(refusal.status, refusal.sentence, ret_page);
     } else {
         *ret_page = (struct http_page){.status = 200, .type = "application/json", .is_web = true};
-        put_session(front, console_session_find(front, request), &ret_page->body);
+        put_session(connection, console_session_find(front, request), &ret_page->body);
     }
     return true;
 }

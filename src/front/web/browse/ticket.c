@@ -54,13 +54,12 @@ bool ticket_is_valid(const struct front *front, struct slice ticket)
 static bool is_own_origin(const struct front *front, struct slice origin)
 {
     const char *own_port = strrchr(front->http_address, ':');
-    const char *scheme =
-        slice_has_prefix(origin, slice_of_string("https:")) ? "https://" : "http://";
-    if (own_port == NULL || !slice_has_prefix(origin, slice_of_string(scheme))) {
+    const struct slice host = http_host_of_origin(origin);
+    if (own_port == NULL || host.size == 0) {
         return false;
     }
-    const struct slice host = slice_of(origin.data + strlen(scheme), origin.size - strlen(scheme));
-    const bool is_default = strcmp(own_port, strcmp(scheme, "http://") == 0 ? ":80" : ":443") == 0;
+    const bool has_tls = slice_has_prefix(origin, slice_of_string("https:"));
+    const bool is_default = strcmp(own_port, has_tls ? ":443" : ":80") == 0;
     return http_host_is_loopback(host) &&
            slice_equal(http_host_port(host), slice_of_string(is_default ? "" : own_port));
 }

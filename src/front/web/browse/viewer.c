@@ -22,7 +22,8 @@ static void add_revealing(struct viewer *viewer, const char *name)
 
 void viewer_begin(struct viewer *viewer, const struct map *map)
 {
-    viewer->has_etcd_login = viewer->is_etcd && auth_facts(auth_items(map)).enabled != 0;
+    viewer->auth = auth_items(map);
+    viewer->has_etcd_login = viewer->is_etcd && auth_facts(viewer->auth).enabled != 0;
     viewer->users_version = users_version(viewer, map);
     add_revealing(viewer, "scan");
     for (size_t type = 0; type < VALUE_TYPES; type++) {
@@ -69,6 +70,24 @@ bool viewer_may_run(const struct viewer *viewer, const char *command, struct sli
     }
     const bool has_key = strcmp(command, "scan") != 0;
     return viewer->connection->account->is_unlimited || acl_allows(viewer, command, key, has_key);
+}
+
+bool viewer_may_use(const struct viewer *viewer, struct slice command, struct slice key)
+{
+    if (viewer->is_etcd) {
+        const struct etcd_use use = {
+            .key = key, .reads = true, .writes = slice_is_word(command, "put")};
+        return viewer->has_etcd_login
+                   ? key.size == 0 || auth_permits(viewer->auth, viewer->etcd_user, &use)
+                   : viewer_may_use_etcd(viewer);
+    }
+    const struct command_row *row =
+        redis_find_name(viewer->connection->front->users->index, command);
+    if (row == NULL) {
+        return false;
+    }
+    const bool has_key = key.size > 0 && command_row_fixed_keys(row).first > 0;
+    return acl_allows(viewer, row->name, has_key ? key : slice_of(NULL, 0), has_key);
 }
 
 bool viewer_may_use_etcd(const struct viewer *viewer)

@@ -17,6 +17,7 @@ struct viewer {
     unsigned database;   /* or else for this database. */
     bool has_etcd_login; /* `name` is one of etcd's users. */
     char name[AUTH_NAME_SIZE_MAX + 1];
+    uint64_t login_age_ms;        /* since the user has typed the password */
     uint64_t users_version;       /* at the login */
     struct command_set revealing; /* SCAN and viewer_read_commands */
 
@@ -34,6 +35,10 @@ bool viewer_refresh(struct viewer *viewer, const struct map *map);
 /* Whether the user may run a Redis command on a key; SCAN takes an empty one. For etcd's
  * keyspace, the command does not matter. */
 bool viewer_may_run(const struct viewer *viewer, const char *command, struct slice key);
+
+/* The same for any command, and for a key that may be empty to leave it open. etcd's keyspace has
+ * the commands "get" and "put". */
+bool viewer_may_use(const struct viewer *viewer, struct slice command, struct slice key);
 
 /* Whether the user may see etcd's keyspace while etcd's own authentication is disabled. */
 bool viewer_may_use_etcd(const struct viewer *viewer);

@@ -128,16 +128,15 @@ function replaceProxyPage({ status }) {
         { status: isDenial ? 403 : 502 });
 }
 
-// Loads data from the server of this page, as the session's user. `login` has further fields for
-// the header Kvapp-Login. The body of the response is JSON, or else one sentence, and never a
-// proxy's page: only kvapp sends Kvapp-Status.
+// Sends a request to the server of this page, as the session's user. `login` has further fields for
+// the header Kvapp-Login. Only kvapp's own responses have the header Kvapp-Status.
 //
 // The address of the page may contain a password, with which fetch fails, so the URL is made
 // without it.
-export async function fetchData(name, { login, ...options } = {}) {
+export function fetchResponse(name, { login, ...options } = {}) {
     const fields = Object.entries({ session: sessionId(), ...login })
         .filter(([, value]) => value !== undefined);
-    const reply = await fetch(new URL(name, location.origin + location.pathname), {
+    return fetch(new URL(name, location.origin + location.pathname), {
         ...options,
         headers: {
             ...options.headers,
@@ -145,6 +144,11 @@ export async function fetchData(name, { login, ...options } = {}) {
             'Kvapp-Login': String(new URLSearchParams(fields)),
         },
     });
+}
+
+// As fetchResponse, but the body is JSON, or else one sentence, and never a proxy's page.
+export async function fetchData(name, options) {
+    const reply = await fetchResponse(name, options);
     const status = Number(reply.headers.get('Kvapp-Status'));
     const type = status === 200 ? 'application/json' : 'text/plain';
     const body = await reply.blob();

@@ -56,14 +56,13 @@ const landing = firstSession.then((session) => {
     }
 });
 
-async function askOnce(route, parameters, signal, withTicket) {
+async function sendOnce(send, usesTicket) {
     access = access ?? fetchTicket();
     const used = access;
     let ticket;
     try {
         ticket = await used;
-        return await fetchJson(`browse/${route}?${encode(parameters)}`,
-            { signal, login: { ticket: withTicket ? ticket : undefined } });
+        return await send(usesTicket ? ticket : undefined);
     } catch (refusal) {
         if (access === used && (ticket === undefined || refusal.status === 409)) {
             access = null;
@@ -72,22 +71,32 @@ async function askOnce(route, parameters, signal, withTicket) {
     }
 }
 
-// Returns the response, or throws a Refusal. Its status is 0 if the server does not respond. If a
-// login is needed, the form appears.
+// Returns what `send(ticket)` returns.
 //
 // A wrong ticket is from before a restart. If the new one is wrong too, this page came through a
 // tunnel, and the local client port belongs to another server.
-export async function ask(route, parameters, signal) {
+export async function withTicket(send) {
     await landing;
     for (let tries = 0; ; tries++) {
         try {
-            return await askOnce(route, parameters, signal, tries < 2);
+            return await sendOnce(send, tries < 2);
         } catch (refusal) {
             if (refusal.status !== 409 || tries === 2) {
-                offerLogin(refusal, signal);
                 throw refusal;
             }
         }
+    }
+}
+
+// Returns the response, or throws a Refusal. Its status is 0 if the server does not respond. If a
+// login is needed, the form appears.
+export async function ask(route, parameters, signal) {
+    try {
+        return await withTicket((ticket) =>
+            fetchJson(`browse/${route}?${encode(parameters)}`, { signal, login: { ticket } }));
+    } catch (refusal) {
+        offerLogin(refusal, signal);
+        throw refusal;
     }
 }
 

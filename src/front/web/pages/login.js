@@ -57,7 +57,7 @@ async function loadSession() {
 
 // Each server has its own sessions, and a load balancer may choose any server. So the request is
 // repeated until all members have responded, or no new one turns up. Only the first may fail.
-async function sendToEveryServer(path, login) {
+export async function sendToEveryServer(path, login) {
     const { id, members } = await fetchJson(path, { login });
     const done = new Set([id]);
     for (let misses = 0; done.size < members && misses < MISSES_MAX;) {

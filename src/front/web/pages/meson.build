@@ -4,6 +4,7 @@ page_files = custom_target(
         'activity.js', 'chart.js', 'cluster.css', 'cluster.html', 'cluster.js', 'cluster_health.js',
         'cluster_members.js', 'cluster_panels.js', 'cluster_samples.js',
         'common.css', 'common.js', 'icon.svg',
+        'commands_api.js', 'dialog.js', 'resp.js',
         'keys.css', 'keys.html', 'keys.js', 'keys_api.js', 'keys_bytes.js', 'keys_list.js',
         'keys_collection.js', 'keys_decode.js', 'keys_diff.js', 'keys_etcd.js', 'keys_keyboard.js',
         'keys_load.js', 'keys_msgpack.js', 'keys_panes.js', 'keys_range.js', 'keys_rows.js',

@@ -1,6 +1,7 @@
 /*
  * Connections of the HTTP port (protocol/http/http_server.h). A connection has one response in
- * flight, and later requests wait unread. Bodies of requests are discarded.
+ * flight, and later requests wait unread. Bodies of requests are discarded, except those of the
+ * write route, which wait unread as well until they are complete.
  */
 #include "front/web/port/http.h"
 
@@ -10,6 +11,8 @@
 #include "front/web/browse/browse.h"
 #include "front/web/http_host.h"
 #include "front/web/http_pages.h"
+#include "front/web/port/command_route.h"
+#include "front/web/port/tunnel.h"
 #include "front/web/sessions.h"
 #include "peers/reports.h"
 #include "protocol/http/http_server.h"
@@ -31,18 +34,16 @@ struct http_connection {
     uint64_t last_us;              /* when the last request arrived, or the client connected */
     struct io_timer timer;
     struct browse *browse; /* NULL until the first request of the key browser */
+    bool awaits_body;      /* The write route has admitted the head of the next request. */
+    struct command_handover handover; /* has bytes once that request is complete */
 };
 
 /* ---- replies ---- */
 
-/* The console reads the status from a header, which also tells this server's responses from a
- * proxy's error pages. It never gets status 401, because the browser would then forget its password
- * for a proxy that has basic authentication of its own. */
 static void put_status(struct buf *out, const struct http_request *request, int status)
 {
     if (console_is_sender(request)) {
-        http_put_status(status == 401 ? 403 : status, NULL, out);
-        buf_print(out, "Kvapp-Status: %d\r\n", status);
+        http_put_console_status(status, out);
         return;
     }
     http_put_status(status, NULL, out);
@@ -61,7 +62,8 @@ static void put_special_headers(struct buf *out, const struct node_config *confi
         buf_print(out, "Location: %s/\r\n", config->proxy_path);
     }
     if (page->status == 405 || request->method == HTTP_OPTIONS) {
-        buf_print(out, "Allow: GET, HEAD, OPTIONS\r\n");
+        buf_print(out, "Allow: %s\r\n",
+                  command_route_has_path(request->path) ? "POST" : "GET, HEAD, OPTIONS");
     }
 }
 
@@ -168,6 +170,34 @@ static bool write_allowed_page(struct client_connection *connection,
     return true;
 }
 
+/* Returns true with a refusal. Otherwise the request has to wait, or is ready for the handover.
+ * Only a client that has logged in may send a body, and it is checked again afterwards. */
+static bool write_command_refusal(struct http_connection *http, const struct http_request *request,
+                                  struct http_page *ret_page)
+{
+    struct client_connection *connection = http->connection;
+    const struct slice body = slice_of(http->server.unread.data + http->server.head_size,
+                                       http->server.unread.size - http->server.head_size);
+    const bool is_complete = body.size >= request->body_size;
+    struct http_refusal refusal = {0};
+    const bool is_admitted =
+        ((http->awaits_body && !is_complete) ||
+         command_route_admits(connection, request, &http->handover, &refusal)) &&
+        command_route_has_room(connection->front, request->body_size, &refusal);
+    if (is_admitted && is_complete) {
+        (void)command_route_translate(request, slice_of(body.data, request->body_size),
+                                      &http->handover, &refusal);
+    } else if (is_admitted && !http->awaits_body && request->expects) {
+        buf_print(send_buffer_begin(&connection->out), "HTTP/1.1 100 Continue\r\n\r\n");
+        connection_reply_end(connection);
+    }
+    http->awaits_body = is_admitted && !is_complete;
+    if (refusal.status != 0) {
+        http_page_refuse(refusal.status, refusal.sentence, ret_page);
+    }
+    return refusal.status != 0;
+}
+
 static bool write_page(struct client_connection *connection, const struct http_request *request,
                        struct http_page *ret_page)
 {
@@ -178,8 +208,8 @@ static bool write_page(struct client_connection *connection, const struct http_r
                          "name to --http-names. Behind a proxy or an Ingress, set --http-url to "
                          "this page's URL, or make the proxy send \"Host: localhost\"",
                          ret_page);
-    } else if (request->method == HTTP_OTHER) {
-        http_page_refuse(405, "this port is read-only: use GET, HEAD or OPTIONS", ret_page);
+    } else if (request->method == HTTP_OTHER && !command_route_has_path(request->path)) {
+        http_page_refuse(405, "this path is read-only: use GET, HEAD or OPTIONS", ret_page);
     } else if (connection->front->config->is_witness && !http_page_is_probe(request->path)) {
         /* The users are part of the state, so a witness cannot check a login. */
         http_page_refuse(
@@ -190,6 +220,8 @@ static bool write_page(struct client_connection *connection, const struct http_r
     } else if (request->path.size == 0) {
         /* Without the slash, a browser would look for the files of the page one level up. */
         http_page_refuse(307, "the page's URL must end with a slash", ret_page);
+    } else if (command_route_has_path(request->path)) {
+        return write_command_refusal(connection->state, request, ret_page);
     } else if (browse_is_session_path(request->path)) {
         return browse_write_session(connection, request, ret_page);
     } else if (browse_has_path(request->path)) {
@@ -307,6 +339,10 @@ static int take(struct client_connection *connection, struct slice bytes)
     if (send_buffer_size(&connection->out) == 0 && take_request(http)) {
         http_server_read_body(server, NULL);
     }
+    if (http->handover.bytes.size > 0) {
+        struct command_handover handover = http->handover;
+        return command_route_hand_over(connection, &handover);
+    }
     if (http_server_is_closing(server)) {
         if (server->body.state == HTTP_BODY_ENDED) {
             connection_end(connection);
@@ -346,7 +382,7 @@ static void reply_to_request(struct client_connection *connection, const struct 
     browse_on_result(http->browse, request, result); /* Only the key browser submits requests. */
 }
 
-/* The port has few connections, and each keeps little, so they need no common limit. */
+/* The port has few connections, so they need no common limit. The write route checks its own. */
 static size_t partial_size(const struct client_connection *connection)
 {
     (void)connection;
@@ -363,6 +399,11 @@ static const struct protocol http_protocol = {
     .takes_more = takes_more,
     .partial_size = partial_size,
 };
+
+void http_offer_tunnel(struct kvapp_node *node)
+{
+    front_of(node)->clients->tunnel = &tunnel_protocol;
+}
 
 int http_listen(struct kvapp_node *node, const struct io_addresses *addresses)
 {
