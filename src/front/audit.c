@@ -1,5 +1,6 @@
 #include "front/audit.h"
 
+#include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/secret.h"
@@ -264,8 +265,17 @@ static void expect_command(struct client_connection *connection, const struct re
     }
 }
 
+static void expect_batch_reply(const struct client_connection *connection,
+                               const struct request *request)
+{
+    struct expected_end *end = find(connection, request->id);
+    if (end != NULL) {
+        end->is_batch = true;
+    }
+}
+
 void audit_expect_write(struct client_connection *connection, const struct request *request,
-                        struct slice bytes)
+                        uint32_t part, struct slice bytes)
 {
     struct command command;
     if (connection->front->options->audit == NULL || command_decode(bytes, &command) != 0 ||
@@ -276,24 +286,25 @@ void audit_expect_write(struct client_connection *connection, const struct reque
     struct command one;
     for (uint32_t place = 0; command_next(&commands, &one); place++) {
         if (operation_is_write(one.operation)) {
-            expect_command(connection, request, &one, place);
+            expect_command(connection, request, &one, part == AUDIT_WHOLE ? place : part);
         }
     }
-    struct expected_end *end =
-        operation_is_batch(command.operation) ? find(connection, request->id) : NULL;
-    if (end != NULL) {
-        end->is_batch = true;
+    if (operation_is_batch(command.operation) || part != AUDIT_WHOLE) {
+        expect_batch_reply(connection, request);
     }
 }
 
 void audit_expect_key(struct client_connection *connection, const struct request *request,
-                      const char *command, uint8_t database, struct slice key)
+                      uint32_t part, const char *command, uint8_t database, struct slice key)
 {
     const struct front *front = connection->front;
     if (front->options->audit != NULL && is_recorded(recorded_prefixes(connection), key)) {
         struct buf *record = begin_write(connection, command, database);
         audit_text(record, "key", key);
-        expect(connection, request, 0, false, record);
+        expect(connection, request, part == AUDIT_WHOLE ? 0 : part, false, record);
+        if (part != AUDIT_WHOLE) {
+            expect_batch_reply(connection, request);
+        }
     }
 }
 
@@ -408,6 +419,8 @@ static bool reply_at(const struct reply *all, bool is_batch, uint32_t place,
         if (reply_decode(replies->last, ret_reply) != 0) {
             return false;
         }
+        /* What the leader has run on a fork gets its revision only from the log entry. */
+        ret_reply->revision = larger(ret_reply->revision, all->revision);
     }
     return ret_reply->status != KV_ERR_CONDITION && ret_reply->status != KV_ERR_NOT_FOUND;
 }

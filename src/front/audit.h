@@ -46,11 +46,15 @@ struct audit {
 
 void audit_done(struct audit *audit);
 
+/* `part` is the place of the command in a request that has several parts, such as scripts and
+ * transactions, and whose reply is that of a batch. It is AUDIT_WHOLE for other requests. */
+#define AUDIT_WHOLE UINT32_MAX
+
 void audit_expect_write(struct client_connection *connection, const struct request *request,
-                        struct slice command);
+                        uint32_t part, struct slice command);
 /* Like audit_expect_write, for a key that the client has passed to a script. */
 void audit_expect_key(struct client_connection *connection, const struct request *request,
-                      const char *command, uint8_t database, struct slice key);
+                      uint32_t part, const char *command, uint8_t database, struct slice key);
 /* The same for a key of etcd's keyspace, or for a range if it has an end. */
 void audit_expect_range(struct client_connection *connection, const struct request *request,
                         const char *command, struct slice key, struct slice end);

@@ -10,6 +10,7 @@ import urllib.request
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import resp
+from cluster import Environment
 from tap import case, expect, expect_equal, run, wait_until
 
 
@@ -69,6 +70,24 @@ def it_has_the_writes_of_all_clients_to_the_named_keys(env):
                   ("put", "user:3", True)], "writes")
     expect_equal({event["node"] for event in events[:-1]}, {follower.id},
                  "the server that was asked")
+
+
+@case()
+def each_write_of_a_pipeline_has_its_own_outcome(env: Environment) -> None:
+    """The leader runs a pipeline with transactions or scripts as a whole."""
+    path = os.path.join(env.folder, "audit.log")
+    cluster = env.cluster(size=1, arguments=("--audit", path, "--audit-keys", "*"))
+    commands = ["SET a 1", "MULTI", "KV.FENCE a 0", "DEL a", "EXEC", "MULTI", "KV.FENCE b 0",
+                "SET b 1", "EXEC", "HSET a f v", "EVAL return(redis.call('INCR',KEYS[1])) 1 c"]
+    with resp.Connection(cluster.client_addresses[0]) as redis:
+        redis.send(b"".join(resp.encode(*command.split()) for command in commands))
+        replies = [redis.receive() for _ in commands]
+        revision = redis.ask("KV.REVISION", "b")
+    expect_equal([replies[4], replies[-1]], [None, 1], "the failed transaction and the script")
+    events = read(cluster, path)
+    expect_equal(written(events), [("put", "a", True), ("put", "b", True), ("hset", "a", False),
+                                   ("script", "c", True)], "writes")
+    expect_equal(events[1]["revision"], revision, "the revision")
 
 
 @case()

@@ -279,7 +279,7 @@ static void take_command(struct client_connection *connection, const struct read
     if (err != 0) {
         request_fail(&request, err, error[0] == '\0' ? NULL : error);
     } else {
-        audit_expect_write(connection, &request, bytes);
+        audit_expect_write(connection, &request, AUDIT_WHOLE, bytes);
         if (key_uses_are_noted(connection->front->node)) {
             key_uses_note_command(&connection->caller, bytes);
         }

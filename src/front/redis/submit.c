@@ -105,12 +105,12 @@ static void on_result(struct client_connection *connection, const struct request
 /* Lets the writes of a command be recorded when the request ends (--audit), and counts its keys if
  * somebody looks. Of a script, these are the keys that the client has named. */
 static void note_command(struct client_connection *connection, const struct request *request,
-                         struct slice command)
+                         uint32_t part, struct slice command)
 {
     const bool is_watched = connection->front->activity != NULL;
     const struct slice name = buf_slice(&redis_of(connection)->name);
     if (!script_is_request(command)) {
-        audit_expect_write(connection, request, command);
+        audit_expect_write(connection, request, part, command);
         if (is_watched) {
             activity_note(connection, name, command);
         }
@@ -119,7 +119,7 @@ static void note_command(struct client_connection *connection, const struct requ
     uint8_t database = 0;
     const struct slice keys = script_request_keys(command, &database);
     for (struct reader reader = reader_of(keys); reader.left > 0;) {
-        audit_expect_key(connection, request, "script", database, reader_sized(&reader));
+        audit_expect_key(connection, request, part, "script", database, reader_sized(&reader));
     }
     if (is_watched) {
         activity_note_script(connection, name, database, keys);
@@ -134,8 +134,10 @@ static void accept_request(struct client_connection *connection, const struct re
     connection_accept(connection, request);
     if (connection->front->options->audit != NULL || connection->front->activity != NULL) {
         struct script_parts parts = script_parts_of(redis_of(connection)->sent.command.bytes);
-        for (struct slice part; script_parts_next(&parts, &part);) {
-            note_command(connection, request, part);
+        const bool is_whole = parts.single.size > 0;
+        struct slice part;
+        for (uint32_t place = 0; script_parts_next(&parts, &part); place++) {
+            note_command(connection, request, is_whole ? AUDIT_WHOLE : place, part);
         }
     }
 }

@@ -105,6 +105,9 @@ static bool kill_one(const struct client_connection *caller, const struct filter
     if (!fits(filter, client) || (client == caller && filter->skips_caller)) {
         return false;
     }
+    struct buf *record = audit_begin(caller, "disconnect");
+    audit_text(record, "client", slice_of_string(connection_peer(client).text));
+    audit_end(caller, record);
     if (client == caller) {
         redis_of(client)->is_ending = true; /* after the reply */
     } else {
