@@ -78,13 +78,14 @@ def raw(escaped: str) -> bytes:
 
 
 def get(port: int, path: str, headers: dict, tls: ssl.SSLContext | None = None,
-        source: str = HOST) -> tuple[int, dict, bytes]:
-    """Returns the status, the headers and the body. Leaves out headers whose value is None."""
+        source: str = HOST, body: bytes | None = None) -> tuple[int, dict, bytes]:
+    """Returns the status, the headers and the body. Leaves out headers whose value is None. A
+    request with a body is a POST."""
     options = {"timeout": 20, "source_address": (source, 0)}
     connection = (http.client.HTTPSConnection(HOST, port, context=tls, **options) if tls
                   else http.client.HTTPConnection(HOST, port, **options))
     with contextlib.closing(connection):
-        connection.request("GET", path, headers={
+        connection.request("GET" if body is None else "POST", path, body, headers={
             name: value for name, value in headers.items() if value is not None})
         response = connection.getresponse()
         return response.status, dict(response.headers), response.read()
@@ -145,6 +146,30 @@ class Viewer:
         """Returns each key or folder with its count."""
         return [(raw(entry.get("key", entry.get("prefix"))), entry.get("keys"))
                 for entry in self.all("keys", "entries", **parameters)]
+
+    def post(self, query: str, body: Any, **headers: str | None) -> tuple[int, bytes]:
+        """Uses the write route. The body is sent as JSON, unless it is bytes."""
+        scheme = "https" if self.options.get("tls") else "http"
+        status, _, response = get(
+            self.port, "/command?" + query,
+            {**self.headers, "Origin": "%s://%s:%d" % (scheme, HOST, self.port),
+             "Content-Type": "application/json",
+             **{name.replace("_", "-"): value for name, value in headers.items()}},
+            body=body if isinstance(body, bytes) else json.dumps(body).encode(), **self.options)
+        return status, response
+
+    def run(self, *commands: str | list, db: int = 0) -> list:
+        """Returns the replies to commands, which are given as for `send`."""
+        status, body = self.post("db=%d" % db, [
+            [urllib.parse.quote(word) for word in (one.split() if isinstance(one, str) else one)]
+            for one in commands])
+        expect(status == 200, commands[0], status, body[:200])
+        replies, at = [], 0
+        while at < len(body):
+            reply, at = resp.parse(body, at)
+            replies.append(reply)
+        expect(replies[len(commands):] == [b"OK"], "one reply for each command", replies[-5:])
+        return replies[:-1]
 
     def whole(self, **parameters) -> bytes:
         return b"".join(raw(page["value"]["bytes"]) for page in self.pages("value", **parameters))

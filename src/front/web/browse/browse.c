@@ -73,7 +73,7 @@ const char *const parameter_names[PARAMETERS] = {
     [PARAMETER_MATCH] = "match", [PARAMETER_GROUP] = "group", [PARAMETER_ITEM] = "item",
     [PARAMETER_FIELD] = "field", [PARAMETER_FROM] = "from",   [PARAMETER_ORDER] = "order",
     [PARAMETER_TYPE] = "type",   [PARAMETER_PATH] = "path",   [PARAMETER_INDEX] = "index",
-    [PARAMETER_QUERY] = "query",
+    [PARAMETER_QUERY] = "query", [PARAMETER_COUNT] = "count",
 };
 
 const char browse_script_sentence[] =
@@ -245,7 +245,7 @@ static bool begin(struct browse *browse, const struct http_request *request)
     struct front *front = connection->front;
     struct query *query = &browse->query;
     struct http_refusal refusal;
-    *query = (struct query){.status = 200, .viewer.connection = connection};
+    *query = (struct query){.page_factor = 1, .status = 200, .viewer.connection = connection};
     buf_put_u8(&query->out, '{');
     browse->route = find_route(request->path);
     if (!is_available(front, request, &refusal) ||

@@ -5,6 +5,7 @@
  * progress are reported only for prefixes that the user may read completely. A response ends only
  * at a visible key, so its cursor never names a hidden one.
  */
+#include "base/amounts.h"
 #include "base/glob.h"
 #include "base/json.h"
 #include "front/web/browse/reply.h"
@@ -14,6 +15,8 @@
 #include "state/values/value_kind.h"
 
 #include <stdio.h>
+
+enum { LISTED_KEYS_MAX = 1000 }; /* on a page, if the request asks for more than usual */
 
 static const struct items *database_items(const struct map *map, unsigned database)
 {
@@ -294,9 +297,11 @@ static bool needs_type(struct query *query)
 
 enum route_step route_keys(struct query *query)
 {
-    if (!needs_type(query)) {
+    uint64_t count;
+    if (!needs_type(query) || !reply_needs_number(query, PARAMETER_COUNT, 0, &count)) {
         return ROUTE_DONE;
     }
+    query->page_factor = larger(1, least(count, LISTED_KEYS_MAX) / PAGE_ITEMS_MAX);
     if (query_text(query, PARAMETER_KEY).size > 0) {
         return list_one(query, query_text(query, PARAMETER_KEY));
     }

@@ -1,4 +1,5 @@
-/* Tells the console which actions to offer. The front checks each command again. */
+/* Tells the console which actions to offer, and the cluster time for new expiry times. The front
+ * checks each command again. */
 #include "base/json.h"
 #include "front/web/browse/reply.h"
 #include "protocol/resp/resp_client.h"
@@ -9,6 +10,7 @@ enum route_step route_permissions(struct query *query)
 {
     const struct slice key = query_text(query, PARAMETER_KEY);
     struct slice names = query_text(query, PARAMETER_QUERY);
+    json_put_number(&query->out, "time_ms", query->now_ms);
     json_begin_array(&query->out, "allowed");
     for (size_t count = 0; names.size > 0; count++) {
         const struct slice name = text_split(&names, ',');

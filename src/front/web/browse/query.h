@@ -28,6 +28,7 @@ enum parameter {
     PARAMETER_ORDER,
     PARAMETER_TYPE,
     PARAMETER_PATH,
+    PARAMETER_COUNT,
     PARAMETERS,
 };
 
@@ -74,6 +75,7 @@ struct query {
     struct memory_scan *memory_scan; /* NULL before the first step of route_memory */
     struct route_call call;
     struct index_search search;
+    size_t page_factor; /* The page may be this many times as large as usual. */
     int status;
     struct buf out; /* a JSON object that is still open; with an error status, a sentence */
 };

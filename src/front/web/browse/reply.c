@@ -75,7 +75,8 @@ void reply_put_expiry(struct query *query, uint64_t expires_ms)
 
 bool reply_has_room(const struct query *query, size_t count)
 {
-    return count < PAGE_ITEMS_MAX && query->out.size < PAGE_SIZE_MAX;
+    return count < query->page_factor * PAGE_ITEMS_MAX &&
+           query->out.size < query->page_factor * PAGE_SIZE_MAX;
 }
 
 /* ---- bytes ---- */

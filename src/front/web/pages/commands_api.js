@@ -66,10 +66,10 @@ async function post(query, request, signal) {
                 offerLogin(refusal, signal);
                 throw refusal;
             }
-            confirmation = confirmation ?? confirmLogin(query.startsWith('etcd'));
-            const isConfirmed = await confirmation;
-            confirmation = null;
-            if (!isConfirmed) {
+            confirmation = confirmation ?? confirmLogin(query.startsWith('etcd')).finally(() => {
+                confirmation = null;
+            });
+            if (!await confirmation) {
                 throw refusal;
             }
         }

@@ -1,11 +1,12 @@
 // Modal dialogs. The browser keeps the focus inside, closes them on Escape, and then returns the
 // focus to where it was.
-import { element, show } from './common.js';
+import { element, sentenceOf, show } from './common.js';
 
 let lastId = 0;
 
 // Opens a dialog with a form, and returns {node, closed, close, setButtons, complain}. `closed` is
-// a promise of the value given to `close`, or of undefined after Cancel or Escape.
+// a promise of the value given to `close`, or of undefined after Cancel or Escape. `complain` shows
+// an error.
 //
 // A button is {title, act, style}. `act` may be asynchronous: the dialog is busy meanwhile, and
 // shows the message of an error that it throws. Enter in a field presses the first button.
@@ -25,9 +26,9 @@ export function openDialog({ title, content, buttons, isWide, cancelTitle = 'Can
         node.close();
     }
 
-    function complain(message) {
-        notice.hidden = !message;
-        show(notice, message);
+    function complain(error) {
+        notice.hidden = !error;
+        show(notice, error && sentenceOf({ message: error.message.replace(/\.$/, '') }));
     }
 
     async function press({ act }) {
@@ -36,8 +37,8 @@ export function openDialog({ title, content, buttons, isWide, cancelTitle = 'Can
             complain(null);
             try {
                 await act();
-            } catch ({ message }) {
-                complain(`${message.charAt(0).toUpperCase()}${message.slice(1).replace(/\.?$/, '.')}`);
+            } catch (error) {
+                complain(error);
             }
             node.ariaBusy = null;
         }

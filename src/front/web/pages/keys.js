@@ -4,10 +4,12 @@ import { drawVerdict, problemsOf, verdictOf } from './cluster_health.js';
 import {
     becomeVisible, element, fetchData, formatCount, formatType, sentenceOf, show, sleep,
 } from './common.js';
+import { loadPermissions, permissions } from './edit_buttons.js';
+import { startActions } from './keys_actions.js';
 import { Refusal, addressOf, ask, bytesOfText, currentState, link, listState } from './keys_api.js';
 import { decodeUtf8 } from './keys_bytes.js';
 import './keys_keyboard.js';
-import { drawList, keyspaceName, loadList } from './keys_list.js';
+import { drawList, keyspaceName, loadList, selection } from './keys_list.js';
 import { forgetLoaded, loadValue } from './keys_load.js';
 import { listPane, showInPane, switchPanes, valuePane } from './keys_panes.js';
 import { keyState } from './keys_rows.js';
@@ -126,14 +128,17 @@ function watchList() {
     const identity = addressOf(shown);
     if (tasks.get('list')?.identity !== identity) {
         page = { entries: [], isDone: false };
+        selection.names.clear();
     }
     if (page !== null) {
         showList();
     }
     keepRunning('list', identity, async (signal) => {
+        const allowed = await loadPermissions(shown.db, undefined, signal);
         await loadList(shown, signal, (part) => {
             if (!signal.aborted && (part.isDone || !page?.isDone)) {
                 page = part;
+                permissions.ofKeyspace = allowed;
                 showList();
             }
         });
@@ -172,8 +177,13 @@ function watchValue() {
     valueSubject = subject;
     if (key !== undefined) {
         keepRunning('value', addressOf(shown), async (signal) => {
-            const showAnswer = (answer) => signal.aborted ||
-                showValue(shown, drawValue(answer, shown), !answer.isSearching);
+            const allowed = await loadPermissions(db, key, signal);
+            const showAnswer = (answer) => {
+                if (!signal.aborted) {
+                    permissions.ofKey = allowed;
+                    showValue(shown, drawValue(answer, shown), !answer.isSearching);
+                }
+            };
             showAnswer(await loadValue(shown, signal, showAnswer));
             return shown.find === undefined;
         }, (refusal) => showValue(shown, [drawHeading(shown), drawRefusal(refusal)], false));
@@ -204,8 +214,15 @@ async function loadHealth(signal) {
     return reply === null || reply.ok || reply.status >= 500;
 }
 
+function refresh() {
+    ['keyspaces', 'list'].forEach(stopTask);
+    forgetLoaded();
+    showState();
+}
+
 function start() {
     showState();
+    startActions(refresh);
     keepRunning('health', 'health', loadHealth, () => {});
 }
 
@@ -251,6 +268,13 @@ place('value').addEventListener('input', ({ target }) => {
 place('value').addEventListener('keydown', ({ key, target }) => {
     if (key === 'Enter' && target.id === 'find') {
         searchElements();
+    }
+});
+place('list').addEventListener('click', ({ target }) => {
+    const { select } = target.dataset;
+    if (select !== undefined) {
+        selection.toggle(select);
+        showList();
     }
 });
 typeField.addEventListener('change', search);

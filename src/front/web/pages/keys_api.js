@@ -2,6 +2,7 @@
 //
 // Keys and values are arbitrary bytes. They are held as strings with one character per byte.
 import { Refusal, element, fetchJson } from './common.js';
+import { bytesOfArray } from './keys_bytes.js';
 import { fetchTicket, firstSession, offerLogin } from './login.js';
 
 export { Refusal };
@@ -9,7 +10,7 @@ export { Refusal };
 let access = null; // a promise of what fetchTicket returns
 
 export function bytesOfText(text) {
-    return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('');
+    return bytesOfArray(new TextEncoder().encode(text));
 }
 
 export function decode(escaped) {

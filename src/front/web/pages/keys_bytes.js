@@ -122,6 +122,11 @@ export function indentJson(bytes) {
     return text;
 }
 
+export function compactJson(bytes) {
+    return (bytes.match(JSON_TOKEN) ?? []).map((token) =>
+        (token[0] === '"' ? token : token.replace(/\s/g, ''))).join('');
+}
+
 function dumpHex(bytes, offset, width) {
     const rows = [];
     for (let at = 0; at < bytes.length; at += width) {

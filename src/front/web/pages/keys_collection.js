@@ -2,6 +2,7 @@
 import {
     BLOOM_TYPE, SUGGESTIONS_TYPE, element, formatAge, formatAmount, formatCount,
 } from './common.js';
+import { actionButton } from './edit_buttons.js';
 import { decode, link } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
 import { elementNames, expiryOf, formatDuration, formatMoment } from './keys_list.js';
@@ -29,6 +30,24 @@ function headsOf(type, [first]) {
     return TYPES[type]?.heads ?? [label, 'value'];
 }
 
+// A name must be complete. Otherwise edit_forms.js looks the element up by its rank.
+function drawButtons(type, { item, fingerprint, name, score, value }, { order }) {
+    const noun = { hash: 'Field', set: 'Member', zset: 'Score', list: 'Element',
+        [SUGGESTIONS_TYPE]: 'Suggestion' }[type];
+    if (noun === undefined || (name !== undefined && isCut(name))) {
+        return null;
+    }
+    const subject = type === 'list' || (name === undefined && isCut(value))
+        ? { item, order, fingerprint } : { name: (name ?? value).bytes, size: value.size };
+    if (type !== SUGGESTIONS_TYPE) {
+        return [actionButton('edit', `edit${noun}`, subject),
+            actionButton('delete', `delete${noun}`, subject)];
+    }
+    return [isCut(value) ? null
+        : actionButton('edit', `edit${noun}`, { ...subject, score, payload: value.bytes }),
+    actionButton('delete', `delete${noun}`, subject)];
+}
+
 function drawElements({ type, items }, state) {
     const { order } = state;
     return drawRows(headsOf(type, items), items.map((one) => {
@@ -45,7 +64,7 @@ function drawElements({ type, items }, state) {
             actions: [ttl === undefined ? null
                 : element('span', { title: expiryOf(one) },
                     `TTL ${formatDuration(ttl).split(' ')[0]}`),
-            link(whole, {}, 'open')],
+            link(whole, {}, 'open'), drawButtons(type, one, state)],
         };
     }), state);
 }
@@ -62,7 +81,11 @@ function drawAdded(id) {
 function drawEntries({ items }, state, noteOf) {
     return drawRows(TYPES.stream.heads, items.map((one, at) => {
         const { summary, detail } = entryRow(one, state);
-        return { id: one.id, labels: [one.item], summary, note: noteOf(one, at),
+        const subject = { id: one.item, group: state.group };
+        const actions = state.group === undefined ? actionButton('delete', 'deleteEntry', subject)
+            : [actionButton('acknowledge', 'acknowledge', subject),
+                actionButton('claim', 'claim', subject)];
+        return { id: one.id, labels: [one.item], summary, actions, note: noteOf(one, at),
             detail: () => [drawAdded(one.item), detail()] };
     }), state);
 }

@@ -4,6 +4,7 @@
 // `path` in the state is the root of the tree, and `from` is its page. `expanded` has a line
 // "from path" for each expanded row, in the order in which the user opened them.
 import { element, formatAmount, formatBytes, formatCount } from './common.js';
+import { actionButton } from './edit_buttons.js';
 import { addressOf, ask, bytesOfText, currentState, decode, link, unless } from './keys_api.js';
 import { drawBytes, drawName, drawText, wholeCharacters } from './keys_bytes.js';
 import { drawLabel, drawRange, drawWarning, isCut, startOf } from './keys_range.js';
@@ -75,12 +76,20 @@ function copyPath({ currentTarget }) {
     navigator.clipboard?.writeText(code.dataset.path).catch(() => {});
 }
 
-function drawPath({ path, positional }, ...actions) {
+function drawButtons(kind, path) {
+    return [actionButton('Edit…', 'editJson', { path }),
+        kind === 'object' ? actionButton('Add member…', 'editJson', { path, isNew: true }) : null,
+        kind === 'array' ? actionButton('Append…', 'appendJson', { path }) : null,
+        path === '$' ? null : actionButton('Delete…', 'deleteJson', { path })];
+}
+
+function drawPath({ kind, path, positional }, ...actions) {
     return element('p', { class: 'path' }, positional
         ? element('span', { class: 'quiet' }, 'The path is too long to show.')
         : [element('code', { class: 'bytes', 'data-path': decodeURIComponent(path) },
             drawText(decode(path))),
-        element('button', { type: 'button', click: copyPath }, 'Copy path')], actions);
+        element('button', { type: 'button', click: copyPath }, 'Copy path'),
+        drawButtons(kind, decode(path))], actions);
 }
 
 function goToPath(event) {

@@ -1,12 +1,11 @@
 // Draws an etcd key: its lease, the difference between two versions, and its history.
 import { element, formatAmount, formatBytes } from './common.js';
+import { actionButton } from './edit_buttons.js';
 import { link } from './keys_api.js';
-import { drawText } from './keys_bytes.js';
+import { drawDiff } from './keys_diff_view.js';
 import { formatMoment } from './keys_list.js';
-import { drawWarning, drawWhole, layersOf, quiet } from './keys_range.js';
+import { drawWarning, drawWhole, quiet } from './keys_range.js';
 import { drawPager, drawRows, keyState, pill, valueRow } from './keys_rows.js';
-
-const LINES = { ' ': ['div', 'unchanged'], '-': ['del', 'removed'], '+': ['ins', 'added'] };
 
 const nameOf = ({ version, revision }) => `version ${version} (revision ${revision})`;
 
@@ -14,26 +13,6 @@ export function drawLease({ lease, ttl_ms: ttl, granted_ms: granted, expires_ms:
     return lease === undefined ? null : quiet(`lease ${lease}`, ttl === undefined ? ''
         : ` · ${(ttl / 1000).toFixed(1)} of ${formatAmount(granted / 1000, 'second')} left` +
         ` · expires at ${formatMoment(expires)} unless renewed`);
-}
-
-function drawPart({ bytes, isChanged, skipped }) {
-    if (skipped !== undefined) {
-        return element('span', { class: 'skipped' }, ` … ${formatBytes(skipped)} … `);
-    }
-    return isChanged ? element('mark', {}, drawText(bytes)) : drawText(bytes);
-}
-
-function drawDiff({ rows, isCoarse, isCut, layers }) {
-    if (rows.length === 0) {
-        return quiet('The values are identical.');
-    }
-    return [layers && quiet(`Decoded from ${layersOf({ layers })}.`),
-        element('div', { class: 'diff bytes' }, rows.map(({ sign, parts, skipped }) =>
-            element(LINES[sign][0], {}, parts?.map(drawPart) ?? element('span',
-                { class: 'skipped' }, `… ${formatAmount(skipped, `${LINES[sign][1]} line`)}`)))),
-        isCoarse ? drawWarning('The versions differ in too many places to compare line by line. ' +
-            'The whole changed region is shown as replaced.') : null,
-        isCut ? drawWarning('The diff is too long, so only its beginning is shown.') : null];
 }
 
 function drawChange({ older, newer, diff }, state) {
@@ -69,7 +48,8 @@ function versionRow(one, { older, newer }, state, isDeleted) {
                 { revision, base: undefined }),
             choice('base', 'Compare the selected version with this one',
                 revision === older?.revision, { revision: newer?.revision, base: revision }),
-            link(whole, {}, 'open')],
+            link(whole, {}, 'open'),
+            until === undefined ? null : actionButton('restore', 'restoreVersion', { revision })],
     };
 }
 

@@ -62,7 +62,7 @@ function actionOf({ key, target }) {
         // The browser's Escape clears the field.
         return { ArrowDown: down, Escape: target.value === '' && goUp }[key];
     }
-    if (target.closest('input, select, form:not(.tools), dialog') !== null) {
+    if (target.closest('input:not([type=checkbox]), select, form:not(.tools), dialog') !== null) {
         return null;
     }
     const find = pane === valuePane ? valueField() : null;

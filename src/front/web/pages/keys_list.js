@@ -3,14 +3,30 @@ import {
     BLOOM_TYPE, JSON_TYPE, SUGGESTIONS_TYPE, element, formatAmount, formatBytes, formatCount,
     formatType,
 } from './common.js';
+import { actionButton, permissions } from './edit_buttons.js';
 import { Refusal, ask, decode, link, listState } from './keys_api.js';
-import { drawName } from './keys_bytes.js';
+import { decodeUtf8, drawName } from './keys_bytes.js';
 
 const ENTRIES_MIN = 100; // A page continues until it has that many, or the keys end.
 const ELEMENTS = {
     hash: ['field'], set: ['member'], zset: ['member'], list: ['element'],
     stream: ['entry', 'entries'], [JSON_TYPE]: ['top-level value'], [BLOOM_TYPE]: ['item'],
     [SUGGESTIONS_TYPE]: ['suggestion'],
+};
+
+// The keys that the user has ticked. Without any, the list's buttons apply to all of its keys.
+export const selection = {
+    isShown: false,
+    names: new Set(),
+    // Takes a percent-encoded key, or '' to show or hide the checkboxes.
+    toggle(key) {
+        if (key === '') {
+            this.isShown = !this.isShown;
+            this.names.clear();
+        } else if (!this.names.delete(decode(key))) {
+            this.names.add(decode(key));
+        }
+    },
 };
 
 // Returns the word for an element of this type, and its plural if that is irregular.
@@ -125,6 +141,26 @@ function drawSearchNote({ refusal }, { search = '' }) {
         : null;
 }
 
+function drawToolbar({ prefix }) {
+    const scope = permissions.ofKeyspace;
+    const { size } = selection.names;
+    const object = size === 0 ? '' : ` ${formatAmount(size, 'key')}`;
+    return element('div', { class: 'toolbar' },
+        actionButton('New key…', 'create', { prefix }, scope),
+        !scope.allows('exportKeys') ? null : element('button',
+            { type: 'button', 'data-select': '', 'aria-pressed': String(selection.isShown) },
+            'Select'),
+        actionButton(`Export${object}…`, 'exportKeys', {}, scope),
+        actionButton(size === 0 ? 'Delete by pattern…' : `Delete${object}…`, 'deleteKeys', {},
+            scope));
+}
+
+function drawCheckbox({ key }) {
+    return !selection.isShown || !key ? null : element('input', { type: 'checkbox',
+        id: `select ${key}`, 'data-select': key, checked: selection.names.has(decode(key)),
+        'aria-label': `Select ${decodeUtf8(decode(key))}` });
+}
+
 export function drawList(page, state, keyspaces) {
     const pages = [
         state.start === undefined ? null
@@ -132,9 +168,11 @@ export function drawList(page, state, keyspaces) {
         page.isDone && page.next !== undefined
             ? link({ ...listState(state), start: page.next }, {}, 'Next page »') : null,
     ];
-    return [drawPath(state, page.refusal !== undefined), drawSearchNote(page, state),
+    return [drawPath(state, page.refusal !== undefined), drawToolbar(state),
+        drawSearchNote(page, state),
         element('p', { class: 'quiet status number' }, drawStatus(page, state, keyspaces)),
-        element('ul', {}, page.entries.map((entry) => element('li', {}, drawEntry(entry, state)))),
+        element('ul', {}, page.entries.map((entry) =>
+            element('li', {}, drawCheckbox(entry), drawEntry(entry, state)))),
         element('p', { class: 'pager' }, pages)];
 }
 

@@ -1,11 +1,12 @@
 // The value pane: the heading of the selected key, and the view that suits its type.
-import { element } from './common.js';
+import { JSON_TYPE, element } from './common.js';
+import { ADDING_ACTIONS, actionButton } from './edit_buttons.js';
 import { link, listState } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
 import { drawCollection, drawPending } from './keys_collection.js';
 import { drawDocument } from './keys_document.js';
 import { drawVersions } from './keys_etcd.js';
-import { drawType, factsOf } from './keys_list.js';
+import { drawType, elementNames, factsOf } from './keys_list.js';
 import { drawRange, drawWarning } from './keys_range.js';
 import { keyState } from './keys_rows.js';
 
@@ -53,11 +54,27 @@ function drawOutdated({ last }, state) {
     last === undefined ? null : drawRange(last, state)];
 }
 
+// A document has its buttons beside each path, and a deleted etcd key only in its history.
+function drawToolbar({ type, versions }, state) {
+    if (state.item !== undefined || state.group !== undefined ||
+        (versions !== undefined && state.from === undefined && versions[0].until !== undefined)) {
+        return null;
+    }
+    const isWhole = type === 'string' || versions !== undefined;
+    return element('div', { class: 'toolbar' },
+        isWhole ? actionButton('Edit…', 'editString') : null,
+        isWhole || type === JSON_TYPE ? null
+            : actionButton(`Add ${elementNames(type)[0]}…`, ADDING_ACTIONS[type], { adds: true }),
+        actionButton('Rename…', 'rename'), actionButton('Expire…', 'expire'),
+        actionButton('Export…', 'exportKeys', { key: state.key }),
+        actionButton('Delete…', 'deleteKey'));
+}
+
 export function drawValue(answer, state) {
     if (answer.isOutdated) {
         return [drawHeading(state), drawOutdated(answer, state)];
     }
     return [drawHeading(state),
         element('p', { class: 'quiet number' }, drawType(answer.type), ' ', factsOf(answer, true)),
-        drawContent(answer, state)];
+        drawToolbar(answer, state), drawContent(answer, state)];
 }

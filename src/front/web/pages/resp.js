@@ -7,6 +7,8 @@
 //     boolean, null        themselves
 //     error                a ReplyError
 //     other types          a Scalar, which keeps the server's text
+/* global BigInt */
+import { bytesOfArray } from './keys_bytes.js';
 
 export class ReplyError extends Error {}
 
@@ -23,16 +25,7 @@ export class Scalar {
 }
 
 const CARRIAGE_RETURN = 13;
-const CHARACTERS_PER_CALL = 8192;
 const VERBATIM_PREFIX = 'txt:';
-
-export function stringOfBytes(bytes) {
-    let text = '';
-    for (let at = 0; at < bytes.length; at += CHARACTERS_PER_CALL) {
-        text += String.fromCharCode.apply(null, bytes.subarray(at, at + CHARACTERS_PER_CALL));
-    }
-    return text;
-}
 
 const LINES = new Map([
     ['+', (text) => new Scalar('status', text)],
@@ -91,7 +84,7 @@ export class ReplyDecoder {
                 return at;
             }
             const type = String.fromCharCode(bytes[at]);
-            const text = stringOfBytes(bytes.subarray(at + 1, end));
+            const text = bytesOfArray(bytes.subarray(at + 1, end));
             const size = BLOBS.has(type) && text !== '-1' ? Number(text) + 2 : 0;
             if (end + 2 + size > bytes.length) {
                 this.needed = end + 2 + size - at;
@@ -108,7 +101,7 @@ export class ReplyDecoder {
         } else if (text === '-1') {
             this.complete(null, replies);
         } else if (BLOBS.has(type)) {
-            this.complete(BLOBS.get(type)(stringOfBytes(blob)), replies);
+            this.complete(BLOBS.get(type)(bytesOfArray(blob)), replies);
         } else if (text === '0') {
             this.complete(type === '%' ? new Map() : [], replies);
         } else {

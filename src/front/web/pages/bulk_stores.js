@@ -1,0 +1,83 @@
+// The requests that delete many keys and bring them back, for Redis and for etcd. An item is {key,
+// revision, copy}; it has no copy if its key is too large. All functions are safe to repeat.
+//
+//     read(db, keys, needsCopy)  returns the items of the keys that exist
+//     remove(db, items)          says for each whether it was deleted, which needs its revision
+//     restore(db, items)         says for each whether it was 'restored', 'exists' or has 'expired'
+import { callEtcd, run } from './commands_api.js';
+import { loadTime } from './edit_buttons.js';
+import { NO_LEASE, isUnchanged, readKeys, stateOf, writeOf } from './edit_etcd.js';
+import { isError, throwError } from './edit_redis.js';
+
+const redis = {
+    countMax: 500,
+    sizeMax: 1024 * 1024,
+    async read(db, keys, needsCopy) {
+        const commandsOf = (one) => (needsCopy(one) ? ['KV.REVISION', 'DUMP', 'PEXPIRETIME']
+            : ['KV.REVISION']).map((name) => [name, one.key]);
+        const replies = await run(db, keys.flatMap(commandsOf));
+        throwError(replies);
+        return keys.map((one) => {
+            const [revision, dump, expires] = replies.splice(0, commandsOf(one).length);
+            return { ...one, revision, copy: dump ? { dump, expires } : undefined };
+        }).filter(({ revision }) => revision);
+    },
+    // One transaction for all keys is much cheaper, and succeeds unless one of them has changed.
+    async remove(db, items) {
+        const transactionOf = (some) => [['MULTI'],
+            ...some.map(({ key, revision }) => ['KV.FENCE', key, revision]),
+            ['DEL', ...some.map(({ key }) => key)], ['EXEC']];
+        const together = await run(db, transactionOf(items));
+        throwError([...together, ...together.at(-1) ?? []]);
+        if (together.at(-1) !== null) {
+            return items.map(() => true);
+        }
+        const replies = await run(db, items.flatMap((item) => transactionOf([item])));
+        throwError(replies.flat());
+        return items.map((_, at) => replies[4 * at + 3] !== null);
+    },
+    async restore(db, items) {
+        const now = await loadTime(db);
+        const replies = await run(db, items.map(({ key, copy: { dump, expires } }) =>
+            ['RESTORE', key, expires > 0 ? expires : 0, dump, 'ABSTTL']));
+        const exists = (reply) => isError(reply) && reply.message.startsWith('BUSYKEY');
+        throwError(replies.filter((reply) => !exists(reply)));
+        return items.map(({ copy: { expires } }, at) => (exists(replies[at]) ? 'exists'
+            : expires > 0 && expires <= now ? 'expired' : 'restored'));
+    },
+};
+
+// Says for each item whether its key had the revision, and was written.
+async function writeEach(items, revisionOf, stateOfItem) {
+    const { responses = [] } = await callEtcd('kv/txn', { success: items.map((item) =>
+        ({ request_txn: { compare: [isUnchanged(item.key, revisionOf(item))],
+            success: [writeOf(item.key, stateOfItem(item))] } })) });
+    return responses.map(({ response_txn: result }) => Boolean(result.succeeded));
+}
+
+// Both limits are within etcd's default limits for a transaction.
+const etcd = {
+    countMax: 100,
+    sizeMax: 512 * 1024,
+    async read(db, keys) {
+        const found = await readKeys(keys.map(({ key }) => key));
+        return keys.map((one, at) =>
+            ({ ...one, revision: found[at]?.mod_revision, copy: stateOf(found[at]) }))
+            .filter(({ revision }) => revision);
+    },
+    remove: (db, items) => writeEach(items, ({ revision }) => revision, () => null),
+    async restore(db, items) {
+        const alive = new Set([NO_LEASE]);
+        for (const lease of new Set(items.map(({ copy }) => copy.lease))) {
+            if (!alive.has(lease) && (await callEtcd('lease/timetolive', { ID: lease })).TTL > 0) {
+                alive.add(lease);
+            }
+        }
+        const wanted = items.filter(({ copy }) => alive.has(copy.lease));
+        const written = await writeEach(wanted, () => 0, ({ copy }) => copy);
+        return items.map((item) => (!wanted.includes(item) ? 'expired'
+            : written[wanted.indexOf(item)] ? 'restored' : 'exists'));
+    },
+};
+
+export const bulkStoreOf = (db) => (db === 'etcd' ? etcd : redis);

@@ -1,0 +1,128 @@
+// Leads the user through an edit:
+//
+//     form ─► diff ─► save ─► undo history
+//               ▲       └─► conflict: the old value, theirs and mine
+//               └─────────────┘
+import { element, formatBytes } from './common.js';
+import { openDialog } from './dialog.js';
+import { remember } from './edit_history.js';
+import { ANY, inverseOf, kindOf, matches, save } from './edit_save.js';
+import { drawBytes, drawName, isBinary, wholeCharacters } from './keys_bytes.js';
+import { diffValues } from './keys_diff.js';
+import { drawDiff } from './keys_diff_view.js';
+import { drawWarning, quiet } from './keys_range.js';
+
+const SHOWN_SIZE_MAX = 16 * 1024; // of each side of a conflict
+
+// Returns bytes, or null for a state that does not exist. A part may bring its own two texts.
+function textOf(db, part, side, state = part[side]) {
+    if (part.shown !== undefined && state === part[side]) {
+        return part.shown[side];
+    }
+    return state?.isForeign ? 'a value of another type, or no such group'
+        : state && kindOf(db, part).text(state, part.slot);
+}
+
+function drawLabel({ db, parts }, part) {
+    const hasTwoKeys = parts.some(({ key }) => key !== part.key);
+    return element('h3', {}, drawName(hasTwoKeys ? part.key : kindOf(db, part).label(part.slot)));
+}
+
+function drawChange(edit, part) {
+    const [before, after] = ['before', 'after'].map((side) => textOf(edit.db, part, side));
+    const texts = [before ?? '', after ?? ''];
+    const verb = before === null ? 'Added' : 'Removed';
+    return [drawLabel(edit, part), (before === null || after === null) && texts.join('') === ''
+        ? quiet(`${verb}, with an empty value.`)
+        : drawDiff(diffValues(...texts, texts.some(isBinary)))];
+}
+
+function drawSide(title, bytes) {
+    const isLong = bytes?.length > SHOWN_SIZE_MAX;
+    return element('section', { class: 'side' }, element('h4', {}, title),
+        bytes === null ? quiet('Does not exist.')
+            : drawBytes(wholeCharacters(bytes.slice(0, SHOWN_SIZE_MAX), isLong), 'text'),
+        isLong ? quiet(`The beginning of ${formatBytes(bytes.length)}.`) : null);
+}
+
+function drawConflict(edit, theirs) {
+    const { db, parts } = edit;
+    return [drawWarning('Nothing was saved, because someone else has changed this.'),
+        parts.map((part, at) => (matches(kindOf(db, part), theirs[at], part.before) ? null
+            : [drawLabel(edit, part), element('div', { class: 'sides' },
+                drawSide('Old value', textOf(db, part, 'before')),
+                drawSide('Theirs', textOf(db, part, 'before', theirs[at])),
+                drawSide('Mine', textOf(db, part, 'after')))]))];
+}
+
+// Returns the edit on top of their states, or null if that has no clear meaning.
+function rebase(edit, theirs) {
+    const isPossible = ({ slot: { kind } }, at) => !theirs[at]?.isForeign &&
+        !['name', 'position', 'jsonPosition'].includes(kind) &&
+        (theirs[at] !== null || !['element', 'expiry', 'lease', 'entry', 'pending'].includes(kind));
+    return !edit.parts.every(isPossible) ? null : { ...edit, parts: edit.parts.map((part, at) => {
+        const before = ['whole', 'revision'].includes(part.slot.kind) ? ANY : theirs[at];
+        return { ...part, before, shown: { before: textOf(edit.db, part, 'before', theirs[at]),
+            after: textOf(edit.db, part, 'after') } };
+    }) };
+}
+
+// A form is {title, key, fields, build}. `build` returns the edit from what the fields read, and
+// may be asynchronous. An edit may have a `warning`, and the `verb` of its button. Returns a
+// promise of the saved edit, or of undefined.
+export function runEdit({ title, key, fields = [], build }) {
+    const inputs = element('div', { class: 'inputs' }, fields.map(({ node }) => node));
+    const view = element('div', { class: 'review' });
+    const dialog = openDialog({ title: [title, ' ', key === undefined ? null : drawName(key)],
+        content: [inputs, view], buttons: [], isWide: true });
+    const back = fields.length === 0 ? [] : [{ title: 'Back', act: showForm }];
+
+    function showStep(children, buttons) {
+        inputs.hidden = children !== null;
+        view.hidden = children === null;
+        view.replaceChildren(element('div', {}, children));
+        dialog.setButtons(buttons);
+        dialog.node.querySelector(children === null ? ':is(input, textarea, select)'
+            : '.buttons button').focus();
+    }
+
+    function showForm() {
+        showStep(null, [{ title: 'Review', act: review }]);
+    }
+
+    async function review() {
+        showDiff(await build(...fields.map((field) => field.read())));
+    }
+
+    function showDiff(edit) {
+        const { db, parts, warning, verb = 'Save' } = edit;
+        const isSame = (part) => textOf(db, part, 'before') === textOf(db, part, 'after') &&
+            (edit.isUndo ? matches(kindOf(db, part), part.before, part.after) : true);
+        if (parts.every(isSame)) {
+            throw new Error('nothing has changed');
+        }
+        showStep([parts.map((part) => drawChange(edit, part)), warning && drawWarning(warning)],
+            [{ title: verb, style: verb === 'Delete' ? 'danger' : 'primary',
+                act: () => submit(edit) }, ...back]);
+    }
+
+    async function submit(edit) {
+        const { saved, theirs } = await save(edit);
+        if (saved !== undefined) {
+            await remember({ db: edit.db, title: edit.title, key: edit.parts[0].key,
+                undo: inverseOf(saved) }, edit.undoes);
+            dialog.close(saved);
+            return;
+        }
+        const rebased = rebase(edit, theirs);
+        showStep(drawConflict(edit, theirs), [...rebased === null ? []
+            : [{ title: 'Replace theirs…', style: '', act: () => showDiff(rebased) }], ...back]);
+    }
+
+    if (fields.length > 0) {
+        showForm();
+    } else {
+        review().catch((error) => dialog.complain(error));
+    }
+    return dialog.closed;
+}

@@ -1,0 +1,115 @@
+// The forms for whole keys, in Redis's databases and in etcd's keyspace: see edit_forms.js.
+import { callEtcd } from './commands_api.js';
+import { element, formatType } from './common.js';
+import { ADDING_ACTIONS, loadTime, permissions } from './edit_buttons.js';
+import { NO_LEASE, readKeys, stateOf } from './edit_etcd.js';
+import { VALUE_SIZE_MAX, bytesField, durationField } from './edit_fields.js';
+import { ADDITIONS, formOf, loadPart, nameField, whyNoCopy } from './edit_forms.js';
+import { loadStates } from './edit_save.js';
+import { bytesOfText } from './keys_api.js';
+import { factsOf, formatDuration } from './keys_list.js';
+
+function requireName(name) {
+    if (name === '') {
+        throw new Error('enter the name of the key');
+    }
+    return name;
+}
+
+async function rename(open) {
+    const { db, key } = open;
+    const { before } = await loadPart(open, { kind: 'name' });
+    return formOf(open, 'Rename', [nameField('New name', key)], async (name) => {
+        const target = { key: requireName(name), slot: { kind: 'name', own: name, other: key } };
+        if ((await loadStates(db, [target]))[0] !== null) {
+            throw new Error('a key with this name exists already');
+        }
+        return [{ key, slot: { kind: 'name', own: key, other: name }, before, after: null },
+            { ...target, before: null, after: before }];
+    }, { verb: 'Rename' });
+}
+
+// The fields of the chosen type follow the name and the type.
+function create(open, { prefix }) {
+    const key = { db: open.db, isNew: true };
+    const types = Object.keys(ADDITIONS).filter((type) =>
+        permissions.ofKeyspace.allows(ADDING_ACTIONS[type]));
+    const select = element('select', { change: choose },
+        types.map((type) => element('option', { value: type }, formatType(type))));
+    const inputs = element('div', { class: 'inputs' });
+    let form;
+    function choose() {
+        form = ADDITIONS[select.value](key);
+        inputs.replaceChildren(...form.fields.map(({ node }) => node));
+    }
+    choose();
+    return {
+        title: 'New key',
+        fields: [nameField('Name', prefix), { node: element('label', {}, 'Type', select),
+            read: () => select.value }, { node: inputs, read: () => null }],
+        async build(name) {
+            key.key = requireName(name);
+            return { ...await form.build(...form.fields.map((field) => field.read())),
+                title: 'Create', verb: 'Create', createsKey: true };
+        },
+    };
+}
+
+export const REDIS_KEY_FORMS = {
+    create,
+    rename,
+    async expire(open) {
+        const part = await loadPart(open, { kind: 'expiry' });
+        return formOf(open, 'Set the expiry of', [durationField()], async (ms) =>
+            [{ ...part, after: { expires: ms === Infinity ? -1 : await loadTime(open.db) + ms } }]);
+    },
+    async deleteKey(open) {
+        const isText = open.type === 'string' && open.size <= VALUE_SIZE_MAX &&
+            permissions.ofKey.allows('editString');
+        const warning = isText ? null : whyNoCopy(open);
+        const kind = isText ? 'string' : warning ? 'revision' : 'whole';
+        const part = await loadPart(open, { kind });
+        const shown = isText ? undefined
+            : { before: bytesOfText(`${formatType(open.type)} · ${factsOf(open)}`), after: null };
+        return formOf(open, 'Delete', [], () => [{ ...part, after: null, shown }],
+            { verb: 'Delete', warning });
+    },
+};
+
+// A key gets a lease of its own, since other keys may share its current one. The lease is granted
+// for the diff, and expires unused if the user cancels.
+async function leaseOf(ms) {
+    return ms === Infinity ? NO_LEASE
+        : (await callEtcd('lease/grant', { TTL: Math.ceil(ms / 1000) })).ID;
+}
+
+export const ETCD_FORMS = {
+    rename,
+    create: ({ db }, { prefix }) => formOf({ db }, 'New key',
+        [nameField('Name', prefix), bytesField('Value')],
+        (key, value) => [{ key: requireName(key), slot: { kind: 'value' }, before: null,
+            after: { value } }], { title: 'Create', verb: 'Create', createsKey: true }),
+    async editString(open) {
+        const part = await loadPart(open, { kind: 'value' });
+        return formOf(open, 'Edit', [bytesField('Value', part.before.value)], (value) =>
+            [{ ...part, after: { value } }]);
+    },
+    async expire(open) {
+        const part = await loadPart(open, { kind: 'lease' });
+        const old = part.before.lease === NO_LEASE ? 'none' : `lease ${open.lease}`;
+        return formOf(open, 'Set the expiry of', [durationField()], async (ms) =>
+            [{ ...part, after: { lease: await leaseOf(ms) }, shown: { before: old,
+                after: ms === Infinity ? 'none' : `a new lease of ${formatDuration(ms)}` } }]);
+    },
+    async deleteKey(open) {
+        const part = await loadPart(open, { kind: 'value' });
+        return formOf(open, 'Delete', [], () => [{ ...part, after: null }], { verb: 'Delete' });
+    },
+    async restoreVersion(open, { revision }) {
+        const part = { key: open.key, slot: { kind: 'value' } };
+        const { value } = stateOf((await readKeys([open.key], revision))[0]);
+        const [before] = await loadStates(open.db, [part]);
+        return formOf(open, `Restore revision ${revision} of`, [],
+            () => [{ ...part, before, after: { value } }], { verb: 'Restore' });
+    },
+};

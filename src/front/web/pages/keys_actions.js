@@ -1,0 +1,143 @@
+// Handles the action buttons of the key browser, and offers to undo what they have done.
+import { deleteKeys, restoreKeys } from './bulk_delete.js';
+import { exportKeys } from './bulk_export.js';
+import { patternOfList } from './bulk_keys.js';
+import { element, formatAge, show } from './common.js';
+import { openDialog } from './dialog.js';
+import { loadTime } from './edit_buttons.js';
+import { runEdit } from './edit_dialog.js';
+import { ADDITIONS, FORMS } from './edit_forms.js';
+import { changes, listEntries } from './edit_history.js';
+import { ETCD_FORMS, REDIS_KEY_FORMS } from './edit_key_forms.js';
+import { addressOf, ask, currentState, listState } from './keys_api.js';
+import { drawName } from './keys_bytes.js';
+import { keyspaceName, selection } from './keys_list.js';
+import { quiet } from './keys_range.js';
+import { firstSession } from './login.js';
+
+const bar = document.getElementById('undo');
+const button = (title, click) => element('button', { type: 'button', click }, title);
+
+let isActing = false; // A form may take a moment to load, and a second click must not open another.
+
+// ---- actions ----
+
+function formOf(action, open, subject) {
+    if (open.db === 'etcd') {
+        return ETCD_FORMS[action](open, subject);
+    }
+    return subject.adds ? ADDITIONS[open.type](open)
+        : (REDIS_KEY_FORMS[action] ?? FORMS[action])(open, subject);
+}
+
+// Opens a key that has been created or renamed, and closes one that has been deleted.
+function follow(action, { db, parts }) {
+    const list = listState({ ...currentState(), db });
+    if (['create', 'rename'].includes(action)) {
+        location.assign(addressOf({ ...list, key: parts.at(-1).key }));
+    } else if (action === 'deleteKey') {
+        location.assign(addressOf(list));
+    }
+}
+
+function selectionOf(state, { key }) {
+    const { db, type } = state;
+    const names = key === undefined ? [...selection.names] : [key];
+    return names.length > 0 ? { db, names } : { db, type, match: patternOfList(state) };
+}
+
+async function act(action, subject) {
+    const state = { db: '0', ...currentState() };
+    const { db, key } = state;
+    if (action === 'exportKeys' || action === 'deleteKeys') {
+        await (action === 'exportKeys' ? exportKeys : deleteKeys)(selectionOf(state, subject));
+        return;
+    }
+    const facts = action === 'create' ? {} : (await ask('keys', { db, key })).entries[0];
+    if (facts === undefined) {
+        throw new Error('this key no longer exists');
+    }
+    const saved = await runEdit(await formOf(action, { ...facts, db, key }, subject));
+    if (saved !== undefined) {
+        follow(action, saved);
+    }
+}
+
+// Reports an error in a dialog of its own.
+function attempt(work) {
+    const report = (error) =>
+        openDialog({ title: 'Not possible', buttons: [], cancelTitle: 'Close' }).complain(error);
+    if (!isActing) {
+        isActing = true;
+        work().catch(report).finally(() => {
+            isActing = false;
+        });
+    }
+}
+
+// ---- undo ----
+
+const drawEntry = ({ title, key }) => [title, ' ', key === undefined ? null : drawName(key)];
+
+async function undo(entry) {
+    if (entry.count !== undefined) {
+        await restoreKeys(entry);
+        return;
+    }
+    const { undo: edit } = entry;
+    const now = await loadTime(edit.db);
+    const times = [edit.keyExpires, ...edit.parts.map(({ after }) => after?.expires)];
+    const warning = !times.some((time) => time > 0 && time <= now) ? null
+        : 'The old expiry time has passed, so what it applies to will be gone immediately.';
+    await runEdit({ title: `Undo: ${entry.title}`, key: entry.key,
+        build: () => ({ ...edit, warning, verb: 'Undo', undoes: entry.id }) });
+}
+
+async function showHistory() {
+    const entries = await listEntries();
+    const rowOf = (entry) => element('tr', {},
+        element('td', { class: 'quiet' }, `${formatAge(Date.now() - entry.time)} ago`),
+        element('td', { class: 'quiet' }, keyspaceName(entry.db)),
+        element('td', {}, drawEntry(entry)),
+        element('td', {}, button('Undo…', () => dialog.close(entry))));
+    const dialog = openDialog({ title: 'Undo history', buttons: [], cancelTitle: 'Close',
+        isWide: true, content: [
+            quiet('This browser keeps the old values of your last 100 edits for a day, or until ' +
+                'you log out.'),
+            entries.length === 0 ? element('p', {}, 'There is nothing to undo.')
+                : element('table', { class: 'history' }, entries.map(rowOf))] });
+    const chosen = await dialog.closed;
+    return chosen && undo(chosen);
+}
+
+async function showBar({ detail: entry }) {
+    const hasHistory = (await listEntries().catch(() => [])).length > 0;
+    bar.hidden = !entry;
+    document.getElementById('history').hidden = !hasHistory;
+    if (entry) {
+        bar.replaceChildren();
+        show(bar, element('p', {}, entry.isUndo ? 'Undone: ' : 'Done: ', drawEntry(entry),
+            entry.problem ? ` (${entry.problem})` : null),
+        entry.id === undefined ? null : button('Undo…', () => attempt(() => undo(entry))),
+        button('Dismiss', () => showBar({})));
+    }
+}
+
+// Calls `refresh` after each change.
+export async function startActions(refresh) {
+    if ((await firstSession)?.may_edit) {
+        document.getElementById('panes').addEventListener('click', ({ target }) => {
+            const { action, subject } = target.closest('[data-action]')?.dataset ?? {};
+            if (action !== undefined) {
+                attempt(() => act(action, JSON.parse(subject)));
+            }
+        });
+        document.getElementById('history').addEventListener('click', () => attempt(showHistory));
+        changes.addEventListener('change', (event) => {
+            selection.names.clear();
+            showBar(event);
+            refresh();
+        });
+        showBar({});
+    }
+}
