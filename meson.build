@@ -170,10 +170,11 @@ subdir('src/program')
 subdir('src/tools')
 subdir('src/server/process')
 subdir('src/tools/config')
+subdir('src/tools/console')
 subdir('src/sim/command')
 subdir('src/tools/manual')
 
-kvapp_dependencies = [process, tools, tools_config, sim_command]
+kvapp_dependencies = [process, tools, tools_config, tools_console, sim_command]
 kvapp_link_args = is_static ? ['-static-pie', '-Wl,--gc-sections'] + editor_static_args : []
 # Tests start thousands of processes, and relocating the sanitizers' tables would slow each start.
 if get_option('b_sanitize') == 'address,undefined'

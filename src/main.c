@@ -8,6 +8,7 @@
 #include "tools/common/cli.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/config/config_check.h"
+#include "tools/console/console.h"
 #include "tools/inspect/inspect.h"
 #include "tools/migrate/migrate.h"
 #include "tools/probe/probe.h"
@@ -70,6 +71,8 @@ static int run_subcommand(const struct options *options)
         return options_given(options, OPTION_PROBE) ? probe_main(options) : server_main(options);
     case OWNER_CLIENT:
         return cli_client_main(options, &backup_functions);
+    case OWNER_CONSOLE:
+        return console_main(options);
     case OWNER_BENCH:
         return cli_bench_main(options);
     case OWNER_MIGRATE:

@@ -102,7 +102,7 @@ static void fill_peers(const struct raft_membership *membership, struct kvapp_pe
     }
 }
 
-static struct kvapp_peers peers_of(const struct admin_response *response)
+struct kvapp_peers admin_peers_of(const struct admin_response *response)
 {
     struct kvapp_peers peers = {
         .answered = response->id,
@@ -164,9 +164,9 @@ int kvapp_members(struct kvapp_client *client, struct kvapp_peers *ret_peers)
     if (status != 0) {
         return status;
     }
-    struct kvapp_peers peers = peers_of(&response);
+    struct kvapp_peers peers = admin_peers_of(&response);
     if (follow_leader(client, &response) && call_admin(client, &request, &response) == 0) {
-        peers = peers_of(&response);
+        peers = admin_peers_of(&response);
     }
     *ret_peers = peers;
     return 0;
@@ -252,7 +252,7 @@ int kvapp_change(struct kvapp_client *client, const struct kvapp_change *change,
         return status;
     }
     status = call_admin(client, &request, &response);
-    ret_result->peers = peers_of(&response);
+    ret_result->peers = admin_peers_of(&response);
     if (response.has_plan) {
         ret_result->has_plan = true;
         ret_result->plan.joint = response.plan.joint;
@@ -280,7 +280,7 @@ int kvapp_upgrade(struct kvapp_client *client, bool raise, struct kvapp_levels *
     }
     if (status == 0) {
         struct kvapp_levels levels = {.used = (uint32_t)response.index};
-        levels.peers = peers_of(&response);
+        levels.peers = admin_peers_of(&response);
         levels.peers.index = 0;
         for (size_t i = 0; i < levels.peers.count; i++) {
             levels.understood[i] = (uint32_t)response.members[i].match;

@@ -248,6 +248,9 @@ bool client_leader_is_silent(struct kvapp_client *client);
 /* Handles an AdminResponse. Returns 0 or KV_ERR_MALFORMED. */
 int admin_received(struct endpoint *endpoint, struct slice payload);
 
+/* Returns the membership in a response. */
+struct kvapp_peers admin_peers_of(const struct admin_response *response);
+
 /* Makes a client that knows only the server with this address, so no other one gets its requests.
  * It shares the loop of `client`, which explains an error. */
 int client_new_for_server(struct kvapp_client *client, const char *address,

@@ -21,7 +21,7 @@ enum {
     OWNERS_ALL = OWNER_SERVER | OWNER_CLIENT | OWNER_BENCH | OWNER_SIM | OWNER_INSPECT |
                  OWNER_VERIFY | OWNER_RESTORE | OWNER_RECOVER | OWNER_CONFIG | OWNER_CERT |
                  OWNER_IMPORT | OWNER_EXPORT | OWNER_MIGRATE | OWNER_REWIND | OWNER_UNDO |
-                 OWNER_INIT | OWNER_RESET_ADMIN | OWNER_PROGRAM,
+                 OWNER_INIT | OWNER_RESET_ADMIN | OWNER_CONSOLE | OWNER_PROGRAM,
 };
 
 #define OPTION(id, called, kind, placeholder, who, ...)                                            \

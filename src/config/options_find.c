@@ -113,7 +113,7 @@ int options_find_admin_file(struct options *options, const char *directory, char
 void options_find_servers(struct options *options, const char *path)
 {
     if (options->subcommand == NULL ||
-        (options->subcommand->owner & (OWNER_CLIENT | OWNER_UNDO)) == 0 ||
+        (options->subcommand->owner & (OWNER_CLIENT | OWNER_CONSOLE | OWNER_UNDO)) == 0 ||
         options_given(options, OPTION_CLUSTER) || options->file != NULL ||
         options_given(options, OPTION_CONFIG) || !option_path_exists(path)) {
         return;

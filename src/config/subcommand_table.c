@@ -43,6 +43,25 @@ const struct subcommand subcommand_table[] = {
         .takes_arguments = true,
     },
     {
+        .owner = OWNER_CONSOLE,
+        .name = "console",
+        .usage = "",
+        .summary = "open the web console of a cluster in a browser",
+        .about =
+            "Serves the web console on 127.0.0.1, prints a link, and opens it in a browser. It\n"
+            "finds the cluster and logs in as `kvapp client` does, and needs only the members'\n"
+            "client ports. The browser gets the permissions of that user.\n"
+            "\n"
+            "Each link works once. Press Enter to get a new one, and Ctrl-C to stop.\n"
+            "\n"
+            "If a member fails, the console continues with another one. A write is never sent\n"
+            "twice: if its member is silent for --timeout, its outcome is reported as unknown.\n"
+            "The path /node/ID/ shows the console of one member.\n"
+            "\n"
+            "Exit status: 0 after Ctrl-C or SIGTERM; 1 the port is not available; 2 usage\n"
+            "error; 3 no member can be reached, or the login failed.\n",
+    },
+    {
         .owner = OWNER_INIT,
         .name = "init",
         .usage = " HOST...",

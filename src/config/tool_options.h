@@ -348,9 +348,16 @@ OPTION(SCENE, "scene", OPTION_TEXT, "NAME", OWNER_SIM,
     .help = "With --watch, the initial scene: election, split-vote, cut-off, figure-8, snapshot, "
             "damage, members, witness or five.")
 
-OPTION(PORT, "port", OPTION_U64, "N", OWNER_SIM,
-    RANGE(0, 65535), .initial = "0",
-    .help = "With --watch, the port on 127.0.0.1 that serves the page; 0: any free port.")
+OPTION(PORT, "port", OPTION_U64, "N", OWNER_SIM | OWNER_CONSOLE,
+    RANGE(0, 65535), .initial = "0", .tells_default = true,
+    .help = "With --watch, the port on 127.0.0.1 that serves the page. Defaults to 0, which is any "
+            "free port.",
+    .other_owners = OWNER_CONSOLE,
+    .other_help = "The port on 127.0.0.1 that serves the console; 0: any free port. Defaults to "
+                  "7080, or a free port if that is in use.")
+
+OPTION(NO_BROWSER, "no-browser", OPTION_FLAG, NULL, OWNER_CONSOLE,
+    .help = "Only print the link, and do not open it in a browser.")
 
 OPTION(ENTRIES, "entries", OPTION_FLAG, NULL, OWNER_INSPECT,
     .help = "Show all log entries. Without --entries, --from or --to, only the last five are "

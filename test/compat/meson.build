@@ -16,7 +16,7 @@ compat_program = executable(
     dependencies: threads,
 )
 foreach name, suites : {
-    'configuration': ['releases'], 'full_replies': [], 'mixed_json': ['releases'],
+    'configuration': ['releases'], 'console': ['releases'], 'full_replies': [], 'mixed_json': ['releases'],
     'mixed_leases': ['releases'], 'mixed_origins': ['releases'],
     'mixed_protections': ['releases'], 'module_types': [],
     'program': [], 'redis_version': ['releases'], 'roles': ['releases'], 'samples': [],

@@ -124,6 +124,9 @@ ARROWS = {
     "tools/config": [
         "config", "program", "server", "server/configuration", "server/process", "tools",
         "io/tls.h"],
+    "tools/console": [
+        "client", "config", "front/web/pages", "program", "protocol", "tools", "io/io.h",
+        "io/send_buffer.h", "io/tls.h"],
     "sim": [
         "client", "command", "front", "history", "io", "node", "peers", "protocol", "raft",
         "server", "state/commands", "state/machine", "state/redis", "state/values", "storage",
@@ -134,7 +137,8 @@ ARROWS = {
     "sim/viewer/server": ["front/web/pages", "protocol", "sim/viewer", "program", "io/io.h"],
     "sim/command": ["config", "sim", "sim/viewer", "sim/viewer/server", "program"],
     # main.c
-    "": ["server/process", "sim/command", "tools", "tools/config", "io/io.h"] + HISTORY_USERS,
+    "": ["server/process", "sim/command", "tools", "tools/config", "tools/console",
+         "io/io.h"] + HISTORY_USERS,
 }
 PUBLIC = {
     "kvapp/err.h": "base",
@@ -184,8 +188,9 @@ SYSTEM = """open openat creat close read write pread pwrite readv writev preadv 
     epoll_wait getaddrinfo gethostbyname pipe pipe2 eventfd timerfd_create signalfd fork execv
     execve execvp kill signal sigaction time clock gettimeofday clock_gettime nanosleep usleep sleep
     getrandom getentropy getenv setenv""".split()
-PROGRAM_FOLDERS = ("", "config", "program", "tools", "tools/config", "tools/history",
-                   *HISTORY_USERS, "server/process", "sim/command", "sim/viewer/server")
+PROGRAM_FOLDERS = ("", "config", "program", "tools", "tools/config", "tools/console",
+                   "tools/history", *HISTORY_USERS, "server/process", "sim/command",
+                   "sim/viewer/server")
 SYSTEM_FOLDERS = ("io",) + PROGRAM_FOLDERS
 
 # Only where kvapp talks to a person.

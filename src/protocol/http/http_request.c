@@ -385,10 +385,12 @@ static int take_lines(struct head *head, struct slice *rest)
     return err;
 }
 
-/* The request line of the key browser does not count, up to the size of an escaped key. */
+/* The request line of the key browser does not count, up to the size of an escaped key. In
+ * `kvapp console`, its path may begin with a member. */
 static size_t head_size_max(struct slice bytes)
 {
-    if (!slice_has_prefix(bytes, slice_of_string("GET /browse/"))) {
+    if (!slice_has_prefix(bytes, slice_of_string("GET /browse/")) &&
+        !slice_has_prefix(bytes, slice_of_string("GET /node/"))) {
         return HTTP_HEAD_SIZE_MAX;
     }
     const size_t size = bytes.size < HTTP_KEY_SIZE_MAX ? bytes.size : HTTP_KEY_SIZE_MAX;

@@ -1,8 +1,8 @@
 # One page for each row of src/config/subcommand_table.c; the program complains if one is missing.
 man_pages = ['kvapp.1', 'kvapp.conf.5']
 foreach name : [
-    'server', 'client', 'init', 'config', 'cert', 'migrate', 'import', 'export', 'bench', 'sim',
-    'inspect', 'verify', 'restore', 'rewind', 'undo', 'recover', 'reset-admin',
+    'server', 'client', 'console', 'init', 'config', 'cert', 'migrate', 'import', 'export', 'bench',
+    'sim', 'inspect', 'verify', 'restore', 'rewind', 'undo', 'recover', 'reset-admin',
 ]
     man_pages += 'kvapp-@0@.1'.format(name)
 endforeach

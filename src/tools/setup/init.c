@@ -351,7 +351,9 @@ static void print_result(const struct init *init)
     instructions_print_start(&instructions);
     (void)printf("\nThen, on this machine, create a user for your application:\n\n");
     print_environment(init);
-    (void)printf("    kvapp client user add app\n");
+    (void)printf("    kvapp client user add app\n"
+                 "\nTo open the cluster's web console in a browser:\n\n"
+                 "    kvapp console\n");
 }
 
 static void print_warnings(const struct init *init)

@@ -8,9 +8,9 @@ import { drawPanels } from './cluster_panels.js';
 import { addSample, pastElections, setHistory } from './cluster_samples.js';
 import {
     becomeVisible, element, fetchJson, formatAge, formatBytes, formatCount, formatMicroseconds,
-    most, sentenceOf, show, sleep, total,
+    isProxied, most, sentenceOf, show, sleep, total,
 } from './common.js';
-import { offerLogin } from './login.js';
+import { admission, offerLogin } from './login.js';
 
 const PERIOD_MS = 500;
 const HISTORY_PERIOD_MS = 60 * 1000;
@@ -187,7 +187,10 @@ async function run() {
     }
 }
 
+// `kvapp console` forwards only the requests of scripts, so links to the endpoints would not work.
+document.querySelector('body > footer').hidden = isProxied();
+
 // After a refusal nothing asks again, since the server counts each wrong password.
 const refused = new AbortController();
 watchActivity(place('activity'), refused.signal);
-run().then(() => refused.abort());
+admission.then(run).then(() => refused.abort());

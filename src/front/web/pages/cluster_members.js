@@ -1,5 +1,7 @@
 // A card for each member: its role, and how far it is behind. A click shows its details.
-import { element, formatAge, formatAmount, formatBytes, formatCount, show } from './common.js';
+import {
+    element, formatAge, formatAmount, formatBytes, formatCount, isProxied, show,
+} from './common.js';
 
 const COLOURS = {
     leader: 'accent', follower: 'good', witness: 'good', learner: 'second', away: 'bad',
@@ -8,6 +10,9 @@ const COLOURS = {
 // Returns a link to the page of a member; null if this browser cannot reach it: some servers show
 // their page only on their own machine, and then another one may have the same address here.
 export function linkTo(member, text) {
+    if (isProxied()) {
+        return member.witness ? null : element('a', { href: `/node/${member.id}/` }, text);
+    }
     const isLocal = (url) => /^(localhost|127\.[\d.]+|\[::1\])$/.test(url.hostname);
     if (!/^https?:\/\//.test(member.http || '')) {
         return null;

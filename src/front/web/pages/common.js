@@ -99,8 +99,13 @@ export async function becomeVisible() {
 
 // ---- requests ----
 
-// A proxy may serve several clusters under one origin.
-const sessionKey = () => `kvapp session ${location.pathname.replace(/[^/]*$/, '')}`;
+// Whether `kvapp console` serves this page (src/tools/console).
+export const isProxied = () => document.querySelector('meta[name="kvapp-proxy"]') !== null;
+
+// `kvapp console` has one session for all members. Another proxy may serve several clusters under
+// one origin.
+const sessionKey = () =>
+    `kvapp session ${isProxied() ? '/' : location.pathname.replace(/[^/]*$/, '')}`;
 
 // Returns the id of the session that login.js has opened, or ''.
 export function sessionId() {

@@ -2,13 +2,16 @@
 //
 // The password is sent only to open a session (src/front/web/sessions.h), and is never stored.
 // After a login or logout, the page is loaded again, so nothing of the previous user remains.
+//
+// `kvapp console` logs in by itself, and admits the browser by the token in its link. The form then
+// only adds an etcd user.
 import {
-    Refusal, element, fetchJson, sentenceOf, sessionId, setSessionId, show,
+    Refusal, element, fetchJson, isProxied, sentenceOf, sessionId, setSessionId, show,
 } from './common.js';
 
 const TICKET_TIMEOUT_MS = 3000;
 const MISSES_MAX = 10;
-const IS_ON_LOOPBACK = /^(localhost|127\.[\d.]+|\[::1\])$/.test(location.hostname);
+const USES_TICKET = !isProxied() && /^(localhost|127\.[\d.]+|\[::1\])$/.test(location.hostname);
 
 const field = (title, attributes) => element('label', {}, title, element('input',
     { autocapitalize: 'off', spellcheck: 'false', ...attributes }));
@@ -29,7 +32,7 @@ const form = element('form', { id: 'login', class: 'card', hidden: true, submit 
 
 // Returns the ticket, which proves that this browser reaches the client port, or undefined.
 export async function fetchTicket() {
-    const { ticket_origin: origin } = IS_ON_LOOPBACK ? await fetchJson('browse/access') : {};
+    const { ticket_origin: origin } = USES_TICKET ? await fetchJson('browse/access') : {};
     if (origin === undefined) {
         return undefined;
     }
@@ -39,19 +42,50 @@ export async function fetchTicket() {
     return ticket?.trim();
 }
 
+// ---- the token of `kvapp console` ----
+
+const findToken = () => (isProxied() ? /^#token=(\w+)$/.exec(location.hash)?.[1] : undefined);
+
+// The id is always new, because another program may have served this origin before. If the token
+// has been used already, an earlier session of this browser continues.
+async function redeemToken() {
+    const token = findToken();
+    if (token === undefined) {
+        return;
+    }
+    history.replaceState(null, '', location.pathname);
+    const session = randomId();
+    if (await fetchJson('proxy', { login: { session, token } }).catch(() => null)) {
+        setSessionId(session);
+        firstId = session;
+    }
+}
+
+function showLockout(error) {
+    showNotice(error instanceof Refusal ? sentenceOf(error) : error.message);
+    form.replaceChildren(element('h2', {}, 'Open a new link'), notice);
+    form.hidden = false;
+    document.body.classList.add('logging-in');
+}
+
 // ---- the session ----
 
 const isLoggedIn = (session) => Boolean(session.user || session.etcd_user || session.has_ticket);
 
-// Returns {user, etcd_user, has_ticket}, or null if the server does not respond.
+// Returns {user, etcd_user, has_ticket, may_edit, cluster}, or null if the server does not respond.
 async function loadSession() {
-    const session = await fetchJson('session').catch(() => null);
+    const session = await fetchJson('session').catch((refusal) => {
+        if (isProxied() && refusal.status === 403 && form.hidden) {
+            showLockout(refusal);
+        }
+        return null;
+    });
     const { user, etcd_user: etcdUser } = session ?? {};
     const names = [user && `“${user}”`, etcdUser && `“${etcdUser}” (etcd)`].filter(Boolean);
     const hasLogin = session === null ? sessionId() !== '' : isLoggedIn(session);
-    show(badge, ['Read-only', ...names].join(' · '), ' ',
-        button(hasLogin ? 'Switch user' : 'Log in', chooseUser),
-        hasLogin ? [' ', button('Log out', logOut)] : null);
+    show(badge, [...(session?.may_edit === false ? ['Read-only'] : []), ...names].join(' · '),
+        isProxied() ? null : [' ', button(hasLogin ? 'Switch user' : 'Log in', chooseUser),
+            hasLogin ? [' ', button('Log out', logOut)] : null]);
     return session;
 }
 
@@ -59,6 +93,11 @@ async function loadSession() {
 // repeated until all members have responded, or no new one turns up. Only the first may fail.
 export async function sendToEveryServer(path, login) {
     const { id, members } = await fetchJson(path, { login });
+    if (isProxied()) {
+        const others = (await fetchJson('proxy')).members.filter((member) => member !== id);
+        await Promise.allSettled(others.map((one) => fetchJson(`/node/${one}/${path}`, { login })));
+        return;
+    }
     const done = new Set([id]);
     for (let misses = 0; done.size < members && misses < MISSES_MAX;) {
         const query = [...done].map((one) => `node${one}=done`).join('&');
@@ -74,7 +113,8 @@ function randomId() {
 }
 
 async function logIn(user, password, typedTicket) {
-    const session = isLoggedIn(await fetchJson('session')) ? sessionId() : randomId();
+    const keepsId = isProxied() || isLoggedIn(await fetchJson('session'));
+    const session = keepsId ? sessionId() : randomId();
     const ticket = typedTicket || await fetchTicket().catch(() => undefined);
     await sendToEveryServer('session', {
         session, user: user || (typedTicket && !password ? '' : 'default'), password, ticket,
@@ -100,11 +140,15 @@ async function logOut() {
 
 // ---- the form ----
 
-function openForm(sentence) {
+function showNotice(sentence) {
     show(notice, sentence.split('`').map((text, at) =>
         (at % 2 === 1 ? element('code', {}, text) : text)));
+}
+
+function openForm(sentence) {
+    showNotice(sentence);
     if (form.hidden) {
-        ticketField.hidden = !IS_ON_LOOPBACK || !sentence.includes('kv.ticket');
+        ticketField.hidden = !USES_TICKET || !sentence.includes('kv.ticket');
         form.hidden = false;
         document.body.classList.add('logging-in');
         form.elements.user.focus();
@@ -137,12 +181,13 @@ async function submit(event) {
 
 // Replaces the page's content with the form, if a login can remedy the refusal.
 export async function offerLogin(refusal, signal) {
-    const needsTicket = IS_ON_LOOPBACK && refusal.message.includes('kv.ticket');
+    const needsTicket = USES_TICKET && refusal.message.includes('kv.ticket');
     if ((refusal.status !== 401 && !needsTicket) || !form.hidden) {
         return;
     }
     const session = await loadSession();
-    const hasEnded = session !== null && !isLoggedIn(session) && sessionId() !== '';
+    const hasEnded = session !== null && !isProxied() && !isLoggedIn(session) &&
+        sessionId() !== '';
     if (!signal?.aborted && form.hidden) {
         cancel.hidden = true;
         openForm((hasEnded ? 'Your session has ended: it expired, the user was changed, or the ' +
@@ -152,13 +197,17 @@ export async function offerLogin(refusal, signal) {
 
 document.querySelector('body > header').append(badge);
 document.querySelector('main').after(form);
-addEventListener('hashchange', hideLogin);
+addEventListener('hashchange', () => (findToken() === undefined ? hideLogin() : location.reload()));
+
+let firstId = sessionId();
+
+// A promise that resolves when the page may send requests.
+export const admission = redeemToken().catch(showLockout);
 
 // A promise of the session with which the page was opened, as loadSession returns it.
-export const firstSession = loadSession();
+export const firstSession = admission.then(loadSession);
 
 // Another tab, or a later page in the history, has logged in or out.
-const firstId = sessionId();
 for (const name of ['storage', 'pageshow']) {
     addEventListener(name, () => {
         if (sessionId() !== firstId) {

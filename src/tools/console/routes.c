@@ -1,0 +1,179 @@
+#include "tools/console/routes.h"
+
+#include "base/json.h"
+#include "base/number.h"
+#include "front/web/pages/pages.h"
+#include "protocol/resp/resp_client.h"
+
+#include <inttypes.h>
+
+static const char plain[] = "text/plain; charset=utf-8";
+
+/* ---- responses of the proxy itself ---- */
+
+static void put_head(int status, struct buf *out)
+{
+    http_put_console_status(status, out);
+    buf_print(out, "Cache-Control: no-store\r\n" PAGE_HEADERS);
+}
+
+void routes_put_refusal(const struct http_server *server, int status, struct slice sentence,
+                        struct buf *out)
+{
+    struct buf body = {0};
+    buf_print(&body, "%.*s\n", SHOWN(sentence));
+    put_head(status, out);
+    http_put_body(server, plain, buf_slice(&body), out);
+    buf_done(&body);
+}
+
+/* Pages treat a response without Kvapp-Status as an unknown outcome. Closing the connection is no
+ * alternative, because Chromium would then resend the request. */
+void routes_put_unknown_outcome(const struct http_server *server, struct buf *out)
+{
+    http_put_status(502, "Bad Gateway", out);
+    buf_print(out, "Cache-Control: no-store\r\n" PAGE_HEADERS);
+    http_put_body(server, plain,
+                  slice_of_string("the member did not respond, so the outcome is unknown\n"), out);
+}
+
+/* Marks HTML files, from which the scripts learn that they run behind this proxy. */
+static void put_file(const struct page_file *file, const struct http_server *server,
+                     struct buf *out)
+{
+    static const char place[] = "</head>";
+    const struct slice bytes = file->bytes;
+    struct buf body = {0};
+    if (slice_has_prefix(slice_of_string(file->type), slice_of_string("text/html"))) {
+        const uint8_t *at = memmem(bytes.data, bytes.size, place, strlen(place));
+        CHECK(at != NULL);
+        buf_append(&body, bytes.data, (size_t)(at - bytes.data));
+        buf_print(&body, "<meta name=\"kvapp-proxy\" content=\"\">\n");
+        buf_append(&body, at, (size_t)(slice_end(bytes) - at));
+    } else {
+        buf_append_slice(&body, bytes);
+    }
+    put_head(200, out);
+    http_put_body(server, file->type, buf_slice(&body), out);
+    buf_done(&body);
+}
+
+static void put_members(struct upstreams *upstreams, const struct http_server *server,
+                        struct buf *out)
+{
+    struct buf body = {0};
+    buf_put_u8(&body, '{');
+    json_begin_array(&body, "members");
+    for (size_t i = 0; i < UPSTREAMS_MAX; i++) {
+        const struct upstream *one = &upstreams->servers[i];
+        if (one->health > UPSTREAM_SILENT && upstreams_choose(upstreams, one->id) == one) {
+            json_next_element(&body);
+            buf_print(&body, "%" PRIu64, one->id);
+        }
+    }
+    buf_print(&body, "]}\n");
+    put_head(200, out);
+    http_put_body(server, "application/json", buf_slice(&body), out);
+    buf_done(&body);
+}
+
+/* Without the slash, a browser would look for the files of the page one level up. */
+static void put_redirection(uint64_t member, const struct http_server *server, struct buf *out)
+{
+    put_head(307, out);
+    buf_print(out, "Location: /node/%" PRIu64 "/\r\n", member);
+    http_put_body(server, plain, slice_of(NULL, 0), out);
+}
+
+/* ---- requests ---- */
+
+/* Removes "/node/ID" from the path, and returns the id. Returns 0 if the path names no member. */
+static uint64_t take_member(struct slice *path)
+{
+    const struct slice prefix = slice_of_string("/node/");
+    if (!slice_has_prefix(*path, prefix)) {
+        return 0;
+    }
+    const uint8_t *digits = path->data + prefix.size;
+    const uint8_t *slash = memchr(digits, '/', path->size - prefix.size);
+    const uint8_t *end = slash == NULL ? slice_end(*path) : slash;
+    uint64_t id = 0;
+    if (!number_parse_digits(slice_of(digits, (size_t)(end - digits)), &id) || id == 0) {
+        return 0;
+    }
+    *path = slice_of(end, (size_t)(slice_end(*path) - end));
+    return id;
+}
+
+static const struct page_file *find_file(struct slice path)
+{
+    return pages_find(slice_is_word(path, "/") ? slice_of_string("/cluster.html") : path);
+}
+
+/* The decoder has rejected control characters, so the browser's parts cannot add a header. */
+static void build_head(const struct routes *routes, const struct http_request *request,
+                       struct slice path, bool is_last, struct buf *out)
+{
+    buf_print(out, "%s %.*s", request->is_post ? "POST" : "GET", SHOWN(path));
+    if (request->query.size > 0) {
+        buf_print(out, "?%.*s", SHOWN(request->query));
+    }
+    buf_print(out,
+              " HTTP/1.1\r\nHost: localhost\r\nX-Requested-With: fetch\r\nKvapp-Login: %.*s\r\n",
+              SHOWN(request->browse_login));
+    buf_append_slice(out, buf_slice(&routes->authorization));
+    if (request->is_post) {
+        buf_print(out, "Origin: %s://localhost\r\nContent-Type: %.*s\r\n",
+                  routes->upstreams->tls == NULL ? "http" : "https", SHOWN(request->content_type));
+        buf_print(out, "Content-Length: %" PRIu64 "\r\n", request->body_size);
+    }
+    buf_print(out, "%s\r\n", is_last ? "Connection: close\r\n" : "");
+}
+
+static bool is_forwardable(const struct http_request *request, struct http_refusal *ret_refusal)
+{
+    if (request->method != HTTP_GET && !request->is_post) {
+        *ret_refusal = (struct http_refusal){405, "use GET or POST"};
+        return false;
+    }
+    if (request->body_size == UINT64_MAX || (request->body_size > 0 && !request->is_post)) {
+        *ret_refusal =
+            (struct http_refusal){400, "only POST may have a body, and it needs a Content-Length"};
+        return false;
+    }
+    return true;
+}
+
+bool routes_take(struct routes *routes, const struct http_request *request,
+                 const struct http_server *server, struct buf *out, struct forward *ret_forward)
+{
+    struct slice path = request->path;
+    const uint64_t member = take_member(&path);
+    const bool is_read = request->method == HTTP_GET || request->method == HTTP_HEAD;
+    const bool is_for_proxy = is_read && slice_is_word(path, "/proxy");
+    struct http_refusal refusal;
+    if (!gate_is_own_site(&routes->gate, request, &refusal)) {
+        routes_put_refusal(server, refusal.status, slice_of_string(refusal.sentence), out);
+        return false;
+    }
+    if (is_for_proxy) {
+        gate_redeem(&routes->gate, request);
+    }
+    const struct page_file *file = is_read ? find_file(path) : NULL;
+    if (path.size == 0) {
+        put_redirection(member, server, out);
+    } else if (file != NULL) {
+        put_file(file, server, out);
+    } else if (!gate_admits(&routes->gate, request, &refusal) ||
+               !is_forwardable(request, &refusal)) {
+        routes_put_refusal(server, refusal.status, slice_of_string(refusal.sentence), out);
+    } else if (is_for_proxy) {
+        put_members(routes->upstreams, server, out);
+    } else {
+        ret_forward->member = member;
+        buf_clear(&ret_forward->head);
+        build_head(routes, request, path, server->is_last, &ret_forward->head);
+        return true;
+    }
+    return false;
+}

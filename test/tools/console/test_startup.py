@@ -1,0 +1,72 @@
+"""How `kvapp console` starts: its port, the browser, and its errors."""
+
+import os
+import socket
+import sys
+import time
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
+
+from cluster import HOST, Environment
+from console import WAIT_S, console_with
+from hosts import write_script
+from tap import case, expect, expect_equal, run, wait_until
+from workstation import Terminal
+
+
+def expect_failure(env: Environment, status: int, phrase: str, *words: str) -> None:
+    done = env.run("console", *words)
+    expect(done.returncode == status and phrase in done.stderr.decode() and not done.stdout,
+           phrase, done)
+
+
+@case(timeout=60)
+def errors_name_the_cause_and_the_remedy(env: Environment) -> None:
+    server = env.cluster(size=1).servers[0]
+    cluster = ["--cluster", server.address, "--timeout", "2s"]
+    expect_failure(env, 2, "browsers block port 6000", *cluster, "--port", "6000")
+    expect_failure(env, 2, "has a colon", *cluster, "--user", "a:b")
+    with socket.create_server((HOST, env.ports.take())) as taken:
+        expect_failure(env, 1, "choose another port", *cluster, "--port",
+                       str(taken.getsockname()[1]))
+    server.terminate()
+    expect_failure(env, 3, "check that the servers are running", *cluster)
+    server.start("--http-port", "0")
+    wait_until(server.status, WAIT_S, "the server is up")
+    expect_failure(env, 3, "set --http-port", *cluster)
+
+
+@case(timeout=60)
+def a_wrong_password_is_reported_before_any_link(env: Environment) -> None:
+    administrator = Terminal(env)
+    administrator.init(1)
+    output = administrator.run("console", "--user", "admin", status=3, KVAPP_PASSWORD="wrong")
+    expect("refuses the login as admin" in output and "token" not in output, "the error", output)
+
+
+@case()
+def a_second_console_gets_another_port(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with console_with(env, "--cluster", cluster.text) as first, \
+            console_with(env, "--cluster", cluster.text) as second:
+        expect(first.port != second.port and b"is in use" in second.output, "a note", second.output)
+        expect_equal((first.redeem(), second.redeem()), (200, 200))
+
+
+@case()
+def it_opens_the_link_only_on_a_display(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    opened = Path(env.folder, "opened")
+    opened.touch()
+    write_script(Path(env.folder, "xdg-open"), f'#!/bin/sh\necho "$@" >> "{opened}"\n')
+    for display, words in (("", []), ("mock", ["--no-browser"]), ("mock", [])):
+        with console_with(env, "--cluster", cluster.text, "--port", "0", *words, DISPLAY=display,
+                          PATH=env.folder) as console:
+            time.sleep(0.3)
+    expect_equal(wait_until(lambda: opened.read_text(encoding="ascii"), WAIT_S, "the browser"),
+                 console.link + "\n")
+
+
+if __name__ == "__main__":
+    run()
