@@ -142,7 +142,7 @@ def secure_console(env: Environment, *options: str,
 
 @contextlib.contextmanager
 def admitted_console(env: Environment, cluster: str, *words: str) -> Iterator[Console]:
-    """The console of a cluster without a login. Its `session` has been accepted."""
+    """A console whose `session` has been accepted."""
     with console_with(env, "--cluster", cluster, "--port", "0", *words) as console:
         expect_equal(console.redeem(), 200, "the token")
         yield console

@@ -1,6 +1,7 @@
 #include "tools/console/console.h"
 
 #include "base/base64.h"
+#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "program/interrupt.h"
 #include "protocol/http/browser_ports.h"
@@ -78,15 +79,23 @@ static int reach_cluster(struct console *console)
     struct kvapp_client *client = console->client;
     struct kvapp_peers peers;
     const int err = kvapp_members(client, &peers);
-    if (err != 0) {
-        return interrupt_pending()
-                   ? EXIT_DONE
-                   : report_client_error(EXIT_NO_ANSWER, err, kvapp_client_error(client));
-    }
-    /* The configured servers come first, because the first response identifies the cluster. */
+    char detail[sizeof client->error];
+    text_copy(detail, sizeof detail, slice_of_string(kvapp_client_error(client)));
     for (size_t i = 0; i < client->members.count; i++) {
         upstreams_configure(&console->upstreams, client->endpoints[i].connection.address);
     }
+    if (err != 0) {
+        /* A server that accepts no more clients still serves the console. */
+        const bool may_be_full = err == KV_ERR_CONNECTION && advice_for(0, detail, false) == NULL;
+        if (may_be_full && await_probes(console)) {
+            (void)fputs("Note: the login could not be checked; the servers may have too many "
+                        "clients\n",
+                        stderr);
+            return EXIT_DONE;
+        }
+        return interrupt_pending() ? EXIT_DONE : report_client_error(EXIT_NO_ANSWER, err, detail);
+    }
+    /* The configured servers come first, because the first response identifies the cluster. */
     (void)await_probes(console);
     discovery_take(&console->discovery, &peers);
     if (await_probes(console) || interrupt_pending()) {

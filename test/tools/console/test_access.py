@@ -11,6 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from cluster import HOST, Environment
 from console import EDITABLE, admitted_console, console_with, secure_console
 from tap import case, expect, expect_equal, run
+from workstation import Terminal
 
 OTHER_SESSION = "s" * 48
 WRITE = [["INCR", "n"]]
@@ -32,6 +33,20 @@ def the_administrator_reads_and_writes_at_every_member_of_a_secure_cluster(
         expect_equal(len(console.get("/cluster")["members"]), 3)
         missing = console.request("/node/4/session")
         expect_equal(missing, (503, 503, b"the cluster has no node 4\n"))
+
+
+@case(timeout=60)
+def a_client_certificate_is_a_login(env: Environment) -> None:
+    administrator = Terminal(env)
+    address = administrator.init(1, "--tls-clients", "required")[0]
+    certificates = administrator.directory / "certs"
+    administrator.run("client", "acl", "setuser", "alice", "on", "+@all", "~*")
+    administrator.run("cert", "--dir", certificates, "--user", "alice")
+    with admitted_console(env, address, f"--tls-ca={certificates}/ca.pem",
+                          f"--tls-cert={certificates}/client-alice.pem",
+                          f"--tls-key={certificates}/client-alice-key.pem") as console:
+        expect_equal(console.get("/session")["user"], "alice")
+        expect_equal(console.run(["ACL", "WHOAMI"]), b"$5\r\nalice\r\n")
 
 
 @case()

@@ -63,6 +63,15 @@ def requests_leave_a_frozen_member_long_before_the_timeout(env: Environment) -> 
 
 
 @case(timeout=60)
+def it_starts_without_a_quorum_and_with_a_frozen_member(env: Environment) -> None:
+    cluster = env.cluster()
+    cluster.server(1).pause()
+    cluster.server(2).kill()
+    with admitted_console(env, cluster.text) as console:
+        expect_equal(console.get("/status")["id"], 3)
+
+
+@case(timeout=60)
 def it_leaves_a_member_that_is_cut_off_from_the_leader(env: Environment) -> None:
     cluster, relays = relayed_cluster(env)
     follower = cluster.followers()[0]
@@ -160,6 +169,8 @@ def it_does_not_use_another_cluster_at_a_members_address(env: Environment) -> No
         server.start()
         wait_until(lambda: console.request("/status").status == 200, WAIT_S, "the same cluster")
         server.destroy()
+        server.arguments[server.arguments.index("--cluster") + 1] = f"7={server.address}"
+        server.arguments[server.arguments.index("--node-id") + 1] = "7"
         server.start()
         wait_until(lambda: b"another cluster" in console.request("/status").body, WAIT_S, "why")
 

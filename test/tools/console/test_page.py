@@ -1,5 +1,6 @@
 """The pages behind `kvapp console`, in a real browser."""
 
+import contextlib
 import os
 import sys
 
@@ -11,12 +12,15 @@ from cluster import Environment
 from console import WAIT_S, console_with, secure_console
 from tap import case, expect_equal, run
 from web_pages import HAS_TEXT, click_link, log_in, opened, take_pictures
+from workstation import Terminal
 
 
 @case(timeout=180)
 def chromium_redeems_the_link_and_visits_another_member(env: Environment) -> None:
-    with secure_console(env) as (console, administrator), \
-            opened(env, console.origin, may_fail=True) as browser:
+    with contextlib.ExitStack() as stack:
+        console, administrator = stack.enter_context(secure_console(env))
+        browser = stack.enter_context(opened(env, console.origin, may_fail=True))
+
         def wait_for(place: str, text: str) -> None:
             browser.wait(HAS_TEXT, place, text, seconds=WAIT_S)
 
@@ -45,7 +49,7 @@ def chromium_redeems_the_link_and_visits_another_member(env: Environment) -> Non
 
 @case(timeout=180)
 def an_etcd_login_in_chromium_survives_a_failover(env: Environment) -> None:
-    cluster = env.cluster()
+    cluster = etcd.cluster(env)
     for words in ("put /secret 1", "user add root:pw", "user grant-role root root", "auth enable"):
         etcd.ctl(cluster.wait_leader(), *words.split())
     with console_with(env, "--cluster", cluster.text, "--port", "0") as console, \
@@ -61,6 +65,19 @@ def an_etcd_login_in_chromium_survives_a_failover(env: Environment) -> None:
         browser.call("/refresh", {})
         browser.wait(HAS_TEXT, "#list", "secret", seconds=WAIT_S)
         browser.wait(HAS_TEXT, "#user", "“root” (etcd)", seconds=WAIT_S)
+
+
+@case(timeout=180)
+def chromium_says_what_to_do_after_the_password_has_changed(env: Environment) -> None:
+    administrator = Terminal(env)
+    administrator.init(1)
+    administrator.run("client", "acl", "setuser", "operator", "on", ">old", "+@all", "~*")
+    with console_with(env, "--port", "0", "--user", "operator", KVAPP_PASSWORD="old",
+                      **administrator.variables) as console, \
+            opened(env, console.link, may_fail=True) as browser:
+        browser.wait(HAS_TEXT, "#members", "Node 1", seconds=WAIT_S)
+        administrator.run("client", "acl", "setuser", "operator", "resetpass", ">new")
+        browser.wait(HAS_TEXT, "#login", "with valid credentials", seconds=WAIT_S)
 
 
 if __name__ == "__main__":

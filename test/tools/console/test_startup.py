@@ -1,5 +1,6 @@
 """How `kvapp console` starts: its port, the browser, and its errors."""
 
+import contextlib
 import os
 import socket
 import sys
@@ -8,8 +9,9 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
 
+import resp
 from cluster import HOST, Environment
-from console import WAIT_S, console_with
+from console import WAIT_S, admitted_console, console_with
 from hosts import write_script
 from tap import case, expect, expect_equal, run, wait_until
 from workstation import Terminal
@@ -38,11 +40,27 @@ def errors_name_the_cause_and_the_remedy(env: Environment) -> None:
 
 
 @case(timeout=60)
-def a_wrong_password_is_reported_before_any_link(env: Environment) -> None:
+def a_wrong_or_missing_login_is_reported_before_any_link(env: Environment) -> None:
     administrator = Terminal(env)
     administrator.init(1)
     output = administrator.run("console", "--user", "admin", status=3, KVAPP_PASSWORD="wrong")
     expect("refuses the login as admin" in output and "token" not in output, "the error", output)
+    address = administrator.text("admin.conf").split("cluster = ")[1].split()[0]
+    expect_failure(env, 3, "--user", "--cluster", address, "--tls-ca",
+                   str(administrator.directory / "certs/ca.pem"))
+
+
+@case(timeout=60)
+def it_starts_when_the_server_accepts_no_more_clients(env: Environment) -> None:
+    server = env.cluster(size=1, arguments=["--clients-max", "4"]).servers[0]
+    with contextlib.ExitStack() as stack:
+        def is_full() -> bool:
+            client = stack.enter_context(resp.Connection(server.client_address))
+            return isinstance(client.ask("GET", "k"), resp.Error)
+
+        wait_until(is_full, WAIT_S, "the server refuses a client")
+        with admitted_console(env, server.address) as console:
+            expect_equal(console.request("/browse/keys?db=0").status, 200)
 
 
 @case()

@@ -5,6 +5,7 @@ import http.client
 import json
 import os
 import sys
+import threading
 import time
 from collections.abc import Iterator
 
@@ -12,7 +13,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 import resp
 from cluster import Environment, Server, resident_kib_of
-from console import EDITABLE, WAIT_S, Console, admitted_console
+from console import EDITABLE, WAIT_S, Console, admitted_console, read_response
 from tap import case, expect, expect_equal, run, wait_until
 
 MIB = 1024 * 1024
@@ -91,13 +92,18 @@ def an_upload_waits_for_a_member_that_does_not_read(env: Environment) -> None:
             contextlib.closing(console.connect()) as connection:
         connection.request("POST", "/command", b"[",
                            console.headers(is_post=True) | {"Content-Length": str(16 * MIB)})
+        time.sleep(1)  # The member waits for the body, and shows no sign of that.
         server.pause()
-        connection.sock.settimeout(2)
-        sent = 0
-        with contextlib.suppress(TimeoutError):
-            while sent < 200 * MIB:
-                sent += connection.sock.send(b" " * MIB)
-        expect(sent < 64 * MIB, "only the kernel's buffers take bytes", sent)
+        before = resident_kib_of(console.process)
+        rest = b'["PING"]]'.rjust(16 * MIB - 1)
+        sender = threading.Thread(target=connection.send, args=(rest,))
+        sender.start()
+        time.sleep(2)
+        growth = resident_kib_of(console.process) - before
+        server.resume()
+        sender.join()
+        expect_equal(read_response(connection).body, b"+PONG\r\n+OK\r\n")
+        expect(growth < 8 * 1024, "KiB of growth", growth)
 
 
 if __name__ == "__main__":

@@ -61,9 +61,10 @@ async function redeemToken() {
     }
 }
 
-function showLockout(error) {
-    showNotice(error instanceof Refusal ? sentenceOf(error) : error.message);
-    form.replaceChildren(element('h2', {}, 'Open a new link'), notice);
+// Replaces the page's content with a remedy that only the terminal offers.
+function showLockout(title, sentence) {
+    showNotice(sentence);
+    form.replaceChildren(element('h2', {}, title), notice);
     form.hidden = false;
     document.body.classList.add('logging-in');
 }
@@ -76,7 +77,7 @@ const isLoggedIn = (session) => Boolean(session.user || session.etcd_user || ses
 async function loadSession() {
     const session = await fetchJson('session').catch((refusal) => {
         if (isProxied() && refusal.status === 403 && form.hidden) {
-            showLockout(refusal);
+            showLockout('Open a new link', sentenceOf(refusal));
         }
         return null;
     });
@@ -186,9 +187,12 @@ export async function offerLogin(refusal, signal) {
         return;
     }
     const session = await loadSession();
-    const hasEnded = session !== null && !isProxied() && !isLoggedIn(session) &&
-        sessionId() !== '';
-    if (!signal?.aborted && form.hidden) {
+    const hasEnded = session !== null && !isLoggedIn(session) && sessionId() !== '';
+    if (isProxied() && session !== null && !session.user) {
+        showLockout('The login has failed',
+            'The user or the password has changed. ' +
+            'Restart `kvapp console` with valid credentials.');
+    } else if (!signal?.aborted && form.hidden) {
         cancel.hidden = true;
         openForm((hasEnded ? 'Your session has ended: it expired, the user was changed, or the ' +
             'server restarted. ' : '') + sentenceOf(refusal));
@@ -202,7 +206,7 @@ addEventListener('hashchange', () => (findToken() === undefined ? hideLogin() : 
 let firstId = sessionId();
 
 // A promise that resolves when the page may send requests.
-export const admission = redeemToken().catch(showLockout);
+export const admission = redeemToken().catch(({ message }) => showLockout('No session', message));
 
 // A promise of the session with which the page was opened, as loadSession returns it.
 export const firstSession = admission.then(loadSession);
