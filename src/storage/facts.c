@@ -32,6 +32,9 @@ int facts_decode(struct slice file, struct facts *ret_facts)
             hash_bytes(file.data + CHECKSUM_SIZE, file.size - reader.left - CHECKSUM_SIZE)) {
         return KV_ERR_DAMAGED;
     }
+    if (version != VERSION) {
+        return KV_ERR_VERSION;
+    }
     *ret_facts = facts;
-    return version == VERSION ? 0 : KV_ERR_VERSION;
+    return 0;
 }

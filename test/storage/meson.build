@@ -7,6 +7,7 @@ storage_tests = {}
 foreach name, source : {
     'storage': 'test_storage.c',
     'storage_formats': 'test_formats.c',
+    'storage_facts': 'test_facts.c',
     'storage_write': 'test_write.c',
     'storage_damage': 'test_damage.c',
     'storage_repair': 'test_repair.c',
