@@ -65,6 +65,28 @@ void reopen(struct bench *bench, struct storage_recovered *ret_restored)
     storage_recovered(bench->scene.storage, ret_restored);
 }
 
+void replace_disk(struct bench *bench, struct disk *disk)
+{
+    if (!bench->scene.closed) {
+        scene_close(&bench->scene);
+    }
+    io_free(bench->io);
+    disk_free(bench->disk);
+    bench->disk = disk;
+    bench->io = disk_io(disk);
+    bench->scene.io = bench->io;
+}
+
+bool run_operations(struct bench *bench, uint64_t count)
+{
+    const struct disk_control *control = disk_control(bench->disk);
+    const uint64_t end = control->started + count;
+    for (int turn = 0; turn < 200 && control->started < end; turn++) {
+        scene_run_once(&bench->scene);
+    }
+    return control->started >= end;
+}
+
 void check_installed(struct bench *bench, uint64_t index, uint64_t term)
 {
     struct storage_recovered restored;

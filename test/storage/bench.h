@@ -25,6 +25,10 @@ void fill(struct bench *bench, uint64_t last);
 void take(struct bench *bench, uint64_t index);
 void run_some(struct bench *bench);
 void reopen(struct bench *bench, struct storage_recovered *ret_restored);
+/* Closes the storage if it is open, and continues on `disk`, which it takes over. */
+void replace_disk(struct bench *bench, struct disk *disk);
+/* Runs until the disk has started `count` more operations. Returns false if it stops earlier. */
+bool run_operations(struct bench *bench, uint64_t count);
 
 /* The snapshot that was just received is the newest, and what belongs to its index. */
 void check_installed(struct bench *bench, uint64_t index, uint64_t term);

@@ -224,6 +224,12 @@ struct buf *disk_bytes(struct disk *disk, const char *path)
     return name == NULL ? NULL : &name->inode->now;
 }
 
+void disk_create(struct disk *disk, const char *path)
+{
+    add_name(&disk->now, path, inode_new(disk));
+    names_synced(disk);
+}
+
 void disk_remove(struct disk *disk, const char *path)
 {
     remove_name(&disk->now, find(&disk->now, path));
@@ -354,6 +360,10 @@ struct disk *disk_crash(const struct disk *disk, enum disk_loss loss, struct prn
 static int64_t do_open(struct disk *disk, struct pending *pending)
 {
     const struct io_file_request *request = &pending->request;
+    const char *unopenable = disk->control.unopenable_path;
+    if (unopenable != NULL && strcmp(request->path, unopenable) == 0) {
+        return disk->control.fail_with;
+    }
     size_t size = strlen(request->path);
     struct inode *inode;
     bool is_itself = size > 2 && strcmp(request->path + size - 2, "/.") == 0;

@@ -41,6 +41,8 @@ bool disk_equal(const struct disk *a, const struct disk *b);
 
 /* Returns the bytes of a file, which the test may change; or NULL. */
 struct buf *disk_bytes(struct disk *disk, const char *path);
+/* Creates an empty file. */
+void disk_create(struct disk *disk, const char *path);
 void disk_remove(struct disk *disk, const char *path);
 
 struct disk_control {
@@ -54,6 +56,8 @@ struct disk_control {
      */
     const char *bad_path;
     uint64_t bad_offset;
+    /* Opening this file fails with `fail_with`; NULL: all files can be opened. */
+    const char *unopenable_path;
     uint64_t full_from;   /* from this operation on no file can be lengthened; 0: never */
     bool hold_writes;     /* writes do not complete */
     bool hold_reads;      /* reads do not */

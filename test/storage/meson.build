@@ -11,6 +11,8 @@ foreach name, source : {
     'storage_write': 'test_write.c',
     'storage_damage': 'test_damage.c',
     'storage_repair': 'test_repair.c',
+    'storage_quarantine': 'test_quarantine.c',
+    'storage_unreadable': 'test_unreadable.c',
     'storage_start': 'test_start.c',
     'storage_crash': 'test_crash.c',
     'storage_full': 'test_full.c',
@@ -19,13 +21,15 @@ foreach name, source : {
     'storage_receive': 'test_receive.c',
     'storage_snapshot': 'test_snapshot.c',
     'storage_snapshot_crash': 'test_snapshot_crash.c',
+    'storage_snapshot_backup': 'test_snapshot_backup.c',
+    'storage_snapshot_discard': 'test_snapshot_discard.c',
     'storage_snapshot_read': 'test_snapshot_read.c',
     'storage_snapshot_stop': 'test_snapshot_stop.c',
     'storage_snapshot_damage': 'test_snapshot_damage.c',
 }
     storage_tests += {
         name: executable(
-            'test_' + name, source, link_with: storage_scene, dependencies: [storage, cmocka],
+            'test_' + name, source, link_with: storage_scene, dependencies: [storage, cmocka, zstd],
         ),
     }
     test(

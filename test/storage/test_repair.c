@@ -187,6 +187,28 @@ static void damage_at_the_end_of_the_log_leaves_no_loss_bound(void **state)
     check_damage(disk, UINT64_MAX);
 }
 
+/* The peers can resend entries, but not this server's votes. */
+static void a_damaged_log_does_not_hide_a_lost_vote(void **state)
+{
+    (void)state;
+    struct scene scene;
+    struct disk *disk = begin_with_entries(&scene, ENTRIES);
+    struct disk *earlier = disk_copy(disk);
+    storage_vote(scene.storage, TERM + 1, VOTED_FOR);
+    write_entries(&scene, 2);
+    end(&scene);
+    struct buf *votes = disk_bytes(disk, "data/VOTE");
+    buf_clear(votes);
+    buf_append_slice(votes, buf_slice(disk_bytes(earlier, "data/VOTE")));
+    spoil(disk, first_path, DAMAGED);
+    begin(&scene, disk);
+    assert_int_equal(scene_open(&scene), KV_ERR_DAMAGED);
+    assert_non_null(strstr(scene.sentence, "may have lost a vote"));
+    end(&scene);
+    disk_free(earlier);
+    disk_free(disk);
+}
+
 static void quarantined_files_are_unchanged(void **state)
 {
     (void)state;
@@ -504,6 +526,7 @@ int main(void)
         cmocka_unit_test(an_incomplete_log_has_no_loss_bound),
         cmocka_unit_test(a_missing_file_leaves_no_loss_bound),
         cmocka_unit_test(damage_at_the_end_of_the_log_leaves_no_loss_bound),
+        cmocka_unit_test(a_damaged_log_does_not_hide_a_lost_vote),
         cmocka_unit_test(quarantined_files_are_unchanged),
         cmocka_unit_test(a_lost_log_is_reported_until_it_is_repaired),
         cmocka_unit_test(a_log_may_be_lost_again_before_it_is_repaired),

@@ -252,6 +252,56 @@ static void a_directory_marked_as_outdated_is_refused_by_every_start(void **stat
     }
 }
 
+static void an_outdated_directory_opens_on_request_and_stays_marked(void **state)
+{
+    struct bench *bench = *state;
+    fill(bench, 3);
+    storage_mark_outdated(bench->scene.storage);
+    bench->scene.options.takes_outdated = true;
+    struct storage_recovered restored;
+    reopen(bench, &restored);
+    assert_int_equal(restored.last_index, 3);
+    scene_close(&bench->scene);
+    bench->scene.options.takes_outdated = false;
+    assert_int_equal(scene_open(&bench->scene), KV_ERR_OUTDATED);
+}
+
+static void a_start_without_ids_takes_those_of_the_directory(void **state)
+{
+    struct bench *bench = *state;
+    const struct storage_options first = bench->scene.options;
+    bench->scene.options.cluster_id = 0;
+    bench->scene.options.node_id = 0;
+    struct storage_recovered restored;
+    reopen(bench, &restored);
+    assert_int_equal(restored.cluster_id, first.cluster_id);
+    assert_int_equal(restored.node_id, first.node_id);
+}
+
+static void an_interrupted_restore_or_recovery_is_not_taken_for_a_new_directory(void **state)
+{
+    struct bench *bench = begin(state);
+    disk_remove(bench->disk, "data/IDENTITY");
+    disk_remove(bench->disk, "data/VOTE");
+    remove_segments(bench);
+    disk_create(bench->disk, "data/restore.making");
+    check_damaged(bench, "data/restore.making: `kvapp restore` was interrupted");
+    disk_remove(bench->disk, "data/restore.making");
+    disk_create(bench->disk, "data/recovery.moving");
+    check_damaged(bench, "data/recovery.moving: `kvapp recover` was interrupted");
+}
+
+static void a_start_reports_whether_there_is_a_facts_file(void **state)
+{
+    struct bench *bench = *state;
+    struct storage_recovered restored;
+    reopen(bench, &restored);
+    assert_false(restored.has_facts);
+    disk_create(bench->disk, "data/FACTS");
+    reopen(bench, &restored);
+    assert_true(restored.has_facts);
+}
+
 /* Made anew, a directory is another one, though of the same node and cluster. */
 static void a_directory_that_was_emptied_has_another_incarnation(void **state)
 {
@@ -378,6 +428,10 @@ int main(void)
         CASE(an_empty_directory_is_made_only_for_a_cluster),
         CASE(a_directory_keeps_the_initial_members_that_it_was_made_with),
         CASE(a_directory_marked_as_outdated_is_refused_by_every_start),
+        CASE(an_outdated_directory_opens_on_request_and_stays_marked),
+        CASE(a_start_without_ids_takes_those_of_the_directory),
+        CASE(an_interrupted_restore_or_recovery_is_not_taken_for_a_new_directory),
+        CASE(a_start_reports_whether_there_is_a_facts_file),
         CASE(a_directory_that_was_emptied_has_another_incarnation),
         CASE(memberships_are_those_of_the_log_behind_the_snapshot),
         CASE(a_start_that_is_closed_does_not_answer_though_its_operation_fails),
