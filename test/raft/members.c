@@ -405,6 +405,32 @@ static void each_impossible_membership_is_refused(void **state)
     raft_free(raft);
 }
 
+static void a_change_cannot_lower_the_feature_level(void **state)
+{
+    (void)state;
+    uint64_t ticket = 0;
+    struct raft *raft = leader_of_one(&ticket);
+    struct raft_effects *effects = memory_new(1, sizeof *effects);
+    struct raft_event stored = {.type = RAFT_STORED, .now_ms = 600, .ticket = ticket};
+    assert_int_equal(step(raft, stored, NULL), 0);
+    const struct raft_membership low = {
+        .count = 1, .members = {{.id = 1, .voter = true}}, .level = 1};
+    struct raft_membership high = low;
+    high.level = 2;
+    const struct raft_event raised = {
+        .type = RAFT_MEMBERSHIP_PROPOSED, .now_ms = 600, .membership = &high};
+    assert_int_equal(step(raft, raised, effects), 0);
+    stored.ticket = effects->store.ticket;
+    assert_int_equal(step(raft, stored, NULL), 0);
+    assert_int_equal(propose(raft, &low), KV_ERR_INVALID);
+    assert_int_equal(raft_membership(raft)->membership.level, 2);
+    /* A follower applies the same rule to what it receives. */
+    assert_true(membership_may_follow(&low, &high));
+    assert_false(membership_may_follow(&high, &low));
+    free(effects);
+    raft_free(raft);
+}
+
 static void a_single_server_has_no_target_for_a_transfer(void **state)
 {
     (void)state;
@@ -480,6 +506,7 @@ int main(void)
         cmocka_unit_test(votes_and_appends_need_no_membership_but_replies_do),
         cmocka_unit_test(only_its_own_leader_can_start_an_election_on_a_server),
         cmocka_unit_test(each_impossible_membership_is_refused),
+        cmocka_unit_test(a_change_cannot_lower_the_feature_level),
         cmocka_unit_test(a_single_server_has_no_target_for_a_transfer),
         cmocka_unit_test(a_server_that_abstains_does_not_become_leader_even_alone),
         cmocka_unit_test(a_pre_candidate_that_must_abstain_becomes_a_follower),

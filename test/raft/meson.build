@@ -43,6 +43,18 @@ test(
 )
 
 test(
+    'raft_transfer',
+    executable(
+        'test_raft_transfer',
+        'transfer.c', 'commands.c', 'show.c',
+        link_with: raft_cluster,
+        dependencies: [raft, cmocka],
+    ),
+    protocol: 'tap',
+    env: tap,
+)
+
+test(
     'raft_input',
     executable(
         'test_raft_input',
