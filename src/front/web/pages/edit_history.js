@@ -1,12 +1,11 @@
 // The undo history. It is in the browser's IndexedDB, so that it survives a reload and can hold the
 // keys of a large deletion. An entry belongs to one user of one cluster, and is removed after a
-// day, or when it has been undone.
+// day, at a logout, or when it has been undone.
 //
 // An entry is {id, owner, time, db, title, key, undo}: `undo` is the inverse edit, or null. A
 // deletion of many keys has their `count` instead, and their values are in numbered chunks.
-import { firstSession } from './login.js';
+import { UNDO_DATABASE, firstSession } from './login.js';
 
-export const HISTORY_NAME = 'kvapp-undo';
 const LIFETIME_MS = 24 * 60 * 60 * 1000;
 const ENTRIES_MAX = 100;
 
@@ -20,7 +19,7 @@ const chunksOf = (id) => IDBKeyRange.bound([id, 0], [id, Infinity]);
 
 function open() {
     return new Promise((resolve, reject) => {
-        const request = indexedDB.open(HISTORY_NAME);
+        const request = indexedDB.open(UNDO_DATABASE);
         request.onupgradeneeded = () => {
             request.result.createObjectStore('entries', { keyPath: 'id', autoIncrement: true });
             request.result.createObjectStore('chunks');

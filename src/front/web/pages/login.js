@@ -9,6 +9,7 @@ import {
     Refusal, element, fetchJson, isProxied, sentenceOf, sessionId, setSessionId, show,
 } from './common.js';
 
+export const UNDO_DATABASE = 'kvapp-undo'; // of edit_history.js, which has values of keys
 const TICKET_TIMEOUT_MS = 3000;
 const MISSES_MAX = 10;
 const USES_TICKET = !isProxied() && /^(localhost|127\.[\d.]+|\[::1\])$/.test(location.hostname);
@@ -135,6 +136,7 @@ async function logIn(user, password, typedTicket) {
 async function logOut() {
     const session = sessionId();
     setSessionId('');
+    indexedDB.deleteDatabase(UNDO_DATABASE);
     await sendToEveryServer('session/end', { session }).catch(() => {});
     location.reload();
 }
