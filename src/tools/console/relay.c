@@ -348,7 +348,7 @@ void relays_init(struct relays *relays, struct routes *routes)
 
 void relays_done(struct relays *relays)
 {
-    while (!list_empty(&relays->all)) {
-        close_relay(relays, CONTAINER_OF(relays->all.next, struct relay, link));
+    for (struct list *at = list_pop(&relays->all); at != NULL; at = list_pop(&relays->all)) {
+        close_relay(relays, CONTAINER_OF(at, struct relay, link));
     }
 }
