@@ -9,6 +9,7 @@
 //     other types          a Scalar, which keeps the server's text
 
 export class ReplyError extends Error {}
+export class ProtocolError extends Error {} // thrown if the bytes are not RESP3
 
 // `kind` is 'status', 'double', 'big number' or 'verbatim'.
 export class Scalar {
@@ -49,6 +50,14 @@ const BLOBS = new Map([
     ['!', (text) => new ReplyError(text)],
     ['=', (text) => new Scalar('verbatim', text.slice(VERBATIM_PREFIX.length))],
 ]);
+
+function checkLine(type, text) {
+    const isValid = LINES.has(type) ? type !== ':' || /^-?\d+$/.test(text)
+        : (BLOBS.has(type) || '*~>%'.includes(type)) && /^(?:-1|0|[1-9]\d*)$/.test(text);
+    if (!isValid) {
+        throw new ProtocolError('The server sent an invalid reply.');
+    }
+}
 
 function mapOf(items) {
     return new Map(Array.from({ length: items.length / 2 },
@@ -92,6 +101,7 @@ export class ReplyDecoder {
             }
             const type = String.fromCharCode(bytes[at]);
             const text = stringOfBytes(bytes.subarray(at + 1, end));
+            checkLine(type, text);
             const size = BLOBS.has(type) && text !== '-1' ? Number(text) + 2 : 0;
             if (end + 2 + size > bytes.length) {
                 this.needed = end + 2 + size - at;
