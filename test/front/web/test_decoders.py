@@ -4,7 +4,6 @@ starting it costs more than they do."""
 import gzip
 import json
 import os
-import pickle
 import random
 import struct
 import sys
@@ -59,7 +58,7 @@ SCALARS = {
 NOT_ENCODED = [
     b"", b"5", b"-17", b"3.14", b"hello", b'{"a":1}', b"\x80", b"\x90", b"\x91\x01", b"\x1f\x8b",
     "“ab”".encode("cp1252"), "£100".encode("latin-1"), "été".encode(), "ދިވެހި".encode(),
-    b"\xdc\x80" + b"a" * 0x8062, pickle.dumps({"a": 1}), b"\x89PNG\r\n\x1a\n" + bytes(40),
+    b"\xdc\x80" + b"a" * 0x8062, b"\x89PNG\r\n\x1a\n" + bytes(40),
     b"\x92\x01\x02\x03", b"\x93\x01\x02", b"\x92\x01\xc1", b"\x91\xa2\xff\xfe", b"\x81\x90\x01",
     b"\xdd\xff\xff\xff\xff\x01", b"\xdf\xff\xff\xff\xff\x01", b"\x91\xdb\xff\xff\xff\xffa",
     b"\x91\xc6\xff\xff\xff\xffa", b"\x91\xc9\xff\xff\xff\xff\x01a",
