@@ -1,19 +1,28 @@
-// Decodes gzip and MessagePack, also nested. No layer produces more than a limit, whatever the
-// value declares, so time and memory are bounded.
+// Recognizes and decodes a value's layers: compression, and then a serialization format. Nothing in
+// a value is executed. No layer produces more than a limit, whatever the value declares, and each
+// takes time in proportion to its input and output, so time and memory are bounded.
 /* global DecompressionStream */
 import { formatBytes } from './common.js';
-import { arrayOf, bytesOfArray, indentJson, isJson } from './keys_bytes.js';
+import { arrayOf, bytesOfArray, indentJson, isBinary, isJson, wholeCharacters }
+    from './keys_bytes.js';
+import { decodeKubernetes } from './keys_kubernetes.js';
 import { decodeMessagePack } from './keys_msgpack.js';
+import { indentNotation } from './keys_notation.js';
+import { decodePhp } from './keys_php.js';
+import { decodePickle } from './keys_pickle.js';
+import { decompressZstd, isZstd } from './keys_zstd.js';
 
 export const DECODED_SIZE_MAX = 2 * 1024 * 1024;
 const GZIP = '\x1f\x8b\x08';
-const GZIP_LAYERS_MAX = 3;
+const OUTER_LAYERS_MAX = 3; // around the innermost format
+const ZLIB_EVIDENCE_SIZE = 512;
+const FORMATS = [decodeKubernetes, decodePickle, decodePhp, decodeMessagePack];
 
-// Returns {bytes, isCut, problem}. `isPartial` says that `bytes` are only the beginning.
-async function gunzip(bytes, isPartial, limit) {
+// Returns {bytes, isCut, hasFailed, problem}. `isPartial` says that `bytes` are only the beginning.
+async function inflate(layer, bytes, isPartial, limit) {
     // The browser inflates a chunk completely, to up to 1032 times its size.
     const chunkSize = Math.max(64, limit >> 10);
-    const { readable, writable } = new DecompressionStream('gzip');
+    const { readable, writable } = new DecompressionStream(layer === 'zlib' ? 'deflate' : layer);
     const reader = readable.getReader();
     const writer = writable.getWriter();
     (async () => {
@@ -35,44 +44,90 @@ async function gunzip(bytes, isPartial, limit) {
         }
         return { bytes: output, isCut: false };
     } catch {
-        return { bytes: output, isCut: true, problem: isPartial ? undefined
-            : 'Decompression stopped: the gzip data is corrupt, truncated or has trailing bytes.' };
+        return { bytes: output, isCut: true, hasFailed: true, problem: isPartial ? undefined
+            : `Decompression stopped: the ${layer} data is corrupt, truncated or has trailing ` +
+            'bytes.' };
     }
 }
 
+// The header has the method 8, a window of at most 32 KiB, no dictionary, and a check value.
+function hasZlibHeader(bytes) {
+    const header = 256 * bytes.charCodeAt(0) + bytes.charCodeAt(1);
+    return (header & 0x8f20) === 0x0800 && header % 31 === 0;
+}
+
+// Returns {layer, bytes, isCut, problem}, or null if the bytes are not compressed.
+async function decompress(bytes, isPartial, limit) {
+    if (bytes.startsWith(GZIP)) {
+        return { layer: 'gzip', ...await inflate('gzip', bytes, isPartial, limit) };
+    }
+    if (isZstd(bytes)) {
+        return { layer: 'zstd', ...decompressZstd(bytes, isPartial, limit) };
+    }
+    if (!hasZlibHeader(bytes) || !isBinary(wholeCharacters(bytes, isPartial))) {
+        return null;
+    }
+    // One in 2,000 random values has such a header, so require a valid checksum or much output.
+    const inner = await inflate('zlib', bytes, isPartial, limit);
+    return inner.hasFailed && inner.bytes.length < ZLIB_EVIDENCE_SIZE ? null
+        : { layer: 'zlib', ...inner };
+}
+
+// Decodes the outermost layer. `inner` has the {bytes, size} in which another layer may follow.
+async function peel({ bytes, size }, limit) {
+    const plain = await decompress(bytes, bytes.length < size, limit);
+    if (plain !== null) {
+        const isCut = plain.isCut || bytes.length < size;
+        return { ...plain,
+            inner: { bytes: plain.bytes, size: isCut ? Infinity : plain.bytes.length } };
+    }
+    for (const decode of FORMATS) {
+        const decoded = decode(bytes, size, limit);
+        if (decoded !== null) {
+            return { ...decoded, isNotation: true };
+        }
+    }
+    return null;
+}
+
 // `bytes` are the beginning of a value of `size` bytes. Returns null if it is not encoded, or else
-// {layers, bytes, isCut, problem}, with layers such as ['gzip', 'JSON'].
+// {layers, bytes, isNotation, isCut, problem}, with layers such as ['gzip', 'JSON'].
 export async function decodeValue(bytes, size = bytes.length, limit = DECODED_SIZE_MAX) {
     const layers = [];
-    let value = { bytes, isCut: bytes.length < size };
-    const peel = (layer, inner) => {
-        layers.push(layer);
-        value = { bytes: inner.bytes, isCut: value.isCut || inner.isCut,
-            problem: value.problem ?? inner.problem };
-    };
-    while (value.bytes.startsWith(GZIP) && layers.length < GZIP_LAYERS_MAX) {
-        peel('gzip', await gunzip(value.bytes, value.isCut, limit));
+    let value = { inner: { bytes, size } };
+    let problem;
+    while (value.inner) {
+        const next = await peel(value.inner, limit);
+        if (next === null) {
+            break;
+        }
+        if (layers.length >= OUTER_LAYERS_MAX + (next.isNotation ? 1 : 0)) {
+            problem = problem ?? `Only ${layers.length} layers are decoded.`;
+            break;
+        }
+        layers.push(next.layer);
+        problem = problem ?? next.problem;
+        value = { ...next, isCut: next.isCut || value.inner.bytes.length < value.inner.size };
     }
-    const innerSize = value.isCut ? Infinity : value.bytes.length;
-    const unpacked = decodeMessagePack(value.bytes, layers.length > 0 ? innerSize : size, limit);
-    if (unpacked !== null) {
-        peel('MessagePack', unpacked);
-    } else if (layers.length === 0) {
+    if (layers.length === 0) {
         return null;
-    } else if (value.bytes.startsWith(GZIP)) {
-        value.problem = `Only ${GZIP_LAYERS_MAX} layers of gzip are decoded.`;
-    } else if (!value.isCut && isJson(value.bytes)) {
+    }
+    const { isCut, isNotation = false } = value;
+    if (!isNotation && !isCut && isJson(value.bytes)) {
         layers.push('JSON');
     }
-    if (value.isCut && value.problem === undefined) {
-        value.problem = `Decoding stopped at the limit of ${formatBytes(limit)}. ` +
+    if (isCut && problem === undefined) {
+        problem = `Decoding stopped at the limit of ${formatBytes(limit)}. ` +
             'Only the beginning of the value is shown.';
     }
-    return { layers, ...value };
+    return { layers, bytes: value.bytes, isNotation, isCut, problem };
 }
 
 // Returns the bytes that best show a value: decoded, and indented if they are structured.
 export function readableBytes(bytes, decoded) {
     const inner = decoded?.bytes ?? bytes;
-    return decoded?.layers.includes('MessagePack') || isJson(inner) ? indentJson(inner) : inner;
+    if (decoded?.isNotation) {
+        return indentNotation(inner);
+    }
+    return isJson(inner) ? indentJson(inner) : inner;
 }

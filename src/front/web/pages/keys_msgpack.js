@@ -4,15 +4,13 @@
 // Almost any bytes begin like MessagePack. To avoid false positives, a value must be exactly one
 // map or array, with UTF-8 strings, and strings or numbers as keys, and must not be valid text.
 import { arrayOf, hexOf, isUtf8, wholeCharacters } from './keys_bytes.js';
+import { DEPTH_MAX } from './keys_notation.js';
+import { Incomplete, Invalid, outcomeOf } from './keys_parse.js';
 
 const SIZE_MIN = 3; // Shorter values are more likely bitmaps.
-const DEPTH_MAX = 100;
 const CONTAINER = /^[\x81-\x8f\x91-\x9f\xdc-\xdf]/;
 const CONSTANTS = { 0xc0: 'null', 0xc2: 'false', 0xc3: 'true' };
 const TIMESTAMP = -1;
-
-class Invalid extends Error {}
-class Incomplete extends Error {} // The rest of the value was not loaded.
 
 // Returns the offset of the next `count` bytes, and skips them.
 function advance(input, count) {
@@ -140,7 +138,7 @@ function convertToken(input, open) {
 }
 
 // `bytes` are the beginning of a value of `size` bytes. Returns null if it is not MessagePack, or
-// else {bytes, isCut, problem} with at most `limit` bytes.
+// else {layer, bytes, isCut, problem} with at most `limit` bytes.
 export function decodeMessagePack(bytes, size, limit) {
     if (size < SIZE_MIN || !CONTAINER.test(bytes) ||
         isUtf8(wholeCharacters(bytes, bytes.length < size))) {
@@ -149,23 +147,17 @@ export function decodeMessagePack(bytes, size, limit) {
     const input = { bytes, size, at: 0, view: new DataView(arrayOf(bytes).buffer) };
     const open = [];
     let text = '';
-    try {
+    const outcome = outcomeOf(() => {
         do {
             const token = convertToken(input, open);
             text += text.length > limit ? '' : token; // The rest is still validated.
         } while (open.length > 0 && open.length <= DEPTH_MAX);
-    } catch (error) {
-        if (error instanceof Invalid) {
-            return null;
-        }
-        if (!(error instanceof Incomplete)) {
-            throw error;
-        }
-    }
-    if (open.length === 0 && input.at !== size) {
+    });
+    if (outcome === 'invalid' || (open.length === 0 && input.at !== size)) {
         return null;
     }
-    return { bytes: text.slice(0, limit), isCut: open.length > 0 || text.length > limit,
+    return { layer: 'MessagePack', bytes: text.slice(0, limit),
+        isCut: open.length > 0 || text.length > limit,
         problem: open.length > DEPTH_MAX
             ? `MessagePack is decoded only to a depth of ${DEPTH_MAX} levels.` : undefined };
 }

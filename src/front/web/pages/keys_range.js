@@ -51,7 +51,7 @@ function drawDecoded({ decoded, readable }, state) {
     return [decoded.problem && drawWarning(decoded.problem),
         drawPager('Decoded bytes', offset, bytes.length, readable.length,
             (part) => ({ ...state, part })),
-        drawBytes(shown, format, offset)];
+        readable === '' ? null : drawBytes(shown, format, offset)];
 }
 
 function drawStored({ value, before, offset, next }, bytes, format, state) {

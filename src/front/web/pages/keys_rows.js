@@ -15,7 +15,8 @@ function drawSummary(preview) {
     const bytes = decoded?.bytes ?? startOf(preview);
     const line = wholeCharacters(bytes.slice(0, SUMMARY_SIZE), bytes.length > SUMMARY_SIZE);
     return [decoded ? pill('second layers', layersOf(decoded)) : null,
-        drawName(isBinary(line) ? line : line.replace(/(\S)\r?\n\s*(?=\S)/g, '$1 '))];
+        bytes === '' && decoded?.isCut ? element('span', { class: 'quiet' }, 'no preview')
+            : drawName(isBinary(line) ? line : line.replace(/(\S)\r?\n\s*(?=\S)/g, '$1 '))];
 }
 
 // `state` shows the whole value.
