@@ -17,7 +17,7 @@ declare -A tools=(
     [meson]='meson 1.0' [python3]='python3 3.10' [libc6-dev]=cc [ninja-build]=ninja [iproute2]=ip
     [redis-tools]=redis-cli [nftables]=nft [nodejs]=node [etcd-client]=etcdctl [etcd-server]=etcd
     [chromium-driver]=chromedriver [libclang-rt-14-dev]=clang-14 [golang-go]=go
-    [prometheus]=promtool
+    [prometheus]=promtool [php-cli]=php
 )
 # Installing one of these would start a service, so they are only unpacked, into $unpacked.
 service_packages=(etcd-server prometheus redis-server)

@@ -1,22 +1,27 @@
-"""The key browser's decoders and its diff, in a real browser. One browser runs all checks, because
-starting it costs more than they do."""
+"""The key browser's decoders and its diff, in a real browser. A case has many checks, because
+starting the browser costs more than they do. test_formats.py tests the formats in depth."""
 
 import gzip
 import json
 import os
+import pickle
 import random
 import struct
 import sys
+import zlib
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
+TESTS = os.path.abspath(os.path.join(os.path.dirname(__file__), "../.."))
+sys.path[:0] = [os.path.join(TESTS, path) for path in ("lib", "front/etcd")]
 
 from browser import Browser
-from browsing import pack
+from browsing import pack, send
 from cluster import Environment
+from formats import LIMIT, PHP_SESSION, ZSTD_MAGIC, php, pod, prose, python_session, zstd
 from tap import case, expect, expect_equal, run
-from web_pages import opened
+from web_pages import HAS_TEXT, click_link, opened, take_pictures
 
-LIMIT = 2 * 1024 * 1024
+import etcd
+
 DECODE = """return import('./keys_decode.js').then(({ decodeValue }) => Promise.all(
     arguments[0].map(async ([hex, size]) => {
         const bytes = hex.replace(/../g, (pair) => String.fromCharCode(parseInt(pair, 16)));
@@ -110,6 +115,20 @@ def check_gzip(browser: Browser, rng: random.Random) -> None:
     expect(len(start) > 1000 and long.startswith(start), "the start of a preview", len(start))
 
 
+def check_zlib(browser: Browser, rng: random.Random) -> None:
+    """Chromium and Node.js differ in when they report errors."""
+    text = prose(rng, 20_000)
+    whole = zlib.compress(text)
+    good, *damaged = decode(browser, whole, whole[:-1], whole[:-4] + bytes(4), whole + b"x")
+    expect_equal((good["layers"], good["size"], good["problem"]), ("zlib", len(text), ""))
+    for one in damaged:
+        expect("the zlib data is corrupt" in one["problem"], one["problem"])
+    start = decode(browser, whole[:1024], size=len(whole))[0]["start"].encode()
+    expect(len(start) > 1000 and text.startswith(start), "the start of a preview", len(start))
+    noise = [b"x\x9c" + rng.randbytes(30) for _ in range(200)]
+    expect_equal(decode(browser, *noise), [None] * len(noise), "random bytes after a header")
+
+
 def check_limits(browser: Browser) -> None:
     bomb = gzip.compress(bytes(16 * LIMIT))
     layers = b"x"
@@ -170,8 +189,44 @@ def values_are_decoded_and_compared_within_limits(env: Environment) -> None:
     with opened(env, "http://%s/keys.html" % server.http_address) as browser:
         check_messagepack(browser, rng)
         check_gzip(browser, rng)
+        check_zlib(browser, rng)
         check_limits(browser)
         check_diff(browser, rng)
+
+
+@case(timeout=300)
+def each_format_is_shown_as_text_in_values_rows_and_diffs(env: Environment) -> None:
+    server = etcd.cluster(env, size=1).servers[0]
+    values = {"django": zlib.compress(pickle.dumps(python_session())), "php": php(env, PHP_SESSION),
+              "report": zstd(json.dumps({"text": prose(random.Random(1), 9000).decode()}).encode()),
+              "with-dictionary": ZSTD_MAGIC + b"\x21\x07\x01\x09\0\0a"}
+    send(server, *(["SET", name, value] for name, value in values.items()),
+         *(["HSET", "all", name, value] for name, value in values.items()))
+    for image in b"nginx:1.25", b"nginx:1.27":
+        etcd.post(server, "kv/put", {"key": b"/registry/pods/web-0", "value": pod(image)})
+    with opened(env, "http://%s/keys.html" % server.http_address) as browser:
+        def expect_view(name: str, *texts: tuple[str, str]) -> None:
+            for place, text in texts:
+                browser.wait(HAS_TEXT, "#value " + place, text, seconds=60)
+            expect(not browser.run("return !!document.querySelector('#value img')"), "no markup")
+            take_pictures(env, browser, "decoded-" + name)
+
+        browser.run("location.hash = 'key=django'")
+        expect_view("pickle", (".tabs", "zlib › pickle"), ("pre", '"id": %d' % (2**64 + 1)),
+                    ("pre", "Zoë <img src=x>"), ("pre", '(2, decimal.Decimal("4.50"))'))
+        browser.run("location.hash = 'key=php'")
+        expect_view("php", (".tabs", "PHP session"), ("pre", '"user": App\\User {'),
+                    ("pre", "<img src=x>"))
+        browser.run("location.hash = 'key=with-dictionary'")
+        expect_view("dictionary", (".warning", "needs dictionary 7"))
+        browser.run("location.hash = 'key=all'")
+        click_link(browser, "#value .rows", "zstd")
+        expect_view("rows", (".rows", "no preview"), (".detail", '"text": "'))
+        browser.run("location.hash = 'db=etcd&key=/registry/pods/web-0'")
+        expect_view("diff", (".diff del", '2: "nginx:1.25"'), (".diff ins", '2: "nginx:1.27"'),
+                    (".rows", '"kind":"Pod"'))
+        click_link(browser, "#value", "open")
+        expect_view("kubernetes", (".tabs", "k8s protobuf"), ("> pre", '"namespace": "default"'))
 
 
 if __name__ == "__main__":
