@@ -491,46 +491,6 @@ void front_flush(struct front *front)
 
 /* ---- all connections ---- */
 
-/* Closes the connection whose last request is the oldest. Returns false if all are being closed. */
-static bool make_room(struct port *port)
-{
-    const struct list *all = &port->connections;
-    for (struct list *at = all->next; at != all; at = at->next) {
-        struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
-        if (connection_is_open(connection)) {
-            connection_abort(connection);
-            return true;
-        }
-    }
-    return false;
-}
-
-void connection_hand_over(struct client_connection *connection, struct port *port,
-                          const struct protocol *protocol)
-{
-    CHECK(connection_is_open(connection) && connection->waiting == 0 &&
-          connection->ahead.size == 0);
-    if (port->is_http && port->count >= port->count_max) {
-        (void)make_room(port);
-    }
-    if (connection->spare != NULL) {
-        spare_note_probe(connection);
-        spare_lost(connection);
-        spare_end(connection);
-    }
-    unfinished_lost(connection);
-    connection->protocol->close(connection);
-    connection->port->count--;
-    list_remove(&connection->link);
-    list_remove(&connection->dirty);
-    list_remove(&connection->stuck); /* take_bytes puts it back if it is paused. */
-    connection->port = port;
-    port->count++;
-    list_push(&port->connections, &connection->link);
-    connection_mark_dirty(connection);
-    protocol_use(connection, protocol);
-}
-
 static void admit(struct port *port, struct io_stream *stream, int64_t error, bool is_at_etcd_port)
 {
     struct front *front = port->front;
@@ -539,7 +499,7 @@ static void admit(struct port *port, struct io_stream *stream, int64_t error, bo
         return;
     }
     const bool is_full = port_client_count(port) >= port->count_max;
-    if (is_full && port->is_http && !make_room(port)) {
+    if (is_full && port->is_http && !port_make_room(port)) {
         TRACE(front->trace, TRACE_WARN, "rejected a client: too many HTTP connections (%zu)",
               port->count);
         port->counts.rejected++;

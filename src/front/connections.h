@@ -179,10 +179,6 @@ bool connection_is_full(const struct client_connection *connection);
 void connection_mark_dirty(struct client_connection *connection);
 /* Stops reading from the connection, and closes it after the last reply. */
 void connection_end(struct client_connection *connection);
-/* Frees the protocol's state, and continues with another protocol at another port. The connection
- * must have no open request. Buffered replies are still sent. */
-void connection_hand_over(struct client_connection *connection, struct port *port,
-                          const struct protocol *protocol);
 /* Closes the connection immediately, and discards unsent replies. */
 void connection_abort(struct client_connection *connection);
 

@@ -97,6 +97,19 @@ int front_listen_for_etcd(struct kvapp_node *node, const struct io_addresses *ad
                          &front->clients->etcd_listeners);
 }
 
+bool port_make_room(struct port *port)
+{
+    const struct list *all = &port->connections;
+    for (struct list *at = all->next; at != all; at = at->next) {
+        struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
+        if (connection_is_open(connection)) {
+            connection_abort(connection);
+            return true;
+        }
+    }
+    return false;
+}
+
 static void close_all(struct port *port)
 {
     struct list *all = &port->connections;

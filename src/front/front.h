@@ -137,6 +137,8 @@ struct command_counts front_count_commands(const struct front *front);
 struct port *port_new(struct front *front);
 /* A connection that begins with no preface gets the first protocol that accepts its first byte. */
 void port_add_protocol(struct port *port, const struct protocol *protocol);
+/* Closes the connection whose last request is the oldest. Returns false if all are being closed. */
+bool port_make_room(struct port *port);
 
 /* Copies `process`, in which the caller has set the node and the fields that src/server lends. Call
  * front_free when every connection is closed. */

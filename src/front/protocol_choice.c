@@ -52,3 +52,29 @@ struct slice protocol_choose(struct client_connection *connection, struct slice 
     }
     return earlier;
 }
+
+void protocol_hand_over(struct client_connection *connection, struct port *port,
+                        const struct protocol *protocol)
+{
+    CHECK(connection_is_open(connection) && connection->waiting == 0 &&
+          connection->ahead.size == 0);
+    if (port->is_http && port->count >= port->count_max) {
+        (void)port_make_room(port);
+    }
+    if (connection->spare != NULL) {
+        spare_note_probe(connection);
+        spare_lost(connection);
+        spare_end(connection);
+    }
+    unfinished_lost(connection);
+    connection->protocol->close(connection);
+    connection->port->count--;
+    list_remove(&connection->link);
+    list_remove(&connection->dirty);
+    list_remove(&connection->stuck); /* take_bytes puts it back if it is paused. */
+    connection->port = port;
+    port->count++;
+    list_push(&port->connections, &connection->link);
+    connection_mark_dirty(connection);
+    protocol_use(connection, protocol);
+}

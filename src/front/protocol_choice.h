@@ -14,4 +14,9 @@ const struct protocol *protocol_by_byte(const struct port *port, uint8_t first);
 /* Sets the protocol, and creates its state. */
 void protocol_use(struct client_connection *connection, const struct protocol *protocol);
 
+/* Frees the protocol's state, and continues with another protocol at another port. The connection
+ * must have no open request. Buffered replies are still sent. */
+void protocol_hand_over(struct client_connection *connection, struct port *port,
+                        const struct protocol *protocol);
+
 #endif

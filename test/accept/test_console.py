@@ -249,7 +249,9 @@ def a_conflict_shows_three_values_and_overwrites_nothing(env: Environment) -> No
 @case(timeout=600)
 def etcd_keys_are_edited_and_restored(env: Environment) -> None:
     with editing(env) as (page, site):
-        page.show(db="etcd")
+        page.show()
+        page.browser.click("#other-keyspace [value=etcd]")
+        page.wait("#keyspaces [aria-current]", "etcd")
         page.edit("New key", place="#list", Name="/app/a", Value="one")
         page.edit("Edit…", Value="two")
         page.edit("Expire…", Time="10m")
@@ -267,7 +269,7 @@ def etcd_keys_are_edited_and_restored(env: Environment) -> None:
         page.edit("Rename…", New="/app/b")
         page.wait("#value h2", "/app/b")
         page.edit("Delete…")
-        expect_equal(site.etcd("list", "/app/"), "", "after the deletion")
+        expect_equal(site.etcd("list", "/app/"), "No keys found", "after the deletion")
         page.undo()
         page.undo()
         expect_equal(site.etcd("get", "/app/a"), "theirs", "after undo")
@@ -285,8 +287,7 @@ def etcd_keys_are_edited_and_restored(env: Environment) -> None:
 
 
 def leader_of(site: Site) -> int:
-    members = json.loads(site.administrator.run("client", "--json", "member", "list"))["members"]
-    return next(member["id"] for member in members if member["leader"])
+    return int(json.loads(site.administrator.run("client", "--json", "member", "list"))["leader"])
 
 
 def lead_where_the_page_is(page: Editor, site: Site) -> int:

@@ -1,11 +1,14 @@
 /*
  * Decodes any bytes as an HTTP request, once whole and once without their end. The result must not
- * depend on how much has arrived, unless the request is incomplete.
+ * depend on how much has arrived, unless the request is incomplete. Also decodes them as the body
+ * of the write route.
  */
 #include "base/assert.h"
 #include "base/hash.h"
 #include "kvapp/err.h"
+#include "protocol/http/command_list.h"
 #include "protocol/http/http_request.h"
+#include "protocol/resp/resp_client.h"
 
 #include <stdlib.h>
 
@@ -73,11 +76,27 @@ static int transcribe(struct slice bytes, struct buf *out)
     return err;
 }
 
+/* Whatever the words contain, they become whole RESP requests. */
+static void check_command_list(struct slice body)
+{
+    struct buf requests = {0};
+    if (command_list_decode(body, &requests) == NULL) {
+        CHECK(requests.size > 0 && requests.size <= COMMAND_LIST_GROWTH * body.size);
+        for (struct slice rest = buf_slice(&requests); rest.size > 0;) {
+            struct response request;
+            CHECK(response_decode(&rest, &request) == 0 && request.type == '*');
+            CHECK(request.number > 0 && !slice_is_word(response_next(&request).text, "auth"));
+        }
+    }
+    buf_done(&requests);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size == 0) {
         return 0;
     }
+    check_command_list(slice_of(data, size));
     struct buf whole = {0};
     struct buf part = {0};
     int expected = transcribe(slice_of(data, size), &whole);

@@ -42,7 +42,9 @@ def resp():
 
 
 def http():
-    return requests_of("front/web/requests.txt")
+    yield from requests_of("front/web/requests.txt")
+    yield b'[["SET", "k", "%00%0d%0a+"], ["get",""]]'
+    yield b'[["%61uth","x"]]'
 
 
 def native():

@@ -42,10 +42,13 @@ class Editor:
         """Opens a key, or the list, and waits until its buttons can have appeared."""
         fragment = urllib.parse.urlencode({**state, **({} if key is None else {"key": key})},
                                           quote_via=urllib.parse.quote)
-        self.browser.run("document.querySelector('#value')?.replaceChildren()")
+        # The detour discards what the page has, even if it shows the same key.
+        self.browser.open(f"{self.origin}/keys.html#db=15")
+        self.wait("#value", "Select a key")
         self.browser.open(f"{self.origin}/keys.html#{fragment or 'db=0'}")
+        self.wait("#keyspaces [aria-current]", str(state.get("db", 0)))
         self.browser.wait("return document.querySelector(arguments[0])",
-                          "#list .status:not(:has(progress))" if key is None else "#value > p",
+                          "#list .status:not(:has(progress))" if key is None else "#value > h2 + p",
                           seconds=WAIT_S)
 
     def press(self, title: str, place: str = DIALOG, row: str = "") -> None:

@@ -7,7 +7,7 @@ import { Refusal, element, fetchResponse } from './common.js';
 import { openDialog } from './dialog.js';
 import { withTicket } from './keys_api.js';
 import { firstSession, offerLogin, sendToEveryServer } from './login.js';
-import { ReplyDecoder } from './resp.js';
+import { ProtocolError, ReplyDecoder } from './resp.js';
 
 export const BODY_SIZE_MAX = 16 * 1024 * 1024;
 const LOGIN_TOO_OLD = 428;
@@ -28,6 +28,7 @@ async function confirmLogin(isForEtcd) {
     const dialog = openDialog({
         title: 'Confirm your login',
         content: [element('p', {}, 'Your login is more than 15 minutes old.'),
+            element('input', { autocomplete: 'username', value: user, hidden: true }),
             element('label', {}, `Password of “${user}”`, password)],
         buttons: [{ title: 'Continue', act: async () => {
             await sendToEveryServer('session', { user, password: password.value });
@@ -82,8 +83,14 @@ async function exchange(query, commands, onReply, signal) {
     const reader = response.body.getReader();
     const decoder = new ReplyDecoder();
     const read = () => reader.read().catch(() => ({ done: true }));
-    for (let part = await read(); !part.done; part = await read()) {
-        decoder.take(part.value).forEach((reply) => onReply(reply));
+    try {
+        for (let part = await read(); !part.done; part = await read()) {
+            decoder.take(part.value).forEach((reply) => onReply(reply));
+        }
+    } catch (error) {
+        reader.cancel().catch(() => {});
+        throw error instanceof ProtocolError
+            ? new Refusal(500, 'the console cannot show the reply to this command') : error;
     }
 }
 

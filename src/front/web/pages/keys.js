@@ -14,9 +14,11 @@ import { forgetLoaded, loadValue } from './keys_load.js';
 import { listPane, showInPane, switchPanes, valuePane } from './keys_panes.js';
 import { keyState } from './keys_rows.js';
 import { drawHeading, drawHelp, drawValue } from './keys_value.js';
+import { firstSession } from './login.js';
 
 const PERIOD_MS = 2000;
 const TYPING_MS = 300;
+const KEYSPACES = [...Array(16).keys(), 'etcd'].map(String);
 const FIRST_TYPES = ['string', 'hash', 'list']; // The others follow in the server's order.
 
 const place = (id) => document.getElementById(id);
@@ -84,6 +86,19 @@ function showKeyspaces() {
         link({ db, search: state.search }, { 'aria-current': db === state.db && 'true' },
             keyspaceName(db),
             keys === undefined ? null : element('small', { class: 'number' }, formatCount(keys)))));
+}
+
+// Empty keyspaces have no tab, but their first key must be created somewhere.
+async function offerEmptyKeyspaces() {
+    const select = place('other-keyspace');
+    show(select, element('option', { value: '' }, 'Other…'),
+        KEYSPACES.map((db) => element('option', { value: db }, keyspaceName(db))));
+    select.addEventListener('change', () => {
+        location.assign(addressOf({ db: select.value }));
+        select.value = '';
+    });
+    const session = await firstSession;
+    select.hidden = !session?.may_edit;
 }
 
 // Until the server has named its types, only the one in the address is offered.
@@ -222,6 +237,7 @@ function refresh() {
 
 function start() {
     showState();
+    offerEmptyKeyspaces();
     startActions(refresh);
     keepRunning('health', 'health', loadHealth, () => {});
 }

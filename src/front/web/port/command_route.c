@@ -228,11 +228,11 @@ int command_route_hand_over(struct client_connection *connection, struct command
     connection->console = handover->console;
     client_forget_users(connection);
     if (handover->console.is_etcd) {
-        connection_hand_over(connection, clients, clients->gateway);
+        protocol_hand_over(connection, clients, clients->gateway);
         client_note_user(connection, user);
     } else {
         put_redis_head(connection);
-        connection_hand_over(connection, clients, protocol_by_byte(clients, '*'));
+        protocol_hand_over(connection, clients, protocol_by_byte(clients, '*'));
         login_as(connection, accounts_find(login_accounts(connection), user));
     }
     const int result = connection->protocol->take(connection, buf_slice(&handover->bytes));

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "front/front.h"
+#include "front/protocol_choice.h"
 
 #include <stdlib.h>
 
@@ -38,7 +39,7 @@ static int take(struct client_connection *connection, struct slice bytes)
         buf_print(send_buffer_begin(&connection->out), "+OK\r\n");
         connection_reply_end(connection);
         connection->is_tunnel = true;
-        connection_hand_over(connection, http, http->protocols[0]);
+        protocol_hand_over(connection, http, http->protocols[0]);
     }
     return 0;
 }
