@@ -52,6 +52,13 @@ struct http_refusal {
     const char *sentence;
 };
 
+/* Returns false. */
+static inline bool http_refuse(int status, const char *sentence, struct http_refusal *ret_refusal)
+{
+    *ret_refusal = (struct http_refusal){.status = status, .sentence = sentence};
+    return false;
+}
+
 /*
  * Decodes the first request. Returns 0 and the size of the request without its body, or
  * KV_ERR_INCOMPLETE. Returns KV_ERR_MALFORMED and the refusal if the request breaks the protocol;

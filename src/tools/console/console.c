@@ -172,6 +172,7 @@ static void serve(struct console *console)
     (void)fflush(stdout);
     if (options_number(console->options, OPTION_NO_BROWSER) == 0) {
         desktop_open_browser(&console->desktop, link);
+        console->routes.gate.is_token_exposed = console->desktop.opener != 0;
     }
     while (!interrupt_pending()) {
         run_turn(console);

@@ -3,6 +3,7 @@
 #include "base/fixed_text.h"
 #include "base/secret.h"
 #include "protocol/resp/resp_client.h"
+#include "tools/console/socket_owner.h"
 
 #include <inttypes.h>
 
@@ -12,13 +13,8 @@ void gate_new_link(struct gate *gate, struct io *io, char *ret_link, size_t size
 {
     (void)snprintf(gate->token, sizeof gate->token, "%016" PRIx64 "%016" PRIx64, io_random(io),
                    io_random(io));
+    gate->is_token_exposed = false;
     (void)snprintf(ret_link, size, "http://127.0.0.1:%u/#token=%s", gate->port, gate->token);
-}
-
-static bool refuse(int status, const char *sentence, struct http_refusal *ret_refusal)
-{
-    *ret_refusal = (struct http_refusal){.status = status, .sentence = sentence};
-    return false;
 }
 
 /* Another site can make its own name resolve to this machine, but it cannot have these names. */
@@ -40,14 +36,15 @@ bool gate_is_own_site(const struct gate *gate, const struct http_request *reques
                       struct http_refusal *ret_refusal)
 {
     if (!is_own_host(gate, request->host)) {
-        return refuse(421, "unknown host name: open the link that kvapp console has printed",
-                      ret_refusal);
+        return http_refuse(421, "unknown host name: open the link that kvapp console has printed",
+                           ret_refusal);
     }
     char origin[64];
     (void)snprintf(origin, sizeof origin, "http://%.*s", SHOWN(request->host));
     if ((request->has_origin || request->is_post) &&
         !slice_equal(request->origin, slice_of_string(origin))) {
-        return refuse(403, "the Origin header must be that of the console's page", ret_refusal);
+        return http_refuse(403, "the Origin header must be that of the console's page",
+                           ret_refusal);
     }
     return true;
 }
@@ -66,12 +63,14 @@ static bool find_secret(const struct http_request *request, const char *name,
     return is_found;
 }
 
-void gate_redeem(struct gate *gate, const struct http_request *request)
+void gate_redeem(struct gate *gate, const struct http_request *request,
+                 const struct io_address *sender)
 {
     char token[GATE_SECRET_SIZE];
     char session[GATE_SECRET_SIZE];
     if (find_secret(request, "token", token) && find_secret(request, "session", session) &&
-        secret_equal(slice_of_string(token), slice_of_string(gate->token))) {
+        secret_equal(slice_of_string(token), slice_of_string(gate->token)) &&
+        (!gate->is_token_exposed || socket_owner_is_self(sender, gate->port))) {
         gate->token[0] = '\0';
         text_copy(gate->sessions[gate->session_count % GATE_SESSIONS_MAX], GATE_SECRET_SIZE,
                   slice_of_string(session));
@@ -90,8 +89,9 @@ bool gate_admits(const struct gate *gate, const struct http_request *request,
             }
         }
     }
-    return refuse(403,
-                  "this browser has no valid session. Each link works only once: press Enter in "
-                  "the terminal of `kvapp console`, and open the new link",
-                  ret_refusal);
+    return http_refuse(
+        403,
+        "this browser has no valid session. Each link works only once: press Enter in "
+        "the terminal of `kvapp console`, and open the new link",
+        ret_refusal);
 }

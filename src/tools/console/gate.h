@@ -17,7 +17,9 @@ enum { GATE_SESSIONS_MAX = 32, GATE_SECRET_SIZE = 128 };
 /* A zeroed struct admits nobody. */
 struct gate {
     uint16_t port;
-    char token[GATE_SECRET_SIZE];                       /* "": it has been used */
+    char token[GATE_SECRET_SIZE]; /* "": it has been used */
+    /* Other users can see the token in the process list, so only this user may redeem it. */
+    bool is_token_exposed;
     char sessions[GATE_SESSIONS_MAX][GATE_SECRET_SIZE]; /* A new one replaces the oldest. */
     size_t session_count;                               /* includes those that were replaced */
 };
@@ -30,7 +32,8 @@ bool gate_is_own_site(const struct gate *gate, const struct http_request *reques
                       struct http_refusal *ret_refusal);
 
 /* Opens the request's session if the request has the token. */
-void gate_redeem(struct gate *gate, const struct http_request *request);
+void gate_redeem(struct gate *gate, const struct http_request *request,
+                 const struct io_address *sender);
 
 /* Checks that the request comes from the script of a page with a session. */
 bool gate_admits(const struct gate *gate, const struct http_request *request,

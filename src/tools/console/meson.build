@@ -1,7 +1,7 @@
 console_lib = static_library(
     'console',
     'console.c', 'desktop.c', 'discovery.c', 'gate.c', 'relay.c', 'routes.c',
-    'tunnel.c', 'upstreams.c', 'wire.c',
+    'socket_owner.c', 'tunnel.c', 'upstreams.c', 'wire.c',
     include_directories: inc,
     implicit_include_directories: false,
     dependencies: [tools, pages],

@@ -104,8 +104,8 @@ static void step_reading(struct relay *relay)
     relay->is_post = request.is_post;
     relay->body_left = request.body_size == UINT64_MAX ? 0 : request.body_size;
     relay->attempts = 0;
-    if (routes_take(relay->routes, &request, &relay->framing, wire_output(browser),
-                    &relay->forward)) {
+    if (routes_take(relay->routes, &request, wire_peer(browser), &relay->framing,
+                    wire_output(browser), &relay->forward)) {
         if (relay->is_post) {
             tunnel_close(&relay->tunnel);
         }

@@ -133,19 +133,18 @@ static void build_head(const struct routes *routes, const struct http_request *r
 static bool is_forwardable(const struct http_request *request, struct http_refusal *ret_refusal)
 {
     if (request->method != HTTP_GET && !request->is_post) {
-        *ret_refusal = (struct http_refusal){405, "use GET or POST"};
-        return false;
+        return http_refuse(405, "use GET or POST", ret_refusal);
     }
     if (request->body_size == UINT64_MAX || (request->body_size > 0 && !request->is_post)) {
-        *ret_refusal =
-            (struct http_refusal){400, "only POST may have a body, and it needs a Content-Length"};
-        return false;
+        return http_refuse(400, "only POST may have a body, and it needs a Content-Length",
+                           ret_refusal);
     }
     return true;
 }
 
 bool routes_take(struct routes *routes, const struct http_request *request,
-                 const struct http_server *server, struct buf *out, struct forward *ret_forward)
+                 const struct io_address *sender, const struct http_server *server, struct buf *out,
+                 struct forward *ret_forward)
 {
     struct slice path = request->path;
     const uint64_t member = take_member(&path);
@@ -157,7 +156,7 @@ bool routes_take(struct routes *routes, const struct http_request *request,
         return false;
     }
     if (is_for_proxy) {
-        gate_redeem(&routes->gate, request);
+        gate_redeem(&routes->gate, request, sender);
     }
     const struct page_file *file = is_read ? find_file(path) : NULL;
     if (path.size == 0) {

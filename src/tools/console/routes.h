@@ -29,7 +29,8 @@ struct forward {
 /* Appends the response to `out`, or else fills `ret_forward` and returns true. `server` says how to
  * frame a response. */
 bool routes_take(struct routes *routes, const struct http_request *request,
-                 const struct http_server *server, struct buf *out, struct forward *ret_forward);
+                 const struct io_address *sender, const struct http_server *server, struct buf *out,
+                 struct forward *ret_forward);
 
 /* Appends a refusal, which tells the page that its request had no effect. */
 void routes_put_refusal(const struct http_server *server, int status, struct slice sentence,

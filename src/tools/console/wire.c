@@ -150,3 +150,8 @@ bool wire_is_drained(const struct wire *wire)
 {
     return wire->has_send_failed || send_buffer_size(&wire->out) == 0;
 }
+
+const struct io_address *wire_peer(const struct wire *wire)
+{
+    return io_stream_address(wire->out.stream);
+}

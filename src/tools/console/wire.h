@@ -37,6 +37,8 @@ struct wire {
 
 /* Takes over the stream. */
 struct wire *wire_accept(struct wires *wires, struct io_stream *stream);
+/* The wire must have been accepted. */
+const struct io_address *wire_peer(const struct wire *wire);
 /* Connects to host:port, with TLS unless `tls` is NULL. The wire takes output immediately. */
 struct wire *wire_connect(struct wires *wires, const char *address, const struct io_tls *tls);
 /* Discards unsent output, and frees the wire in a later turn. Takes NULL. */

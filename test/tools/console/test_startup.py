@@ -13,8 +13,10 @@ import resp
 from cluster import HOST, Environment
 from console import WAIT_S, admitted_console, console_with
 from hosts import write_script
-from tap import case, expect, expect_equal, run, wait_until
+from tap import Skip, case, expect, expect_equal, run, wait_until
 from workstation import Terminal
+
+NOBODY = 65534
 
 
 def expect_failure(env: Environment, status: int, phrase: str, *words: str) -> None:
@@ -84,6 +86,28 @@ def it_opens_the_link_only_on_a_display(env: Environment) -> None:
             time.sleep(0.3)
     expect_equal(wait_until(lambda: opened.read_text(encoding="ascii"), WAIT_S, "the browser"),
                  console.link + "\n")
+
+
+@case()
+def another_user_cannot_redeem_the_link_from_the_process_list(env: Environment) -> None:
+    if os.geteuid() != 0:
+        raise Skip("needs root")
+    cluster = env.cluster(size=1)
+    write_script(Path(env.folder, "xdg-open"), "#!/bin/sh\n")
+    with console_with(env, "--cluster", cluster.text, "--port", "0", DISPLAY="mock",
+                      PATH=env.folder) as console:
+        def redeem_as_nobody() -> int:
+            os.seteuid(NOBODY)
+            try:
+                return console.redeem()
+            finally:
+                os.seteuid(0)
+
+        console.request("/")  # Python cannot import its codecs as another user.
+        expect_equal([redeem_as_nobody(), console.redeem()], [403, 200], "the opened link")
+        console.session = console.session[::-1]
+        console.new_link()
+        expect_equal(redeem_as_nobody(), 200, "a link that was only printed")
 
 
 if __name__ == "__main__":
