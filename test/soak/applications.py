@@ -10,7 +10,7 @@ import threading
 import time
 
 import table_requests
-from clients import FORMS, Client, Etcd, Redis, Request, error_of, invites_retry
+from clients import FORMS, Client, Console, Etcd, Redis, Request, error_of, invites_retry
 from deployment import Deployment
 
 BATCH_BYTES = 256 << 10
@@ -253,4 +253,20 @@ class Commands(Application):
             timeline.spans.remove(span)
 
 
-APPLICATIONS = (Counters, Documents, Bitmaps, Queue, Pages, Sessions, Locks, Commands)
+class Edits(Application):
+    """An operator in the web console, whose largest requests are those of a 4 MiB value."""
+    name, probability, period_s = "edits", 0.3, 0.3
+
+    def __init__(self, site: Deployment, chance: random.Random) -> None:
+        super().__init__(site, chance)
+        self.client = Console(site, chance, self.name)
+
+    def step(self) -> None:
+        if self.chance.random() < 0.9:
+            self.client.send("transaction", ["SET", "Edited", self.chance.randbytes(1000)])
+            return
+        with self.site.timeline.span("a large edit", is_large_write=True):
+            self.client.send("transaction", ["SET", "Edited", "\0" * (4 << 20)], ["GET", "Edited"])
+
+
+APPLICATIONS = (Counters, Documents, Bitmaps, Queue, Pages, Sessions, Locks, Commands, Edits)

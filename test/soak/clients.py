@@ -1,10 +1,12 @@
 """Clients that reconnect, measure how long they wait, and count their writes for promise 3."""
 
+import base64
 import http.client
 import json
 import random
 import select
 import socket
+import urllib.parse
 from collections.abc import Sequence
 from typing import Any, Self
 
@@ -20,6 +22,9 @@ FORMS = ("alone", "transaction", "script 2", "script 3")
 SCRIPT = ("local count = redis.call('INCR', KEYS[1]) redis.setresp(%s) "
           "return {count, redis.pcall(unpack(ARGV))}")
 RETRYABLE = ("CLUSTERDOWN", "EXECABORT", "LOADING", "OOM", "READONLY", "TRYAGAIN")
+CONSOLE_HEAD = (b"POST /command HTTP/1.1\r\nHost: localhost\r\nOrigin: https://localhost\r\n"
+                b"X-Requested-With: soak\r\nContent-Type: application/json\r\n"
+                b"Authorization: Basic %s\r\nContent-Length: %d\r\n\r\n")
 
 Request = Sequence[Any]
 
@@ -86,13 +91,16 @@ class Redis(Waiter):
             self.connection.close()
             self.connection = None
 
+    def exchange(self, requests: Sequence[Request]) -> list[Any]:
+        self.connection = self.connection or self.site.connect(self.member, self.user)
+        self.connection.send(b"".join(resp.encode(*words) for words in requests))
+        self.wait_for_reply(self.connection.socket)
+        return [self.connection.receive() for _ in requests]
+
     def pipeline(self, requests: Sequence[Request]) -> list[Any]:
         self.cpu_s = self.stalled_s = 0.0
         try:
-            self.connection = self.connection or self.site.connect(self.member, self.user)
-            self.connection.send(b"".join(resp.encode(*words) for words in requests))
-            self.wait_for_reply(self.connection.socket)
-            return [self.connection.receive() for _ in requests]
+            return self.exchange(requests)
         except GONE as error:
             self.close()
             return [resp.Error(f"UNKNOWN {error}".encode())] * len(requests)
@@ -148,6 +156,32 @@ class Client(Redis):
             self.counter.refused(error_of(reply))
         else:
             self.counter.unknown()
+
+
+class Console(Client):
+    """Sends each pipeline as `kvapp console` does: to the write route, through the client port."""
+
+    def exchange(self, requests: Sequence[Request]) -> list[Any]:
+        body = json.dumps([[urllib.parse.quote(word) for word in resp.words_of(words)]
+                           for words in requests]).encode()
+        login = base64.b64encode(f"{self.user}:{self.site.passwords[self.user]}".encode())
+        self.close()
+        self.connection = resp.Connection(self.member.client_address, TIMEOUT_S, tls=self.site.tls)
+        self.connection.send(b"KV.CONSOLE\r\n")
+        if (greeting := self.connection.receive()) != b"OK":
+            raise resp.Closed(greeting)
+        self.connection.send(CONSOLE_HEAD % (login, len(body)) + body)
+        self.wait_for_reply(self.connection.socket)
+        with http.client.HTTPResponse(self.connection.socket) as response:
+            try:
+                response.begin()
+                replies = response.read()
+            except http.client.HTTPException as error:
+                raise resp.Closed(str(error)) from error
+        if response.status != 200:
+            return [resp.Error(b"TRYAGAIN " + replies)] * len(requests)
+        self.connection.received += replies
+        return [self.connection.receive() for _ in requests]
 
 
 class Http(Waiter):
