@@ -419,7 +419,7 @@ static bool reply_at(const struct reply *all, bool is_batch, uint32_t place,
         if (reply_decode(replies->last, ret_reply) != 0) {
             return false;
         }
-        /* What the leader has run on a fork gets its revision only from the log entry. */
+        /* A command that ran on the leader's fork takes its revision from the log entry. */
         ret_reply->revision = larger(ret_reply->revision, all->revision);
     }
     return ret_reply->status != KV_ERR_CONDITION && ret_reply->status != KV_ERR_NOT_FOUND;

@@ -113,7 +113,7 @@ struct client_connection {
     struct list dirty; /* in port->dirty while bytes wait to be sent */
     struct list stuck; /* in port->stuck or port->clogged during backpressure */
     struct front *front;
-    struct port *port;               /* at which the client connected */
+    struct port *port;               /* that serves the connection */
     const struct protocol *protocol; /* NULL until the first byte has arrived, except for HTTP */
     void *state;                     /* what `protocol` stores for this connection */
     struct io_stream *stream;        /* NULL once closed */

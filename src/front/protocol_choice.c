@@ -53,13 +53,32 @@ struct slice protocol_choose(struct client_connection *connection, struct slice 
     return earlier;
 }
 
+/* Anybody who reaches the client port can open tunnels, which must not displace the monitoring. */
+static void make_room_for_tunnel(struct port *http)
+{
+    struct client_connection *oldest = NULL;
+    size_t count = 0;
+    for (struct list *at = http->connections.prev; at != &http->connections; at = at->prev) {
+        struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
+        if (connection->is_tunnel && connection_is_open(connection)) {
+            oldest = connection;
+            count++;
+        }
+    }
+    if (oldest != NULL && count >= http->count_max / 2) {
+        connection_abort(oldest);
+    } else {
+        (void)port_make_room(http);
+    }
+}
+
 void protocol_hand_over(struct client_connection *connection, struct port *port,
                         const struct protocol *protocol)
 {
     CHECK(connection_is_open(connection) && connection->waiting == 0 &&
           connection->ahead.size == 0);
     if (port->is_http && port->count >= port->count_max) {
-        (void)port_make_room(port);
+        make_room_for_tunnel(port);
     }
     if (connection->spare != NULL) {
         spare_note_probe(connection);

@@ -213,7 +213,7 @@ def each_type_is_created_and_removed_by_undo(env: Environment) -> None:
             expect_equal(site.ask("EXISTS k"), 0, kind)
         page.review("New key", place="#list", Name="planet", Type="hash", Field="f", Value="v")
         page.press("Create")
-        page.wait(DIALOG, "exists already")
+        page.wait(DIALOG, "already exists")
 
 
 @case(timeout=600)
@@ -250,7 +250,8 @@ def a_conflict_shows_three_values_and_overwrites_nothing(env: Environment) -> No
 def etcd_keys_are_edited_and_restored(env: Environment) -> None:
     with editing(env) as (page, site):
         page.show()
-        page.browser.click("#other-keyspace [value=etcd]")
+        page.browser.run("document.querySelector('#other-keyspace').focus()")
+        page.browser.press("e")
         page.wait("#keyspaces [aria-current]", "etcd")
         page.edit("New key", place="#list", Name="/app/a", Value="one")
         page.edit("Edit…", Value="two")
@@ -295,7 +296,7 @@ def lead_where_the_page_is(page: Editor, site: Site) -> int:
     page.wait("#source", "node")
     serving = int(page.browser.text("#source").split()[-1])
     if leader_of(site) != serving:
-        site.administrator.run("client", "transfer", str(serving))
+        site.administrator.run("client", "leader", "transfer", str(serving))
     return serving
 
 

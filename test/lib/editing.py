@@ -36,7 +36,7 @@ class Editor:
         try:
             self.browser.wait(HAS_TEXT, place, text, seconds=seconds)
         except AssertionError as error:
-            raise AssertionError(f"{error}; the page has: {self.browser.text('body')}") from None
+            raise AssertionError(f"{error}; the page has: {self.browser.text('body')!r}") from None
 
     def show(self, key: str | bytes | None = None, **state: str | int) -> None:
         """Opens a key, or the list, and waits until its buttons can have appeared."""
@@ -55,7 +55,7 @@ class Editor:
         try:
             center = self.browser.wait(BUTTON_CENTER, place, title, row, seconds=WAIT_S)
         except AssertionError:
-            raise AssertionError(f"no button {title} in: {self.browser.text('body')}") from None
+            raise AssertionError(f"no button {title} in {self.browser.text('body')!r}") from None
         self.browser.click_at(*center)
 
     def buttons(self, place: str) -> list[str]:

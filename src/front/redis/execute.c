@@ -83,7 +83,7 @@ bool redis_redirect_write(const struct client_connection *connection, const stru
 {
     const struct front *front = connection->front;
     if (!redis_may_write(row) || front->options->redis_writes == KVAPP_REDIS_FORWARD ||
-        view_is_leader(front->node)) {
+        view_is_leader(front->node) || connection->console.is_active) {
         return false;
     }
     struct member_address leader;

@@ -1,6 +1,8 @@
 """The console's write route, and its way in through the client port."""
 
 import base64
+import contextlib
+import http.client
 import json
 import os
 import socket
@@ -66,9 +68,9 @@ def tunneled_get(path: str, login: str = "") -> bytes:
 @case()
 def commands_run_as_at_the_client_port_and_are_audited(env: Environment) -> None:
     path = os.path.join(env.folder, "audit.log")
-    cluster = env.cluster(arguments=[*EDIT, "--audit", path])
+    cluster = env.cluster(arguments=[*EDIT, "--audit", path, "--redis-writes", "moved"])
     follower = cluster.followers()[0]
-    send(follower, "ACL SETUSER alice on >pw ~mine* +@all", "SET unaudited v")
+    send(cluster.wait_leader(), "ACL SETUSER alice on >pw ~mine* +@all", "SET unaudited v")
     viewer = Viewer(follower, "alice:pw")
     key = b"mine" + EVERY_BYTE
     replies = viewer.run(["SET", key, EVERY_BYTE + b"+"], ["GET", key], "SET other v", "MULTI",
@@ -227,6 +229,50 @@ def the_client_port_serves_the_console_with_its_own_logins(env: Environment) -> 
     viewer = Viewer(server, ticket="", headers={
         "Authorization": "Basic " + base64.b64encode(b"admin:chief").decode()}).via(tls=tls)
     expect_equal([viewer.status(), viewer.post("", SET)[0]], [403, 403], "at the HTTP port")
+
+
+@case(timeout=90)
+def a_write_can_follow_a_read_that_has_timed_out(env: Environment) -> None:
+    cluster = env.cluster(arguments=EDIT)
+    server = cluster.followers()[0]
+    restart(server, "--election-timeout-min", "20000", "--election-timeout-max", "21000")
+    viewer = Viewer(server)
+    viewer.get("keys")
+    for other in cluster.servers:
+        if other is not server:
+            other.pause()
+    with contextlib.closing(http.client.HTTPConnection(server.http_address, timeout=20)) as browser:
+        browser.request("GET", "/browse/keys", headers=viewer.headers)
+        response = browser.getresponse()
+        expect_equal([response.status, bool(response.read())], [503, True], "the read")
+        browser.request("POST", "/command", b'[["PING"]]', {
+            **viewer.headers, "Origin": "http://" + server.http_address,
+            "Content-Type": "application/json"})
+        expect_equal(browser.getresponse().read(), b"+PONG\r\n+OK\r\n", "the replies")
+
+
+@case()
+def tunnels_neither_displace_monitoring_nor_confirm_passwords(env: Environment) -> None:
+    server = etcd.cluster(env, size=1).servers[0]
+    for words in "user add root:key", "user grant-role root root", "auth enable":
+        etcd.ctl(server, *words.split())
+    send(server, "ACL SETUSER alice on >pw ~* +@all")
+    expect_equal(len({through_tunnel(server, tunneled_get("/browse/keys?db=etcd", login))
+                      .partition(b"\r\n\r\n")[2] for login in ("alice:pw", "alice:guess")}), 1,
+                 "different responses to an ACL user's password and a guess")
+    expect(b" 200 " in through_tunnel(server, tunneled_get("/browse/keys?db=etcd", "root:key")),
+           "an etcd user")
+    with contextlib.ExitStack() as stack:
+        def connect(offset: int) -> socket.socket:
+            return stack.enter_context(socket.create_connection((HOST, server.port + offset), 10))
+
+        monitor = connect(HTTP_OFFSET)
+        for _ in range(64):
+            tunnel = connect(CLIENT_OFFSET)
+            tunnel.sendall(b"KV.CONSOLE\r\n")
+            read_until(tunnel, b"+OK\r\n")
+        monitor.sendall(b"GET /health/live HTTP/1.0\r\n\r\n")
+        read_until(monitor, b"200 OK")
 
 
 @case()

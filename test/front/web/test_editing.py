@@ -105,6 +105,9 @@ def users_see_only_the_actions_that_they_may_use(env: Environment) -> None:
         page.press("Cancel")
         page.edit("edit", Value="w")
         page.wait("#undo", "Undo…")
+        page.review("Add field", Field="g", Value="v")
+        page.wait(DIALOG, "you may not run HDEL")
+        page.press("Cancel")
         page.press("Log out", "#user")
         log_in(page.browser, "writer", "pw")
         page.wait("#user", "writer")
@@ -187,6 +190,30 @@ def a_busy_stream_takes_an_acknowledgement_and_an_entry(env: Environment) -> Non
 
 
 @case(timeout=180)
+def an_undo_keeps_a_later_expiry_and_admits_a_failure(env: Environment) -> None:
+    with editing(env, "BF.ADD filter a", "SET old v PXAT 4100000000000",
+                 'JSON.SET doc $ {"a":{"b":1}}') as (page, server):
+        page.show("filter")
+        page.edit("Add item", Item="b")
+        page.show("old")
+        page.edit("Rename…", New="new")
+        send(server, "PEXPIREAT filter 4200000000000", "PERSIST new")
+        page.undo()
+        page.undo()
+        expect_equal([ask(server, "PEXPIRETIME", key) for key in ("filter", "old")],
+                     [4200000000000, -1], "the expiry times")
+        page.show("doc", path="$.a.b")
+        page.edit("Delete…", place="#value .path")
+        send(server, "JSON.SET doc $.a 5")
+        page.review("Undo…", place="#undo")
+        page.press("Undo")
+        page.wait(DIALOG, "Nothing was saved")
+        send(server, "JSON.SET doc $.a {}")
+        page.confirm()
+        expect_equal(ask(server, "JSON.GET", "doc"), b'{"a":{"b":1}}', "after another attempt")
+
+
+@case(timeout=180)
 def what_is_too_large_to_undo_says_so_first(env: Environment) -> None:
     fits = bytes(range(256)) * 16384
     with editing(env, ["SET", "big:fits", fits], ["SET", "big:huge", fits + b"x"]) as (page, server):
@@ -199,7 +226,7 @@ def what_is_too_large_to_undo_says_so_first(env: Environment) -> None:
         page.press("Cancel")
         page.show(prefix="big:")
         page.press("Delete by pattern", "#list")
-        page.wait(DIALOG, "cannot bring back 1 key")
+        page.wait(DIALOG, "cannot restore 1 key")
         page.press("Delete 2 keys")
         page.wait(DIALOG, "Deleted 2 keys.")
         page.press("Close")

@@ -17,12 +17,6 @@
 #define TICKET_REMEDY                                                                              \
     "open this page on localhost and enter the ticket from `kvapp client kv.ticket`. "
 
-static bool refuse(int status, const char *sentence, struct http_refusal *ret_refusal)
-{
-    *ret_refusal = (struct http_refusal){.status = status, .sentence = sentence};
-    return false;
-}
-
 /* ---- where a request comes from ---- */
 
 bool admission_looks_local(const struct client_connection *connection,
@@ -31,6 +25,12 @@ bool admission_looks_local(const struct client_connection *connection,
     char peer[ADDRESS_SIZE_MAX];
     io_stream_peer(connection->stream, peer);
     return address_is_loopback(peer) && http_host_is_loopback(request->host);
+}
+
+bool admission_is_confidential(const struct client_connection *connection)
+{
+    return connection->is_tunnel || io_tls_is_on(connection->stream) ||
+           address_is_loopback(connection_peer(connection).text);
 }
 
 /* Whether the viewer reaches the client port, or counts as if it did. */
@@ -86,18 +86,18 @@ bool admission_check(const struct client_connection *connection, const struct ht
 {
     const struct front *front = connection->front;
     if (front->options->http_browse == KVAPP_BROWSE_OFF) {
-        return refuse(403, "the key browser is disabled by --http-browse off", ret_refusal);
+        return http_refuse(403, "the key browser is disabled by --http-browse off", ret_refusal);
     }
     const enum ticket_state ticket = ticket_of(connection, request);
     if (is_trusted_as_client(connection) || ticket == TICKET_VALID) {
         return true;
     }
     if (ticket == TICKET_WRONG) {
-        return refuse(409, "the ticket is wrong, or the server has restarted; fetch a new one",
-                      ret_refusal);
+        return http_refuse(409, "the ticket is wrong, or the server has restarted; fetch a new one",
+                           ret_refusal);
     }
     const char *sentence = why_password_is_not_enough(front);
-    return sentence == NULL || refuse(403, sentence, ret_refusal);
+    return sentence == NULL || http_refuse(403, sentence, ret_refusal);
 }
 
 /* ---- logins ---- */
@@ -155,7 +155,9 @@ static bool log_in_to_etcd(struct viewer *viewer, const struct items *auth,
     connection->user = NULL; /* The audit log must not name an ACL user. */
     if (delay_ms > 0 && connection->login_due_ms == 0) {
         connection->login_due_ms = front_now_ms(connection->front) + delay_ms;
-        return refuse(0, NULL, ret_refusal);
+    }
+    if (front_now_ms(connection->front) < connection->login_due_ms) {
+        return http_refuse(0, NULL, ret_refusal);
     }
     connection->login_due_ms = 0;
     const bool exists = name.size > 0 && auth_find(auth, AUTH_USER, name, &user);
@@ -163,10 +165,11 @@ static bool log_in_to_etcd(struct viewer *viewer, const struct items *auth,
     password_hash(given->password, hash);
     if (given->is_given && (given->password.size == 0 || !admission_etcd_accepts(user, hash))) {
         login_note_wrong(connection, name);
-        return refuse(401, "no etcd user has this name and password", ret_refusal);
+        return http_refuse(401, "no etcd user has this name and password", ret_refusal);
     }
     if (!exists) {
-        return refuse(401, "etcd authentication is enabled: log in as an etcd user", ret_refusal);
+        return http_refuse(401, "etcd authentication is enabled: log in as an etcd user",
+                           ret_refusal);
     }
     if (!given->is_given && known != given->certified) {
         viewer->login_age_ms = age_ms(connection, &given->session->etcd);
@@ -189,44 +192,46 @@ static bool log_in_by_acl(struct viewer *viewer, const struct credentials *given
         const char *accepted;
         if (!login_native(connection, given->name.size > 0 ? given->name : default_name,
                           given->password, &accepted)) {
-            return refuse(0, NULL, ret_refusal);
+            return http_refuse(0, NULL, ret_refusal);
         }
         if (accepted == NULL) {
-            return refuse(401, "the user name or password is wrong", ret_refusal);
+            return http_refuse(401, "the user name or password is wrong", ret_refusal);
         }
     } else if (account != NULL) {
         login_as(connection, account);
         has_password = given->session->acl.has_password;
         viewer->login_age_ms = age_ms(connection, &given->session->acl);
     } else if (!is_certified && !login_try(connection, default_name, slice_of(NULL, 0))) {
-        return refuse(401,
-                      connection->has_logged_in
-                          ? "log in with a password. Client certificates are accepted only with "
-                            "--http-browse anywhere, because a proxy may have one"
-                          : "log in to browse keys",
-                      ret_refusal);
+        return http_refuse(
+            401,
+            connection->has_logged_in
+                ? "log in with a password. Client certificates are accepted only with "
+                  "--http-browse anywhere, because a proxy may have one"
+                : "log in to browse keys",
+            ret_refusal);
     }
     if (!given->is_client && (!has_password || user_is_open(connection->account->user))) {
-        return refuse(401,
-                      "without a password, keys are shown only to users who can reach the client "
-                      "port. Log in with a password, or " TICKET_REMEDY OPTION_REMEDY,
-                      ret_refusal);
+        return http_refuse(
+            401,
+            "without a password, keys are shown only to users who can reach the client "
+            "port. Log in with a password, or " TICKET_REMEDY OPTION_REMEDY,
+            ret_refusal);
     }
     set_name(viewer, slice_of_string(connection->account->name));
     return true;
 }
 
-/* In a tunnel, the header Authorization has the login of `kvapp console`. That of an ACL user is
- * not tried as an etcd user, where each request would count as a wrong guess. */
+/* In a tunnel, the header Authorization has the login of `kvapp console`. It is tried as an etcd
+ * user only if one has its name, or each request of an ACL user would count as a wrong guess. */
 static void take_tunnel_login(const struct viewer *viewer, const struct http_request *request,
                               struct buf *room, struct credentials *given)
 {
     struct slice name;
     struct slice password;
+    struct slice user;
     if (given->is_given || !http_request_login(request, room, &name, &password) ||
-        (viewer->has_etcd_login &&
-         (accounts_accept(login_accounts(viewer->connection), name, password) ||
-          admission_has_etcd_user(viewer->auth, given->session)))) {
+        (viewer->has_etcd_login && (!auth_find(viewer->auth, AUTH_USER, name, &user) ||
+                                    admission_has_etcd_user(viewer->auth, given->session)))) {
         return;
     }
     given->name = name;

@@ -21,6 +21,10 @@ struct http_request;
 bool admission_looks_local(const struct client_connection *connection,
                            const struct http_request *request);
 
+/* Whether the connection may carry the console's writes: it has TLS, comes from loopback, or has
+ * come through the client port, where its user could write anyway. */
+bool admission_is_confidential(const struct client_connection *connection);
+
 /* Whether the request, or its session, has a valid ticket. */
 bool admission_has_ticket(const struct client_connection *connection,
                           const struct http_request *request);

@@ -213,7 +213,8 @@ static void put_session(const struct client_connection *connection, struct conso
     json_put_number(out, "id", front->config->id);
     json_put_number(out, "members", view_members(front->node).count);
     json_put_hash(out, "cluster", view_of(front->node).cluster_id);
-    json_put_bool(out, "may_edit", front->options->http_edit);
+    json_put_bool(out, "may_edit",
+                  front->options->http_edit && admission_is_confidential(connection));
     if (connection->is_tunnel) {
         json_put_bool(out, "is_tunnel", true);
     }

@@ -1,4 +1,4 @@
-// Deletes many keys, and brings them back.
+// Deletes many keys, and restores them.
 //
 //     for each batch: read copies ─► store them in the undo history ─► delete, fenced on the copies
 //
@@ -18,6 +18,7 @@ import { persist } from './edit_save.js';
 import { drawWarning } from './keys_range.js';
 
 const COPIES_SIZE_MAX = 1024 * 1024 * 1024;
+const RESTORED_SIZE_MAX = 5 * 1024 * 1024; // Its percent-encoding still fits into a request.
 const ROUNDS_MAX = 3; // for keys that change between the copy and the deletion
 
 const countKeys = (count) => formatAmount(count, 'key');
@@ -34,7 +35,7 @@ function planUndo(keys) {
         return { needsCopy: () => false, warning: 'This cannot be undone here, because the keys ' +
             `exceed ${formatBytes(COPIES_SIZE_MAX)}.` };
     }
-    return { needsCopy: isSmall, warning: large === 0 ? null : 'The console cannot bring back ' +
+    return { needsCopy: isSmall, warning: large === 0 ? null : 'The console cannot restore ' +
         `${countKeys(large)} above ${formatBytes(VALUE_SIZE_MAX)}.` };
 }
 
@@ -42,11 +43,14 @@ function planUndo(keys) {
 async function deleteBatch(job, keys) {
     const { db, needsCopy, entry } = job;
     const bulk = bulkStoreOf(db);
-    const items = await persist(() => bulk.read(db, keys, needsCopy));
+    const found = await persist(() => bulk.read(db, keys, needsCopy));
+    // A key may have grown since the preview promised to restore it.
+    const grown = found.filter(({ copy, size }) => copy && size > RESTORED_SIZE_MAX);
+    const items = found.filter((item) => !grown.includes(item));
     const number = job.chunks++;
     const keep = (some) => entry && putChunk(entry.id, number, some.filter(({ copy }) => copy));
     if (items.length === 0) {
-        return { deleted: 0, changed: [] };
+        return { deleted: 0, changed: grown };
     }
     await keep(items);
     let requests = 0;
@@ -62,7 +66,7 @@ async function deleteBatch(job, keys) {
         const names = new Set(changed.map(({ key }) => key));
         await keep(items.filter(({ key }) => !names.has(key)));
     }
-    return { deleted: items.length - changed.length, changed };
+    return { deleted: items.length - changed.length, changed: [...changed, ...grown] };
 }
 
 async function deleteAll(job, keys, node, signal) {
@@ -110,7 +114,7 @@ function runDeletion({ db, match }, keys, { needsCopy }) {
                 : { ...entryOf(job.deleted), undo: null });
         }
         return [`Deleted ${countKeys(job.deleted)}.`, job.changing > 0 &&
-            `Kept ${countKeys(job.changing)} that changed too often to be copied for undo.`];
+            `Kept ${countKeys(job.changing)} that kept changing, or became too large for undo.`];
     });
 }
 
@@ -164,7 +168,7 @@ export async function deleteKeys(selection) {
 }
 
 export function restoreKeys({ id, db, count }) {
-    return runJob('Bring keys back', async (node, signal) => {
+    return runJob('Restore keys', async (node, signal) => {
         const results = { restored: 0, exists: 0, expired: 0 };
         for (const number of await listChunks(id)) {
             showProgress(node, results.restored, count,
@@ -173,8 +177,8 @@ export function restoreKeys({ id, db, count }) {
             if (signal.aborted) {
                 return [];
             }
-            if (items.length > 0) {
-                (await persist(() => bulkStoreOf(db).restore(db, items)))
+            for (const batch of batchesOf(items, bulkStoreOf(db))) {
+                (await persist(() => bulkStoreOf(db).restore(db, batch)))
                     .forEach((result) => results[result]++);
             }
             await dropChunk(id, number);

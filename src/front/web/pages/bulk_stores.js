@@ -1,5 +1,5 @@
 // The requests that delete many keys and bring them back, for Redis and for etcd. An item is {key,
-// revision, copy}; it has no copy if its key is too large. All functions are safe to repeat.
+// size, revision, copy}; it has no copy if its key is too large. All functions are safe to repeat.
 //
 //     read(db, keys, needsCopy)  returns the items of the keys that exist
 //     remove(db, items)          says for each whether it was deleted, which needs its revision
@@ -19,7 +19,8 @@ const redis = {
         throwError(replies);
         return keys.map((one) => {
             const [revision, dump, expires] = replies.splice(0, commandsOf(one).length);
-            return { ...one, revision, copy: dump ? { dump, expires } : undefined };
+            return dump ? { ...one, revision, size: dump.length, copy: { dump, expires } }
+                : { ...one, revision, copy: undefined };
         }).filter(({ revision }) => revision);
     },
     // One transaction for all keys is much cheaper, and succeeds unless one of them has changed.
@@ -61,9 +62,11 @@ const etcd = {
     sizeMax: 512 * 1024,
     async read(db, keys) {
         const found = await readKeys(keys.map(({ key }) => key));
-        return keys.map((one, at) =>
-            ({ ...one, revision: found[at]?.mod_revision, copy: stateOf(found[at]) }))
-            .filter(({ revision }) => revision);
+        return keys.flatMap(({ key }, at) => {
+            const copy = stateOf(found[at]);
+            return copy ? { key, size: copy.value.length, revision: found[at].mod_revision, copy }
+                : [];
+        });
     },
     remove: (db, items) => writeEach(items, ({ revision }) => revision, () => null),
     async restore(db, items) {

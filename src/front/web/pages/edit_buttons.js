@@ -6,14 +6,14 @@ import { BLOOM_TYPE, JSON_TYPE, SUGGESTIONS_TYPE, element } from './common.js';
 import { ask } from './keys_api.js';
 import { firstSession } from './login.js';
 
-const TRANSACTION = ['multi', 'exec', 'kv.fence', 'kv.revision'];
-const COPY = ['dump', 'restore', 'pexpiretime'];
+const TRANSACTION = ['multi', 'exec', 'kv.fence', 'kv.revision', 'pexpiretime'];
+const COPY = ['dump', 'restore'];
 
 // The Redis commands that each action needs besides TRANSACTION.
 const NEEDS = {
     editString: ['get', 'set'], rename: ['exists', 'rename'], deleteKey: ['del'],
-    expire: ['pexpiretime', 'pexpireat', 'persist'],
-    editField: ['hget', 'hset'], deleteField: ['hget', 'hdel'],
+    expire: ['pexpireat', 'persist'],
+    editField: ['hget', 'hpexpiretime', 'hset'], deleteField: ['hget', 'hpexpiretime', 'hdel'],
     addMember: ['sismember', 'sadd'], editMember: ['sismember', 'sadd', 'srem'],
     deleteMember: ['sismember', 'srem'],
     editScore: ['zscore', 'zadd'], deleteScore: ['zscore', 'zrem'],
@@ -66,11 +66,11 @@ class Permissions {
 
 export const permissions = { ofKeyspace: new Permissions(), ofKey: new Permissions() };
 
-export async function loadPermissions(db, key, signal) {
+export async function loadPermissions(db, key, signal, commands = COMMANDS) {
     if (!(await firstSession)?.may_edit) {
         return new Permissions();
     }
-    const query = db === 'etcd' ? 'get,put' : COMMANDS.join(',');
+    const query = db === 'etcd' ? 'get,put' : commands.join(',');
     return new Permissions(db, (await ask('permissions', { db, key, query }, signal)).allowed);
 }
 

@@ -5,8 +5,9 @@
 //               └─────────────┘
 import { element, formatBytes } from './common.js';
 import { openDialog } from './dialog.js';
+import { loadPermissions } from './edit_buttons.js';
 import { remember } from './edit_history.js';
-import { ANY, inverseOf, kindOf, matches, save } from './edit_save.js';
+import { ANY, commandsOfUndo, inverseOf, kindOf, matches, save } from './edit_save.js';
 import { drawBytes, drawName, isBinary, wholeCharacters } from './keys_bytes.js';
 import { diffValues } from './keys_diff.js';
 import { drawDiff } from './keys_diff_view.js';
@@ -67,6 +68,16 @@ function rebase(edit, theirs) {
     }) };
 }
 
+// Adds a warning if the user may make the edit, but not its inverse.
+async function checkUndo(edit) {
+    const commands = edit.isUndo ? [] : commandsOfUndo(edit);
+    const allowed = commands.length === 0 ? null
+        : await loadPermissions(edit.db, edit.parts[0].key, undefined, commands);
+    const missing = commands.find((command) => !allowed.has(command));
+    return missing === undefined ? edit : { ...edit, isFinal: true,
+        warning: `This cannot be undone, because you may not run ${missing.toUpperCase()}.` };
+}
+
 // A form is {title, key, fields, build}. `build` returns the edit from what the fields read, and
 // may be asynchronous. An edit may have a `warning`, and the `verb` of its button. Returns a
 // promise of the saved edit, or of undefined.
@@ -91,14 +102,13 @@ export function runEdit({ title, key, fields = [], build }) {
     }
 
     async function review() {
-        showDiff(await build(...fields.map((field) => field.read())));
+        showDiff(await checkUndo(await build(...fields.map((field) => field.read()))));
     }
 
     function showDiff(edit) {
         const { db, parts, warning, verb = 'Save' } = edit;
-        const isSame = (part) => textOf(db, part, 'before') === textOf(db, part, 'after') &&
-            (edit.isUndo ? matches(kindOf(db, part), part.before, part.after) : true);
-        if (parts.every(isSame)) {
+        const isSame = (part) => textOf(db, part, 'before') === textOf(db, part, 'after');
+        if (!edit.isUndo && parts.every(isSame)) {
             throw new Error('nothing has changed');
         }
         showStep([parts.map((part) => drawChange(edit, part)), warning && drawWarning(warning)],
@@ -110,7 +120,7 @@ export function runEdit({ title, key, fields = [], build }) {
         const { saved, theirs } = await save(edit);
         if (saved !== undefined) {
             await remember({ db: edit.db, title: edit.title, key: edit.parts[0].key,
-                undo: inverseOf(saved) }, edit.undoes);
+                undo: edit.isFinal ? null : inverseOf(saved) }, edit.undoes);
             dialog.close(saved);
             return;
         }

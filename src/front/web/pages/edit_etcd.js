@@ -11,7 +11,7 @@ const leaseText = ({ lease }) => (lease === NO_LEASE ? 'none'
 
 const kinds = {
     value: { identity: ['value'], label: () => 'value', text: ({ value }) => value },
-    lease: { identity: ['lease'], label: () => 'lease', text: leaseText },
+    lease: { identity: ['lease'], label: () => 'expiry', text: leaseText },
     name: { identity: ['value', 'lease'], label: () => 'name', text: (state, { own }) => own },
 };
 

@@ -6,6 +6,7 @@ import { NO_LEASE, readKeys, stateOf } from './edit_etcd.js';
 import { VALUE_SIZE_MAX, bytesField, durationField } from './edit_fields.js';
 import { ADDITIONS, formOf, loadPart, nameField, whyNoCopy } from './edit_forms.js';
 import { loadStates } from './edit_save.js';
+import { KINDS } from './edit_slots.js';
 import { bytesOfText } from './keys_api.js';
 import { factsOf, formatDuration } from './keys_list.js';
 
@@ -22,11 +23,18 @@ async function rename(open) {
     return formOf(open, 'Rename', [nameField('New name', key)], async (name) => {
         const target = { key: requireName(name), slot: { kind: 'name', own: name, other: key } };
         if ((await loadStates(db, [target]))[0] !== null) {
-            throw new Error('a key with this name exists already');
+            throw new Error('a key with this name already exists');
         }
         return [{ key, slot: { kind: 'name', own: key, other: name }, before, after: null },
             { ...target, before: null, after: before }];
     }, { verb: 'Rename' });
+}
+
+// The time runs from the save, however long the user looks at the diff.
+function expiryForm(open, part, before, stateAfter) {
+    return formOf(open, 'Set the expiry of', [durationField()], (ms) =>
+        [{ ...part, after: () => stateAfter(ms),
+            shown: { before, after: ms === Infinity ? 'never' : `in ${formatDuration(ms)}` } }]);
 }
 
 // The fields of the chosen type follow the name and the type.
@@ -60,8 +68,9 @@ export const REDIS_KEY_FORMS = {
     rename,
     async expire(open) {
         const part = await loadPart(open, { kind: 'expiry' });
-        return formOf(open, 'Set the expiry of', [durationField()], async (ms) =>
-            [{ ...part, after: { expires: ms === Infinity ? -1 : await loadTime(open.db) + ms } }]);
+        const expiryAfter = async (ms) =>
+            ({ expires: ms === Infinity ? -1 : await loadTime(open.db) + ms });
+        return expiryForm(open, part, KINDS.expiry.text(part.before), expiryAfter);
     },
     async deleteKey(open) {
         const isText = open.type === 'string' && open.size <= VALUE_SIZE_MAX &&
@@ -76,11 +85,10 @@ export const REDIS_KEY_FORMS = {
     },
 };
 
-// A key gets a lease of its own, since other keys may share its current one. The lease is granted
-// for the diff, and expires unused if the user cancels.
-async function leaseOf(ms) {
-    return ms === Infinity ? NO_LEASE
-        : (await callEtcd('lease/grant', { TTL: Math.ceil(ms / 1000) })).ID;
+// A key gets a lease of its own, since other keys may share its current one.
+async function leaseFor(ms) {
+    return { lease: ms === Infinity ? NO_LEASE
+        : (await callEtcd('lease/grant', { TTL: Math.ceil(ms / 1000) })).ID };
 }
 
 export const ETCD_FORMS = {
@@ -96,10 +104,8 @@ export const ETCD_FORMS = {
     },
     async expire(open) {
         const part = await loadPart(open, { kind: 'lease' });
-        const old = part.before.lease === NO_LEASE ? 'none' : `lease ${open.lease}`;
-        return formOf(open, 'Set the expiry of', [durationField()], async (ms) =>
-            [{ ...part, after: { lease: await leaseOf(ms) }, shown: { before: old,
-                after: ms === Infinity ? 'none' : `a new lease of ${formatDuration(ms)}` } }]);
+        const old = part.before.lease === NO_LEASE ? 'never' : `with lease ${open.lease}`;
+        return expiryForm(open, part, old, leaseFor);
     },
     async deleteKey(open) {
         const part = await loadPart(open, { kind: 'value' });

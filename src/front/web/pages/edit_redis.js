@@ -5,16 +5,19 @@ import { KINDS } from './edit_slots.js';
 import { decodeUtf8 } from './keys_bytes.js';
 import { ReplyError } from './resp.js';
 
-const TRANSIENT = /^(TRYAGAIN|CLUSTERDOWN|LOADING|UNKNOWN|BUSY) /;
+const TRANSIENT = /^(TRYAGAIN|CLUSTERDOWN|LOADING|BUSY) /;
 const MISMATCH = /^(WRONGTYPE|NOGROUP)|doesn't exist|wrong type/i;
 
 export const isError = (reply) => reply instanceof ReplyError;
 
-// Throws the first error among the replies. Status 0 means that a retry can succeed.
+// Throws the first error among the replies. Status 503 invites a retry, and 0 means that the
+// outcome is unknown.
 export function throwError(replies) {
     const error = replies.find(isError);
     if (error !== undefined) {
-        throw new Refusal(TRANSIENT.test(error.message) ? 0 : 400, decodeUtf8(error.message));
+        const { message } = error;
+        const status = message.startsWith('UNKNOWN ') ? 0 : TRANSIENT.test(message) ? 503 : 400;
+        throw new Refusal(status, decodeUtf8(message));
     }
 }
 
@@ -55,9 +58,9 @@ async function load(db, parts) {
         keyExpires: isError(keyExpires) ? undefined : keyExpires };
 }
 
-// A key disappears with its last element, and so does its expiry time.
-function restoreExpiry({ keyExpires }, { fences: [[key, revision]] }) {
-    return revision === 0 && keyExpires > 0 ? [['PEXPIREAT', key, keyExpires]] : [];
+// A key disappears with its last element, and so does its expiry time. A renamed key keeps it.
+function restoreExpiry({ keyExpires }, { fences: [[key, revision], renamed] }) {
+    return revision === 0 && keyExpires > 0 && !renamed ? [['PEXPIREAT', key, keyExpires]] : [];
 }
 
 async function commit(edit, current, goals, isFenced) {

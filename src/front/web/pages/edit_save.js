@@ -6,7 +6,8 @@
 //
 // An edit is {db, title, parts}, and a part is {key, slot, before, after} (edit_slots.js). Only the
 // members that `before` has are compared, so a write to another field of the key is no conflict.
-// `after` may be a function of the current state. An undo is an edit with the two states swapped.
+// `after` may be an asynchronous function of the current state. An undo is an edit with the two
+// states swapped.
 //
 // A store has `kinds` and two functions:
 //
@@ -70,14 +71,17 @@ function savedEdit(edit, current, { before, after }) {
     return { saved: { db: edit.db, title: edit.title, keyExpires: current.keyExpires, parts } };
 }
 
+const unknownOutcome = () => new Refusal(500, 'the connection was lost, so this may or may not ' +
+    'have been saved. Look at the key before you try again');
+
 // After a lost reply, finds out whether the write was applied. Returns the actual states, or null
 // if the keys are as before, so that the same fenced write can be sent again.
 async function resolve(edit, sent, goals, isFenced) {
-    const unknown = () => new Refusal(500, 'the connection was lost, so this may or may not have ' +
-        'been saved. Look at the key before you try again');
     const current = await persist(() => storeOf(edit.db).load(edit.db, edit.parts))
-        .catch(() => Promise.reject(unknown()));
-    if (!goals.some((goal) => goal?.commands) && allMatch(edit, current.states, goals) &&
+        .catch(() => Promise.reject(unknownOutcome()));
+    // Others can shorten a list too, and commands do not say which value they produce.
+    const isVague = (goal) => goal?.commands || (goal?.length >= 0 && goal.value === undefined);
+    if (!goals.some(isVague) && allMatch(edit, current.states, goals) &&
         !allMatch(edit, current.states, sent.states)) {
         return { before: sent.states, after: current.states };
     }
@@ -86,57 +90,78 @@ async function resolve(edit, sent, goals, isFenced) {
         sent.fences.every(([, revision], at) => revision === current.fences[at][1])) {
         return null;
     }
-    throw unknown();
+    throw unknownOutcome();
 }
 
-// The write whose reply was lost may still be under way, so a failed fence needs another look.
+// Returns the actual states, or null if a fence has failed. A transient error means that nothing
+// was applied.
 async function commitOnce(edit, current, goals, isFenced) {
-    const deadline = Date.now() + PATIENCE_MS;
-    for (let wasLost = false; ; await sleep(RETRY_MS)) {
-        try {
-            const result = await storeOf(edit.db).commit(edit, current, goals, isFenced);
-            if (result !== null || !wasLost) {
-                return result;
-            }
-        } catch (error) {
-            if (!isTransient(error) || Date.now() > deadline) {
-                throw error;
-            }
-            wasLost = true;
+    const commit = () => storeOf(edit.db).commit(edit, current, goals, isFenced);
+    try {
+        return await commit();
+    } catch (error) {
+        if (error.status !== 0) {
+            throw error;
         }
-        const result = await resolve(edit, current, goals, isFenced);
+    }
+    // The first write may still be under way, so a failed fence needs another look.
+    for (const deadline = Date.now() + PATIENCE_MS; Date.now() < deadline; await sleep(RETRY_MS)) {
+        const result = await resolve(edit, current, goals, isFenced) ??
+            await commit().catch((error) => (isTransient(error) ? null : Promise.reject(error)));
         if (result !== null) {
             return result;
         }
     }
+    throw unknownOutcome();
+}
+
+// Returns what `save` returns, or null if a fence has failed.
+async function attempt(edit, needsFence) {
+    const { db, parts } = edit;
+    const current = await storeOf(db).load(db, parts);
+    const { states } = current;
+    if (edit.createsKey && current.fences[0][1] !== 0) {
+        throw new Refusal(409, 'a key with this name already exists');
+    }
+    if (!allMatch(edit, states, parts.map(({ before }) => before))) {
+        return { theirs: states };
+    }
+    const goals = await Promise.all(parts.map(({ after }, at) =>
+        (typeof after === 'function' ? after(states[at]) : after)));
+    const isFenced = needsFence || edit.isUndo || !parts.every((part, at) =>
+        kindOf(db, part).isSafeUnfenced?.(states[at], goals[at], part.slot));
+    const result = await commitOnce(edit, current, goals, isFenced);
+    if (result === null) {
+        return null;
+    }
+    if (!edit.hasExpired && result.after.some((state, at) => state === null && goals[at])) {
+        throw new Refusal(409, 'nothing was saved, because the enclosing value or entry is gone');
+    }
+    // Without a fence, a claim can fail, and a list can have any length.
+    const wanted = goals.map((goal) => goal && { ...goal, length: undefined });
+    return isFenced || allMatch(edit, result.after, wanted) ? savedEdit(edit, current, result)
+        : { theirs: result.after };
 }
 
 // Returns {saved} with the edit as it was applied, or {theirs} with the states that conflict.
 export async function save(edit) {
-    const { db, parts } = edit;
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-        const current = await persist(() => storeOf(db).load(db, parts));
-        const { states } = current;
-        if (edit.createsKey && current.fences[0][1] !== 0) {
-            throw new Refusal(409, 'a key with this name exists already');
-        }
-        if (!allMatch(edit, states, parts.map(({ before }) => before))) {
-            return { theirs: states };
-        }
-        const goals = parts.map(({ after }, at) =>
-            (typeof after === 'function' ? after(states[at]) : after));
-        const isFenced = attempt < FENCED_ATTEMPTS || edit.isUndo || !parts.every((part, at) =>
-            kindOf(db, part).isSafeUnfenced?.(states[at], goals[at], part.slot));
-        const result = await commitOnce(edit, current, goals, isFenced);
+    for (let count = 0; count < ATTEMPTS_MAX; count++) {
+        const result = await persist(() => attempt(edit, count < FENCED_ATTEMPTS));
         if (result !== null) {
-            // Without a fence, a claim can fail, and a list can have any length.
-            const wanted = goals.map((goal) => goal && { ...goal, length: undefined });
-            return isFenced || allMatch(edit, result.after, wanted)
-                ? savedEdit(edit, current, result) : { theirs: result.after };
+            return result;
         }
     }
     throw new Refusal(409, 'the key changes too often for a safe edit. Try again, or use the ' +
         'Commands tab');
+}
+
+// Returns the Redis commands that an undo of the edit would need.
+export function commandsOfUndo({ db, parts }) {
+    return parts.flatMap(({ key, slot, before, after }) => {
+        const { undoNeeds, undo, write } = kindOf(db, { slot });
+        return undoNeeds ?? (undo || !write ? []
+            : write(key, slot, after, before).map(([name]) => name.toLowerCase()));
+    });
 }
 
 // Returns the edit that reverts a saved one, or null if there is none.

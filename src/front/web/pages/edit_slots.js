@@ -11,6 +11,7 @@
 //     expiry(key, slot)           optional: a command whose reply becomes `expires` of the state
 //     isSafeUnfenced(from, to)    optional: the write cannot overwrite anything
 //     undo(part)                  optional: the inverse, if swapping the states does not make it
+//     undoNeeds                   optional: its commands, if they depend on the state at the save
 import { formatAmount, formatBytes } from './common.js';
 import { indentJson } from './keys_bytes.js';
 import { formatMoment } from './keys_list.js';
@@ -102,6 +103,7 @@ export const KINDS = {
         identity: ['length', 'value'],
         write: (key, { index }, from, to) => spliceList(key, index, from, to),
         isSafeUnfenced: (from, to, { index }) => to.length > from.length && [0, -1].includes(index),
+        undoNeeds: ['lpush', 'rpush', 'lpop', 'rpop', 'lset', 'linsert'],
         label: ({ index }) => `element ${index}`,
         text: positionText,
     },
@@ -124,6 +126,7 @@ export const KINDS = {
         write: (key, { path, index }, from, to) => [
             to.length < from.length ? ['JSON.DEL', key, `${path}[${index}]`]
                 : ['JSON.ARRINSERT', key, path, index < 0 ? from.length : index, to.value]],
+        undoNeeds: ['json.del', 'json.arrinsert'],
         label: ({ path, index }) => `${path}[${index}]`,
         text: positionText,
     },
@@ -136,6 +139,7 @@ export const KINDS = {
         isSafeUnfenced: () => true,
         undo: ({ key, after }) =>
             ({ key, slot: { kind: 'entry', id: after.id }, before: after, after: null }),
+        undoNeeds: ['xrange', 'xdel'],
         label: () => 'newest entry',
         text: entryText,
     },
@@ -170,6 +174,7 @@ export const KINDS = {
         identity: ['expires'],
         write: (key, slot, from, { expires }) =>
             [expires < 0 ? ['PERSIST', key] : ['PEXPIREAT', key, expires]],
+        undoNeeds: [],
         label: () => 'expiry',
         text: ({ expires }) => (expires < 0 ? 'never' : formatMoment(Number(expires))),
     },
@@ -188,7 +193,9 @@ export const KINDS = {
         stateOf: ([dump, expires]) => (dump === null ? null : { dump, expires }),
         identity: ['dump'],
         write: (key, slot, from, to) => (to === null ? [['DEL', key]] : to.commands ??
-            [['RESTORE', key, to.expires > 0 ? to.expires : 0, to.dump, 'REPLACE', 'ABSTTL']]),
+            [['RESTORE', key, Math.max(0, Number((from ?? to).expires)), to.dump, 'REPLACE',
+                'ABSTTL']]),
+        undoNeeds: ['restore', 'del'],
         label: () => 'whole key',
         text: ({ dump }) => `a value of ${formatBytes(dump.length)}`,
     },

@@ -90,14 +90,14 @@ function showKeyspaces() {
 
 // Empty keyspaces have no tab, but their first key must be created somewhere.
 async function offerEmptyKeyspaces() {
+    const session = await firstSession;
     const select = place('other-keyspace');
-    show(select, element('option', { value: '' }, 'Other…'),
-        KEYSPACES.map((db) => element('option', { value: db }, keyspaceName(db))));
+    select.append(element('option', { value: '' }, 'Other…'),
+        ...KEYSPACES.map((db) => element('option', { value: db }, keyspaceName(db))));
     select.addEventListener('change', () => {
         location.assign(addressOf({ db: select.value }));
         select.value = '';
     });
-    const session = await firstSession;
     select.hidden = !session?.may_edit;
 }
 

@@ -87,10 +87,11 @@ async function undo(entry) {
     const { undo: edit } = entry;
     const now = await loadTime(edit.db);
     const times = [edit.keyExpires, ...edit.parts.map(({ after }) => after?.expires)];
-    const warning = !times.some((time) => time > 0 && time <= now) ? null
-        : 'The old expiry time has passed, so what it applies to will be gone immediately.';
+    const hasExpired = times.some((time) => time > 0 && time <= now);
+    const warning = hasExpired ? 'The old expiry time has passed, so this may expire immediately.'
+        : null;
     await runEdit({ title: `Undo: ${entry.title}`, key: entry.key,
-        build: () => ({ ...edit, warning, verb: 'Undo', undoes: entry.id }) });
+        build: () => ({ ...edit, warning, hasExpired, verb: 'Undo', undoes: entry.id }) });
 }
 
 async function showHistory() {

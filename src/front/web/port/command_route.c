@@ -8,7 +8,6 @@
 #include "front/web/browse/browse.h"
 #include "front/web/http_host.h"
 #include "front/web/pages/pages.h"
-#include "io/address.h"
 #include "protocol/http/command_list.h"
 #include "protocol/http/http_server.h"
 #include "protocol/resp/resp_client.h"
@@ -29,12 +28,6 @@ bool command_route_has_path(struct slice path)
     return slice_equal(path, slice_of_string("/command"));
 }
 
-static bool refuse(int status, const char *sentence, struct http_refusal *ret_refusal)
-{
-    *ret_refusal = (struct http_refusal){.status = status, .sentence = sentence};
-    return false;
-}
-
 /* ---- the head ---- */
 
 static bool is_json(struct slice content_type)
@@ -42,14 +35,13 @@ static bool is_json(struct slice content_type)
     return slice_is_word(text_split(&content_type, ';'), "application/json");
 }
 
-/* A proxy on this machine may have terminated TLS. Browsers then say so in the Origin. */
+/* A proxy on this machine may forward plaintext from elsewhere, which the Origin reveals. */
 static bool is_confidential(const struct client_connection *connection,
                             const struct http_request *request)
 {
-    return io_tls_is_on(connection->stream) ||
-           (address_is_loopback(connection_peer(connection).text) &&
-            (slice_has_prefix(request->origin, slice_of_string("https://")) ||
-             http_host_is_loopback(http_host_of_origin(request->origin))));
+    return admission_is_confidential(connection) &&
+           (slice_has_prefix(request->origin, slice_of_string("https://")) ||
+            http_host_is_loopback(http_host_of_origin(request->origin)));
 }
 
 /* A page of another site can send neither of the first three, and cannot choose its Origin. */
@@ -57,25 +49,25 @@ static bool check_sender(const struct client_connection *connection,
                          const struct http_request *request, struct http_refusal *ret_refusal)
 {
     if (!request->is_post) {
-        return refuse(405, "this route needs POST", ret_refusal);
+        return http_refuse(405, "this route needs POST", ret_refusal);
     }
     if (!request->is_by_script) {
-        return refuse(403, browse_script_sentence, ret_refusal);
+        return http_refuse(403, browse_script_sentence, ret_refusal);
     }
     if (!is_json(request->content_type)) {
-        return refuse(415, "this route needs Content-Type: application/json", ret_refusal);
+        return http_refuse(415, "this route needs Content-Type: application/json", ret_refusal);
     }
     if (!http_host_is_own_origin(connection->front, request)) {
-        return refuse(403,
-                      "the Origin header must match the Host header. If a proxy changes the "
-                      "Host, set --http-url to this page's URL",
-                      ret_refusal);
+        return http_refuse(403,
+                           "the Origin header must match the Host header. If a proxy changes the "
+                           "Host, set --http-url to this page's URL",
+                           ret_refusal);
     }
     return is_confidential(connection, request) ||
-           refuse(403,
-                  "without TLS, the console can edit only on the server's own machine: enable "
-                  "TLS, or use an SSH tunnel",
-                  ret_refusal);
+           http_refuse(403,
+                       "without TLS, the console can edit only on the server's own machine: enable "
+                       "TLS, or use `kvapp console`",
+                       ret_refusal);
 }
 
 static bool check_server(const struct client_connection *connection,
@@ -83,15 +75,15 @@ static bool check_server(const struct client_connection *connection,
 {
     const struct front *front = connection->front;
     if (!front->options->http_edit) {
-        return refuse(403, "the console is read-only: start the servers with --http-edit yes",
-                      ret_refusal);
+        return http_refuse(403, "the console is read-only: start the servers with --http-edit yes",
+                           ret_refusal);
     }
     if (!view_is_serving(front->node) || !login_knows_users(connection)) {
-        return refuse(503, "this server is starting or stopping", ret_refusal);
+        return http_refuse(503, "this server is starting or stopping", ret_refusal);
     }
     return port_client_count(front->clients) <
                front->clients->count_max + CONNECTIONS_BEYOND_LIMIT ||
-           refuse(503, "this server has too many clients: raise --clients-max", ret_refusal);
+           http_refuse(503, "this server has too many clients: raise --clients-max", ret_refusal);
 }
 
 /* Returns the method that the query names, "" for Redis commands, or NULL if it is unknown. */
@@ -119,14 +111,14 @@ static bool take_keyspace(const struct http_request *request, struct viewer *vie
         (number_parse_digits(buf_slice(&text), &database) && database < DATABASES);
     buf_done(&text);
     if (method == NULL) {
-        return refuse(400,
-                      "etcd must be kv/range, kv/txn, lease/grant, lease/revoke or "
-                      "lease/timetolive",
-                      ret_refusal);
+        return http_refuse(400,
+                           "etcd must be kv/range, kv/txn, lease/grant, lease/revoke or "
+                           "lease/timetolive",
+                           ret_refusal);
     }
     viewer->is_etcd = method[0] != '\0';
     viewer->database = (unsigned)database;
-    return is_valid || refuse(400, "db must be a number from 0 to 15", ret_refusal);
+    return is_valid || http_refuse(400, "db must be a number from 0 to 15", ret_refusal);
 }
 
 /* Unlike the key browser, this needs no leader: the front checks the permissions again. */
@@ -136,17 +128,17 @@ static bool log_in(struct viewer *viewer, const struct http_request *request,
     struct front *front = viewer->connection->front;
     (void)login_present_accounts(front);
     if (viewer->is_etcd && view_map(front->node) == NULL) {
-        return refuse(503, "this server is busy with a long command; try again", ret_refusal);
+        return http_refuse(503, "this server is busy with a long command; try again", ret_refusal);
     }
     if (!admission_log_in(viewer, view_map(front->node), request, ret_refusal)) {
         return false;
     }
     if (viewer->login_age_ms > LOGIN_AGE_MS_MAX) {
-        return refuse(428, "your login is more than 15 minutes old: enter your password again",
-                      ret_refusal);
+        return http_refuse(428, "your login is more than 15 minutes old: enter your password again",
+                           ret_refusal);
     }
     return viewer->is_etcd || viewer_may_select(viewer, viewer->database) ||
-           refuse(403, "this database needs the permission +select", ret_refusal);
+           http_refuse(403, "this database needs the permission +select", ret_refusal);
 }
 
 bool command_route_admits(struct client_connection *connection, const struct http_request *request,
@@ -159,9 +151,11 @@ bool command_route_admits(struct client_connection *connection, const struct htt
         return false;
     }
     if (request->body_size > BODY_SIZE_MAX) {
-        return refuse(413, "this route needs a Content-Length of at most 16 MiB", ret_refusal);
+        return http_refuse(413, "this route needs a Content-Length of at most 16 MiB", ret_refusal);
     }
-    if (!log_in(&viewer, request, ret_refusal)) {
+    const bool is_in = log_in(&viewer, request, ret_refusal);
+    login_reset(connection); /* It may point to the viewer's name. The handover logs in again. */
+    if (!is_in) {
         return false;
     }
     *ret_handover = (struct command_handover){
@@ -181,8 +175,8 @@ bool command_route_has_room(struct front *front, uint64_t body_size,
 {
     return body_size <= SMALL_BODY_SIZE ||
            (1 + COMMAND_LIST_GROWTH) * body_size <= memory_request_room(front->memory) ||
-           refuse(503, "this server has too little free memory for a request of this size",
-                  ret_refusal);
+           http_refuse(503, "this server has too little free memory for a request of this size",
+                       ret_refusal);
 }
 
 bool command_route_translate(const struct http_request *request, struct slice body,
@@ -198,10 +192,11 @@ bool command_route_translate(const struct http_request *request, struct slice bo
     const char *sentence = command_list_decode(body, bytes);
     if (sentence != NULL) {
         buf_done(bytes);
-        return refuse(400, sentence, ret_refusal);
+        return http_refuse(400, sentence, ret_refusal);
     }
     struct buf stream = {0};
-    if (!http_query_find(request->query, "stream", &stream)) {
+    (void)http_query_find(request->query, "stream", &stream);
+    if (!slice_is_word(buf_slice(&stream), "1")) {
         request_put(bytes, WORDS("QUIT"));
     }
     buf_done(&stream);

@@ -22,7 +22,7 @@ struct command_handover {
 
 bool command_route_has_path(struct slice path);
 
-/* Checks everything but the body, and logs the connection in. A refusal with
+/* Checks everything but the body, and the login. A refusal with
  * status 0 means: call it again at connection->login_due_ms. */
 bool command_route_admits(struct client_connection *connection, const struct http_request *request,
                           struct command_handover *ret_handover, struct http_refusal *ret_refusal);

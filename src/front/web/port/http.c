@@ -271,6 +271,10 @@ static bool handle_request(struct http_connection *http, const struct http_reque
     if (request->expects || request->body_size > BODY_SIZE_MAX) {
         http->server.is_last = true;
     }
+    /* A read that has timed out is still open, so the connection could not be handed over. */
+    if (http->connection->waiting > 0) {
+        http->server.is_last = true;
+    }
     reply(http, &page, request);
     buf_done(&page.body);
     http_server_accept(&http->server, request);
