@@ -194,7 +194,8 @@ static void end_window(struct activity *activity, uint64_t now_us)
 
 /* Leaves out the keys and prefixes of other keyspaces than these (bits). */
 static void put_names(struct activity_response *response, struct buf *entries,
-                      const struct window *window, enum activity_kind kind, uint32_t keyspaces)
+                      const struct window *window, enum activity_kind kind, uint32_t keyspaces,
+                      uint32_t etcd_database)
 {
     const struct heavy_hitter *top[HEAVY_HITTERS_MAX];
     const size_t count = heavy_hitters_top(&window->names[kind], HEAVY_HITTERS_MAX, top);
@@ -205,7 +206,7 @@ static void put_names(struct activity_response *response, struct buf *entries,
         const unsigned keyspace = skipped == 0 ? 0 : name->data[0];
         const struct activity_entry entry = {
             .kind = kind,
-            .database = keyspace == KEYSPACE_ETCD ? 0 : keyspace,
+            .database = keyspace == KEYSPACE_ETCD ? etcd_database : keyspace,
             .numbers = {top[i]->counts[READS], top[i]->counts[WRITES]},
             .name = slice_of(name->data + skipped, name->size - skipped),
         };
@@ -217,7 +218,7 @@ static void put_names(struct activity_response *response, struct buf *entries,
 }
 
 struct activity_response activity_look(const struct client_connection *connection,
-                                       struct buf *entries)
+                                       uint32_t etcd_database, struct buf *entries)
 {
     struct front *front = connection->front;
     const uint32_t keyspaces = keyspaces_of(connection);
@@ -238,7 +239,8 @@ struct activity_response activity_look(const struct client_connection *connectio
         .writes = activity->last->counts[WRITES],
     };
     for (size_t i = 0; i < NAMED_KINDS; i++) {
-        put_names(&response, entries, activity->last, (enum activity_kind)i, keyspaces);
+        put_names(&response, entries, activity->last, (enum activity_kind)i, keyspaces,
+                  etcd_database);
     }
     for (size_t i = 0; front->clients->protocols[i] != NULL; i++) {
         response.count += front->clients->protocols[i]->put_commands(front, entries);

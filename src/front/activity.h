@@ -32,9 +32,9 @@ void activity_note_script(const struct client_connection *connection, struct sli
                           uint8_t database, struct slice keys);
 
 /* Returns the report for the connection's user, without the request's id. The entries are written
- * to `entries`. */
+ * to `entries`. The busiest keys and prefixes of etcd get the database `etcd_database`. */
 struct activity_response activity_look(const struct client_connection *connection,
-                                       struct buf *entries);
+                                       uint32_t etcd_database, struct buf *entries);
 
 /* Call it after activity_look. Restarts the memory scan unless it was restarted since the client
  * connected, so that the client's later reports do not show keys that it deleted before. */

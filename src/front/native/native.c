@@ -376,7 +376,7 @@ static int take_activity(struct client_connection *connection, struct slice payl
     int err = activity_request_decode(payload, &request_id);
     if (err == 0) {
         struct buf entries = {0};
-        struct activity_response response = activity_look(connection, &entries);
+        struct activity_response response = activity_look(connection, 0, &entries);
         activity_refresh_sizes(connection);
         response.request_id = request_id;
         response.entries = buf_slice(&entries);

@@ -29,7 +29,13 @@ static void put_entry(const struct activity_entry *entry, struct buf *out)
     json_put_text(out, "kind", kinds[entry->kind]);
     json_put_name(out, "name");
     utf8_put_json_string(entry->name, out);
-    json_put_number(out, "database", entry->database);
+    /* Released versions report the busiest keys and prefixes of etcd as those of database 0. */
+    const bool is_etcd = entry->database == ACTIVITY_ETCD_DATABASE;
+    const bool is_busiest = entry->kind == ACTIVITY_KEY || entry->kind == ACTIVITY_PREFIX;
+    json_put_number(out, "database", is_etcd && is_busiest ? 0 : entry->database);
+    if (is_etcd) {
+        json_put_bool(out, "is_etcd", true);
+    }
     if (entry->kind == ACTIVITY_LARGE_KEY && entry->numbers[1] < VALUE_TYPES) {
         json_put_text(out, "type", value_type_name((enum value_type)entry->numbers[1]));
     }
@@ -40,7 +46,8 @@ static void put_entry(const struct activity_entry *entry, struct buf *out)
 void http_activity_write(const struct client_connection *connection, struct buf *out)
 {
     struct buf entries = {0};
-    const struct activity_response activity = activity_look(connection, &entries);
+    const struct activity_response activity =
+        activity_look(connection, ACTIVITY_ETCD_DATABASE, &entries);
     struct reader reader = reader_of(buf_slice(&entries));
     struct activity_entry entry;
     buf_put_u8(out, '{');
