@@ -42,6 +42,7 @@ front_browse_lib = static_library(
     'front_browse',
     'web/browse/admission.c',
     'web/browse/browse.c',
+    'web/browse/commands.c',
     'web/browse/documents.c',
     'web/browse/etcd_keys.c',
     'web/browse/index_search.c',

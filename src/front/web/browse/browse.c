@@ -54,6 +54,7 @@ static const struct route {
     route_function *for_etcd; /* NULL: none */
     bool is_audited;          /* It returns names or values of keys. */
     bool reads_indexes;
+    bool needs_no_leader; /* It reads no keys, so the users that this server knows suffice. */
 } routes[] = {
     {"keyspaces", route_keyspaces, route_keyspaces, .is_audited = false},
     {"permissions", route_permissions, route_permissions, .is_audited = false},
@@ -66,6 +67,7 @@ static const struct route {
     {"indexes", route_indexes, .reads_indexes = true},
     {"index", route_index, .is_audited = true, .reads_indexes = true},
     {"search", route_search, .is_audited = true, .reads_indexes = true},
+    {"commands", route_commands, .needs_no_leader = true},
 };
 
 const char *const parameter_names[PARAMETERS] = {
@@ -260,10 +262,12 @@ static bool begin(struct browse *browse, const struct http_request *request)
     if (!take_parameters(browse, request->query)) {
         return false;
     }
-    browse->phase = PHASE_READING;
+    browse->phase = browse->route->needs_no_leader ? PHASE_LOGIN : PHASE_READING;
     browse->deadline_us = io_now_us(front->io) + PATIENCE_US;
-    connection->waiting++;
-    submit_barrier(&connection->caller, ++browse->read_id, true);
+    if (browse->phase == PHASE_READING) {
+        connection->waiting++;
+        submit_barrier(&connection->caller, ++browse->read_id, true);
+    }
     return true;
 }
 

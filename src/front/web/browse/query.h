@@ -111,6 +111,9 @@ enum route_step route_groups(struct query *query);
 enum route_step route_pending(struct query *query);
 enum route_step streams_put_value(struct query *query, const struct item *item);
 
+/* commands.c */
+enum route_step route_commands(struct query *query);
+
 /* documents.c */
 enum route_step route_document(struct query *query);
 
