@@ -14,6 +14,7 @@ foreach file : [
     'test_browse.py', 'test_browse_search.py', 'test_browser.py', 'test_decoders.py',
     'test_browse_documents.py', 'test_browse_indexes.py', 'test_memory.py', 'test_names.py',
     'test_panels.py', 'test_session.py',
+    'test_activity_page.py', 'test_commands_page.py',
 ]
     test(
         'http-' + fs.stem(file).substring(5),

@@ -1,12 +1,15 @@
 // The keys that the clients of one server use most, and the largest ones. The server counts only
 // while this part of the page is open.
+import { keyLink, prefixLink } from './commands_views.js';
 import {
-    element, fetchData, formatBytes, formatCount, formatType, show, sleep,
+    element, fetchJson, formatBytes, formatCount, formatType, sentenceOf, show, sleep,
 } from './common.js';
+import { bytesOfText } from './keys_api.js';
 
 const PERIOD_MS = 1000;
 const ROWS_MAX = 10;
 const ETCD_DATABASE = 255;
+const NAME_SIZE_MAX = 4096;
 
 function makeTable(title, heads, rows) {
     return element('section', {},
@@ -17,8 +20,15 @@ function makeTable(title, heads, rows) {
                 element('tr', {}, cells.map((cell) => element('td', {}, cell))))));
 }
 
-function nameOf({ name, database }) {
-    return database > 0 ? `${name} (database ${database})` : name;
+// A name that was cut, or has lost bytes that are not UTF-8, gets no link.
+function nameOf({ kind, name, database, is_etcd: isEtcd }) {
+    const db = isEtcd ? 'etcd' : database;
+    const bytes = bytesOfText(name);
+    const keyspace = db === 0 ? null : ` (${db === 'etcd' ? db : `database ${db}`})`;
+    if (kind === 'client' || name.includes('\ufffd') || bytes.length >= NAME_SIZE_MAX) {
+        return [name, keyspace];
+    }
+    return [kind === 'prefix' ? prefixLink(db, bytes) : keyLink(db, bytes), keyspace];
 }
 
 // Reads and writes a second.
@@ -36,9 +46,7 @@ function makeSizes({ entries }) {
     const [scanned, all] = entries.find(({ kind }) => kind === 'memory scan')?.numbers ?? [0, 0];
     const progress = scanned < all ? ` (${Math.floor(100 * scanned / all)} % scanned)` : '';
     const section = makeTable(`Largest keys${progress}`, ['', 'size', 'type'], large.map((entry) =>
-        (entry.kind === 'large key'
-            ? [nameOf(entry), formatBytes(entry.numbers[0]), formatType(entry.type ?? '')]
-            : [entry.name, formatBytes(entry.numbers[0]), 'etcd'])));
+        [nameOf(entry), formatBytes(entry.numbers[0]), formatType(entry.type ?? 'string')]));
     section.append(element('a', { href: 'memory.html' }, 'Memory by prefix and type ›'));
     return section;
 }
@@ -89,7 +97,8 @@ function showActivity(place, answer, before) {
     show(place,
         element('p', { class: 'quiet' }, `Sampled client activity on node ${answer.id}. `,
             'Each member reports its own clients, and ', element('code', {},
-                'kvapp client top'), ' covers all members.'),
+                'kvapp client top'), ' covers all members. Sizes apply to the whole cluster. ',
+            element('span', { class: 'held pill warning' }, 'paused')),
         makeOmissions(answer),
         element('div', { class: 'grid' },
             makeRates('Busiest keys', 'key', answer), makeRates('Prefixes', 'prefix', answer),
@@ -97,26 +106,28 @@ function showActivity(place, answer, before) {
             makeCommands(answer, before)));
 }
 
-// Shows one answer, and returns it; null if the server refuses.
-async function update(place, before) {
-    const reply = await fetchData('activity');
-    if (!reply.ok) {
-        show(place, element('p', {}, await reply.text()));
-        return null;
-    }
-    const answer = await reply.json();
-    if (answer.window_us > 0) {
-        showActivity(place, answer, before);
-    }
-    return answer;
-}
-
-// Asks until `signal` is aborted.
-export async function watchActivity(details, signal) {
+// Polls while `place` is visible, until `signal` is aborted. If the server denies the request,
+// returns the Refusal, because the audit log would record every further attempt.
+export async function watchActivity(place, signal) {
     for (let before = null; !signal.aborted; await sleep(PERIOD_MS)) {
-        if (details.open && !document.hidden) {
-            // If the server does not answer, the rest of the page says so.
-            before = await update(details.querySelector('div'), before).catch(() => null);
+        // An update would take the focus from a link, or move the link from under the pointer.
+        const isHeld = place.querySelector('a:is(:focus-visible, :hover)') !== null;
+        if (document.hidden || place.closest('details:not([open])') || isHeld) {
+            continue;
+        }
+        try {
+            const answer = await fetchJson('activity');
+            if (answer.window_us > 0) {
+                showActivity(place, answer, before);
+            }
+            before = answer;
+        } catch (refusal) {
+            before = null;
+            show(place, element('p', {}, sentenceOf(refusal)));
+            if ([401, 403].includes(refusal.status)) {
+                return refusal;
+            }
         }
     }
+    return null;
 }

@@ -189,5 +189,5 @@ async function run() {
 
 // After a refusal nothing asks again, since the server counts each wrong password.
 const refused = new AbortController();
-watchActivity(place('activity'), refused.signal);
+watchActivity(place('activity').querySelector('div'), refused.signal);
 run().then(() => refused.abort());

@@ -3,6 +3,11 @@ page_files = custom_target(
     input: [
         'activity.js', 'chart.js', 'cluster.css', 'cluster.html', 'cluster.js', 'cluster_health.js',
         'cluster_members.js', 'cluster_panels.js', 'cluster_samples.js',
+        'activity.css', 'activity.html', 'activity_clients.js', 'activity_monitor.js',
+        'activity_page.js', 'activity_slowlog.js', 'activity_tools.js', 'monitor_lines.js',
+        'commands.css', 'commands.html', 'commands.js', 'commands_help.js', 'commands_history.js',
+        'commands_input.js', 'commands_replies.js', 'commands_session.js', 'commands_table.js',
+        'commands_views.js', 'commands_words.js',
         'common.css', 'common.js', 'icon.svg',
         'commands_api.js', 'dialog.js', 'resp.js',
         'keys.css', 'keys.html', 'keys.js', 'keys_api.js', 'keys_bytes.js', 'keys_list.js',

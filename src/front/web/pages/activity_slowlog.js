@@ -1,0 +1,98 @@
+// The slow log of one server, with the latency breakdown of KV.SLOWLOG.
+import { matcherOf, newFilterField, newLoader } from './activity_tools.js';
+import { drawCommand, drawTable, withoutOmission } from './commands_views.js';
+import { element, formatAmount, formatCount, formatMicroseconds, show } from './common.js';
+import { link } from './keys_api.js';
+import { drawText } from './keys_bytes.js';
+
+const ENTRIES_MAX = 256;
+const WORD_SIZE_MAX = 128; // TEXT_SIZE_MAX in slowlog.c
+const DATABASES = 16;
+const THRESHOLD = 'slowlog-log-slower-than';
+
+const isCut = (word) => word.length > WORD_SIZE_MAX || word === '(redacted)';
+
+function entryOf([, seconds, duration, words, address, name, steps = []]) {
+    return { seconds, duration, words, address, name, steps };
+}
+
+function drawTime(seconds) {
+    const time = new Date(seconds * 1000);
+    const isToday = time.toDateString() === new Date().toDateString();
+    return isToday ? time.toLocaleTimeString() : time.toLocaleString();
+}
+
+// `steps` alternates between a step and the time from the request's arrival to its end.
+function drawDuration({ duration, steps }) {
+    const rows = [];
+    for (let at = 2; at < steps.length; at += 2) {
+        const time = formatMicroseconds(Math.max(0, steps[at + 1] - steps[at - 1]));
+        rows.push(element('dt', {}, steps[at]), element('dd', {}, `+${time}`));
+    }
+    return rows.length === 0 ? formatMicroseconds(duration)
+        : element('details', {}, element('summary', {}, formatMicroseconds(duration)),
+            element('dl', { class: 'facts' }, rows));
+}
+
+function drawEntry(table, db, entry) {
+    const { words, count } = withoutOmission(entry.words);
+    return [
+        drawTime(entry.seconds),
+        drawDuration(entry),
+        drawCommand(table, db, words, { count, isCut }),
+        [table.allows('client|list') ? link({ view: 'clients', filter: entry.address }, {},
+            entry.address) : entry.address,
+        element('div', { class: 'quiet' }, drawText(entry.name))],
+    ];
+}
+
+function describeThreshold(settings) {
+    const threshold = Number(settings?.get(THRESHOLD));
+    if (Number.isNaN(threshold)) {
+        return 'Slow Redis commands on this server.';
+    }
+    return threshold < 0 ? `The slow log is off, because ${THRESHOLD} is negative.`
+        : `Redis commands that took this server ${formatMicroseconds(threshold)} or more.`;
+}
+
+export async function openSlowLog(context) {
+    const { body, table } = context;
+    const scope = element('span', {}, describeThreshold());
+    const list = element('div', { id: 'slow' });
+    const filter = newFilterField(context.filter, 'Filter by command, key or client', draw);
+    const order = element('select', { 'aria-label': 'Order', change: draw },
+        element('option', {}, 'Newest first'), element('option', {}, 'Slowest first'));
+    const database = element('select', { 'aria-label': 'Database of the links', change: draw },
+        Array.from({ length: DATABASES },
+            (_, db) => element('option', { value: db }, `Link to db${db}`)));
+    let entries = [];
+
+    function draw() {
+        const matches = matcherOf(filter.value);
+        const shown = entries.filter(({ words, address, name }) =>
+            matches([...words, address, name].join(' ')));
+        if (order.selectedIndex === 1) {
+            shown.sort((one, other) => other.duration - one.duration);
+        }
+        const all = formatAmount(entries.length, 'entry', 'entries');
+        list.replaceChildren(
+            element('p', { class: 'count' }, shown.length < entries.length
+                ? `${formatCount(shown.length)} of ${all}` : all),
+            shown.length === 0 ? '' : drawTable(['Time', 'Duration', 'Command', 'Client'],
+                shown.map((entry) => drawEntry(table, database.value, entry))));
+    }
+
+    const command = table.allows('kv.slowlog') ? ['KV.SLOWLOG'] : ['SLOWLOG', 'GET'];
+    const loader = newLoader(context, [...command, ENTRIES_MAX], [['CONFIG', 'GET', THRESHOLD]],
+        (reply, settings) => {
+            entries = reply.map(entryOf);
+            show(scope, describeThreshold(settings));
+            draw();
+        });
+    body.append(
+        element('p', { class: 'quiet' }, scope, ' Each member has its own slow log. The duration ',
+            'of a write includes replication. The log does not record a key’s database.'),
+        element('div', { class: 'toolbar' }, filter, order, database, loader.button),
+        loader.notice, list);
+    await loader.refresh();
+}
