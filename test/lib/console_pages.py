@@ -6,7 +6,6 @@ from browser import ENTER, TAB, Browser
 from tap import expect, expect_equal
 from web_pages import HAS_TEXT
 
-EDITS = ["--http-edit", "yes"]
 MARKUP = "<img src=x onerror=alert(1)>"
 PATIENCE_S = 60
 SHIFT, UP, DOWN = "\ue008", "\ue013", "\ue015"

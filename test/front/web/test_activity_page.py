@@ -14,7 +14,8 @@ import resp
 from browser import ENTER, TAB, Browser
 from browsing import restart, send
 from cluster import Environment, Server
-from console_pages import (EDITS, FOCUS, MARKUP, PATIENCE_S, answer_dialog, expect_no_markup,
+from console import EDITABLE, console_with
+from console_pages import (FOCUS, MARKUP, PATIENCE_S, answer_dialog, expect_no_markup,
                            linked_keys, paste, press_with_shift, tab_to, wait_for)
 from tap import case, expect, expect_equal, run, wait_until
 from web_pages import click_link, log_in, opened, take_pictures
@@ -73,7 +74,7 @@ def monitors(server: Server) -> int:
 
 @case(timeout=300)
 def the_slow_log_leads_to_keys_and_clients(env: Environment) -> None:
-    cluster = env.cluster(arguments=EDITS)
+    cluster = env.cluster(arguments=EDITABLE)
     server = cluster.wait_settled()
     with contextlib.ExitStack() as stack:
         shop, odd = connect(stack, server, "checkout"), connect(stack, server, NAME)
@@ -113,7 +114,7 @@ def the_slow_log_leads_to_keys_and_clients(env: Environment) -> None:
 
 @case(timeout=300)
 def a_client_is_disconnected_only_after_a_confirmation(env: Environment) -> None:
-    server = env.cluster(size=1, arguments=EDITS).servers[0]
+    server = env.cluster(size=1, arguments=EDITABLE).servers[0]
     with contextlib.ExitStack() as stack:
         shop, worker, odd = (connect(stack, server, name) for name in ("shop", "worker", NAME))
         shop.ask("CLIENT", "SETINFO", "LIB-NAME", "redis-py")
@@ -145,7 +146,7 @@ def a_client_is_disconnected_only_after_a_confirmation(env: Environment) -> None
 @case(timeout=300)
 def a_stale_list_cannot_disconnect_another_client_with_the_same_id(env: Environment) -> None:
     """A restart reuses ids, as does another server behind a proxy."""
-    server = env.cluster(size=1, arguments=EDITS).servers[0]
+    server = env.cluster(size=1, arguments=EDITABLE).servers[0]
     with contextlib.ExitStack() as stack:
         for _ in range(100):
             resp.ask(server.client_address, "PING")
@@ -165,7 +166,7 @@ def a_stale_list_cannot_disconnect_another_client_with_the_same_id(env: Environm
 
 @case(timeout=300)
 def the_live_view_filters_pauses_and_stops_automatically(env: Environment) -> None:
-    server = env.cluster(size=1, arguments=EDITS).servers[0]
+    server = env.cluster(size=1, arguments=EDITABLE).servers[0]
     with opened(env, address_of(server, "live")) as browser:
         wait_for(browser, "#live", "Not running")
         expect_equal(monitors(server), 0)
@@ -210,7 +211,7 @@ def the_live_view_filters_pauses_and_stops_automatically(env: Environment) -> No
 
 @case(timeout=300)
 def each_member_has_its_own_view_even_without_a_leader(env: Environment) -> None:
-    cluster = env.cluster(arguments=EDITS)
+    cluster = env.cluster(arguments=EDITABLE)
     leader = cluster.wait_settled()
     follower, other = cluster.followers()
     with contextlib.ExitStack() as stack:
@@ -240,9 +241,38 @@ def each_member_has_its_own_view_even_without_a_leader(env: Environment) -> None
 
 
 @case(timeout=300)
+def kvapp_console_leads_to_each_member_and_reports_a_lost_command(env: Environment) -> None:
+    cluster = env.cluster(arguments=EDITABLE)
+    cluster.wait_settled()
+    with contextlib.ExitStack() as stack:
+        for server in cluster.servers:
+            connect(stack, server, f"of-node-{server.id}")
+        console = stack.enter_context(console_with(env, "--cluster", cluster.text, "--port", "0"))
+        browser = stack.enter_context(opened(env, console.link, may_fail=True))
+        wait_for(browser, "#source", "node")
+        first = cluster.server(int(browser.text("#source").split()[-1]))
+        browser.open(console.origin + "/commands.html")
+        wait_for(browser, "#hint", "completes")
+        browser.press(*"BLPOP jobs 0", ENTER)
+        wait_until(lambda: b"flags=b " in resp.ask(first.client_address, "CLIENT", "LIST"), 20,
+                   "a blocked client")
+        first.kill()
+        wait_for(browser, "#transcript", "the outcome is unknown")
+        browser.open(console.origin + "/activity.html#view=clients")
+        wait_for(browser, "#clients", "of-node-")
+        shown = int(browser.text("#servers [aria-current]").split()[1][0])
+        wait_for(browser, "#clients", f"of-node-{shown}")
+        expect("BLPOP" not in browser.text("#clients"), "the command was not sent again")
+        other = next(server.id for server in cluster.running if server.id != shown)
+        click_link(browser, "#servers", f"Node {other}")
+        wait_for(browser, "#clients", f"of-node-{other}")
+        expect_equal(browser.run("return location.pathname"), f"/node/{other}/activity.html")
+
+
+@case(timeout=300)
 def users_see_only_what_their_permissions_allow(env: Environment) -> None:
     audit = os.path.join(env.folder, "audit.log")
-    server = env.cluster(size=1, arguments=[*EDITS, "--audit", audit]).servers[0]
+    server = env.cluster(size=1, arguments=[*EDITABLE, "--audit", audit]).servers[0]
     send(server, "CONFIG SET slowlog-log-slower-than 0", "SET cart:1 v",
          "ACL SETUSER watcher on >pw +client|list +slowlog|get", "ACL SETUSER default >chief")
     with opened(env, address_of(server, "clients"), may_fail=True) as browser:

@@ -11,7 +11,8 @@ import resp
 from browser import ENTER, ESCAPE, TAB, Browser
 from browsing import Viewer, add_sessions, raw, send
 from cluster import Environment, Server
-from console_pages import (DOWN, EDITS, FOCUS, MARKUP, PATIENCE_S, UP, answer_dialog,
+from console import EDITABLE
+from console_pages import (DOWN, FOCUS, MARKUP, PATIENCE_S, UP, answer_dialog,
                            expect_no_markup, linked_keys, paste, press_with_shift, wait_for)
 from tap import case, expect, expect_equal, run, wait_until
 from web_pages import log_in, opened, take_pictures
@@ -81,7 +82,7 @@ def the_command_table_has_help_only_for_what_the_user_may_run(env: Environment) 
 
 @case(timeout=300)
 def quoting_is_that_of_redis_cli_and_replies_stay_text(env: Environment) -> None:
-    server = env.cluster(size=1, arguments=EDITS).servers[0]
+    server = env.cluster(size=1, arguments=EDITABLE).servers[0]
     with command_line(env, server) as browser:
         for typed, stored in ((r'"\x00\xff\n\"\\\q é"', b'\0\xff\n"\\q \xc3\xa9'), ('""', b""),
                               (r"'it\'s \n'", b"it's \\n"), ('a"b c"', b"ab c"), ("%41#", b"%41#"),
@@ -107,7 +108,7 @@ def quoting_is_that_of_redis_cli_and_replies_stay_text(env: Environment) -> None
 
 @case(timeout=300)
 def keys_in_commands_and_replies_are_links(env: Environment) -> None:
-    server = env.cluster(size=1, arguments=EDITS).servers[0]
+    server = env.cluster(size=1, arguments=EDITABLE).servers[0]
     odd = b"a&b=\xff:" + MARKUP.encode()
     send(server, "SELECT 2", ["SET", odd, "v"])
     send(server, "RPUSH jobs first", "XADD events 1-1 f v")
@@ -141,7 +142,7 @@ def keys_in_commands_and_replies_are_links(env: Environment) -> None:
 
 @case(timeout=300)
 def searches_are_tables_and_large_replies_are_cut(env: Environment) -> None:
-    server = env.cluster(size=1, arguments=EDITS).servers[0]
+    server = env.cluster(size=1, arguments=EDITABLE).servers[0]
     goods = ("Sencha", "tea", 14), ("Assam", "tea", 8), ("Espresso", "coffee", 12), (
         "Teapot", "kitchen", 35)
     send(server, "FT.CREATE products PREFIX 1 product: SCHEMA name TEXT kind TAG price NUMERIC",
@@ -183,7 +184,7 @@ def searches_are_tables_and_large_replies_are_cut(env: Environment) -> None:
 
 @case(timeout=300)
 def completion_help_and_history_work_by_keyboard(env: Environment) -> None:
-    server = env.cluster(size=1, arguments=EDITS).servers[0]
+    server = env.cluster(size=1, arguments=EDITABLE).servers[0]
     with command_line(env, server) as browser:
         browser.press(*"ft.a")
         take_pictures(env, browser, "commands-completion")
@@ -231,7 +232,7 @@ def completion_help_and_history_work_by_keyboard(env: Environment) -> None:
 
 @case(timeout=300)
 def dangerous_commands_run_only_after_a_confirmation(env: Environment) -> None:
-    server = env.cluster(size=1, arguments=EDITS).servers[0]
+    server = env.cluster(size=1, arguments=EDITABLE).servers[0]
     send(server, "SET k v", "RPUSH list 1")
     with command_line(env, server) as browser:
         for line in ("INFO", "CONFIG GET maxmemory", "CLIENT LIST", "SORT list", "ACL LOG"):
@@ -260,7 +261,7 @@ def dangerous_commands_run_only_after_a_confirmation(env: Environment) -> None:
 
 @case(timeout=300)
 def a_transaction_is_one_request_and_a_failed_line_ends_a_paste(env: Environment) -> None:
-    server = env.cluster(size=1, arguments=EDITS).servers[0]
+    server = env.cluster(size=1, arguments=EDITABLE).servers[0]
     with command_line(env, server) as browser:
         expect_equal(enter(browser, "# A comment.\nMULTI\n\nINCR n\nSELECT 3\nINCR n"), "QUEUED")
         wait_for(browser, "#state", "Transaction with 3 commands")
@@ -288,7 +289,7 @@ def a_transaction_is_one_request_and_a_failed_line_ends_a_paste(env: Environment
 
 @case(timeout=300)
 def waiting_commands_can_be_stopped_and_nothing_is_sent_twice(env: Environment) -> None:
-    server = env.cluster(size=1, arguments=EDITS).servers[0]
+    server = env.cluster(size=1, arguments=EDITABLE).servers[0]
 
     def wait_for_clients(flag: str, count: int) -> None:
         wait_until(lambda: resp.ask(server.client_address, "CLIENT", "LIST").count(
@@ -327,7 +328,7 @@ def waiting_commands_can_be_stopped_and_nothing_is_sent_twice(env: Environment) 
 
 @case(timeout=300)
 def a_reader_is_offered_and_allowed_only_reads(env: Environment) -> None:
-    server = env.cluster(size=1, arguments=EDITS).servers[0]
+    server = env.cluster(size=1, arguments=EDITABLE).servers[0]
     send(server, "MSET app:k v secret v", "ACL SETUSER reader on >pw ~app:* +@read +incr",
          "ACL SETUSER default >chief")
     with command_line(env, server, "reader", "pw") as browser:
