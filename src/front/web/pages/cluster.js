@@ -192,5 +192,5 @@ document.querySelector('body > footer').hidden = isProxied();
 
 // After a refusal nothing asks again, since the server counts each wrong password.
 const refused = new AbortController();
-watchActivity(place('activity'), refused.signal);
+watchActivity(place('activity').querySelector('div'), refused.signal);
 admission.then(run).then(() => refused.abort());
