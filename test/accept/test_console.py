@@ -70,7 +70,7 @@ class Site:
     def records(self, **wanted: Any) -> list[dict]:
         with open(self.audit, encoding="utf-8") as file:
             events = [json.loads(line) for line in file if line.endswith("\n")]
-        expect(not [event for event in events if event["event"] == "gap"], "no gap in the audit log")
+        expect(all(event["event"] != "gap" for event in events), "no gap in the audit log")
         return [event for event in events if event.get("via") == "console" and
                 event["event"] == "write" and wanted.items() <= event.items()]
 
@@ -175,7 +175,8 @@ def binary_keys_and_large_integers_survive_other_edits(env: Environment) -> None
         page.edit("Expire…", Time="1h 30m")
         expect(5300 < site.ask("SELECT 5", ["TTL", BINARY]) <= 5400, "the TTL")
         page.edit("Expire…", Time="")
-        expect_equal([site.ask("SELECT 5", [name, BINARY]) for name in ("GET", "TTL")], [BINARY, -1])
+        expect_equal([site.ask("SELECT 5", [name, BINARY]) for name in ("GET", "TTL")],
+                     [BINARY, -1])
         page.show("doc", db=5)
         page.press("Edit…", "#value")
         text = page.browser.wait("return document.querySelector('dialog textarea')?.value")

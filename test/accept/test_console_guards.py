@@ -32,7 +32,8 @@ POST_FROM_PAGE = """const [url, session] = arguments;
         enctype=text/plain><input name='[["SET","k","' value='"]]'></form>`;
     document.forms[0].submit();
     return Promise.all([{ headers }, { headers, mode: 'no-cors' }, {}].map((options) =>
-        fetch(url, { method: 'POST', body, ...options }).then((reply) => reply.text(), () => '')));"""
+        fetch(url, { method: 'POST', body, ...options })
+            .then((reply) => reply.text(), () => '')));"""
 
 
 @contextlib.contextmanager
@@ -64,7 +65,8 @@ def another_origin_cannot_write_even_with_the_session(env: Environment) -> None:
         session = browser.run("return localStorage.getItem('kvapp session /')")
         browser.open(site)
         for origin in console.origin, f"http://{server.http_address}":
-            expect_equal(browser.run(POST_FROM_PAGE, origin + "/command", session), [""] * 3, origin)
+            expect_equal(browser.run(POST_FROM_PAGE, origin + "/command", session), [""] * 3,
+                         origin)
         browser.settle()
         browser.console()  # It has the browser's complaints.
         expect_equal(console.request("/command", [["SET", "k", "changed"]]).status, 403, "no token")

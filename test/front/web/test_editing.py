@@ -1,5 +1,5 @@
-"""Editing in a real browser, at a server's own HTTP port. test/accept/test_console.py has each type,
-and failovers."""
+"""Editing in a real browser, at a server's own HTTP port. test/accept/test_console.py has each
+type, and failovers."""
 
 import base64
 import contextlib
@@ -147,7 +147,8 @@ def selected_keys_are_exported_as_json(env: Environment) -> None:
              "value": [{"field": "é", "value": "v"}]},
             {"key": "c", "type": "zset",
              "value": [{"member": "m", "score": 1.5}, {"member": "n", "score": "inf"}]},
-            {"key": "d", "type": "list", "value": ["x"]}, {"key": "e", "type": "set", "value": ["x"]},
+            {"key": "d", "type": "list", "value": ["x"]},
+            {"key": "e", "type": "set", "value": ["x"]},
             {"key": "f", "type": "stream",
              "value": [{"id": "1-1", "fields": [{"field": "n", "value": "v"}]}]},
             {"key": "g", "type": "ReJSON-RL", "value": [LARGE]}])
@@ -216,7 +217,8 @@ def an_undo_keeps_a_later_expiry_and_admits_a_failure(env: Environment) -> None:
 @case(timeout=180)
 def what_is_too_large_to_undo_says_so_first(env: Environment) -> None:
     fits = bytes(range(256)) * 16384
-    with editing(env, ["SET", "big:fits", fits], ["SET", "big:huge", fits + b"x"]) as (page, server):
+    with editing(env, ["SET", "big:fits", fits], ["SET", "big:huge", fits + b"x"]) as (
+            page, server):
         page.show("big:huge")
         page.press("Edit…", "#value")
         page.wait(DIALOG, "up to 4 MiB")

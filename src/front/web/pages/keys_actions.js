@@ -97,9 +97,8 @@ async function undo(entry) {
 async function showHistory() {
     const entries = await listEntries();
     const rowOf = (entry) => element('tr', {},
-        element('td', { class: 'quiet' }, `${formatAge(Date.now() - entry.time)} ago`),
-        element('td', { class: 'quiet' }, keyspaceName(entry.db)),
-        element('td', {}, drawEntry(entry)),
+        element('td', {}, drawEntry(entry), element('small', { class: 'quiet' },
+            `${keyspaceName(entry.db)} · ${formatAge(Date.now() - entry.time)} ago`)),
         element('td', {}, button('Undo…', () => dialog.close(entry))));
     const dialog = openDialog({ title: 'Undo history', buttons: [], cancelTitle: 'Close',
         isWide: true, content: [

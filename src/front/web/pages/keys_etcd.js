@@ -44,12 +44,12 @@ function versionRow(one, { older, newer }, state, isDeleted) {
         detail: () => [quiet(`${nameOf(one)} · ${formatBytes(one.size)}`), drawLease(one),
             detail()],
         actions: [
+            until === undefined ? null : actionButton('restore', 'restoreVersion', { revision }),
             choice('diff', 'Show what this version changed', revision === newer?.revision,
                 { revision, base: undefined }),
             choice('base', 'Compare the selected version with this one',
                 revision === older?.revision, { revision: newer?.revision, base: revision }),
-            link(whole, {}, 'open'),
-            until === undefined ? null : actionButton('restore', 'restoreVersion', { revision })],
+            link(whole, {}, 'open')],
     };
 }
 
