@@ -5,7 +5,8 @@ const SPACE = /[ \t\r\v\f]+/y;
 const COMMENT = /#[^\n]*/y;
 const BARE = /[^ \t\r\n"']*/y;
 const ESCAPES = { a: '\x07', b: '\b', n: '\n', r: '\r', t: '\t' };
-const SECRET = /auth|pass|secret|token|setuser|-----BEGIN|PRIVATE KEY|:\/\/[^\s/]*@/i;
+const SECRET =
+    /auth|pass|secret|token|setuser|kv\.configure|initadmin|-----BEGIN|PRIVATE KEY|:\/\/[^\s/]*@/i;
 
 // `isIncomplete`: a quote is still open, so another line could complete the text.
 export class QuoteError extends Error {
