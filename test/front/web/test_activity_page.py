@@ -93,20 +93,23 @@ def the_slow_log_leads_to_keys_and_clients(env: Environment) -> None:
 
         worker = connect(stack, server, "mail-worker")
         send(server, "CONFIG SET slowlog-log-slower-than 100", "SLOWLOG RESET")
-        for number in range(3):
-            worker.ask("XADD", "queue:mail", "*", "to", f"user:{number + 7}", "template", "receipt")
-            shop.ask("HSET", f"cart:{number + 1041}", "product:7", 2, "coupon", "SPRING 10")
-        shop.ask("EVAL", "for i = 1, 300000 do end return redis.call('DEL', KEYS[1])", 1, "cart:9")
+        shop.ask("EVAL", "for i = 1, 9e6 do end", 1, "cart:9")
+        worker.ask("XADD", "queue:mail", "*", "to", "user:7")
+        shop.ask("HSET", "cart:1041", "coupon", "SPRING 10")
         press(browser, "Refresh")
         wait_for(browser, "#slow", "cart:9")
         tab_to(browser, "Order")
+        expect(browser.run(COLUMN, 2)[0].startswith("HSET"), "the newest first")
         browser.press("s")
+        durations = [float(text.split()[0]) * {"µs": 1, "ms": 1e3, "s": 1e6}[text.split()[1]]
+                     for text in (cell.replace(",", "") for cell in browser.run(COLUMN, 1))]
+        expect_equal(durations, sorted(durations, reverse=True))
         browser.click("#slow tr:has([href$='queue:mail']) summary")
         wait_for(browser, "#slow details[open]", "committed")
         browser.run("document.activeElement.blur()")
         take_pictures(env, browser, "activity-slow", manual="activity.png")
         set_filter(browser, "cart -eval")
-        expect_equal([text.split()[0] for text in browser.run(COLUMN, 2)], ["HSET"] * 3)
+        expect_equal([text.split()[0] for text in browser.run(COLUMN, 2)], ["HSET"])
         press(browser, "127.0.0.1:")
         wait_for(browser, "#clients", "1 of ")
         expect_equal(browser.run(COLUMN, 2), ["checkout"])

@@ -52,7 +52,8 @@ function describeThreshold(settings) {
         return 'Slow Redis commands on this server.';
     }
     return threshold < 0 ? `The slow log is off, because ${THRESHOLD} is negative.`
-        : `Redis commands that took this server ${formatMicroseconds(threshold)} or more.`;
+        : `Redis commands that took ${formatMicroseconds(threshold)} or more, ` +
+            'including replication.';
 }
 
 export async function openSlowLog(context) {
@@ -90,8 +91,8 @@ export async function openSlowLog(context) {
             draw();
         });
     body.append(
-        element('p', { class: 'quiet' }, scope, ' Each member has its own slow log. The duration ',
-            'of a write includes replication. The log does not record a key’s database.'),
+        element('p', { class: 'quiet' }, scope, ' Each member has its own log, ',
+            'which omits database numbers.'),
         element('div', { class: 'toolbar' }, filter, order, database, loader.button),
         loader.notice, list);
     await loader.refresh();
