@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 991b8cfda7b08eb4bf5262018a629f4442c810033ce5acf72d9b4296ed50d2b6
+# Checksum of the chart: 9a923f36d1847138cea08ee0fb112a890f9f1da9d6b4fc943622edf92dd91f4e
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

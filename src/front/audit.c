@@ -184,7 +184,7 @@ static bool is_recorded(const char *prefixes, struct slice key)
     while (*prefixes != '\0') {
         const size_t size = strcspn(prefixes, ",");
         const size_t kept = size > 0 && prefixes[size - 1] == '*' ? size - 1 : size;
-        if (size > 0 && kept <= key.size && memcmp(prefixes, key.data, kept) == 0) {
+        if (size > 0 && slice_has_prefix(key, slice_of(prefixes, kept))) {
             return true;
         }
         prefixes += size + (prefixes[size] == ',');
@@ -258,10 +258,14 @@ static void expect_command(struct client_connection *connection, const struct re
     }
     struct command_keys keys;
     struct slice key;
-    for (command_keys_begin(&keys, command); command_keys_next(&keys, &key);) {
+    bool has_keys = false;
+    for (command_keys_begin(&keys, command); command_keys_next(&keys, &key); has_keys = true) {
         if (is_recorded(prefixes, key)) {
             expect_key(connection, request, command, place, key);
         }
+    }
+    if (!has_keys && connection->console.is_active) {
+        expect_key(connection, request, command, place, slice_of(NULL, 0));
     }
 }
 
@@ -300,7 +304,9 @@ void audit_expect_key(struct client_connection *connection, const struct request
     const struct front *front = connection->front;
     if (front->options->audit != NULL && is_recorded(recorded_prefixes(connection), key)) {
         struct buf *record = begin_write(connection, command, database);
-        audit_text(record, "key", key);
+        if (key.data != NULL) {
+            audit_text(record, "key", key);
+        }
         expect(connection, request, part == AUDIT_WHOLE ? 0 : part, false, record);
         if (part != AUDIT_WHOLE) {
             expect_batch_reply(connection, request);

@@ -505,6 +505,8 @@ static void taken(const struct handler_call *call)
     if (id == REDIS_EXEC) {
         reset(call->connection);
     }
+    /* The console sends a transaction in one request, whose writes must not run without it. */
+    call->redis->is_ending |= id == REDIS_MULTI && call->connection->console.is_active;
     if (call->redis->mode == REDIS_MODE_MULTI) {
         call->redis->transaction.is_aborted = true;
         call->redis->lacks_room = false;

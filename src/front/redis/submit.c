@@ -118,6 +118,9 @@ static void note_command(struct client_connection *connection, const struct requ
     }
     uint8_t database = 0;
     const struct slice keys = script_request_keys(command, &database);
+    if (keys.size == 0 && connection->console.is_active) {
+        audit_expect_key(connection, request, part, "script", database, slice_of(NULL, 0));
+    }
     for (struct reader reader = reader_of(keys); reader.left > 0;) {
         audit_expect_key(connection, request, part, "script", database, reader_sized(&reader));
     }

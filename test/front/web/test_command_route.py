@@ -79,14 +79,17 @@ def commands_run_as_at_the_client_port_and_are_audited(env: Environment) -> None
     expect_equal([replies[1], replies[6], replies[7]], [EVERY_BYTE + b"+", None, b"alice"])
     expect_equal(Viewer(follower).whole(db=3, key=key), EVERY_BYTE + b"+", "the stored value")
     expect_equal(viewer.post("etcd=kv/txn", etcd_put("/a"))[0], 200, "an etcd write")
+    viewer.run("FT.CREATE i PREFIX 1 mine SCHEMA f TAG")
+    viewer.run("EVAL return(redis.call('SET','mine',1)) 0")
     cluster.stop()
     with open(path, encoding="utf-8") as file:
         events = [event for event in map(json.loads, file) if event["event"] == "write"]
     expect_equal([(event["command"].split("/")[-1], event["user"], event["via"])
                   for event in events if "revision" in event],
-                 [("put", "alice", "console"), ("Txn", "alice", "console")], "the outcomes")
+                 [(name, "alice", "console") for name in ("put", "Txn", "ft.create", "script")],
+                 "the outcomes")
     expect_equal([event["command"].split("/")[-1] for event in events if event.get("pending")],
-                 ["put", "delete", "Txn"], "the attempts")
+                 ["put", "delete", "Txn", "ft.create", "script"], "the attempts")
 
 
 @case()
@@ -112,6 +115,9 @@ def only_the_console_of_a_user_with_permission_can_write(env: Environment) -> No
         expect_equal(reader.post("", [words, *SET])[0], 400, words)
     expect_equal(reader.get("permissions", key="k", query="get,set,multi,unknown")["allowed"],
                  ["get"], "the actions to offer")
+    send(server, "AUTH chief", "ACL SETUSER writer on >pw ~* +@all -multi")
+    expect(b"+OK" not in Viewer(server, "writer:pw").post("", [["MULTI"], *SET, ["EXEC"]])[1],
+           "no write without its transaction")
     expect_equal(viewer.run("GET k", SET[0], "GET k"), [b"v", b"OK", b"changed"])
 
 

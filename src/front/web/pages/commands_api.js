@@ -7,7 +7,7 @@ import { Refusal, element, fetchResponse } from './common.js';
 import { openDialog } from './dialog.js';
 import { withTicket } from './keys_api.js';
 import { firstSession, offerLogin, sendToEveryServer } from './login.js';
-import { ProtocolError, ReplyDecoder } from './resp.js';
+import { ProtocolError, ReplyDecoder, ReplyError } from './resp.js';
 
 export const BODY_SIZE_MAX = 16 * 1024 * 1024;
 const LOGIN_TOO_OLD = 428;
@@ -99,6 +99,10 @@ export async function run(db, commands, { signal } = {}) {
     const replies = [];
     await exchange(`db=${db}`, commands, (reply) => replies.push(reply), signal);
     if (replies.length < commands.length) {
+        const last = replies.at(-1);
+        if (last instanceof ReplyError && /^multi$/i.test(commands[replies.length - 1][0])) {
+            throw new Refusal(403, last.message); // The server ends the request there.
+        }
         throw lostConnection();
     }
     return replies.slice(0, commands.length);

@@ -128,7 +128,7 @@ export class Session {
             return this.listen(name, words, place, signal);
         }
         await this.confirm([words]);
-        // MULTI is sent too. If the user may not run it, the queued commands would run one by one.
+        // MULTI is sent too, so that a missing permission shows before any command is queued.
         const [reply] = await this.send(name === 'select' ? 0 : this.db, [words], signal);
         if (name === 'multi' && !(reply instanceof ReplyError)) {
             this.transaction = { commands: [], hasFailed: false };
