@@ -16,7 +16,8 @@ export function drawNotice(colour, ...children) {
 export function drawEditingOff(feature) {
     return drawNotice('warning', `This console is read-only, so ${feature} is off. To turn it on, `,
         'restart each server with ', element('code', {}, '--http-edit yes'), ', or with ',
-        element('code', {}, 'http-edit = yes'), ' in its configuration file.');
+        element('code', {}, 'http-edit = yes'), ' in its configuration file. From another ',
+        'machine, also use TLS or ', element('code', {}, 'kvapp console'), '.');
 }
 
 // The key browser opens in a second tab, so that replies and live commands are not lost.
