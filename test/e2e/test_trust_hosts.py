@@ -183,7 +183,7 @@ def a_restore_keeps_the_ca_the_protections_and_later_revocations(env: Environmen
             site.servers[host].kill()
             site.paste("rm -r data kvapp.conf audit.log; cp ~/monday.kvapp .", site.root / host)
 
-        init, restore, start = commands_of("BACKUP.md", "Restoring a secure cluster")
+        init, restore, start = commands_of("BACKUP.md", "Restoring a backup")
         for command in re.findall(r"(?m)^    (scp .*)", site.paste(init)):
             site.paste(command)
         for host in site.copied:

@@ -84,8 +84,7 @@ def three_commands_undo_a_flushall_while_clients_write(env: Environment) -> None
 def the_commands_of_the_manual_page_work(env: Environment) -> None:
     with open(os.path.join(ROOT, "docs", "UNDO.md"), encoding="utf-8") as file:
         page = file.read()
-    mkdir, archive, find, preview, undo, deployment, rewind, restore = re.findall(
-        r"^    \$ (.*)", page, re.M)
+    mkdir, archive, find, preview, undo, deployment, rewind = re.findall(r"(?m)^    \$ (.*)", page)
     site = Site(env)
     shell = site.shell
 
@@ -126,7 +125,7 @@ def the_commands_of_the_manual_page_work(env: Environment) -> None:
     backup = suggested(found, "rewind").split()[-1]
     paste(found, rewind)
     new = env.cluster(size=1, start=False)
-    Shell(env, KVAPP_CLUSTER=new.text).run(re.sub(r"before-\d+\.backup", backup, restore))
+    Shell(env, KVAPP_CLUSTER=new.text).run(f"kvapp restore {backup} --node-id 1 --data-dir new1")
     shell.run("rm -rf %s && mv new1 %s" % ((new.servers[0].data,) * 2))
     new.start()
     expect_equal(ask(new, ("DBSIZE",), ("GET", "user:7")), [21, b"old 7"], "the rewound cluster")
