@@ -231,7 +231,7 @@ def a_conflict_shows_three_values_and_overwrites_nothing(env: Environment) -> No
         page.review("edit", "plan", Value="business")
         site.ask("HSET user:1042 plan trial")
         page.press("Save")
-        page.wait(DIALOG, "someone else")
+        page.wait(DIALOG, "changed in the meantime")
         expect_equal(page.browser.text(".sides").split(),
                      ["Old", "value", "team", "Theirs", "trial", "Mine", "business"])
         take_pictures(env, page.browser, "edit-conflict", manual="conflict.png")
@@ -284,6 +284,7 @@ def etcd_keys_are_edited_and_restored(env: Environment) -> None:
         page.wait(DIALOG, "Deleted 4 keys.")
         page.press("Close")
         page.press("Undo…", "#undo")
+        page.press("Restore")
         page.wait(DIALOG, "Restored 4 keys.")
         expect_equal(len(site.etcd("list", "/app/").splitlines()), 4, "restored keys")
 
@@ -334,6 +335,7 @@ def a_hundred_thousand_keys_are_deleted_and_brought_back(env: Environment) -> No
         page.press("Undo history", "#tools")
         began = time.monotonic()
         page.press("Undo…")
+        page.press("Restore")
         page.wait(DIALOG, "Restored 99,999 keys.", 300)
         print(f"# restored in {time.monotonic() - began:.1f} s")
         take_pictures(env, page.browser, "delete-undone")

@@ -425,7 +425,9 @@ int login_may_watch(struct client_connection *connection, struct account *accoun
         return KV_ERR_NO_LEADER;
     }
     login_reset(connection);
-    if (!login_is_missing(connection) && check_request(&tried, &place) == USER_MAY &&
+    /* `kvapp console --user` may have the administrator's certificate. */
+    const bool names_user = connection->is_tunnel && user.size > 0;
+    if (!names_user && !login_is_missing(connection) && check_request(&tried, &place) == USER_MAY &&
         (!keys || knows_prefix(&tried, all_keys, KEY_READ))) {
         return 0;
     }

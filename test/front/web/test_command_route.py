@@ -231,6 +231,10 @@ def the_client_port_serves_the_console_with_its_own_logins(env: Environment) -> 
 
     expect_equal(wait_until(lambda: keys_of(""), 20, "a server"), ["mine"], "the certificate's")
     expect_equal(keys_of("admin:chief"), ["mine", "secret"], "the password's")
+    chief = ssl.create_default_context(cafile=authority.path)
+    chief.load_cert_chain(authority.sign("admin", purposes="clientAuth"))
+    expect_equal([through_tunnel(server, tunneled_get("/activity", login), chief)[9:12]
+                  for login in ("", "alice:pw")], [b"200", b"403"], "a password decides")
     expect(b"requires TLS" in through_tunnel(server, b""), "no plaintext")
     viewer = Viewer(server, ticket="", headers={
         "Authorization": "Basic " + base64.b64encode(b"admin:chief").decode()}).via(tls=tls)

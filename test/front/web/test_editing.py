@@ -56,7 +56,8 @@ def chromium_edits_and_undoes_by_keyboard_and_text_stays_text(env: Environment) 
         tab_to(page, "edit")
         page.browser.press(ENTER)
         shows_as_text("dialog h2")
-        page.browser.press("!")
+        page.browser.press("!", ESCAPE)
+        page.wait(DIALOG, "Escape again")
         tab_to(page, "Review")
         page.browser.press(ENTER)
         shows_as_text("dialog ins")
@@ -154,8 +155,9 @@ def selected_keys_are_exported_as_json(env: Environment) -> None:
             {"key": "g", "type": "ReJSON-RL", "value": [LARGE]}])
         expect_equal(base64.b64decode(bloom["value"]["dump"]), ask(server, "DUMP", "h"))
         page.press("Select", "#list")
-        for key in "bd":
-            page.browser.click(f"#list [data-select={key}]")
+        page.browser.wait("return document.querySelector('#list [data-select=b]')")
+        page.browser.run("document.querySelector('#list [data-select=b]').focus()")
+        page.browser.press(" ", *[TAB] * 4, " ")
         take_pictures(env, page.browser, "edit-selection")
         expect_equal([one["key"] for one in export("Export 2 keys")], ["b", "d"], "ticked keys")
         page.press("Delete 2 keys", "#list")
@@ -215,6 +217,34 @@ def an_undo_keeps_a_later_expiry_and_admits_a_failure(env: Environment) -> None:
 
 
 @case(timeout=180)
+def an_undo_that_meets_later_writes_can_be_completed(env: Environment) -> None:
+    with editing(env, "RPUSH jobs a b c", "MSET u:1 old u:2 old") as (page, server):
+        page.show("jobs")
+        page.edit("delete", "1\t")
+        send(server, "RPUSH jobs d")
+        page.review("Undo…", place="#undo")
+        page.press("Undo")
+        page.press("Apply anyway")
+        page.wait("dialog ins", "b")
+        page.confirm()
+        expect_equal(ask(server, "LRANGE", "jobs", "0", "-1"), [b"a", b"b", b"c", b"d"])
+        page.show(prefix="u:")
+        page.press("Delete by pattern", "#list")
+        page.press("Delete 2 keys")
+        page.press("Close")
+        for change, text in ("SET u:2 new", "Skipped 1 key whose name is in use: u:2"), (
+                "RENAME u:2 other", "Restored 1 key."):
+            send(server, change)
+            page.press("Undo history", "#tools")
+            page.press("Undo…")
+            page.press("Restore")
+            page.wait(DIALOG, text)
+            page.press("Close")
+        expect_equal(ask(server, "MGET", "u:1", "u:2", "other"), [b"old", b"old", b"new"])
+        page.browser.wait("return document.querySelector('#history').hidden")
+
+
+@case(timeout=180)
 def what_is_too_large_to_undo_says_so_first(env: Environment) -> None:
     fits = bytes(range(256)) * 16384
     with editing(env, ["SET", "big:fits", fits], ["SET", "big:huge", fits + b"x"]) as (
@@ -233,6 +263,7 @@ def what_is_too_large_to_undo_says_so_first(env: Environment) -> None:
         page.wait(DIALOG, "Deleted 2 keys.")
         page.press("Close")
         page.press("Undo…", "#undo")
+        page.press("Restore")
         page.wait(DIALOG, "Restored 1 key.")
         expect(ask(server, "MGET", "big:fits", "big:huge") == [fits, None], "the smaller key")
 

@@ -7,7 +7,7 @@
 import { batchesOf, drawSummary, findKeys, showProgress, sizeOf } from './bulk_keys.js';
 import { bulkStoreOf } from './bulk_stores.js';
 import { element, formatAmount, formatBytes, formatCount } from './common.js';
-import { openDialog } from './dialog.js';
+import { confirmAction, openDialog } from './dialog.js';
 import { permissions } from './edit_buttons.js';
 import { VALUE_SIZE_MAX } from './edit_fields.js';
 import { nameField } from './edit_forms.js';
@@ -15,13 +15,16 @@ import {
     dropChunk, forget, getChunk, listChunks, putChunk, remember, store,
 } from './edit_history.js';
 import { persist } from './edit_save.js';
+import { drawName } from './keys_bytes.js';
 import { drawWarning } from './keys_range.js';
 
 const COPIES_SIZE_MAX = 1024 * 1024 * 1024;
 const RESTORED_SIZE_MAX = 5 * 1024 * 1024; // Its percent-encoding still fits into a request.
+const NAMED_MAX = 10; // of the keys that an undo has skipped
 const ROUNDS_MAX = 3; // for keys that change between the copy and the deletion
 
 const countKeys = (count) => formatAmount(count, 'key');
+const withCount = (entry, count) => ({ ...entry, count, title: `Delete ${countKeys(count)}` });
 
 // Returns {needsCopy, warning}.
 function planUndo(keys) {
@@ -80,6 +83,12 @@ async function deleteAll(job, keys, node, signal) {
             left = changed;
         }
         job.changing += signal.aborted ? 0 : left.length;
+        if (signal.aborted) {
+            return;
+        }
+        if (job.entry) {
+            await store(withCount(job.entry, job.deleted)); // in case the page is closed
+        }
     }
 }
 
@@ -87,7 +96,8 @@ async function deleteAll(job, keys, node, signal) {
 async function runJob(title, work) {
     const node = element('div', { class: 'review', role: 'status' });
     const stop = new AbortController();
-    const dialog = openDialog({ title, content: node, buttons: [], cancelTitle: 'Stop' });
+    const dialog = openDialog({ title, content: node, cancelTitle: null,
+        buttons: [{ title: 'Stop', style: '', act: () => stop.abort() }] });
     const warn = (event) => event.preventDefault();
     dialog.closed.then(() => stop.abort());
     addEventListener('beforeunload', warn);
@@ -105,16 +115,16 @@ async function runJob(title, work) {
 function runDeletion({ db, match }, keys, { needsCopy }) {
     return runJob('Delete keys', async (node, signal) => {
         const job = { db, needsCopy, deleted: 0, changing: 0, chunks: 0 };
-        const entryOf = (count) => ({ db, title: `Delete ${countKeys(count)}`, key: match, count });
-        job.entry = keys.some(needsCopy) ? await store(entryOf(keys.length)) : undefined;
+        const entry = withCount({ db, key: match }, 0);
+        job.entry = keys.some(needsCopy) ? await store(entry) : undefined;
         try {
             await deleteAll(job, keys, node, signal);
         } finally {
-            await remember(job.entry ? { ...job.entry, ...entryOf(job.deleted) }
-                : { ...entryOf(job.deleted), undo: null });
+            await remember(withCount(job.entry ?? { ...entry, undo: null }, job.deleted));
         }
-        return [`Deleted ${countKeys(job.deleted)}.`, job.changing > 0 &&
-            `Kept ${countKeys(job.changing)} that kept changing, or became too large for undo.`];
+        return [`Deleted ${countKeys(job.deleted)}.`, signal.aborted && 'Stopped before the end.',
+            job.changing > 0 &&
+                `Kept ${countKeys(job.changing)} that changed too often, or grew too large.`];
     });
 }
 
@@ -167,25 +177,51 @@ export async function deleteKeys(selection) {
     return confirmed && runDeletion(...confirmed);
 }
 
-export function restoreKeys({ id, db, count }) {
-    return runJob('Restore keys', async (node, signal) => {
-        const results = { restored: 0, exists: 0, expired: 0 };
-        for (const number of await listChunks(id)) {
-            showProgress(node, results.restored, count,
-                `Restored ${formatCount(results.restored)} of ${countKeys(count)}…`);
-            const items = await getChunk(id, number) ?? [];
-            if (signal.aborted) {
-                return [];
-            }
-            for (const batch of batchesOf(items, bulkStoreOf(db))) {
-                (await persist(() => bulkStoreOf(db).restore(db, batch)))
-                    .forEach((result) => results[result]++);
-            }
-            await dropChunk(id, number);
+// Returns the items by their result. Those whose key exists stay in the history.
+async function restoreChunk({ id, db }, number) {
+    const results = { restored: [], exists: [], expired: [] };
+    for (const batch of batchesOf(await getChunk(id, number) ?? [], bulkStoreOf(db))) {
+        (await persist(() => bulkStoreOf(db).restore(db, batch)))
+            .forEach((result, at) => results[result].push(batch[at]));
+    }
+    const { exists } = results;
+    await (exists.length > 0 ? putChunk(id, number, exists) : dropChunk(id, number));
+    return results;
+}
+
+async function restoreAll(entry, node, signal) {
+    const skipped = [];
+    let restored = 0;
+    let expired = 0;
+    for (const number of await listChunks(entry.id)) {
+        showProgress(node, restored, entry.count,
+            `Restored ${formatCount(restored)} of ${countKeys(entry.count)}…`);
+        const results = await restoreChunk(entry, number).catch(({ message }) => {
+            throw new Error(`${message.replace(/\.$/, '')}. The rest stays in the undo history`);
+        });
+        restored += results.restored.length;
+        expired += results.expired.length;
+        skipped.push(...results.exists.map(({ key }) => key));
+        await store(withCount(entry, Math.max(skipped.length, entry.count - restored - expired)));
+        if (signal.aborted) {
+            break;
         }
-        await forget(id);
-        return [`Restored ${countKeys(results.restored)}.`,
-            results.exists > 0 && `Left ${countKeys(results.exists)} that exist again as they are.`,
-            results.expired > 0 && `${countKeys(results.expired)} would have expired by now.`];
-    });
+    }
+    await forget(...(await listChunks(entry.id)).length === 0 ? [entry.id] : []);
+    return [`Restored ${countKeys(restored)}.`,
+        expired > 0 && `${countKeys(expired)} would have expired by now.`,
+        skipped.length > 0 && [`Skipped ${countKeys(skipped.length)} whose name is in use: `,
+            skipped.slice(0, NAMED_MAX).map((key, at) => [at > 0 ? ', ' : null, drawName(key)]),
+            skipped.length > NAMED_MAX ? ' and others' : null,
+            '. To get the old values, rename or delete these keys, and undo again.'],
+        signal.aborted && 'Stopped. The rest stays in the undo history.'];
+}
+
+export async function restoreKeys(entry) {
+    const isConfirmed = await confirmAction({ title: `Restore ${countKeys(entry.count)}?`,
+        content: element('p', {}, 'A key that exists again keeps its new value.'),
+        action: 'Restore' });
+    if (isConfirmed) {
+        await runJob('Restore keys', (node, signal) => restoreAll(entry, node, signal));
+    }
 }

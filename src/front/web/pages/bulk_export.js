@@ -9,6 +9,7 @@ import { NO_LEASE } from './edit_etcd.js';
 import { isError, throwError } from './edit_redis.js';
 import { persist } from './edit_save.js';
 import { decodeUtf8, isUtf8 } from './keys_bytes.js';
+import { quiet } from './keys_range.js';
 
 const FILE_SIZE_MAX = 256 * 1024 * 1024;
 const DOWNLOAD_MS = 60000; // for the browser to read the file
@@ -86,7 +87,10 @@ export async function exportKeys(selection) {
     dialog.closed.then(() => stop.abort());
     try {
         const keys = await findKeys(selection, node, stop.signal);
-        node.replaceChildren(element('div', {}, drawSummary(keys, selection)));
+        node.replaceChildren(element('div', {}, drawSummary(keys, selection),
+            keys.some(({ type }) => ['hash', 'stream'].includes(type))
+                ? quiet('The file omits the TTLs of hash fields, and consumer groups. For a ' +
+                    'complete copy, use kvapp export.') : null));
         if (sizeOf(keys) > FILE_SIZE_MAX) {
             throw new Error(`the console exports up to ${formatBytes(FILE_SIZE_MAX)}: select ` +
                 'fewer keys, or use kvapp export');

@@ -20,6 +20,7 @@ export function openDialog({ title, content, buttons, isWide, cancelTitle = 'Can
     const isBusy = () => node.ariaBusy === 'true';
     let result;
     let first;
+    let hasInput = false; // that Escape would discard
 
     function close(value) {
         result = value;
@@ -51,7 +52,8 @@ export function openDialog({ title, content, buttons, isWide, cancelTitle = 'Can
             button === first ? { class: button.style ?? 'primary' }
                 : { type: 'button', class: button.style, click: () => press(button) },
             button.title)),
-        element('button', { type: 'button', click: () => isBusy() || close() }, lastTitle));
+        lastTitle === null ? ''
+            : element('button', { type: 'button', click: () => isBusy() || close() }, lastTitle));
         if (hadFocus) {
             bar.firstChild.focus();
         }
@@ -63,10 +65,17 @@ export function openDialog({ title, content, buttons, isWide, cancelTitle = 'Can
             press(first);
         }
     });
+    form.addEventListener('input', ({ target }) => {
+        hasInput = hasInput || target.matches('textarea');
+    });
     node.addEventListener('keydown', (event) => {
         event.stopPropagation(); // The page's shortcuts do not apply.
         if (event.key === 'Escape' && isBusy()) {
             event.preventDefault();
+        } else if (event.key === 'Escape' && hasInput) {
+            event.preventDefault();
+            hasInput = false;
+            complain(new Error('press Escape again to discard what you have typed'));
         } else if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) {
             event.preventDefault();
             form.requestSubmit();

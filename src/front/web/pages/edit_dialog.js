@@ -11,11 +11,13 @@ import { ANY, commandsOfUndo, inverseOf, kindOf, matches, save } from './edit_sa
 import { drawBytes, drawName, isBinary, wholeCharacters } from './keys_bytes.js';
 import { diffValues } from './keys_diff.js';
 import { drawDiff } from './keys_diff_view.js';
+import { drawType } from './keys_list.js';
 import { drawWarning, quiet } from './keys_range.js';
 
 const SHOWN_SIZE_MAX = 16 * 1024; // of each side of a conflict
 
-// Returns bytes, or null for a state that does not exist. A part may bring its own two texts.
+// Returns bytes, or null for a state that does not exist. A part may bring its own two texts,
+// and a label.
 function textOf(db, part, side, state = part[side]) {
     if (part.shown !== undefined && state === part[side]) {
         return part.shown[side];
@@ -26,7 +28,8 @@ function textOf(db, part, side, state = part[side]) {
 
 function drawLabel({ db, parts }, part) {
     const hasTwoKeys = parts.some(({ key }) => key !== part.key);
-    return element('h3', {}, drawName(hasTwoKeys ? part.key : kindOf(db, part).label(part.slot)));
+    const label = part.shown?.label ?? kindOf(db, part).label(part.slot);
+    return element('h3', {}, drawName(hasTwoKeys ? part.key : label));
 }
 
 function drawChange(edit, part) {
@@ -48,24 +51,41 @@ function drawSide(title, bytes) {
 
 function drawConflict(edit, theirs) {
     const { db, parts } = edit;
-    return [drawWarning('Nothing was saved, because someone else has changed this.'),
-        parts.map((part, at) => (matches(kindOf(db, part), theirs[at], part.before) ? null
-            : [drawLabel(edit, part), element('div', { class: 'sides' },
-                drawSide('Old value', textOf(db, part, 'before')),
-                drawSide('Theirs', textOf(db, part, 'before', theirs[at])),
-                drawSide('Mine', textOf(db, part, 'after')))]))];
+    const changed = [...parts.keys()].filter((at) =>
+        !matches(kindOf(db, parts[at]), theirs[at], parts[at].before));
+    const cause = changed.every((at) => parts[at].before === null) ? 'this already exists'
+        : 'this has been changed in the meantime';
+    return [drawWarning(`Nothing was saved, because ${cause}.`), changed.map((at) => {
+        const part = parts[at];
+        const old = kindOf(db, part).isPosition && edit.isUndo ? { ...part.before } : part.before;
+        return [drawLabel(edit, part), element('div', { class: 'sides' },
+            drawSide('Old value', textOf(db, part, 'before', old)),
+            drawSide('Theirs', textOf(db, part, 'before', theirs[at])),
+            drawSide('Mine', textOf(db, part, 'after')))];
+    })];
 }
 
-// Returns the edit on top of their states, or null if that has no clear meaning.
-function rebase(edit, theirs) {
-    const isPossible = ({ slot: { kind } }, at) => !theirs[at]?.isForeign &&
-        !['name', 'position', 'jsonPosition'].includes(kind) &&
-        (theirs[at] !== null || !['element', 'expiry', 'lease', 'entry', 'pending'].includes(kind));
-    return !edit.parts.every(isPossible) ? null : { ...edit, parts: edit.parts.map((part, at) => {
-        const before = ['whole', 'revision'].includes(part.slot.kind) ? ANY : theirs[at];
-        return { ...part, before, shown: { before: textOf(edit.db, part, 'before', theirs[at]),
-            after: textOf(edit.db, part, 'after') } };
-    }) };
+// An element can be inserted into any list, but removed only if it is still at its place.
+function rebasePosition(part, theirs) {
+    const step = part.after.length - part.before.length;
+    const isPossible = typeof part.after !== 'function' && theirs !== null &&
+        (step > 0 || theirs.value === part.before.value);
+    return !isPossible ? null : { ...part, before: step > 0 ? {} : { value: theirs.value },
+        after: ({ length }) =>
+            ({ length: length + step, value: step > 0 ? part.after.value : undefined }) };
+}
+
+// Returns the part on top of their state, or null if that has no clear meaning.
+function rebasePart(db, part, theirs) {
+    const { kind } = part.slot;
+    if (theirs?.isForeign || kind === 'name' ||
+        (theirs === null && ['element', 'expiry', 'lease', 'entry', 'pending'].includes(kind))) {
+        return null;
+    }
+    return kindOf(db, part).isPosition ? rebasePosition(part, theirs) : { ...part,
+        before: ['whole', 'revision'].includes(kind) ? ANY : theirs,
+        shown: { ...part.shown, before: textOf(db, part, 'before', theirs),
+            after: textOf(db, part, 'after') } };
 }
 
 // Adds a warning if the user may make the edit, but not its inverse.
@@ -111,9 +131,12 @@ export function runEdit({ title, key, fields = [], build }) {
         if (!edit.isUndo && parts.every(isSame)) {
             throw new Error('nothing has changed');
         }
-        showStep([parts.map((part) => drawChange(edit, part)), warning && drawWarning(warning)],
-            [{ title: verb, style: verb === 'Delete' ? 'danger' : 'primary',
-                act: () => submit(edit) }, ...back]);
+        const subject = edit.createsKey ? element('p', {}, drawName(parts[0].key), ' ',
+            drawType(edit.type)) : null;
+        showStep([subject, parts.map((part) => drawChange(edit, part)),
+            warning && drawWarning(warning)],
+        [{ title: verb, style: verb === 'Delete' ? 'danger' : 'primary',
+            act: () => submit(edit) }, ...back]);
     }
 
     async function submit(edit) {
@@ -124,9 +147,10 @@ export function runEdit({ title, key, fields = [], build }) {
             dialog.close(saved);
             return;
         }
-        const rebased = rebase(edit, theirs);
-        showStep(drawConflict(edit, theirs), [...rebased === null ? []
-            : [{ title: 'Replace theirs…', style: '', act: () => showDiff(rebased) }], ...back]);
+        const parts = edit.parts.map((part, at) => rebasePart(edit.db, part, theirs[at]));
+        const verb = kindOf(edit.db, edit.parts[0]).isPosition ? 'Apply anyway' : 'Replace theirs';
+        const retry = { title: `${verb}…`, style: '', act: () => showDiff({ ...edit, parts }) };
+        showStep(drawConflict(edit, theirs), parts.includes(null) ? back : [retry, ...back]);
     }
 
     if (fields.length > 0) {

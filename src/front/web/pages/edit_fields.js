@@ -13,8 +13,8 @@ const LETTERS = new Map([...ESCAPES].map(([letter, byte]) => [byte, letter]));
 const UNITS_MS = { ms: 1, s: 1000, m: 60000, h: 3600000, d: 86400000 };
 const PLAIN = { autocomplete: 'off', autocapitalize: 'off', spellcheck: 'false', class: 'bytes' };
 
-const escape = (bytes) =>
-    bytes.replace(/[^ -[\]-~]/g, (byte) => `\\${LETTERS.get(byte) ?? `x${hexOf(byte)}`}`);
+const escape = (bytes, keepsLines) => bytes.replace(/[^ -[\]-~]/g, (byte) =>
+    (keepsLines && byte === '\n' ? byte : `\\${LETTERS.get(byte) ?? `x${hexOf(byte)}`}`));
 
 function unescape(text) {
     return bytesOfText(text).replace(/\\(x[0-9a-f]{2}|[^]?)/gi, (whole, code) => {
@@ -42,7 +42,8 @@ export function bytesField(title, bytes = '', { isLine } = {}) {
 
     function write(value) {
         escapes.checked = escapes.checked || needsEscapes(value, isLine);
-        input.value = escapes.checked ? escape(value) : decodeUtf8(value);
+        input.value = escapes.checked ? escape(value, !isLine && !isBinary(value))
+            : decodeUtf8(value);
     }
 
     function convert() {

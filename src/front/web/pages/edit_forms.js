@@ -47,7 +47,7 @@ export function whyNoCopy({ size = 0, isNew }) {
     return size > VALUE_SIZE_MAX ? `This cannot be undone, because ${TOO_LARGE}.` : null;
 }
 
-// A change that only a copy of the whole key can undo. `before` and `after` are the diff's texts.
+// A change that only a copy of the whole key can undo. The other members describe it.
 function opaqueForm(open, title, fields, changeOf, more) {
     const warning = whyNoCopy(open);
     return formOf(open, title, fields, (...values) => {
@@ -115,7 +115,7 @@ function endField() {
 
 function suggestionChange(key, name, score, payload) {
     return { command: ['FT.SUGADD', key, name, score, ...payload ? ['PAYLOAD', payload] : []],
-        before: null, after: `${name}\nscore ${score}\n${payload}`.trimEnd() };
+        label: 'suggestion', before: null, after: `${name}\nscore ${score}\n${payload}`.trimEnd() };
 }
 
 // ---- adding ----
@@ -134,7 +134,7 @@ export const ADDITIONS = {
         (value, index) => inserted(open.key, { kind: 'position', index }, value)),
     stream: (open) => (open.isNew
         ? opaqueForm(open, 'Add an entry to', [pairsField()], (fields) =>
-            ({ command: ['XADD', open.key, '*', ...fields], before: null,
+            ({ command: ['XADD', open.key, '*', ...fields], label: 'entry', before: null,
                 after: KINDS.newest.text({ fields }) }))
         : formOf(open, 'Add an entry to', [pairsField()], (fields) =>
             [{ key: open.key, slot: { kind: 'newest' }, before: ANY, after: { fields },
@@ -142,7 +142,7 @@ export const ADDITIONS = {
     [JSON_TYPE]: (open) => formOf(open, 'Set', [jsonField()], (value) =>
         added(open.key, { kind: 'json', path: '$' }, { value })),
     [BLOOM_TYPE]: (open) => opaqueForm(open, 'Add an item to', [bytesField('Item')], (item) =>
-        ({ command: ['BF.ADD', open.key, item], before: null, after: item })),
+        ({ command: ['BF.ADD', open.key, item], label: 'item', before: null, after: item })),
     [SUGGESTIONS_TYPE]: (open) => opaqueForm(open, 'Add a suggestion to',
         [nameField('Suggestion'), scoreField('1'), nameField('Payload')],
         (...values) => suggestionChange(open.key, ...values)),
@@ -195,6 +195,7 @@ export const FORMS = {
         return warning ? formOf(open, 'Delete an entry of', [], () => [{ ...part, after: null }],
             { warning, verb: 'Delete' })
             : opaqueForm(open, 'Delete an entry of', [], () => ({ command: ['XDEL', open.key, id],
+                label: `entry ${id}`,
                 before: KINDS.entry.text(part.before), after: null }),
             { verb: 'Delete', warning: 'This can be undone only until the stream changes again.' });
     },
@@ -244,6 +245,7 @@ export const FORMS = {
             (...values) => ({ ...suggestionChange(open.key, text, ...values), before }));
     },
     deleteSuggestion: (open, { name }) => opaqueForm(open, 'Delete a suggestion of', [], () =>
-        ({ command: ['FT.SUGDEL', open.key, decode(name)], before: decode(name), after: null }),
+        ({ command: ['FT.SUGDEL', open.key, decode(name)], label: 'suggestion',
+            before: decode(name), after: null }),
     { verb: 'Delete' }),
 };

@@ -51,8 +51,8 @@ function drop(id) {
     });
 }
 
-export async function forget(id) {
-    await drop(id);
+export async function forget(...ids) {
+    await Promise.all(ids.map(drop));
     changes.dispatchEvent(new CustomEvent('change'));
 }
 

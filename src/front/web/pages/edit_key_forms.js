@@ -55,10 +55,10 @@ function create(open, { prefix }) {
         title: 'New key',
         fields: [nameField('Name', prefix), { node: element('label', {}, 'Type', select),
             read: () => select.value }, { node: inputs, read: () => null }],
-        async build(name) {
+        async build(name, type) {
             key.key = requireName(name);
             return { ...await form.build(...form.fields.map((field) => field.read())),
-                title: 'Create', verb: 'Create', createsKey: true };
+                title: 'Create', verb: 'Create', createsKey: true, type };
         },
     };
 }

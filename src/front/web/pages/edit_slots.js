@@ -11,6 +11,7 @@
 //     expiry(key, slot)           optional: a command whose reply becomes `expires` of the state
 //     isSafeUnfenced(from, to)    optional: the write cannot overwrite anything
 //     undo(part)                  optional: the inverse, if swapping the states does not make it
+//     isPosition                  optional: an edit inserts or removes an element here
 //     undoNeeds                   optional: its commands, if they depend on the state at the save
 import { formatAmount, formatBytes } from './common.js';
 import { indentJson } from './keys_bytes.js';
@@ -48,6 +49,15 @@ function entryText({ fields }) {
     return fields.map((word, at) => `${word}${at % 2 === 0 ? ': ' : '\n'}`).join('').slice(0, -1);
 }
 
+// The undo of an insertion or removal shows only that element.
+function undoSplice({ key, slot, before, after }) {
+    const shown = after.length < before.length ? { before: null, after: before.value }
+        : { before: after.value, after: null };
+    return { key, slot, before: after, after: before, shown };
+}
+
+const positionLabel = (index) =>
+    ({ 0: 'first element', [-1]: 'last element' }[index] ?? `element ${index}`);
 const positionText = ({ length, value }) =>
     `${formatAmount(length, 'element')}${value === null ? '' : `, here:\n${value}`}`;
 
@@ -104,7 +114,9 @@ export const KINDS = {
         write: (key, { index }, from, to) => spliceList(key, index, from, to),
         isSafeUnfenced: (from, to, { index }) => to.length > from.length && [0, -1].includes(index),
         undoNeeds: ['lpush', 'rpush', 'lpop', 'rpop', 'lset', 'linsert'],
-        label: ({ index }) => `element ${index}`,
+        undo: undoSplice,
+        isPosition: true,
+        label: ({ index }) => positionLabel(index),
         text: positionText,
     },
     json: {
@@ -125,8 +137,11 @@ export const KINDS = {
         identity: ['length', 'value'],
         write: (key, { path, index }, from, to) => [
             to.length < from.length ? ['JSON.DEL', key, `${path}[${index}]`]
-                : ['JSON.ARRINSERT', key, path, index < 0 ? from.length : index, to.value]],
+                : ['JSON.ARRINSERT', key, path,
+                    index < 0 ? from.length : Math.min(index, from.length), to.value]],
         undoNeeds: ['json.del', 'json.arrinsert'],
+        undo: undoSplice,
+        isPosition: true,
         label: ({ path, index }) => `${path}[${index}]`,
         text: positionText,
     },

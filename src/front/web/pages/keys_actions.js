@@ -3,11 +3,11 @@ import { deleteKeys, restoreKeys } from './bulk_delete.js';
 import { exportKeys } from './bulk_export.js';
 import { patternOfList } from './bulk_keys.js';
 import { element, formatAge, show } from './common.js';
-import { openDialog } from './dialog.js';
+import { confirmAction, openDialog } from './dialog.js';
 import { loadTime } from './edit_buttons.js';
 import { runEdit } from './edit_dialog.js';
 import { ADDITIONS, FORMS } from './edit_forms.js';
-import { changes, listEntries } from './edit_history.js';
+import { changes, forget, listEntries } from './edit_history.js';
 import { ETCD_FORMS, REDIS_KEY_FORMS } from './edit_key_forms.js';
 import { addressOf, ask, currentState, listState } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
@@ -100,14 +100,20 @@ async function showHistory() {
         element('td', {}, drawEntry(entry), element('small', { class: 'quiet' },
             `${keyspaceName(entry.db)} · ${formatAge(Date.now() - entry.time)} ago`)),
         element('td', {}, button('Undo…', () => dialog.close(entry))));
-    const dialog = openDialog({ title: 'Undo history', buttons: [], cancelTitle: 'Close',
-        isWide: true, content: [
-            quiet('This browser keeps the old values of your last 100 edits for a day, or until ' +
-                'you log out.'),
+    const dialog = openDialog({ title: 'Undo history', cancelTitle: 'Close', isWide: true,
+        buttons: [{ title: 'Clear history…', style: '', act: () => dialog.close('clear') }],
+        content: [
+            quiet('This browser keeps the old values of your last 100 edits for a day.'),
             entries.length === 0 ? element('p', {}, 'There is nothing to undo.')
                 : element('table', { class: 'history' }, entries.map(rowOf))] });
     const chosen = await dialog.closed;
-    return chosen && undo(chosen);
+    if (chosen !== 'clear') {
+        return chosen && undo(chosen);
+    }
+    const isConfirmed = await confirmAction({ title: 'Clear the undo history?', action: 'Clear',
+        content: element('p', {}, 'The console can then no longer undo these edits.'),
+        isDangerous: true });
+    return isConfirmed && forget(...entries.map(({ id }) => id));
 }
 
 async function showBar({ detail: entry }) {
