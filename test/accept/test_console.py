@@ -81,8 +81,9 @@ class Site:
 @contextlib.contextmanager
 def editing(env: Environment) -> Iterator[tuple[Editor, Site]]:
     audit = os.path.join(env.folder, "audit.log")
-    with secure_console(env, "--audit", audit) as (console, administrator), \
-            opened(env, console.link, may_fail=True) as browser:
+    with contextlib.ExitStack() as stack:
+        console, administrator = stack.enter_context(secure_console(env, "--audit", audit))
+        browser = stack.enter_context(opened(env, console.link, may_fail=True))
         page = Editor(browser, console.origin)
         page.wait("#user", "admin")
         yield page, Site(administrator, audit)
