@@ -313,7 +313,7 @@ def under_load(env, cluster):
 
 @case(timeout=120)
 def reads_and_writes_become_curves(env):
-    cluster = env.cluster(size=3)
+    cluster = env.cluster(size=3, arguments=["--http-edit", "yes"])
     cluster.wait_leader()
     with opened(env, "http://%s/" % cluster.servers[0].http_address) as browser:
         browser.wait(LEADER)

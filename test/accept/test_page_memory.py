@@ -68,7 +68,7 @@ def wait_for_scan(browser: Browser, path: str) -> None:
 
 @case(timeout=600)
 def the_largest_prefix_among_a_million_keys_takes_at_most_three_clicks(env: Environment):
-    server = etcd.cluster(env, size=1).servers[0]
+    server = etcd.cluster(env, size=1, arguments=["--http-edit", "yes"]).servers[0]
     add_a_million_keys(server)
     with opened(env, "http://%s/" % server.http_address) as browser:
         for screen, size in SCREENS.items():

@@ -84,7 +84,7 @@ def visit(browser: Browser, address: str, text: str) -> None:
 
 @case(timeout=400)
 def the_next_job_of_a_long_queue_takes_three_clicks(env: Environment) -> None:
-    server = env.cluster(size=1).servers[0]
+    server = env.cluster(size=1, arguments=["--http-edit", "yes"]).servers[0]
     trace = '"trace": %d' % (2**63 + 1)
     with resp.Connection(server.client_address, timeout=60) as client, \
             opened(env, "http://%s/keys.html" % server.http_address) as browser:

@@ -154,9 +154,9 @@ static bool is_same_text(struct slice one, struct slice other)
 bool http_host_is_own_origin(const struct front *front, const struct http_request *request)
 {
     const struct slice host = http_host_of_origin(request->origin);
-    return is_same_text(host, request->host) ||
-           is_same_text(slice_of(host.data, host_size(host)),
-                        slice_of_string(front->config->proxy_host));
+    return host.size > 0 && (is_same_text(host, request->host) ||
+                             is_same_text(slice_of(host.data, host_size(host)),
+                                          slice_of_string(front->config->proxy_host)));
 }
 
 struct slice http_host_port(struct slice host)
