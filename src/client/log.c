@@ -80,6 +80,13 @@ static int ask(struct attempt *attempt, const struct log_request *request,
     if (attempt->status != 0) {
         return attempt->status;
     }
+    if (log_response_is_too_new(buf_slice(&attempt->payload))) {
+        client_explain(attempt->client,
+                       "the log of %s has a newer feature level than this program supports: "
+                       "upgrade kvapp on this machine",
+                       attempt->address);
+        return KV_ERR_MALFORMED; /* KV_ERR_VERSION would mean that the server is too old. */
+    }
     if (log_response_decode(buf_slice(&attempt->payload), ret_response) != 0 ||
         ret_response->action != request->action) {
         return fail_malformed(attempt);

@@ -55,7 +55,8 @@ static void check_archive(struct kvapp_node *node, struct health *health)
         health_add(
             health, HEALTH_ARCHIVE, node->config.id,
             "the log archive in %s lacks the writes of the last %s: start `kvapp client backup "
-            "--log-every`, or check its output for errors",
+            "--log-every`, or check its output for errors. Its version must not be older than the "
+            "cluster's",
             archive.note.place, number_describe_duration(archive.lag_ms, lag));
     } else if (archive.is_overdue) {
         health_add(

@@ -43,6 +43,7 @@ static void log_request_fields(struct codec *codec, struct log_request *request)
 
 DEFINE_MESSAGE(log_request, FRAME_LOG_REQUEST)
 
+/* The fields before the membership. */
 static void mark_fields(struct codec *codec, struct log_mark *mark)
 {
     codec_u64(codec, &mark->cluster_id);
@@ -51,7 +52,6 @@ static void mark_fields(struct codec *codec, struct log_mark *mark)
     codec_u64(codec, &mark->time_ms);
     codec_u64(codec, &mark->digest);
     codec_u64(codec, &mark->asked_ms);
-    membership_field(codec, &mark->membership);
 }
 
 static void log_response_fields(struct codec *codec, struct log_response *response)
@@ -60,6 +60,7 @@ static void log_response_fields(struct codec *codec, struct log_response *respon
     action_field(codec, &response->action);
     if (response->action == LOG_MARK) {
         mark_fields(codec, &response->mark);
+        membership_field(codec, &response->mark.membership);
         codec_u64(codec, &response->incarnation);
         codec_u64(codec, &response->base_index);
         codec_u64(codec, &response->previous_term);
@@ -72,6 +73,17 @@ static void log_response_fields(struct codec *codec, struct log_response *respon
 }
 
 DEFINE_MESSAGE(log_response, FRAME_LOG_RESPONSE)
+
+bool log_response_is_too_new(struct slice payload)
+{
+    struct codec codec = codec_decoder(payload);
+    struct log_response response = {0};
+    codec_u64(&codec, &response.request_id);
+    action_field(&codec, &response.action);
+    mark_fields(&codec, &response.mark);
+    return response.action == LOG_MARK &&
+           membership_decode(reader_sized(&codec.in), &response.mark.membership) == KV_ERR_VERSION;
+}
 
 /* The client library does not link the storage, and need not understand kinds or payloads. */
 int log_cursor_advance(struct log_cursor *cursor, struct slice entries, uint64_t last)

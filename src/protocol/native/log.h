@@ -64,6 +64,9 @@ int log_request_decode(struct slice payload, struct log_request *ret_request);
 void log_response_encode(const struct log_response *response, struct buf *out);
 int log_response_decode(struct slice payload, struct log_response *ret_response);
 
+/* Whether a response cannot be decoded because its cluster has a newer feature level. */
+bool log_response_is_too_new(struct slice payload);
+
 /* An entry that identifies a history: its checksum covers its index, term, time and payload. */
 struct log_cursor {
     uint64_t cluster_id; /* 0: unknown */

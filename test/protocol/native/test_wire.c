@@ -782,12 +782,30 @@ static void a_chunk_of_a_reply_must_lie_within_the_whole(void **state)
     buf_done(&bytes);
 }
 
+static void a_log_of_a_newer_level_is_told_from_a_malformed_one(void **state)
+{
+    (void)state;
+    for (uint32_t level = LEVEL_NEWEST; level <= LEVEL_NEWEST + 1; level++) {
+        struct log_response response = {.action = LOG_MARK, .mark.membership.level = level};
+        struct buf frame = {0};
+        log_response_encode(&response, &frame);
+        const uint8_t *bytes = frame.data + FRAME_HEADER_SIZE;
+        const struct slice payload = slice_of(bytes, frame.size - FRAME_HEADER_SIZE);
+        const bool is_newer = level > LEVEL_NEWEST;
+        assert_int_equal(log_response_decode(payload, &response) != 0, is_newer);
+        assert_int_equal(log_response_is_too_new(payload), is_newer);
+        assert_false(log_response_is_too_new(slice_of(bytes, 20)));
+        buf_done(&frame);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_message_survives_the_round_trip),
         cmocka_unit_test(a_membership_survives_the_round_trip),
         cmocka_unit_test(a_membership_has_a_feature_level_that_this_version_understands),
+        cmocka_unit_test(a_log_of_a_newer_level_is_told_from_a_malformed_one),
         cmocka_unit_test(memberships_that_cannot_be_are_malformed),
         cmocka_unit_test(a_stream_gives_the_same_frames_however_it_is_cut),
         cmocka_unit_test(unknown_types_are_left_to_the_caller),
