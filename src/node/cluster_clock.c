@@ -160,10 +160,16 @@ void cluster_clock_correct(struct cluster_clock *clock, uint64_t now_us, uint64_
     }
     CHECK(up_us <= wait_us);
     const uint64_t time_us = cluster_clock_time_us(clock, now_us);
+    clock->ahead_us = minus(time_us, wait_us);
     bool slow = time_us > wait_us;
     if (up_us > time_us || slow != clock->slow) {
         restart_at(clock, now_us, up_us > time_us ? up_us : time_us, slow);
     }
+}
+
+uint64_t cluster_clock_recovery_ms(const struct cluster_clock *clock)
+{
+    return clock->ahead_us / 1000 * SLOWER_PARTS;
 }
 
 /* ---- of a node ---- */

@@ -44,6 +44,7 @@ struct cluster_clock {
     uint64_t since_us; /* on the monotonic clock */
     bool slow; /* Since `since_us`, the cluster time runs slower than the monotonic clock. */
     uint64_t asked_us; /* leader: the moment of the last correction */
+    uint64_t ahead_us; /* leader: how far the time was then ahead of a quorum's clocks */
     struct clock_sample samples[MEMBERS_MAX];
 };
 
@@ -67,6 +68,9 @@ void cluster_clock_follow(struct cluster_clock *clock, uint64_t now_us);
 /* Records a sample of a server's wall clock, which may be this server's own. */
 void cluster_clock_add_sample(struct cluster_clock *clock, uint64_t now_us, uint64_t id,
                               uint64_t wall_ms);
+
+/* Returns how long the cluster time must run slow until it is no longer ahead. */
+uint64_t cluster_clock_recovery_ms(const struct cluster_clock *clock);
 
 /* Leader: corrects the time by the voters' clock samples that are not older than fresh_us. */
 void cluster_clock_correct(struct cluster_clock *clock, uint64_t now_us, uint64_t fresh_us,

@@ -47,10 +47,54 @@ static void a_stall_in_the_middle_of_a_turn_does_not_count_twice(void **state)
     cluster_done(&cluster);
 }
 
+static bool leader_has_warned(struct cluster *cluster)
+{
+    return cluster->chosen->alarms.clock.is_logged;
+}
+
+static bool leader_has_looked_again(struct cluster *cluster)
+{
+    return cluster->chosen->alarms.look_ms > (uint64_t)cluster->status;
+}
+
+static void run_for_seconds(struct cluster *cluster, int seconds)
+{
+    cluster->status = (int)cluster->chosen->alarms.look_ms + 1000 * seconds;
+    run_until(cluster, leader_has_looked_again);
+}
+
+/* Sets the first `count` clocks an hour ahead for a while, and corrects them. */
+static void jump_and_return(struct cluster *cluster, size_t count)
+{
+    for (int64_t sign = 1; sign >= -1; sign -= 2) {
+        for (size_t i = 0; i < count; i++) {
+            sim_clock_jump(cluster->hosts[i], sign * HOUR_MS);
+        }
+        run_for_seconds(cluster, 3);
+    }
+}
+
+static void the_leader_warns_only_after_a_majority_of_the_clocks_was_ahead(void **state)
+{
+    (void)state;
+    struct cluster cluster;
+    cluster_init(&cluster);
+    run_until(&cluster, has_leader);
+    cluster.chosen = cluster.nodes[leader_of(&cluster)];
+    jump_and_return(&cluster, 1);
+    assert_false(leader_has_warned(&cluster));
+
+    jump_and_return(&cluster, 2);
+    assert_true(leader_has_warned(&cluster));
+    assert_int_equal(cluster_clock_recovery_ms(&cluster.chosen->clock) / HOUR_MS / 24, 41);
+    cluster_done(&cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stall_in_the_middle_of_a_turn_does_not_count_twice),
+        cmocka_unit_test(the_leader_warns_only_after_a_majority_of_the_clocks_was_ahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,6 +5,7 @@
  *     no leader for 10 s                       every server   which members to start
  *     a member is away for a minute            the leader     start it, or replace it
  *     --audit is not written for 2 s           every server   why
+ *     cluster time is 5 s ahead (no end line)  the leader     the effect, and how long it lasts
  *     anybody may do anything (once)           every server   how to set a password, and use TLS
  *     the members' protections differ          every server   which option to change, and where
  *
@@ -13,6 +14,7 @@
 #include "node/health/alarm.h"
 
 #include "base/hash.h"
+#include "base/number.h"
 #include "node/health/health.h"
 #include "node/health/index_problems.h"
 #include "node/health/witness_problems.h"
@@ -29,6 +31,7 @@ enum {
     AGAIN_MS = 3600 * 1000,
     ROLLOUT_MS = 60 * 1000, /* Operators change an option on one server after the other. */
     JOINED_MS = 2 * 1000,
+    CLOCK_AHEAD_MS = 5 * 1000,
 };
 
 static uint64_t limit_ms(const struct kvapp_node *node, uint64_t least_ms)
@@ -169,6 +172,25 @@ static void watch_audit(struct kvapp_node *node, uint64_t now_ms)
     }
 }
 
+/* ---- cluster time ---- */
+
+static void watch_clock(struct kvapp_node *node, uint64_t now_ms)
+{
+    const uint64_t ahead_ms = node->clock.ahead_us / 1000;
+    if (node->core.role != RAFT_LEADER || ahead_ms < CLOCK_AHEAD_MS ||
+        !is_due(&node->alarms.clock, now_ms)) {
+        return;
+    }
+    char ahead[DURATION_TEXT_SIZE];
+    char recovery[DURATION_TEXT_SIZE];
+    TRACE(&node->trace, TRACE_WARN,
+          "cluster time is %s ahead of most servers' clocks, so absolute expiry times come that "
+          "much early. Check NTP. Cluster time never goes back: if the clocks are right now, it "
+          "needs %s to match them",
+          number_describe_duration(ahead_ms, ahead),
+          number_describe_duration(cluster_clock_recovery_ms(&node->clock), recovery));
+}
+
 /* ---- open to everybody ---- */
 
 /* The server knows its users once it has applied everything that was committed before its start. */
@@ -221,6 +243,7 @@ void alarm_step(struct kvapp_node *node)
         watch_leader(node, now_ms);
         watch_members(node, now_ms);
         watch_audit(node, now_ms);
+        watch_clock(node, now_ms);
         warn_of_openness(node);
         watch_protections(node, now_ms);
         index_problems_watch(node);

@@ -23,6 +23,7 @@ struct alarms {
     struct alarm leaderless;
     struct alarm audit;     /* The audit log cannot be written. */
     uint64_t audit_missing; /* missing audit lines that the server log has reported */
+    struct alarm clock;     /* leader: cluster time is ahead of the servers' clocks */
     struct alarm protections;
     uint64_t protections_hash; /* of the differences that this alarm is about; 0: there are none */
     /* leader: unreachable members, in the order of the membership */
