@@ -39,6 +39,7 @@ struct key_note {
     bool has_old : 1;      /* `old` has the intended value from before the later writes. */
     bool is_used : 1;      /* A later write has changed its elements. */
     bool is_permanent : 1; /* No later write ends its conflict. */
+    bool is_counter : 1;   /* It was incremented while in conflict. */
     bool is_revoked : 1;   /* The mistake has revoked its lease. */
     bool has_own : 1;      /* Undo has written it since it was last settled. */
 };

@@ -182,6 +182,7 @@ static void print_lost(const struct plan *plan, const struct tally *tally)
 {
     struct key_cursor cursor = {0};
     struct buf line = {0};
+    bool has_counter = false;
     printf("\nStill lost:\n");
     for (struct planned_key key; plan_next(plan, &cursor, &key);) {
         if (!outcome_is_lost(key.outcome)) {
@@ -192,6 +193,7 @@ static void print_lost(const struct plan *plan, const struct tally *tally)
         if (key.outcome == OUTCOME_CONFLICT) {
             buf_print(&line, ": conflict at revision %" PRIu64 " (%s)", key.note.conflict_index,
                       key.note.conflict);
+            has_counter = has_counter || key.note.is_counter;
         } else {
             buf_print(&line, ": %s", outcome_texts[key.outcome]);
         }
@@ -204,6 +206,11 @@ static void print_lost(const struct plan *plan, const struct tally *tally)
         printf("Undo does not change a key with a conflict. Set it to the right value yourself,\n"
                "or accept it as it is with --settled PATTERN. --output FILE saves the whole old\n"
                "values as an RDB file.\n");
+    }
+    if (has_counter) {
+        printf("\nWarning: a counter has a conflict. If it issues ids, as in a job queue, new "
+               "records\ncan overwrite restored ones. First pause its users, and set it above both "
+               "its old\nand its current value.\n");
     }
 }
 

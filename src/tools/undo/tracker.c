@@ -262,6 +262,7 @@ static void add_later(struct tracker *tracker, struct later_write *write, struct
     }
     if (note.state == KEY_CONFLICT && write->command->operation == OPERATION_ADD &&
         !write->has_failed && find(tracker, tracker->after, key, &room) != NULL) {
+        note.is_counter = true;
         buf_clear(&tracker->reissued);
         buf_append_slice(&tracker->reissued, room.value);
     }

@@ -348,6 +348,18 @@ def conflicts_are_listed_with_their_old_values(env: Environment) -> None:
 
 
 @case(timeout=60)
+def the_preview_warns_that_a_lost_counter_reissues_ids(env: Environment) -> None:
+    site = Site(env)
+    ask(site.cluster, ("MSET", "job:id", 5, "job:5", "old", "note", "old"), ("FLUSHALL",),
+        ("APPEND", "note", "new"), ("EVAL", "return redis.call('INCR', 'job:id')", 0))
+    line = "kvapp undo data --command flushall --merge"
+    expect("issues ids" in site.shell.run(line, 4), "the warning")
+    site.ask("SET", "job:id", 6)
+    output = site.shell.run(line, 4)
+    expect_equal((still_lost(output), "issues ids" in output), (["note"], False), output)
+
+
+@case(timeout=60)
 def a_conflict_ends_with_a_repair_or_when_it_is_marked_as_settled(env: Environment) -> None:
     site = Site(env)
     ask(site.cluster, ("MSET", "count:a", 10, "count:b", 10, "plain", 1),
