@@ -464,6 +464,18 @@ def a_server_s_options_mean_the_same_to_restore(env):
 
 
 @case(timeout=60)
+def restore_warns_exactly_if_a_repetition_gets_the_same_cluster_id(env: Environment) -> None:
+    path, _ = backup(env, env.cluster(size=1))
+    for members, is_same in (("127.0.0.1:1", False), ("127.0.0.1:1,127.0.0.1:2", True)):
+        first, second = (env.run("restore", path, "--node-id", "1", "--cluster", members,
+                                 "--data-dir", f"{env.folder}/{name}{is_same}").stdout
+                         for name in ("first", "second"))
+        ids = re.findall(rb"new cluster (\w+)", first + second)
+        expect_equal(ids[0] == ids[1], is_same, "whether the ids are equal")
+        expect_equal(b"same cluster id" in second, is_same, "the warning")
+
+
+@case(timeout=60)
 def the_old_cluster_and_the_restored_one_refuse_each_other(env):
     cluster = env.cluster()
     written = fill(cluster, 50, 100)

@@ -221,7 +221,9 @@ static int finish(struct restoring *restoring)
     print_members(&restoring->config.members);
     if (restoring->config.members.count > 1) {
         printf("Restore the other members from the same file with the same --cluster, then start "
-               "all of them.\n");
+               "all of them.\n"
+               "If you have restored this file with these members before, first delete those data "
+               "directories on all servers, because they have the same cluster id.\n");
     }
     if (restoring->config.members.count > 1 && restoring->asked_revision == 0) {
         printf("The cluster cannot start without server %" PRIu64 ", which is its first leader.\n",
