@@ -16,8 +16,9 @@ from tap import case, expect_equal, run
 def the_example_prints_what_the_manual_shows(env: Environment) -> None:
     server = env.cluster(size=1).wait_leader()
     manual = (ROOT / "docs/SEARCH.md").read_text(encoding="utf-8")
-    before, after = re.search(r"(?s)```python\n(.*?)port=9080(.*?)```", manual).groups()
-    program = f"{before}host={HOST!r}, port={server.port + CLIENT_OFFSET}{after}"
+    # This server has neither TLS nor a login.
+    before, after = re.search(r'(?s)```python\n(.*?)"db1".*?"ca.pem"(.*?)```', manual).groups()
+    program = f"{before}{HOST!r}, {server.port + CLIENT_OFFSET}{after}"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True,
                           check=False)
     expect_equal((done.returncode, done.stdout.splitlines()),
