@@ -236,15 +236,23 @@ bool script_state_allows(const struct command_row *row)
     return (row->flags & ROW_SHOWS_REVISION) == 0;
 }
 
+/* Redis 7.0 refuses BLPOP and the like. In Redis 8, they return without waiting. */
+static bool is_refused_by_redis(const struct script_state *state, const struct command_row *row)
+{
+    return (row->flags & ROW_NOSCRIPT) != 0 && redis_id(row) != REDIS_SELECT &&
+           !(state->is_redis_8 && (row->flags & ROW_BLOCKING) != 0);
+}
+
 /* Checks that a script may make this request, or appends an error. */
-static bool is_allowed(const struct command_row *row, const struct resp_request *request,
-                       bool read_only, const struct resp_writer *writer)
+static bool is_allowed(const struct script_state *state, const struct command_row *row,
+                       const struct resp_request *request, bool read_only,
+                       const struct resp_writer *writer)
 {
     if (row == NULL) {
         resp_error(writer, "ERR Unknown Redis command called from script");
     } else if (!command_row_fits_arity(row, request->count)) {
         resp_error(writer, "ERR Wrong number of args calling Redis command from script");
-    } else if ((row->flags & ROW_NOSCRIPT) != 0 && redis_id(row) != REDIS_SELECT) {
+    } else if (is_refused_by_redis(state, row)) {
         resp_error(writer, "ERR This Redis command is not allowed from script");
     } else if (read_only && redis_may_write(row)) {
         resp_error(writer, "ERR Write commands are not allowed from read-only scripts.");
@@ -448,8 +456,8 @@ static bool call(struct script_state *state, const struct command_row *row,
                  const struct resp_request *request, bool read_only,
                  const struct resp_writer *writer)
 {
-    if (!is_allowed(row, request, read_only, writer) || !check_user(state, row, request, writer) ||
-        lacks_memory(state, row, writer)) {
+    if (!is_allowed(state, row, request, read_only, writer) ||
+        !check_user(state, row, request, writer) || lacks_memory(state, row, writer)) {
         return false;
     }
     const bool is_for_store = redis_id(row) == REDIS_FOR_STORE;

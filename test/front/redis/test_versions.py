@@ -169,6 +169,36 @@ def coordinates_and_permission_errors_are_those_of_redis_8(env: Environment) -> 
 
 
 @case(timeout=60)
+def scripts_run_blocking_commands_without_waiting_only_with_8_4(env: Environment) -> None:
+    cluster = env.cluster()
+    cluster.wait_settled()
+    server = cluster.followers()[0]
+    entry = [[b"s", [[b"1-1", [b"f", b"v"]]]]]
+    # Each line finds an element once, and then nothing.
+    lines = (("BLPOP none a 0", [b"a", b"1"]), ("BRPOP b 0", [b"b", b"1"]),
+             ("BLMOVE c to LEFT LEFT 0", b"1"), ("BRPOPLPUSH d to 0", b"1"),
+             ("BZPOPMIN y 0", [b"y", b"m", b"1"]), ("BZPOPMAX z 0", [b"z", b"m", b"1"]),
+             ("XREADGROUP GROUP g c BLOCK 0 STREAMS s >", entry))
+    for line in ("RPUSH a 1", "RPUSH b 1", "RPUSH c 1", "RPUSH d 1", "ZADD y 1 m", "ZADD z 1 m",
+                 "XADD s 1-1 f v", "XGROUP CREATE s g 0", f"CONFIG SET {NAME} 7.0"):
+        expect(not isinstance(ask(server, *line.split()), resp.Error), line)
+
+    def call(line: str, command: str = "EVAL") -> Any:
+        return ask(server, command, "return redis.call(unpack(ARGV))", 0, *line.split())
+
+    for line in (*dict(lines), "XREAD BLOCK 0 STREAMS s 0"):
+        expect(b"not allowed" in call(line), "Redis 7.0 refuses", line)
+    expect_equal(ask(server, "CONFIG", "SET", NAME, "8.4"), b"OK", "CONFIG SET")
+    expect(b"read-only scripts" in call("BLPOP a 0", "EVAL_RO"), "a pop is a write")
+    expect(b"not allowed" in call("SUBSCRIBE a"), "other commands stay refused")
+    expect(b"timeout is negative" in call("BLPOP a -1"), "the timeout is checked")
+    for line, wanted in lines:
+        expect_equal([call(line), call(line)], [wanted, None], line)
+    expect_equal([call("XREAD BLOCK 0 STREAMS s " + start) for start in "0$"], [entry, None])
+    cluster.wait_equal()
+
+
+@case(timeout=60)
 def a_standby_site_gets_the_setting_of_its_source(env: Environment) -> None:
     for arguments, setting in ((), "8.4"), (REDIS_7, "7.0"):
         first, second = env.cluster(size=1, arguments=arguments), env.cluster(size=1)

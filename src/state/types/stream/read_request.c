@@ -30,12 +30,13 @@ static bool take_streams(struct store *store, struct reader *arguments,
     return true;
 }
 
-/* BLOCK was read before the command was logged. A script cannot wait. */
+/* BLOCK was read before the command was logged. A script never waits, and Redis 7.0 refuses the
+ * option there. */
 static bool take_block(struct store *store, struct reader *arguments,
                        const struct read_request *request)
 {
     (void)reader_sized(arguments);
-    return store->notes == NULL || !store->notes->is_for_script ||
+    return store->notes == NULL || !store->notes->is_for_script || map_is_redis_8(&store->map) ||
            fail_with(store, "ERR %s command is not allowed with BLOCK option from scripts",
                      request->is_group ? "xreadgroup" : "xread");
 }

@@ -182,8 +182,6 @@ NOT_IN_SCRIPTS = each("""
     sentinel|master sentinel|masters sentinel|myid sentinel|replicas sentinel|sentinels
     sentinel|slaves
 """, "the reply depends on the client's server or its options, but scripts run on the leader")
-# As in Redis, scripts may use these rows, but not with this option.
-OPTIONS_NOT_IN_SCRIPTS = {"xread": b"BLOCK", "xreadgroup": b"BLOCK"}
 
 # The integers in these replies are times or log indexes, so they may differ by ways.SLACK.
 TIMED = {"ttl", "pttl", "httl", "hpttl", "pexpiretime", "hpexpiretime", "xpending", "xreadgroup",

@@ -43,8 +43,9 @@ class Step(NamedTuple):
     def is_forbidden(self, way: Way) -> bool:
         name, flags = self.row.name, self.row.flags
         if way.version != 0:
-            return (bool(flags & {"noscript", "shows_revision"}) or name in rows.NOT_IN_SCRIPTS
-                    or rows.OPTIONS_NOT_IN_SCRIPTS.get(name) in self.request)
+            # Blocking rows have the flags of Redis 7.0, but Redis 8 runs them in scripts.
+            return (("noscript" in flags and "blocking" not in flags) or "shows_revision" in flags
+                    or name in rows.NOT_IN_SCRIPTS)
         return way == MULTI and ("no_multi" in flags or name in rows.NOT_IN_MULTI)
 
     def prepare(self, connection: resp.Connection) -> Request:
