@@ -1,3 +1,11 @@
+/*
+ * Reasons for the design that write_delay.h describes:
+ *
+ * Two alternating half-size batches are no faster, because the cost of a batch does not shrink with
+ * its size. Nor is sending a batch only to as many followers as a quorum needs, because two racing
+ * followers reply sooner. Delaying the leader's own disk write would make each commit wait for the
+ * slower follower.
+ */
 #include "node/writes/write_delay.h"
 
 enum {

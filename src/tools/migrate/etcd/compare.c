@@ -10,7 +10,7 @@
 enum {
     LISTED_MAX = 20,
     SHOWN_KEY_SIZE = 120,
-    KEY_OVERHEAD = 30, /* bytes of memory: see docs/architecture/benchmarks.md */
+    KEY_OVERHEAD = 30, /* bytes of memory beyond the key and its value */
     LEASE_OVERHEAD = 110,
 };
 
