@@ -152,7 +152,8 @@ bool memory_has_ulimit(void)
 }
 
 /* glibc gives a block of FREED_KEPT_MAX bytes its own mapping, and keeps that when it shrinks.
- * Under `ulimit`, such a block may not fit, and the array has its own mapping anyway. */
+ * Under `ulimit`, such a block may not fit, and the array has its own mapping anyway. Any other
+ * allocator only makes this slower, whereas chunked arrays would add a step to each access. */
 void *memory_grow_mapped(void *memory, size_t size)
 {
     if (size >= MAPPED_SIZE_MIN && size < FREED_KEPT_MAX && pausing.allocations > 0 &&

@@ -1,3 +1,9 @@
+/*
+ * Reasons for the design that founding.h describes:
+ *
+ * Deriving 8.4 from the feature level would change the replies of an upgraded cluster. A flag in
+ * the membership would be invisible to tools that replay only commands.
+ */
 #include "node/founding.h"
 
 #include "node/node.h"

@@ -25,6 +25,9 @@
  *
  * If all disks are full, leadership would be passed around forever. So each server waits longer
  * after each transfer.
+ *
+ * A write that fails for lack of space in an existing file still stops the server, like any failed
+ * write.
  */
 #include "node/disk/disk_full.h"
 

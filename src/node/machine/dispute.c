@@ -5,6 +5,9 @@
  *     follower ── DIFFERS ──► leader ── OPEN ──► all members
  *                                    ◄─ AGREES ─ a data voter whose next digest matches
  *              ◄─ OUTVOTED ── if that voter is a third server
+ *
+ * A dispute is stored in the crash record, so the disk formats stay the same. That file is not
+ * synced, but both servers store the dispute, and the next comparison finds a mismatch again.
  */
 #include "node/machine/dispute.h"
 

@@ -1,3 +1,11 @@
+/*
+ * Reasons for the design that replay.h describes:
+ *
+ * Raft does not store the commit index, and a server may apply committed entries before they are on
+ * its own disk. So the log shows neither what may be applied nor what was applied. The crash record
+ * has both indexes, but is never synced, because that would add a disk write to each read of a new
+ * value.
+ */
 #include "node/machine/replay.h"
 
 #include "base/hash.h"

@@ -11,6 +11,9 @@
  *
  * After a transfer, a stopping server stays for LEAVE_MS. Followers that do not know the new leader
  * yet then learn immediately that their forwarded writes were not accepted.
+ *
+ * A priority does not influence elections, because waiting for a preferred server would cost
+ * availability when it is needed most.
  */
 #include "node/node.h"
 

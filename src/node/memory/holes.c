@@ -81,6 +81,7 @@ uint64_t memory_unused(const struct memory_account *memory)
     return minus(used, memory->trees + memory->holes + (needs_pages ? 0 : heap_holes(memory)));
 }
 
+/* Repeats part of memory_should_trim, because a prediction must have no side effects. */
 uint64_t memory_trimmable(const struct memory_account *memory)
 {
     const uint64_t used = memory->system.used;

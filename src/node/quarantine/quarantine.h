@@ -1,6 +1,6 @@
 /*
  * The quarantine keeps a request that crashes servers from taking the cluster down. README.md in
- * this directory has the overview, and docs/architecture/decisions.md the safety argument.
+ * this directory has the overview and the safety argument.
  */
 #ifndef NODE_QUARANTINE_QUARANTINE_H
 #define NODE_QUARANTINE_QUARANTINE_H

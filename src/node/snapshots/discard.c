@@ -1,3 +1,10 @@
+/*
+ * Reasons for the design that discard.h describes:
+ *
+ * Every server keeps room for its next snapshot, but another program can take that room. Discarding
+ * needs no new message or format. It cannot help if the logs of a majority end at the same entry
+ * and have no room for another.
+ */
 #include "node/snapshots/discard.h"
 
 #include "base/amounts.h"

@@ -1,3 +1,9 @@
+/*
+ * Reasons for the design that retention.h describes:
+ *
+ * Retention has its own limit, because FLUSHALL shrinks the limits that depend on the state just
+ * when the log matters most.
+ */
 #include "node/snapshots/retention.h"
 
 #include "base/amounts.h"

@@ -9,6 +9,8 @@
  * newest one turns out to be damaged. On a full disk there is space for only one, which is taken as
  * soon as it would free a segment of the log (see also discard.h). compaction.c keeps more of the
  * log for members that catch up.
+ *
+ * The event loop writes the chunks, because a thread would need locks or a copy of the state.
  */
 #include "node/node.h"
 

@@ -15,6 +15,9 @@
  * about to lose permission. A wrong guess could also send a client with several keys to the wrong
  * one, so only unconditional pushes are expected for such clients: ZADD and XADD do not tell what
  * they will add.
+ *
+ * The cost is that a client is already popping while the push waits for a quorum. If that takes
+ * seconds, the client gets an unknown outcome, like the producer.
  */
 #include "base/amounts.h"
 #include "command/command_iterator.h"

@@ -1,3 +1,10 @@
+/*
+ * Reasons for the design that waits.h describes:
+ *
+ * The leader could log a pop as soon as an element arrives, which saves a round trip. But if the
+ * client's server hung, the element would be lost. So the leader only offers it, and its list of
+ * blocked clients can be stale without harm.
+ */
 #include "node/waits/waits.h"
 
 #include "base/memory.h"

@@ -5,6 +5,9 @@
  *   - A former witness that cannot hold the data stays one. As a data voter it would make a cache
  *     evict its keys, and a store refuse writes. The sizes that it last heard are in FACTS.
  *   - The only member of a cluster is a data member, as after `kvapp recover`.
+ *
+ * The server chooses its role, not the leader, because released versions convert a member by its
+ * option, even without a leader.
  */
 #include "base/number.h"
 #include "node/node.h"

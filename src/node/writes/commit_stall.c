@@ -1,3 +1,10 @@
+/*
+ * Reasons for the design that commit_stall.h describes:
+ *
+ * A probe would fill the log of an idle cluster, and its small entry may fit where those of clients
+ * do not. The cost of not probing is that an idle cluster learns of a stalled disk only with the
+ * next write.
+ */
 #include "node/writes/commit_stall.h"
 
 #include "base/fixed_text.h"

@@ -1,3 +1,11 @@
+/*
+ * Reasons for the design that journal.h describes:
+ *
+ * Each consumer has its own section, because they read at different times: subscribers after each
+ * entry, blocked clients once a turn, and indexes whenever they get a slice. With one list, the
+ * slowest reader would keep the records of all others alive, and each reader would have to skip
+ * those that it does not need.
+ */
 #include "state/values/journal.h"
 
 #include "base/amounts.h"

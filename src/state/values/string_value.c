@@ -1,3 +1,9 @@
+/*
+ * Reasons for the design that string_value.h describes:
+ *
+ * Strings of up to VALUE_SIZE_MAX bytes stay contiguous, which is faster to read and compatible
+ * with old snapshots.
+ */
 #include "state/values/string_value.h"
 
 #include "base/amounts.h"

@@ -1,3 +1,10 @@
+/*
+ * Reasons for the design that chain_writer.h describes:
+ *
+ * An object is named after its chain and first entry, and is created conditionally. So archivers
+ * need neither a lock nor a manifest. The cost is that a listing cannot show a missing object; only
+ * the header of the object before it does.
+ */
 #include "tools/archive/chain_writer.h"
 
 #include "base/amounts.h"

@@ -1,3 +1,9 @@
+/*
+ * Reasons for the design that notes.h describes:
+ *
+ * The cluster records what each job keeps, because a file would need more permissions in a bucket,
+ * and space on a full volume. These claims expire, because a job may be killed or reconfigured.
+ */
 #include "tools/backup/notes.h"
 
 #include "base/amounts.h"

@@ -1,3 +1,9 @@
+/*
+ * Reasons for the design that new_revisions.h describes:
+ *
+ * A fixed offset from the backup would repeat revisions in a second restore. Microseconds since
+ * 1970 stay below 2^53, and thus exact in Lua and JavaScript, until the year 2255.
+ */
 #include "tools/recovery/new_revisions.h"
 
 #include "base/assert.h"

@@ -38,7 +38,8 @@ static void list_aliases(struct reader reply, struct slice index, struct buf *li
     }
 }
 
-/* Dropping an index deletes its aliases, so they are added again. Takes FT.CREATE's arguments. */
+/* Dropping an index deletes its aliases, so they are added again. They are listed just before the
+ * drop, to include those added during the import. Takes FT.CREATE's arguments. */
 static enum import_result replace(struct import_keys *keys, struct slice arguments)
 {
     struct reader definition = reader_of(arguments);
