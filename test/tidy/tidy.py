@@ -208,7 +208,7 @@ DOCUMENTS = """README.md HACKING.md LICENSE docs/CLIENT.md docs/KUBERNETES.md do
     docs/SCALING.md docs/TROUBLESHOOTING.md docs/UPGRADING.md docs/CHANGE-STREAM.md
     docs/LIMITS.md docs/MEMBERSHIP.md docs/MEMORY.md docs/RECOVERY.md docs/REDIS-ADMIN.md
     docs/REDIS-CLIENTS.md docs/REPLICAS.md docs/architecture/README.md docs/JSON.md
-    docs/SEARCH.md""".split()
+    docs/SEARCH.md CONTRIBUTING.md RELEASE-NOTES.md .github/SECURITY.md""".split()
 
 KEYWORDS = ("if", "for", "while", "switch", "return", "sizeof", "do", "else")
 
