@@ -218,6 +218,7 @@ def the_commands_of_the_manual_migrate_and_go_back(env: Environment) -> None:
         page = file.read().split("## From etcd")[1]
     with Etcd(env) as source, Etcd(env) as empty:
         old, new, newest = (rpc.Client(one) for one in (source, cluster.servers[0], empty))
+        page = page.replace(" --cacert ca.pem --user app", "")  # This cluster needs neither.
         for name, one in (("old:2379", source), ("db1:9080", cluster.servers[0]),
                           ("new:2379", empty)):
             page = page.replace(name, one.client_address)

@@ -1,7 +1,7 @@
 """A standby site has both keyspaces of its primary site, and the sites can swap their roles."""
 
 import os
-import re
+import shlex
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -10,6 +10,7 @@ sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../front/
 import resp
 import rpc
 from cluster import Cluster, Environment
+from manual import commands_of
 from migrating import Migrate, Redis, info
 from sources import tokens_of
 from tap import case, expect, expect_equal, run, wait_until
@@ -167,13 +168,13 @@ def a_standby_keeps_etcd_keys_of_its_own(env: Environment) -> None:
 
 @case(timeout=60)
 def the_user_of_the_manual_can_take_every_step(env: Environment) -> None:
-    with open(os.path.join(HERE, "../../../docs", "REPLICAS.md"), encoding="utf-8") as manual:
-        lines = [line.split() for line in re.findall(r"ACL SETUSER standby .*", manual.read())]
+    rules = shlex.split(commands_of("REPLICAS.md", "A standby site")[0].partition(" standby ")[2])
+    user = ("ACL", "SETUSER", "standby", "on", ">secret", *rules)
     first, second = env.cluster(size=1), env.cluster(size=1)
     address, url = first.servers[0].client_address, url_of(first, "standby:secret@")
     rpc.Client(first.servers[0]).put(b"key", b"of etcd")
     keys = etcd_keys(first)
-    for request in ("HSET", "hash", "a", 1), *lines, ("ACL", "SETUSER", "default", ">closed"):
+    for request in ("HSET", "hash", "a", 1), user, ("ACL", "SETUSER", "default", ">closed"):
         expect(not isinstance(resp.ask(address, *request), resp.Error), "preparing", request)
     Migrate(env, second, url, "--check").expect_exit(0, "etcd has 1 keys")
     migrate = Migrate(env, second, url).wait_for("Created the user standby").wait_for("caught up")
