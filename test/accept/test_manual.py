@@ -1,200 +1,218 @@
 """
-The connection examples in README.md and docs/REDIS-CLIENTS.md work with the real libraries: while
-the first server is down, and when the leader is killed.
+The programs of docs/REDIS-CLIENTS.md work with the real libraries, on a cluster from `kvapp init`:
+while the first server is down, and when the leader is killed. Only their addresses are replaced.
 
-manual/ has a program for each language, into which the lines are put. For each line of its input
-it adds 1 to a key, and prints "= " with the sum or an error. The lines for
-StackExchange.Redis are not run, since that library comes only from NuGet.
+Each program increments a key once a second, and prints the result or an error. manual/ has such
+programs for libraries that the page only names. StackExchange.Redis comes only from NuGet, so it is
+not run.
 """
 # packages: nodejs npm python3-pip default-jdk-headless maven
 
+import json
 import os
 import queue
-import re
+import shlex
+import shutil
 import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable
+from pathlib import Path
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
+HERE = Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parent / "lib"))
 
 import libraries
 import npm
 import resp
-from cluster import die_with_parent
+from cluster import Environment, Server, die_with_parent
+from manual import commands_of, program_of, with_addresses
 from tap import case, expect, expect_equal, run, wait_until
+from workstation import Terminal, client_address
 
-ROOT = os.path.dirname(os.path.dirname(HERE))
-PAGE = os.path.join(ROOT, "docs", "REDIS-CLIENTS.md")
-START_S = 60  # Until a program has started and answers.
-PATIENCE_S = 20  # Until it works again after a kill.
+PAGE = "REDIS-CLIENTS.md"
+START_S = 60  # Until a program has started and counts.
+PATIENCE_S = 20  # Until it counts again after a kill.
 BUILD_S = 1200
 JEDIS = "redis.clients:jedis:8.0.2"
 REDIS_RS = ['redis = { version = "=1.8.5", features = ["tokio-comp", "cluster-async", '
             '"sentinel"] }', 'tokio = { version = "1", features = ["full"] }']
 
-
-def read(*path):
-    with open(os.path.join(*path), encoding="utf-8") as file:
-        return file.read()
+Build = Callable[[Environment, str], list[str]]  # Returns the command that runs a program.
+Client = Callable[..., str]  # Returns the output of `kvapp client` with these words.
 
 
-def blocks(text):
-    return re.findall(r"^```\w+\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)
+def python(env: Environment, text: str) -> list[str]:
+    return list(libraries.python(env, text, "redis==8.2.1"))
 
 
-def source(cluster, heading, template):
-    """A program with the first block of code below a heading, and with the cluster's ports."""
-    lines = blocks(read(PAGE).split("\n### %s\n" % heading)[1])[0]
-    ports = [address.rpartition(":")[2] for address in cluster.client_addresses]
-    lines = re.sub(r"\b908([012])\b", lambda found: ports[int(found[1])], lines)
-    text = read(HERE, "manual", template)
-    if "@IMPORTS@" in text:
-        imports, lines = lines.split("\n\n", 1)
-        text = text.replace("@IMPORTS@", imports)
-    return text.replace("@MANUAL@", lines)
+def node(env: Environment, text: str) -> list[str]:
+    """ioredis has the version that test/front/redis/clients names."""
+    path = npm.packages(env, HERE.parent / "front/redis/clients")
+    return ["env", "NODE_PATH=" + path, "node", "--eval", text]
+
+
+def golang(env: Environment, text: str) -> list[str]:
+    return list(libraries.golang(env, text, "github.com/redis/go-redis/v9@v9.24.0"))
+
+
+def lettuce(env: Environment, text: str) -> list[str]:
+    return list(libraries.java(env, text, "io.lettuce:lettuce-core:7.9.0.RELEASE"))
+
+
+def jedis(env: Environment, text: str) -> list[str]:
+    words = libraries.java(env, text, JEDIS)
+    for line in commands_of(PAGE, "Jedis"):
+        subprocess.run(shlex.split(line), cwd=env.folder, check=True, capture_output=True)
+    return list(words)
 
 
 class Program:
-    """It answers each line of its input with one line. Some libraries print their logs between."""
+    """Runs in the test's directory until the case ends."""
 
-    def __init__(self, env, words):
-        self.errors = os.path.join(env.folder, "errors")
-        with open(self.errors, "wb") as errors:
-            self.process = subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                            stderr=errors, bufsize=0, preexec_fn=die_with_parent)
-        self.answers = queue.Queue()
+    def __init__(self, env: Environment, words: list[str], password: str = "") -> None:
+        self.errors = Path(env.folder, "errors")
+        variables = os.environ | {"REDIS_PASSWORD": password, "PYTHONUNBUFFERED": "1"}
+        with self.errors.open("wb") as errors:
+            self.process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                                            stderr=errors, cwd=env.folder, env=variables, text=True,
+                                            preexec_fn=die_with_parent)
+        self.lines: queue.Queue[str | None] = queue.Queue()
         threading.Thread(target=self.listen, daemon=True).start()
         env.load.append(self)
 
-    def listen(self):
-        for line in self.process.stdout:
-            if line.startswith(b"= "):
-                self.answers.put(line[2:].decode().strip())
-        self.answers.put(None)
+    def listen(self) -> None:
+        for line in self.process.stdout or ():
+            self.lines.put(line.strip())
+        self.lines.put(None)
 
-    def ask(self, timeout):
-        self.process.stdin.write(b"\n")
+    def next_line(self, timeout: float = PATIENCE_S) -> str:
         try:
-            answer = self.answers.get(timeout=timeout)
+            line = self.lines.get(timeout=timeout)
         except queue.Empty:
-            answer = None
-        expect(answer is not None, "the program does not answer:", read(self.errors)[-2000:])
-        return answer
+            line = None
+        expect(line is not None, "the program prints nothing:", self.errors.read_bytes()[-2000:])
+        return line or ""
 
-    def stop_quietly(self):
+    def stop_quietly(self) -> None:
         self.process.kill()
         self.process.wait()
 
 
-def check_counts(cluster, program, when, patience=PATIENCE_S):
-    """After errors, if there are any, the program goes on with what the cluster has stored."""
-    began, errors = time.monotonic(), []
-    while not (answer := program.ask(patience)).isdigit():
-        errors.append(answer)
-        expect(time.monotonic() - began < patience, "%s: there are only errors" % when, answer)
-        time.sleep(0.1)
-    print("# %s: %.1f s, %d errors %s" % (when, time.monotonic() - began, len(errors), errors[:1]))
-    expect_equal(resp.ask(cluster.wait_leader().client_address, "GET", "counter"), answer.encode(),
-                 "the stored sum")
-    for more in range(1, 11):
-        expect_equal(program.ask(patience), str(int(answer) + more), "the next sum")
+def check_counts(client: Client, program: Program, when: str, patience: int = PATIENCE_S) -> None:
+    """After any errors, the program counts on from a value that is written only now."""
+    began, errors = time.monotonic(), 0
+    start = int(client("incrby", "counter", "1000").split()[-1])
+    while not (line := program.next_line(patience)).isdigit() or int(line) <= start:
+        errors += not line.isdigit()
+        expect(time.monotonic() - began < patience, f"{when}: the program does not count", line)
+    print(f"# {when}: {time.monotonic() - began:.1f} s, {errors} errors")
+    while not (following := program.next_line()).isdigit():  # Some libraries print their logs.
+        expect(time.monotonic() - began < patience, f"{when}: errors continue", following)
+    expect_equal(int(following), int(line) + 1, "the next count")
 
 
-def let_lead(env, cluster, server):
-    def leads():
-        env.client(cluster, "leader", "transfer", str(server.id))
-        return cluster.wait_leader() is server
-    wait_until(leads, PATIENCE_S, "server %d leads" % server.id)
+def let_lead(client: Client, server: Server) -> None:
+    def leads() -> bool:
+        client("leader", "transfer", str(server.id))
+        return bool(json.loads(client("--json", "member", "list")).get("leader") == server.id)
+    wait_until(leads, PATIENCE_S, f"server {server.id} leads")
 
 
-def check_goes_on(env, heading, template, build, library):
-    cluster = env.cluster()
-    words = build(env, source(cluster, heading, template), library)
-    first = cluster.servers[0]
-    first.kill()
-    cluster.wait_leader()
-    program = Program(env, words)
-    check_counts(cluster, program, "start without the first server", START_S)
-    first.start()
-    for leader in cluster.servers:
-        cluster.wait_settled()
-        let_lead(env, cluster, leader)
-        check_counts(cluster, program, "server %d leads" % leader.id)
+def check_fails_over(servers: list[Server], client: Client, start: Callable[[], Program]) -> None:
+    servers[0].kill()
+    client("put", "planet", "mars")  # Waits for a leader.
+    program = start()
+    check_counts(client, program, "start without the first server", START_S)
+    servers[0].start("--data-dir", servers[0].data)
+    for leader in servers:
+        let_lead(client, leader)
+        check_counts(client, program, f"server {leader.id} leads")
         leader.kill()
-        check_counts(cluster, program, "server %d is killed" % leader.id)
-        leader.start()
+        check_counts(client, program, f"server {leader.id} is killed")
+        leader.start("--data-dir", leader.data)
 
 
-def node(env, text, _library):
-    """ioredis has the version that test/front/redis/clients names."""
-    path = npm.packages(env, os.path.join(ROOT, "test/front/redis/clients"))
-    return ["env", "NODE_PATH=" + path, "node", "--eval", text]
+def client_of(env: Environment, **variables: str) -> Client:
+    return lambda *words: str(env.run("client", *words, timeout=START_S, environment=variables)
+                              .stdout.decode())
 
 
-@case()
-def readme_has_lines_of_the_manual(_env):
-    shown = [block for block in blocks(read(ROOT, "README.md")) if "9082" in block]
-    expect(shown, "README.md shows a client")
-    for block in shown:
-        expect(block in blocks(read(PAGE)), PAGE, "has", block)
+def check_page(env: Environment, heading: str, build: Build) -> None:
+    terminal = Terminal(env)
+    addresses = list(map(client_address, terminal.init(3)))
+    login = json.loads(terminal.run("client", "--json", "user", "add", "app"))
+    shutil.copy(terminal.directory / "certs/ca.pem", env.folder)
+    servers = list(terminal.servers.values())
+    words = build(env, with_addresses(program_of(PAGE, heading), addresses))
+    check_fails_over(servers, client_of(env, **terminal.variables),
+                     lambda: Program(env, words, login["password"]))
 
 
-@case(timeout=BUILD_S)
-def ioredis_goes_on(env):
-    check_goes_on(env, "ioredis", "count.js.in", node, None)
+def other_program(name: str, addresses: list[str]) -> str:
+    return with_addresses((HERE / "manual" / name).read_text(encoding="utf-8"), addresses)
 
 
-@case(timeout=BUILD_S)
-def redis_py_goes_on(env):
-    check_goes_on(env, "redis-py", "count.py.in", libraries.python, "redis==8.2.1")
-
-
-@case(timeout=BUILD_S)
-def glide_goes_on(env):
-    check_goes_on(env, "Valkey GLIDE", "count.py.in", libraries.python, "valkey-glide-sync==2.6.0")
-
-
-@case(timeout=BUILD_S)
-def jedis_goes_on(env):
-    check_goes_on(env, "Jedis", "Count.java.in", libraries.java, JEDIS)
-
-
-@case(timeout=BUILD_S)
-def lettuce_goes_on(env):
-    check_goes_on(env, "Lettuce", "Count.java.in", libraries.java,
-                  "io.lettuce:lettuce-core:7.9.0.RELEASE")
-
-
-@case(timeout=BUILD_S)
-def go_redis_goes_on(env):
-    check_goes_on(env, "go-redis", "count.go.in", libraries.golang,
-                  "github.com/redis/go-redis/v9@v9.24.0")
-
-
-@case(timeout=BUILD_S)
-def redis_rs_goes_on(env):
-    check_goes_on(env, "redis-rs", "count.rs.in", libraries.rust, REDIS_RS)
-
-
-@case(timeout=BUILD_S)
-def redis_rs_goes_on_with_sentinel(env):
-    check_goes_on(env, "redis-rs with Sentinel", "sentinel.rs.in", libraries.rust, REDIS_RS)
-
-
-@case(timeout=BUILD_S)
-def jedis_uses_its_copy_until_the_key_is_written(env):
+def check_other(env: Environment, name: str, build: Build) -> None:
     cluster = env.cluster()
-    code = source(cluster, "Client-side caching with Jedis", "Cache.java.in")
-    words = libraries.java(env, code, JEDIS)
-    program = Program(env, words)
+    words = build(env, other_program(name, cluster.client_addresses))
+    check_fails_over(cluster.servers, client_of(env, KVAPP_CLUSTER=cluster.text),
+                     lambda: Program(env, words))
+
+
+@case(timeout=BUILD_S)
+def the_python_program_fails_over(env: Environment) -> None:
+    check_page(env, "Python", python)
+
+
+@case(timeout=BUILD_S)
+def the_node_program_fails_over(env: Environment) -> None:
+    check_page(env, "Node.js", node)
+
+
+@case(timeout=BUILD_S)
+def the_go_program_fails_over(env: Environment) -> None:
+    check_page(env, "Go", golang)
+
+
+@case(timeout=BUILD_S)
+def the_java_program_fails_over(env: Environment) -> None:
+    check_page(env, "Java", lettuce)
+
+
+@case(timeout=BUILD_S)
+def the_jedis_program_fails_over(env: Environment) -> None:
+    check_page(env, "Jedis", jedis)
+
+
+@case(timeout=BUILD_S)
+def glide_fails_over(env: Environment) -> None:
+    check_other(env, "glide.py.in",
+                lambda env, text: libraries.python(env, text, "valkey-glide-sync==2.6.0"))
+
+
+@case(timeout=BUILD_S)
+def redis_rs_fails_over(env: Environment) -> None:
+    check_other(env, "cluster.rs.in", lambda env, text: libraries.rust(env, text, REDIS_RS))
+
+
+@case(timeout=BUILD_S)
+def redis_rs_fails_over_with_sentinel(env: Environment) -> None:
+    check_other(env, "sentinel.rs.in", lambda env, text: libraries.rust(env, text, REDIS_RS))
+
+
+@case(timeout=BUILD_S)
+def jedis_uses_its_cache_until_the_key_is_written(env: Environment) -> None:
+    cluster = env.cluster()
+    text = other_program("Cache.java.in", cluster.client_addresses)
+    program = Program(env, libraries.java(env, text, JEDIS))
     for server in cluster.servers:
-        value = "from-%d" % server.id
+        value = f"from-{server.id}"
         resp.ask(server.client_address, "SET", "cached", value)
-        wait_until(lambda v=value: program.ask(START_S).startswith(v), START_S, "the new value")
-        hits = int(program.ask(PATIENCE_S).split()[1])
-        expect_equal(program.ask(PATIENCE_S), "%s %d" % (value, hits + 1), "the value and the hits")
+        wait_until(lambda v=value: program.next_line(START_S).startswith(v), START_S, "the value")
+        hits = int(program.next_line().split()[1])
+        expect_equal(program.next_line(), f"{value} {hits + 1}", "the value and the hits")
 
 
 run()

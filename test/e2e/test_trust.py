@@ -18,7 +18,7 @@ import resp
 from certificates import Authority
 from cluster import CLIENT_OFFSET, Cluster, Environment, Server
 from tap import case, expect, expect_equal, run, wait_until
-from workstation import WAIT_S, Terminal
+from workstation import WAIT_S, Terminal, client_address
 
 
 def tls_of(authority: str | Path, *pair: str | Path) -> ssl.SSLContext:
@@ -34,11 +34,6 @@ def whoami(address: str, tls: ssl.SSLContext) -> str:
             return str(connection.ask("ACL", "WHOAMI").decode())
     except (OSError, resp.Closed):
         return "closed"
-
-
-def client_address(address: str) -> str:
-    host, port = address.split(":")
-    return f"{host}:{int(port) + CLIENT_OFFSET}"
 
 
 def add_user(terminal: Terminal, name: str, *rules: str) -> dict[str, Any]:

@@ -5,7 +5,7 @@ import re
 import shlex
 from pathlib import Path
 
-from cluster import ELECTIONS, HOST, SMALL_SEGMENTS, Environment, Server
+from cluster import CLIENT_OFFSET, ELECTIONS, HOST, SMALL_SEGMENTS, Environment, Server
 from tap import expect_equal, wait_until
 
 WAIT_S = 40
@@ -14,6 +14,11 @@ WAIT_S = 40
 def without_cluster_note(output: str) -> str:
     """Tools print this note if whoever runs the tests has a server on the default address."""
     return re.sub(r"(?m)^Note: using the cluster .*\n", "", output)
+
+
+def client_address(address: str) -> str:
+    host, _, port = address.rpartition(":")
+    return f"{host}:{int(port) + CLIENT_OFFSET}"
 
 
 class Terminal:
