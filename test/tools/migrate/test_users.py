@@ -232,6 +232,23 @@ def unsupported_rules_stop_a_rollback_unless_it_is_forced(env: Environment) -> N
     sides.migrate("--verify").expect_exit(0, "2 keys: 0 differ")
 
 
+@case(timeout=60)
+def the_etcd_rule_of_user_add_does_not_stop_a_rollback(env: Environment) -> None:
+    sides = Sides(env)
+    login = "app:" + env.json(sides.cluster, "user", "add", "app")["password"]
+    rules = env.json(sides.cluster, "acl", "getuser", "app")["rules"]
+    expect("+kv.etcd|keys" in rules, "the default rules", rules)
+    sides.cut_over()
+    sides.in_cluster("ACL SETUSER other on >old +kv.etcd +kv.users")
+    expect_refusal(sides, "user other has rules that the source does not support: +kv.users.")
+    sides.in_cluster("ACL SETUSER other -kv.users")
+    sides.roll_back()
+    expect_equal(ask_as(sides.redis.address, login, "SET", "a", 1), b"OK", "a write at the source")
+    sides.migrate("--verify").expect_exit(0)
+    sides.migrate("--cut-over").expect_exit(0)
+    expect_equal(env.json(sides.cluster, "acl", "getuser", "app")["rules"], rules, "its rules")
+
+
 @case(timeout=90)
 def a_source_that_refuses_acl_commands_stops_a_rollback(env: Environment) -> None:
     for line, refused in (("rename-command ACL HIDDEN", "ACL LIST"),

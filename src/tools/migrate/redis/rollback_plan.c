@@ -255,6 +255,14 @@ static void protect_logins(const struct planner *planner, const struct user_pair
     }
 }
 
+/* Whether the source's clients lose nothing without this grant. `user add` grants the etcd API by
+ * default, which Redis does not have. */
+static bool is_needless(const struct planner *planner, struct slice rule)
+{
+    return slice_is_one_of(rule, "sanitize-payload &*") ||
+           (!planner->source->is_kvapp && slice_is_one_of(rule, "+kv.etcd +kv.etcd|keys"));
+}
+
 /* Removes a rule that the source does not know, in a way that grants nothing. Before Redis 7.0, a
  * subcommand cannot be denied, so the whole command is. */
 static void omit_rule(const struct planner *planner, struct user_step *step, struct slice rule)
@@ -263,7 +271,7 @@ static void omit_rule(const struct planner *planner, struct user_step *step, str
     const struct slice command = text_split(&subcommand, '|');
     const bool denies = rule.data[0] == '-';
     const bool denies_more = denies && subcommand.size > 0 && planner->source->major_version < 7;
-    if (denies ? denies_more : !slice_is_one_of(rule, "sanitize-payload &*")) {
+    if (denies ? denies_more : !is_needless(planner, rule)) {
         buf_print(&step->note, "%s%.*s",
                   step->needs_force ? " "
                                     : "has rules that the source does "
