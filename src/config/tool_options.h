@@ -81,6 +81,11 @@ OPTION(DRY_RUN, "dry-run", OPTION_FLAG, NULL, OWNER_MEMBER | OWNER_QUARANTINE,
 OPTION(DISCONNECT, "disconnect", OPTION_FLAG, NULL, OWNER_USER,
     .help = "With user password: also close the user's connections at every member.")
 
+OPTION(EXAMPLE, "example", OPTION_ENUM, "LANGUAGE", OWNER_USER,
+    .choices = "python|node|go|java",
+    .help = "With user add: print a program that connects as the new user and fails over. The "
+            "password then goes to standard error, so you can redirect the program to a file.")
+
 OPTION(EVEN_IF_APPLIED, "even-if-applied", OPTION_FLAG, NULL, OWNER_QUARANTINE,
     .help = "Void the entry even if a member has already applied it.")
 

@@ -156,6 +156,7 @@ tools_lib = static_library(
     'shell/commands_config.c',
     'shell/commands_keys.c',
     'shell/commands_login.c',
+    'shell/example_program.c',
     'shell/commands_revoke.c',
     'shell/trust_calls.c',
     'shell/commands_member.c',

@@ -186,6 +186,26 @@ def the_jedis_program_fails_over(env: Environment) -> None:
     check_page(env, "Jedis", jedis)
 
 
+def check_printed(env: Environment, client: Client) -> None:
+    for name, build in ("python", python), ("node", node), ("go", golang), ("java", lettuce):
+        login = json.loads(client("--json", "user", "add", name, "--example", name))
+        program = Program(env, build(env, login["example"]), login["password"])
+        check_counts(client, program, name, START_S)
+        program.stop_quietly()
+
+
+@case(timeout=BUILD_S)
+def printed_programs_present_a_client_certificate(env: Environment) -> None:
+    terminal = Terminal(env, 'a "quoted\\" directory')
+    terminal.init(1, "--tls-clients", "required")
+    check_printed(env, client_of(env, **terminal.variables))
+
+
+@case(timeout=BUILD_S)
+def printed_programs_connect_without_tls(env: Environment) -> None:
+    check_printed(env, client_of(env, KVAPP_CLUSTER=env.cluster(size=1).text))
+
+
 @case(timeout=BUILD_S)
 def glide_fails_over(env: Environment) -> None:
     check_other(env, "glide.py.in",

@@ -385,6 +385,8 @@ static const struct cli_command own_commands[] = {
                    "By default, a new user may use all keys, including etcd's, but no "
                    "administrative commands. Rules in the Redis ACL syntax replace that default:\n"
                    "    user add shop '~orders:*' +@all -@dangerous\n"
+                   "To start an application from a working program:\n"
+                   "    user add app --example python > app.py\n"
                    "If you replace your own password, the administrator's file gets the new one. "
                    "`acl` lists, changes and deletes users.",
         .arguments_min = 2,

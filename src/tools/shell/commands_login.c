@@ -9,6 +9,7 @@
 #include "tools/setup/running_options.h"
 #include "tools/shell/commands_revoke.h"
 #include "tools/shell/commands_users.h"
+#include "tools/shell/example_program.h"
 #include "tools/shell/trust_calls.h"
 
 #include <stdlib.h>
@@ -25,6 +26,8 @@ struct login {
     char authority[CERTIFICATE_PATH_SIZE]; /* "": the system's CAs */
     struct certificate_pair certificate;   /* The paths are empty without one. */
     const char *embedding_file; /* the client's file, if no other file has the CA; else NULL */
+    bool wants_example;
+    enum example_language language;
 };
 
 /* ---- before the change ---- */
@@ -228,6 +231,35 @@ static bool lacks_etcd(struct cli *cli, const char *user)
     return is_denied;
 }
 
+/* A certificate that could not be issued here gets the names that `kvapp cert --user` gives it. */
+static void put_example(const struct login *login, struct buf *out)
+{
+    struct certificate_pair pair = login->certificate;
+    if (login->needs_certificate && pair.key[0] == '\0') {
+        (void)snprintf(pair.certificate, sizeof pair.certificate, "client-%s.pem", login->user);
+        (void)snprintf(pair.key, sizeof pair.key, "client-%s-key.pem", login->user);
+    }
+    const struct example_login example = {
+        .user = login->user,
+        .servers = &login->servers,
+        .has_tls = login->has_tls,
+        .authority = login->authority,
+        .certificate = pair.certificate,
+        .key = pair.key,
+    };
+    example_program_put(login->language, &example, out);
+    buf_put_u8(out, 0);
+}
+
+static void print_example(struct cli *cli, const struct login *login, const char *program)
+{
+    (void)fprintf(cli->remarks,
+                  "\nThe program reads the password from its environment:\n\n"
+                  "    export REDIS_PASSWORD=%s\n\n%s\n\n",
+                  login->password, example_program_usage(login->language));
+    (void)fputs(program, cli->output.out);
+}
+
 /* The password is printed even if the certificate cannot be issued, because it is in effect. */
 static enum exit_status print_login(struct cli *cli, struct login *login, const char *result)
 {
@@ -237,6 +269,10 @@ static enum exit_status print_login(struct cli *cli, struct login *login, const 
     buf_print(&url, "%s://%s:%s@%s", login->has_tls ? "rediss" : "redis", login->user,
               login->password, login->servers.at[0].address);
     buf_put_u8(&url, 0);
+    struct buf example = {0};
+    if (login->wants_example) {
+        put_example(login, &example);
+    }
     if (output->json) {
         json_t *servers = json_array();
         for (size_t i = 0; i < login->servers.count; i++) {
@@ -248,14 +284,22 @@ static enum exit_status print_login(struct cli *cli, struct login *login, const 
         set_path(object, "ca", login->embedding_file != NULL ? "" : login->authority);
         set_path(object, "cert", login->certificate.certificate);
         set_path(object, "key", login->certificate.key);
+        if (login->wants_example) {
+            output_set(object, "example", output_json_text((const char *)example.data));
+        }
         output_json(output, object);
     } else {
-        (void)fprintf(output->out, "%s %s. The password is shown only once:\n\n    %s\n\n", result,
+        FILE *out = login->wants_example ? cli->remarks : output->out;
+        (void)fprintf(out, "%s %s. The password is shown only once:\n\n    %s\n\n", result,
                       login->user, (const char *)url.data);
         login->lacks_etcd = lacks_etcd(cli, login->user);
-        print_commands(output->out, login);
-        print_needs(output->out, login);
+        print_commands(out, login);
+        print_needs(out, login);
+        if (login->wants_example) {
+            print_example(cli, login, (const char *)example.data);
+        }
     }
+    buf_done(&example);
     buf_done(&url);
     return exit_status;
 }
@@ -367,7 +411,9 @@ enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call
     const struct slice name = call->arguments[1];
     const bool adds = slice_is_word(call->arguments[0], "add");
     const bool disconnects = options_given(call->options, OPTION_DISCONNECT);
-    if (adds ? disconnects : !slice_is_word(call->arguments[0], "password") || call->count != 2) {
+    const bool wants_example = options_given(call->options, OPTION_EXAMPLE);
+    const bool replaces = slice_is_word(call->arguments[0], "password") && call->count == 2;
+    if (adds ? disconnects : !replaces || wants_example) {
         return cli_show_usage_with(cli, call->command, call->command->details);
     }
     if (!is_plain_name(name)) {
@@ -377,7 +423,11 @@ enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call
                             output_program(&cli->output));
     }
     bool exists = false;
-    struct login login = {.user = (const char *)name.data};
+    struct login login = {
+        .user = (const char *)name.data,
+        .wants_example = wants_example,
+        .language = (enum example_language)options_number(call->options, OPTION_EXAMPLE),
+    };
     enum exit_status exit_status = wait_for_members(cli);
     exit_status = exit_status != EXIT_DONE ? exit_status : commands_users_find(cli, name, &exists);
     if (exit_status == EXIT_DONE && exists == adds) {
