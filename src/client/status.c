@@ -37,20 +37,33 @@ static void fill_member(struct kvapp_member *member, const struct status_respons
     text_copy(member->version, sizeof member->version, status->version);
 }
 
-/* Handles the status of a server that says that it leads. If the previous leader is silent, closes
- * the connection to it and moves its requests to the new leader. */
-static void leave_silent_leader(struct endpoint *endpoint)
+/* Any server can list the members, so that request need not wait for a server that was only tried
+ * first. Otherwise, one frozen server would hide a cluster that has no leader. */
+static bool any_server_will_do(struct kvapp_client *client)
+{
+    const struct pending_request *pending = requests_oldest(&client->requests);
+    return client->routes[ROUTE_LEADER].id == 0 && pending != NULL && pending->admin != NULL &&
+           pending->admin->verb == ADMIN_LIST;
+}
+
+/* If the presumed leader is silent and `endpoint` can replace it, closes the connection to it and
+ * moves its requests to `endpoint`. */
+static void leave_silent_leader(struct endpoint *endpoint, bool leads)
 {
     struct kvapp_client *client = endpoint->client;
     struct endpoint *target = client_leader_endpoint(client);
-    if (endpoint == target || !client_leader_is_silent(client)) {
+    if (endpoint == target || !client_leader_is_silent(client) ||
+        !(leads || (!endpoint->is_witness && any_server_will_do(client)))) {
         return;
     }
     target->closed_by_client = true;
-    connection_close(&target->connection, "stopped replying, and another server is the leader");
+    connection_close(&target->connection, leads
+                                              ? "stopped replying, and another server is the leader"
+                                              : "stopped replying");
     size_t index = (size_t)(endpoint - client->endpoints);
-    client_apply_decision(client, ROUTE_LEADER,
-                          route_redirected(&client->routes[ROUTE_LEADER], index, endpoint->id));
+    client_apply_decision(
+        client, ROUTE_LEADER,
+        route_redirected(&client->routes[ROUTE_LEADER], index, leads ? endpoint->id : 0));
 }
 
 int status_received(struct endpoint *endpoint, struct slice payload)
@@ -73,9 +86,7 @@ int status_received(struct endpoint *endpoint, struct slice payload)
         endpoint->status_id = 0;
     }
     trace_take_version(endpoint, status.version, 0);
-    if (status.role == ROLE_LEADER) {
-        leave_silent_leader(endpoint);
-    }
+    leave_silent_leader(endpoint, status.role == ROLE_LEADER);
     return 0;
 }
 

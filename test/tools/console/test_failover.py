@@ -65,10 +65,15 @@ def requests_leave_a_frozen_member_long_before_the_timeout(env: Environment) -> 
 @case(timeout=60)
 def it_starts_without_a_quorum_and_with_a_frozen_member(env: Environment) -> None:
     cluster = env.cluster()
-    cluster.server(1).pause()
-    cluster.server(2).kill()
-    with admitted_console(env, cluster.text) as console:
-        expect_equal(console.get("/status")["id"], 3)
+    leader = cluster.wait_leader()
+    frozen, survivor = cluster.followers()
+    frozen.pause()
+    leader.kill()
+    addresses = ",".join(server.address for server in (frozen, leader, survivor))
+    with admitted_console(env, addresses) as console:
+        expect_equal(console.get("/status")["id"], survivor.id)
+    listed = env.run("client", "--cluster", addresses, "member", "list")
+    expect(survivor.address.encode() in listed.stdout, "the shell lists the members", listed)
 
 
 @case(timeout=60)
