@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 9a923f36d1847138cea08ee0fb112a890f9f1da9d6b4fc943622edf92dd91f4e
+# Checksum of the chart: 0e195c9f9eb9ed752fa5abab4fd96fce55e0a482795eb59154a9b55c74e6b9aa
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -1,4 +1,4 @@
-# Prometheus alerts for kvapp. "Alerts" in docs/MONITORING.md explains how to load them. The
+# Prometheus alerts for kvapp. "Metrics" in docs/MONITORING.md explains how to load them. The
 # annotation `runbook` points to the relevant section of the manual.
 #
 # The job that scrapes the servers is called `kvapp`. A job with another name, such as `etcd`, is

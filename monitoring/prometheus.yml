@@ -1,4 +1,4 @@
-# An example for Prometheus. docs/MONITORING.md explains it under "Alerts".
+# An example for Prometheus. docs/MONITORING.md explains it under "Metrics".
 
 global:
   scrape_interval: 15s

@@ -1,14 +1,19 @@
-# docs/KUBERNETES.md explains these values and the procedures. Helm rejects unknown keys.
+# docs/KUBERNETES.md explains the installation and the procedures. Helm rejects unknown keys.
 
 # Three servers tolerate one failure, five two. Read "More servers" before you change this.
+# After `kubectl scale`, Helm 4 needs --force-conflicts to change it.
 replicas: 3
 
 # One more server, which votes and stores the log but holds no keys in memory. Use it with
-# `replicas: 2`. Read "Witness" first.
+# `replicas: 2`. Read "Witness" first. It has the servers' volume size, TLS secret, disruption
+# budget, anti-affinity and network policy. The client service and Prometheus do not use it.
 witness:
   enabled: false
   resources: {} # merged into `resources`. By default, it requests 64Mi, with a limit of 128Mi.
-  restart: # a Job that updates the witness after the data members. It needs a Role.
+  # A rolling update would stop the witness together with a data member. So after each upgrade or
+  # rollback, a Job waits for the data members and then restarts the witness, with a Role for only
+  # that pod. If you disable the Job, Helm prints the commands to run instead.
+  restart:
     enabled: true
     image: registry.k8s.io/kubectl:v1.31.0
   # If set, these replace the values of the same names:
@@ -22,13 +27,16 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: [] # such as [{name: registry}]
 
-storage: # per server. Read "Larger volumes" before you change this.
+# Per server. Read "Larger volumes" before you change this. To use existing volumes, name their
+# claims data-kvapp-0 and so on. If they hold data, keep their namespace and `fullnameOverride`.
+storage:
   size: 10Gi # seven times the memory of all keys, plus 1 GB
   class: "" # empty: the default class; "-": none, for pre-provisioned volumes
   labels: {} # for the volume claims
   annotations: {}
 
 # Each server holds all keys in memory. Puts are refused when only 10% of the limit is free.
+# In a namespace with a CPU quota, also set limits.cpu.
 resources:
   requests:
     cpu: 250m
@@ -41,23 +49,34 @@ resources:
 clientResources: {}
 
 # Extra options for `kvapp server`, such as {log-format: json, snapshot-rate: 128M}. With
-# {etcd-port: 2379}, the client service also exposes that port. For a cache:
-# {maxmemory: 768mb, maxmemory-policy: allkeys-lru}.
+# {etcd-port: 2379}, the client service also exposes that port. For a cache, keep maxmemory below
+# the memory limit: {maxmemory: 768mb, maxmemory-policy: allkeys-lru}.
 options: {}
 
+# The certificate must cover the pods and the service. With cert-manager, use these dnsNames:
+# "*.kvapp-members.default.svc", kvapp, kvapp.default, kvapp.default.svc and
+# kvapp.default.svc.cluster.local. Servers reload a renewed secret automatically.
+# With options.tls-clients: required, the certificate must also be valid for client authentication,
+# because probes, jobs and Prometheus present it.
 tls:
   secret: "" # contains the files below; without a secret, connections are not encrypted
   mode: require # or allow, while clients migrate from plaintext
-  # $(POD_NAME) expands to the pod's name, for per-pod certificates.
+  # $(POD_NAME) expands to the pod's name, for per-pod certificates. Each must also cover
+  # kvapp.default.svc.
   certificate: tls.crt
   key: tls.key
   authority: ca.crt
 
+# A job runs the commands at each install and upgrade; without Helm, recreate it. To require the
+# password even before its first run, set options.requirepass-file to /users/password. Avoid
+# options.requirepass, which exposes the password in the pod spec.
 users:
   secret: "" # contains the keys below; without a secret, every client has full access
   passwordKey: password # the default user's password
   commandsKey: commands # `kvapp client` commands that create the users
-  annotations: {} # for the pods that run these commands, and the `helm test` pod
+  # For the pods that run these commands, and the `helm test` pod. On Kubernetes 1.29 and later,
+  # jobs request a native Istio or Linkerd sidecar. Annotations can exclude them from the mesh.
+  annotations: {}
 
 backup:
   enabled: false
@@ -78,11 +97,16 @@ backup:
   secret: "" # contains AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the files below
   credentialsKey: "" # a file like ~/.aws/credentials, which is reloaded when it changes
   authorityKey: "" # the CA certificate for the endpoint
-  serviceAccountName: "" # an existing account with an IAM role, instead of keys in the secret
+  # Instead of keys in the secret: an existing account with the annotation
+  # eks.amazonaws.com/role-arn, which that role's trust policy allows (IRSA). Only the backup pods
+  # use it. EKS Pod Identity is not supported.
+  serviceAccountName: ""
   encryption: "" # server-side encryption: AES256, aws:kms or aws:kms:dsse
   kmsKey: "" # the ID, alias or ARN of a KMS key
 
-service: # for clients
+# For clients. For Redis clients outside Kubernetes, enable TLS and users, and set the type
+# LoadBalancer and options.redis-mode: standalone.
+service:
   type: ClusterIP # or LoadBalancer, or NodePort
   annotations: {}
   spec: {} # extra fields, such as loadBalancerSourceRanges
@@ -90,7 +114,9 @@ service: # for clients
 ipv6: false # true gives the services both IPv4 and IPv6 addresses in a dual-stack cluster
 clusterDomain: cluster.local # the DNS domain of the Kubernetes cluster
 
-ingress: # for the web console
+# For the web console. Browsing keys through it needs a password. If the servers use TLS, the
+# controller must connect with HTTPS, which may need annotations unless it is ingress-nginx.
+ingress:
   enabled: false
   host: "" # such as kvapp.example.com
   className: ""
@@ -106,7 +132,9 @@ monitoring:
   servers: false # a ServiceMonitor for the Prometheus operator
   alerts: false # a PrometheusRule
   labels: {} # labels that Prometheus selects them by
-  endpoint: {} # extra fields of the ServiceMonitor's endpoint, such as interval and basicAuth
+  # Extra fields of the ServiceMonitor's endpoint, such as interval. Without basicAuth, Prometheus
+  # logs in as the default user.
+  endpoint: {}
   dashboard: false # a ConfigMap for the Grafana sidecar
 
 # For all objects and pods
@@ -129,7 +157,8 @@ openShift: false # lets the platform choose the user. Detected if Helm can query
 annotations: {}
 # Without podAntiAffinity, servers prefer different nodes and zones. nodeAffinity is for all pods.
 affinity: {}
-# [{topologyKey: topology.kubernetes.io/zone}] requires different zones. The chart adds the rest.
+# [{topologyKey: topology.kubernetes.io/zone}] requires different zones, and
+# [{topologyKey: kubernetes.io/hostname}] different nodes. The chart adds the other fields.
 topologySpreadConstraints: []
 preStopSeconds: 5 # A terminating pod serves this long, until no new connections are routed to it.
 terminationGracePeriodSeconds: 30

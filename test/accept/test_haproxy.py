@@ -34,6 +34,8 @@ def configuration_for(cluster, port):
     """The documented one, with this cluster's addresses."""
     text, count = re.subn(r"bind \S+", "bind %s:%d" % (HOST, port), documented_configuration())
     expect_equal(count, 1, "lines that name HAProxy's address")
+    text, count = re.subn(r".* check-ssl .*\n", "", text)
+    expect_equal(count, 1, "lines that a cluster without TLS omits")
     for server in cluster.servers:
         text, count = re.subn(
             r"(server kv%d) \S+ port \d+" % server.id,

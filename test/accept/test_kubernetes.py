@@ -19,7 +19,7 @@ from tap import case, expect, expect_equal, run
 import yaml
 
 import chart
-from chart import BUCKET, CHART, EVERYTHING, MANIFESTS, from_manual
+from chart import BUCKET, CHART, EVERYTHING, MANIFESTS, ROOT
 from kube_namespace import AT_END, KINDS, QUOTA, Namespace
 
 
@@ -144,7 +144,7 @@ def the_plain_manifests_and_the_pod_of_the_manual_are_accepted(_env):
     space.settle(3)
     space.kubectl("scale", "statefulset", "kvapp", "--replicas", "0")
     space.kubectl("create", "quota", "more", "--hard", QUOTA)
-    space.apply(from_manual(r"\n( +apiVersion: v1\n +kind: Pod\n.*?)\n\n"))
+    space.kubectl("apply", "--filename", os.path.join(ROOT, "deploy", "repair.yaml"))
     space.wait(lambda: [pod["status"]["phase"] for pod in space.all("pods")] == ["Succeeded"],
                "only the pod of the manual is there")
 
