@@ -70,7 +70,7 @@ def differences_from_redis_are_noted_on_standard_error(env: Environment) -> None
               "database 0 has this key", "in 1000 milliseconds")
     lines, notes = shell(env, cluster, "set z 2 NX", "getset y 1", *["put d 1 NX"] * 200)
     expect_equal(lines[:2], ["Condition not met", "The key had no previous value"], "null replies")
-    expect(0 < notes.count("Note") < 200, "a repeated note stops", notes)
+    expect(0 < notes.count("stored all words") < 200, "a repeated note stops", notes)
 
 
 @case()

@@ -218,6 +218,10 @@ def released_meanings_stay_and_warn_even_with_quiet(env: Environment) -> None:
     lines = shell.run('append log name="A B" | append log and x="y z" | get log')
     expect_equal(lines[-1], 'name="A B"and x="y z"', "append joins its words")
     expect_equal(shell.warnings.count("quotes inside a word are kept"), 2, "warnings of append")
+    lines = shell.run("put k v EX 60 | get k | put k EX | rpush l -- a | rpush l b")
+    expect_equal(lines[1], "v EX 60", "put joins its words")
+    expect_equal([line.split(": ")[:2] for line in shell.warnings.splitlines()],
+                 [["line 1", "Warning"], ["line 4", "Warning"]], "warnings of put and --")
 
 
 @case()

@@ -100,8 +100,8 @@ static void note_set_options(struct cli *cli, const struct cli_call *call)
     for (size_t i = 0; i < sizeof options / sizeof options[0]; i++) {
         if (call->count >= 2 + options[i].from_end &&
             slice_is_word(call->arguments[call->count - options[i].from_end], options[i].word)) {
-            notes_print(cli, "put stored all words as the value; for options, use --ttl 60s "
-                             "and --if-absent, or Redis's command: set KEY VALUE EX 60 NX");
+            notes_warn(cli, "put stored all words as the value; for options, use --ttl 60s "
+                            "and --if-absent, or Redis's command: set KEY VALUE EX 60 NX");
             return;
         }
     }
