@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 static const uint64_t ID_MAX = UINT64_MAX / 100; /* so that one more digit does not overflow */
+static const char DEFAULT_PORT[] = ":8080";
 
 /* Parses decimal digits. Returns 0 for any other text and for numbers above `max`. */
 static uint64_t parse_number(const char *text, size_t size, uint64_t max)
@@ -98,7 +99,21 @@ enum address_zeros address_check_zeros(const char *address,
     return zeros;
 }
 
-static int parse_member(const char *part, size_t size, bool numbered, uint64_t position,
+/* A number is not a host name here, because it is more likely meant as a port. */
+static bool is_host_name(const char *text, size_t size)
+{
+    static const char allowed[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
+    return strspn(text, allowed) >= size && strspn(text, "0123456789") < size;
+}
+
+/* What all members of a list must have in common. */
+struct list_form {
+    bool has_ids;
+    bool has_ports;
+};
+
+static int parse_member(const char *part, size_t size, struct list_form form, uint64_t position,
                         struct listed_member *ret_member, char *error, size_t error_size)
 {
     const struct slice known = address_without_login(slice_of(part, size));
@@ -106,7 +121,7 @@ static int parse_member(const char *part, size_t size, bool numbered, uint64_t p
     const int shown = secret_shown(known);
     const char *address = part;
     ret_member->id = position;
-    if (numbered) {
+    if (form.has_ids) {
         const char *equals = memchr(part, '=', size);
         if (equals == NULL) {
             return EXPLAINED(
@@ -122,6 +137,12 @@ static int parse_member(const char *part, size_t size, bool numbered, uint64_t p
         }
         address = equals + 1;
         size -= (size_t)(address - part);
+    }
+    if (!form.has_ports && is_host_name(address, size) &&
+        size + sizeof DEFAULT_PORT <= ADDRESS_SIZE_MAX) {
+        memcpy(ret_member->address, address, size);
+        memcpy(ret_member->address + size, DEFAULT_PORT, sizeof DEFAULT_PORT);
+        return 0;
     }
     uint64_t port = 0;
     if (size >= ADDRESS_SIZE_MAX || find_port(address, size, &port) == NULL) {
@@ -141,7 +162,8 @@ int address_list_parse(const char *text, struct address_list *ret_members, char 
                        size_t error_size)
 {
     struct address_list members = {0};
-    bool numbered = strchr(text, '=') != NULL;
+    const struct list_form form = {.has_ids = strchr(text, '=') != NULL,
+                                   .has_ports = strchr(text, ':') != NULL};
     const char *part = text;
     for (;;) {
         part += strspn(part, " ");
@@ -160,7 +182,7 @@ int address_list_parse(const char *text, struct address_list *ret_members, char 
                              MEMBERS_MAX);
         }
         struct listed_member member;
-        int err = parse_member(part, size, numbered, members.count + 1, &member, error, error_size);
+        int err = parse_member(part, size, form, members.count + 1, &member, error, error_size);
         if (err != 0) {
             return err;
         }

@@ -1,7 +1,7 @@
 /*
  * The list of a cluster's servers, as the option --cluster takes it. "host:port,host:port,..."
  * numbers the servers 1..N in the order of the list; "1=host:port,3=host:port,..." gives them ids.
- * IPv6 addresses are in brackets.
+ * IPv6 addresses are in brackets. In a list without any ports, all servers have the port 8080.
  */
 #ifndef BASE_ADDRESS_LIST_H
 #define BASE_ADDRESS_LIST_H
@@ -11,7 +11,7 @@
 
 struct listed_member {
     uint64_t id;                    /* not 0 */
-    char address[ADDRESS_SIZE_MAX]; /* as written in the list */
+    char address[ADDRESS_SIZE_MAX]; /* as written in the list, but always with a port */
 };
 
 struct address_list {
@@ -20,7 +20,7 @@ struct address_list {
 };
 
 /* Parses the list. On KV_ERR_INVALID `error` says which part is wrong and why: a part is empty, or
- * has no port from 1 to 65535; an id is 0 or given twice; an address is given twice; only some
+ * lacks a valid port; an id is 0 or given twice; an address is given twice; only some
  * servers have ids; or there are more than MEMBERS_MAX. */
 int address_list_parse(const char *text, struct address_list *ret_members, char *error,
                        size_t error_size);

@@ -152,6 +152,11 @@ static void servers_in_a_list_are_numbered_or_have_ids(void **state)
     assert_string_equal(address_list_find(&members, 3)->address, "b:2");
     assert_int_equal(address_list_find_address(&members, "a:1")->id, 7);
     assert_null(address_list_find(&members, 1));
+    assert_int_equal(address_list_parse("db1, 10.0.0.2", &members, error, sizeof error), 0);
+    assert_string_equal(members.at[0].address, "db1:8080");
+    assert_string_equal(members.at[1].address, "10.0.0.2:8080");
+    assert_int_equal(address_list_parse("4=db4", &members, error, sizeof error), 0);
+    assert_string_equal(address_list_find(&members, 4)->address, "db4:8080");
 }
 
 static void an_invalid_list_gets_an_explanation(void **state)
@@ -159,7 +164,11 @@ static void an_invalid_list_gets_an_explanation(void **state)
     (void)state;
     const char *bad[] = {"",
                          "a:1,",
-                         "a",
+                         "8080",
+                         "a b",
+                         "a:1,b",
+                         "1=",
+                         "user@a",
                          "a:0",
                          "a:65536",
                          ":1",

@@ -126,7 +126,7 @@ def wrong_client_options_and_arguments_exit_with_2(env):
             (base + ("list", "a", "b"), ("usage: kvapp client list",)),
             (base + ("--timeout", "0", "get", "k"), ("--timeout",)),
             (base + ("--nope", "get", "k"), ("unknown option --nope",)),
-            (("client", "--cluster", "here", "get", "k"), ("here", "host:port"))):
+            (("client", "--cluster", "8080", "get", "k"), ("8080", "host:port"))):
         expect_refusal(env, words, 2, *sentences)
 
 

@@ -224,7 +224,7 @@ def an_address_to_which_nobody_connects_is_named(env):
 
 @case()
 def wrong_words_are_refused_before_anything_is_made(env):
-    for words in [["--user", "a/b"], ["--user", "x" * 65], ["--cluster", "db1"], ["--days", "0"],
+    for words in [["--user", "a/b"], ["--user", "x" * 65], ["--cluster", "db1:"], ["--days", "0"],
                   ["db1:8080"]]:
         cert(env, *words, status=2)
     expect(not os.path.exists(folder(env)), "there is no directory")

@@ -22,6 +22,7 @@ def four_steps_lead_to_the_first_write(env: Environment) -> None:
         expect(site.paste(redis_cli + " SET planet earth").endswith("OK\n"), "redis-cli")
         expect_equal(site.paste(etcdctl + " --dial-timeout 30s put moon luna"), "OK\n", "etcdctl")
         expect_equal(site.paste("kvapp client get planet"), "earth\n", "the administrator's read")
+        expect_equal(site.paste("kvapp client --cluster db2 get planet"), "earth\n", "no port")
         for host in site.running():
             with resp.Connection(f"{host}:9080", WAIT_S, tls=site.tls()) as connection:
                 expect("NOAUTH" in str(connection.ask("GET", "planet")), "a login is required")
