@@ -109,3 +109,17 @@ void own_name_check(struct kvapp_node *node, const struct io_addresses *addresse
               host, own, node->server->everywhere, port);
     }
 }
+
+const struct listed_member *own_name_other_member(struct kvapp_node *node)
+{
+    for (size_t i = 0; i < node->config.members.count; i++) {
+        const struct listed_member *member = &node->config.members.at[i];
+        struct io_addresses addresses;
+        if (strcmp(member->address, node->config.address) != 0 &&
+            io_resolve(node->io, member->address, &addresses) == 0 &&
+            io_is_own_address(&addresses.at[0])) {
+            return member;
+        }
+    }
+    return NULL;
+}

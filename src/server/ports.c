@@ -76,6 +76,22 @@ static void wait_for_address(struct kvapp_node *node, const struct wanted_port *
     io_timer_set(node->io, &node->server->listen_again, io_now_us(node->io) + LATE_PAUSE_US);
 }
 
+/* If this is another member's machine, --listen would start the wrong server here. */
+static void wait_for_foreign_address(struct kvapp_node *node, const struct wanted_port *port)
+{
+    /* The simulator's addresses are unknown to the system. */
+    const struct listed_member *other = node->server->owns_io ? own_name_other_member(node) : NULL;
+    if (other == NULL) {
+        wait_for_address(node, port, "this machine does not have");
+        return;
+    }
+    TRACE(&node->trace, TRACE_WARN,
+          "this machine does not have the %s address %s: waiting for it; but it has the address of "
+          "node %" PRIu64 " (%s), so check whether it got another server's configuration file",
+          port->name, port->address, other->id, other->address);
+    io_timer_set(node->io, &node->server->listen_again, io_now_us(node->io) + LATE_PAUSE_US);
+}
+
 static void explain(const struct wanted_port *port, const struct io_addresses *addresses, int err,
                     char *error, size_t error_size)
 {
@@ -114,7 +130,7 @@ static int open_port(struct kvapp_node *node, const struct wanted_port *port, ch
     }
     const int err = listen_with_retries(node, port, &resolved);
     if (err == -EADDRNOTAVAIL) {
-        wait_for_address(node, port, "this machine does not have");
+        wait_for_foreign_address(node, port);
         return PORT_IS_LATE;
     }
     if (err != 0) {

@@ -68,6 +68,8 @@ void server_check_http_port(struct kvapp_node *node);
 /* Logs a warning if this server's name resolves only to addresses that other members cannot reach,
  * and sets `everywhere` if listening on all addresses fixes that. */
 void own_name_check(struct kvapp_node *node, const struct io_addresses *addresses);
+/* Returns another listed member whose address belongs to this machine, or NULL. */
+const struct listed_member *own_name_other_member(struct kvapp_node *node);
 
 /* ---- recovery.c ---- */
 void server_open_storage(struct kvapp_node *node);

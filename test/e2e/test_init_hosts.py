@@ -37,6 +37,21 @@ def four_steps_lead_to_the_first_write(env: Environment) -> None:
         wait_until(lambda: site.attempt("kvapp client health")[0] == 0, WAIT_S, "health")
 
 
+@case(timeout=120)
+def a_server_with_the_file_of_another_host_says_so(env: Environment) -> None:
+    def warning_on(host: str) -> str:
+        command = f"ssh {host} timeout 5 kvapp server --config kvapp.conf"
+        site.paste(f"scp -p ~/.config/kvapp/server-1.conf {host}:kvapp.conf")
+        return site.attempt(command)[1]
+
+    with site_of(env) as site:
+        site.servers["db2"].kill()
+        output = warning_on("db2")
+        expect("the address of node 2 (db2:8080)" in output and "--listen" not in output, output)
+        output = warning_on("db4")
+        expect("--listen 0.0.0.0:8080" in output and "another server's" not in output, output)
+
+
 @case(timeout=180)
 def new_members_refuse_strangers_like_the_first_ones(env: Environment) -> None:
     with site_of(env, PROTECTIONS + " --names db.example") as site:
