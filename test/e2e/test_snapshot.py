@@ -14,7 +14,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import resp
-from cluster import check_all_there, fill
+from cluster import Environment, check_all_there, fill
 from damage import flip_in_file
 from tap import case, expect, expect_equal, run, wait_until
 
@@ -283,6 +283,29 @@ def leaders_killed_while_they_send_a_snapshot_are_replaced(env):
     follower.start()
     cluster.wait_equal(30)
     check_all_there(cluster, written)
+
+
+@case(timeout=90)
+def only_compacting_frees_the_disk_space_of_deleted_keys(env: Environment) -> None:
+    def succeed(*words: str) -> None:
+        expect_equal(env.client(cluster, "--timeout", "30s", *words).returncode, 0, " ".join(words))
+
+    def largest_snapshots() -> list[int]:
+        return [max(map(os.path.getsize, server.snapshots())) for server in cluster.servers]
+
+    cluster = env.cluster()
+    kept = fill(cluster, 1, 10, prefix=b"kept")
+    fill(cluster, 30, 500_000, prefix=b"old/")
+    cluster.wait_equal()
+    succeed("snapshot")
+    succeed("delete-range", "old/")
+    cluster.wait_equal()
+    succeed("snapshot")
+    expect(min(largest_snapshots()) > 10_000_000, "the older snapshot stays", largest_snapshots())
+    expect_equal(env.client(cluster, "snapshot", "compress").returncode, 2, "a wrong word")
+    succeed("snapshot", "compact")
+    wait_until(lambda: max(largest_snapshots()) < 100_000, 10, "all snapshots are small")
+    check_all_there(cluster, kept)
 
 
 @case(timeout=60)

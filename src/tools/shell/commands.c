@@ -452,9 +452,14 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "snapshot",
-        .arguments = "",
+        .arguments = "[compact]",
         .help = "Make every member take a snapshot now",
-        .details = "Snapshots stay on the servers. `backup` saves the data to a file.",
+        .details = "Snapshots stay on the servers. `backup` saves the data to a file.\n"
+                   "`snapshot compact` also drops the previous snapshots and the log, which frees "
+                   "the disk space of deleted keys. `kvapp undo` can then restore those keys only "
+                   "from an archive.",
+        .arguments_max = 1,
+        .has_subcommands = true,
         .run = commands_cluster_snapshot,
     },
     {

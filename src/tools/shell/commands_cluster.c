@@ -4,6 +4,10 @@
 #include "tools/shell/member_output.h"
 
 #include <stdio.h>
+#include <unistd.h>
+
+/* How long `snapshot compact` waits for a follower to apply a committed entry. */
+enum { APPLY_TRIES = 50, APPLY_PAUSE_MS = 100 };
 
 enum exit_status commands_cluster_leader(struct cli *cli, const struct cli_call *call)
 {
@@ -27,17 +31,15 @@ enum exit_status commands_cluster_leader(struct cli *cli, const struct cli_call 
     return EXIT_DONE;
 }
 
-/* Makes one member take a snapshot, and prints a line or adds an element for it. */
-static int take_snapshot(struct cli *cli, const struct kvapp_peer *peer, json_t *array)
+/* Prints a line or adds an element for one member's snapshot. */
+static void show_snapshot(struct cli *cli, const struct kvapp_peer *peer, int status,
+                          uint64_t index, const char *error, json_t *array)
 {
-    uint64_t index = 0;
-    int status = kvapp_snapshot(cli->client, peer->address, &index);
     json_int_t id = (json_int_t)peer->id;
     if (cli->output.json && status == 0) {
         output_add(array, json_pack("{s:I, s:I}", "id", id, "index", (json_int_t)index));
     } else if (cli->output.json) {
-        output_add(array, json_pack("{s:I, s:o}", "id", id, "error",
-                                    output_json_text(kvapp_client_error(cli->client))));
+        output_add(array, json_pack("{s:I, s:o}", "id", id, "error", output_json_text(error)));
     } else if (status == 0 && index == 0) {
         (void)fprintf(
             cli->output.out,
@@ -48,14 +50,48 @@ static int take_snapshot(struct cli *cli, const struct kvapp_peer *peer, json_t 
                       (unsigned long long)peer->id, (unsigned long long)index);
     } else {
         (void)fprintf(cli->output.complaints, "Error: node %llu could not take a snapshot: %s\n",
-                      (unsigned long long)peer->id, kvapp_client_error(cli->client));
+                      (unsigned long long)peer->id, error);
     }
+}
+
+/* A member takes a new snapshot only after a new entry. This one changes nothing, because no key
+ * has that revision. */
+static int log_empty_write(struct cli *cli)
+{
+    static const char key[] = "kvapp:compact";
+    struct kvapp_reply reply;
+    const int status = kvapp_delete_if(cli->client, key, sizeof key - 1, INT64_MAX, &reply);
+    return status == KV_ERR_CONDITION || status == KV_ERR_NOT_FOUND ? 0 : status;
+}
+
+/* A member keeps two snapshots and the log since the older one, so compacting takes two. */
+static int take_snapshot(struct cli *cli, const struct kvapp_peer *peer, bool compacts,
+                         json_t *array)
+{
+    uint64_t index = 0;
+    int status = kvapp_snapshot(cli->client, peer->address, &index);
+    const uint64_t first = index;
+    if (compacts && status == 0) {
+        status = log_empty_write(cli);
+    }
+    for (int tries = 0; compacts && status == 0 && index == first; tries++) {
+        if (tries == APPLY_TRIES) {
+            show_snapshot(cli, peer, KV_ERR_TIMEOUT, 0, "it does not apply new entries", array);
+            return KV_ERR_TIMEOUT;
+        }
+        (void)usleep(APPLY_PAUSE_MS * 1000);
+        status = kvapp_snapshot(cli->client, peer->address, &index);
+    }
+    show_snapshot(cli, peer, status, index, kvapp_client_error(cli->client), array);
     return status;
 }
 
 enum exit_status commands_cluster_snapshot(struct cli *cli, const struct cli_call *call)
 {
-    (void)call;
+    const bool compacts = call->count == 1;
+    if (compacts && !slice_is_word(call->arguments[0], "compact")) {
+        return cli_show_usage(cli, call->command);
+    }
     struct kvapp_peers peers;
     int status = kvapp_members(cli->client, &peers);
     if (status != 0) {
@@ -67,7 +103,8 @@ enum exit_status commands_cluster_snapshot(struct cli *cli, const struct cli_cal
         if (peers.at[i].witness) {
             continue; /* It copies the leader's snapshots when it needs one. */
         }
-        enum exit_status one = output_exit_status(take_snapshot(cli, &peers.at[i], array));
+        enum exit_status one =
+            output_exit_status(take_snapshot(cli, &peers.at[i], compacts, array));
         exit_status = one > exit_status ? one : exit_status;
     }
     if (cli->output.json) {
