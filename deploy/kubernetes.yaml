@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 0e195c9f9eb9ed752fa5abab4fd96fce55e0a482795eb59154a9b55c74e6b9aa
+# Checksum of the chart: e0f47de2d6e0d0f1c5cd6f67b96404038a2194e1dcaa65c2181e4a1ebae4b6ec
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

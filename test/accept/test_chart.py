@@ -17,7 +17,7 @@ from typing import Any
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import libraries
-from cluster import environment_of
+from cluster import Environment, environment_of
 from tap import case, expect, expect_equal, run
 
 import yaml
@@ -102,6 +102,22 @@ def cluster_wide_settings_reach_the_servers_and_the_password_also_the_clients(_e
         "MAXMEMORY_POLICY", "CHANGES_STREAM", "REQUIREPASS")], ["allkeys-lru", '""', "secret"])
     for component, pod in found.items():
         expect_equal(variables(pod).get("KVAPP_PASSWORD"), "secret", component)
+
+
+@case()
+def an_installation_warns_unless_the_password_applies_from_the_start(env: Environment) -> None:
+    # `helm template` does not print the notes, so a copy of the chart wraps them in an object.
+    copy = shutil.copytree(CHART, os.path.join(env.folder, "chart"))
+    with open(os.path.join(copy, "templates", "notes.yaml"), "w", encoding="ascii") as file:
+        file.write('notes: {{ include (print .Template.BasePath "/NOTES.txt") . | quote }}')
+
+    def warns(options: dict[str, str], *words: str) -> bool:
+        values = {"users": {"secret": "users"}, "options": options}
+        return "until the users job has run" in template(values, *words, chart=copy)
+
+    expect(warns({}), "a warning without the option")
+    expect(not warns({"requirepass-file": "/users/password"}), "none with it")
+    expect(not warns({}, "--is-upgrade"), "none at an upgrade")
 
 
 @case()

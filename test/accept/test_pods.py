@@ -136,6 +136,19 @@ def run_until(env, container, condition, what):
 
 
 @case(timeout=120)
+def the_manual_requires_the_password_before_the_job_has_run(env: Environment) -> None:
+    write_secret(env, "kvapp-users", {"password": "secret"})
+    path = chart.from_manual(r"--set options.requirepass-file=(\S+)")
+    found = chart.objects({"users": {"secret": "kvapp-users"},
+                           "options": {"requirepass-file": path}})
+    with Pods(env, chart.pod_of(chart.find(found, "StatefulSet"))) as pods:
+        pods.start_all()
+        expect_equal(pods.all[0].execute("client", "list").returncode, 0, "with the password")
+        refused = pods.client("list")
+        expect(refused.returncode != 0 and b"password" in refused.stderr, "without it", refused)
+
+
+@case(timeout=120)
 def all_containers_work_with_required_certificates_and_a_new_password(env):
     def write_users(password):
         commands = chart.from_manual(r"\$ cat commands\n(.*?\n) +\$ ")
