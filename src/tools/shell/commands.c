@@ -358,9 +358,11 @@ static const struct cli_command own_commands[] = {
         .name = "top",
         .arguments = "[--once]",
         .help = "Show the hottest keys, the busiest clients, and what fills the memory",
-        .details = "On a terminal, the report refreshes every second, until Ctrl-C.\n"
-                   "A single report waits up to --timeout for the memory scan to finish.\n"
-                   "The user needs permission to read all keys and to run INFO.",
+        .details =
+            "On a terminal, the report refreshes every second, until Ctrl-C.\n"
+            "A single report waits up to --timeout for the memory scan to finish.\n"
+            "The user needs permission to read all keys and to run INFO. Databases other than 0 "
+            "need +select. etcd's keys need +kv.etcd, and after `etcdctl auth enable` also +sync.",
         .options = OWNER_TOP,
         .run = top_run,
     },
