@@ -20,7 +20,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 from bucket import Bucket
 from certificates import Authority
-from cluster import die_with_parent, environment_of
+from cluster import Environment, die_with_parent, environment_of
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
 import chart
