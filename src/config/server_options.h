@@ -59,9 +59,10 @@ SERVER_OPTION(LISTEN, "listen", OPTION_ADDRESS, "HOST:PORT", GROUP_CLUSTER,
 SHARED_OPTION(CLUSTER, "cluster", OPTION_MEMBERS, "LIST", GROUP_COMMON,
     OWNERS_CONNECTED | OWNER_RESTORE | OWNER_CERT,
     .help = "The addresses of all members, the same list for servers and clients. Either A,B,C for "
-            "node ids 1, 2 and 3, or 1=A,2=B,3=C. If no address has a port, all use 8080. Without this option, a server starts a single-node "
-            "cluster, and `kvapp client` checks ~/.config/kvapp/admin.conf and "
-            "/etc/kvapp/kvapp.conf, and then connects to the server at 127.0.0.1:8080.",
+            "node ids 1, 2 and 3, or 1=A,2=B,3=C. If no address has a port, all use 8080. "
+            "Without this option, a server starts a single-node cluster, and `kvapp client` checks "
+            "~/.config/kvapp/admin.conf and /etc/kvapp/kvapp.conf, and then connects to the server "
+            "at 127.0.0.1:8080.",
     .other_owners = OWNER_CERT,
     .other_help = "The servers, as for `kvapp server`. Each host gets a certificate. Defaults to "
                   "127.0.0.1.")
