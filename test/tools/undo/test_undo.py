@@ -84,8 +84,7 @@ def three_commands_undo_a_flushall_while_clients_write(env: Environment) -> None
 def the_commands_of_the_manual_page_work(env: Environment) -> None:
     with open(os.path.join(ROOT, "docs", "UNDO.md"), encoding="utf-8") as file:
         page = file.read()
-    mkdir, archive, find, preview, undo, deployment, rewind, restore = re.findall(
-        r"^    \$ (.*)", page, re.M)
+    mkdir, archive, find, preview, undo, deployment, rewind = re.findall(r"(?m)^    \$ (.*)", page)
     site = Site(env)
     shell = site.shell
 
@@ -126,7 +125,7 @@ def the_commands_of_the_manual_page_work(env: Environment) -> None:
     backup = suggested(found, "rewind").split()[-1]
     paste(found, rewind)
     new = env.cluster(size=1, start=False)
-    Shell(env, KVAPP_CLUSTER=new.text).run(re.sub(r"before-\d+\.backup", backup, restore))
+    Shell(env, KVAPP_CLUSTER=new.text).run(f"kvapp restore {backup} --node-id 1 --data-dir new1")
     shell.run("rm -rf %s && mv new1 %s" % ((new.servers[0].data,) * 2))
     new.start()
     expect_equal(ask(new, ("DBSIZE",), ("GET", "user:7")), [21, b"old 7"], "the rewound cluster")
@@ -346,6 +345,18 @@ def conflicts_are_listed_with_their_old_values(env: Environment) -> None:
     site.shell.run("kvapp import lost.rdb --replace")
     expect_equal(site.ask("MGET", *counters), [b"4711"] * 5, "the imported counters")
     expect_equal(counts(site.shell.run(line + " --merge")), {"restored": 0, SAME: 6}, "afterwards")
+
+
+@case(timeout=60)
+def the_preview_warns_that_a_lost_counter_reissues_ids(env: Environment) -> None:
+    site = Site(env)
+    ask(site.cluster, ("MSET", "job:id", 5, "job:5", "old", "note", "old"), ("FLUSHALL",),
+        ("APPEND", "note", "new"), ("EVAL", "return redis.call('INCR', 'job:id')", 0))
+    line = "kvapp undo data --command flushall --merge"
+    expect("issues ids" in site.shell.run(line, 4), "the warning")
+    site.ask("SET", "job:id", 6)
+    output = site.shell.run(line, 4)
+    expect_equal((still_lost(output), "issues ids" in output), (["note"], False), output)
 
 
 @case(timeout=60)
