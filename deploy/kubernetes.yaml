@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 9a923f36d1847138cea08ee0fb112a890f9f1da9d6b4fc943622edf92dd91f4e
+# Checksum of the chart: e0f47de2d6e0d0f1c5cd6f67b96404038a2194e1dcaa65c2181e4a1ebae4b6ec
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -20,7 +20,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 from bucket import Bucket
 from certificates import Authority
-from cluster import die_with_parent, environment_of
+from cluster import Environment, die_with_parent, environment_of
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
 import chart
@@ -133,6 +133,19 @@ def run_until(env, container, condition, what):
             wait_until(condition, 30, what)
         finally:
             process.kill()
+
+
+@case(timeout=120)
+def the_manual_requires_the_password_before_the_job_has_run(env: Environment) -> None:
+    write_secret(env, "kvapp-users", {"password": "secret"})
+    path = chart.from_manual(r"--set options.requirepass-file=(\S+)")
+    found = chart.objects({"users": {"secret": "kvapp-users"},
+                           "options": {"requirepass-file": path}})
+    with Pods(env, chart.pod_of(chart.find(found, "StatefulSet"))) as pods:
+        pods.start_all()
+        expect_equal(pods.all[0].execute("client", "list").returncode, 0, "with the password")
+        refused = pods.client("list")
+        expect(refused.returncode != 0 and b"password" in refused.stderr, "without it", refused)
 
 
 @case(timeout=120)

@@ -22,6 +22,7 @@ def four_steps_lead_to_the_first_write(env: Environment) -> None:
         expect(site.paste(redis_cli + " SET planet earth").endswith("OK\n"), "redis-cli")
         expect_equal(site.paste(etcdctl + " --dial-timeout 30s put moon luna"), "OK\n", "etcdctl")
         expect_equal(site.paste("kvapp client get planet"), "earth\n", "the administrator's read")
+        expect_equal(site.paste("kvapp client --cluster db2 get planet"), "earth\n", "no port")
         for host in site.running():
             with resp.Connection(f"{host}:9080", WAIT_S, tls=site.tls()) as connection:
                 expect("NOAUTH" in str(connection.ask("GET", "planet")), "a login is required")
@@ -34,6 +35,21 @@ def four_steps_lead_to_the_first_write(env: Environment) -> None:
         expect("WRONGPASS" in site.paste(redis_cli + " PING"), "the old password")
         site.paste("kvapp export dump.rdb && kvapp import --replace dump.rdb")
         wait_until(lambda: site.attempt("kvapp client health")[0] == 0, WAIT_S, "health")
+
+
+@case(timeout=120)
+def a_server_with_the_file_of_another_host_says_so(env: Environment) -> None:
+    def warning_on(host: str) -> str:
+        command = f"ssh {host} timeout 5 kvapp server --config kvapp.conf"
+        site.paste(f"scp -p ~/.config/kvapp/server-1.conf {host}:kvapp.conf")
+        return site.attempt(command)[1]
+
+    with site_of(env) as site:
+        site.servers["db2"].kill()
+        output = warning_on("db2")
+        expect("the address of node 2 (db2:8080)" in output and "--listen" not in output, output)
+        output = warning_on("db4")
+        expect("--listen 0.0.0.0:8080" in output and "another server's" not in output, output)
 
 
 @case(timeout=180)

@@ -358,9 +358,11 @@ static const struct cli_command own_commands[] = {
         .name = "top",
         .arguments = "[--once]",
         .help = "Show the hottest keys, the busiest clients, and what fills the memory",
-        .details = "On a terminal, the report refreshes every second, until Ctrl-C.\n"
-                   "A single report waits up to --timeout for the memory scan to finish.\n"
-                   "The user needs permission to read all keys and to run INFO.",
+        .details =
+            "On a terminal, the report refreshes every second, until Ctrl-C.\n"
+            "A single report waits up to --timeout for the memory scan to finish.\n"
+            "The user needs permission to read all keys and to run INFO. Databases other than 0 "
+            "need +select. etcd's keys need +kv.etcd, and after `etcdctl auth enable` also +sync.",
         .options = OWNER_TOP,
         .run = top_run,
     },
@@ -454,9 +456,14 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "snapshot",
-        .arguments = "",
+        .arguments = "[compact]",
         .help = "Make every member take a snapshot now",
-        .details = "Snapshots stay on the servers. `backup` saves the data to a file.",
+        .details = "Snapshots stay on the servers. `backup` saves the data to a file.\n"
+                   "`snapshot compact` also drops the previous snapshots and the log, which frees "
+                   "the disk space of deleted keys. `kvapp undo` can then restore those keys only "
+                   "from an archive.",
+        .arguments_max = 1,
+        .has_subcommands = true,
         .run = commands_cluster_snapshot,
     },
     {
