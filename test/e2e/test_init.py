@@ -16,7 +16,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-from cluster import ELECTIONS, HOST, SMALL_SEGMENTS, Environment
+from cluster import ELECTIONS, HOST, SMALL_SEGMENTS, Environment, Server
 from tap import case, expect, expect_equal, run, wait_until
 from workstation import WAIT_S, Terminal
 
@@ -324,6 +324,24 @@ def a_backup_is_restored_with_the_same_files(env: Environment) -> None:
     shutil.rmtree(terminal.servers[1].data)
     terminal.run("restore", backup, "--config", config, "--data-dir", terminal.servers[1].data)
     terminal.start(1, "--config", config)
+    expect_equal(terminal.run("client", "get", "planet"), "earth\n", "the key")
+
+
+@case(timeout=90)
+def servers_on_one_machine_are_restored_with_new_files(env: Environment) -> None:
+    terminal = Terminal(env)
+    addresses = terminal.init(3)
+    backup = Path(env.folder, "backup")
+    terminal.run("client", "backup", backup)
+    for server in terminal.servers.values():
+        server.destroy()
+    terminal.run("init", "--restore", *addresses)
+    for number in 4, 5, 6:
+        config = str(terminal.directory / f"server-{number}.conf")
+        terminal.run("restore", backup, "--config", config)
+        server = Server(env.binary, number, 0, env.folder, ["--config", config])
+        server.start()
+        env.servers.append(server)
     expect_equal(terminal.run("client", "get", "planet"), "earth\n", "the key")
 
 

@@ -120,7 +120,8 @@ static int take_server_options(struct init *init, const struct options *options)
                                                    OPTION_HTTP_PORT};
     for (size_t i = 0; i < sizeof of_one_server / sizeof of_one_server[0]; i++) {
         const char *value = init->server.at[of_one_server[i]];
-        if (value != NULL && strcmp(value, "0") != 0 &&
+        const char *harmless = of_one_server[i] == OPTION_DATA_DIR ? CONFIG_AUTO_DATA_DIR : "0";
+        if (value != NULL && strcmp(value, harmless) != 0 &&
             instructions_find_shared_machine(&init->members)) {
             return tool_error("init", EXIT_USAGE,
                               "servers on the same host cannot share --%s; pass it to each `kvapp "
