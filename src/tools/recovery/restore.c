@@ -220,8 +220,8 @@ static int finish(struct restoring *restoring)
     }
     print_members(&restoring->config.members);
     if (restoring->config.members.count > 1) {
-        printf("Restore the other members from the same file with the same --cluster, then start "
-               "all of them.\n"
+        printf("Restore the same backup on the other servers, with the same list of members, and "
+               "then start them all.\n"
                "If you have restored this file with these members before, first delete those data "
                "directories on all servers, because they have the same cluster id.\n");
     }

@@ -216,8 +216,8 @@ static enum exit_status write_file(struct cli *cli, struct new_member *new,
     if (cli->output.json) {
         return EXIT_DONE;
     }
-    (void)fprintf(cli->output.out, "%s %s for node %" PRIu64 ", which needs %s.\n",
-                  exists ? "Updated" : "Created", path, new->member.id,
+    (void)fprintf(cli->output.out, "%s %s for node %" PRIu64 " at %s, which needs %s.\n",
+                  exists ? "Updated" : "Created", path, new->member.id, new->member.address,
                   has_data ? "its existing data directory, and any options that were set only in "
                              "its old file"
                            : "an empty data directory");
