@@ -2,15 +2,28 @@
 
 import re
 from pathlib import Path
+from typing import NamedTuple
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 
 
+class Example(NamedTuple):
+    command: str
+    shown: list[str]  # the lines of its output that the manual shows
+
+
+def examples_of(page: str, heading: str = "") -> list[Example]:
+    """The lines that begin with `$` on a page, or between a heading and the next one."""
+    text = (DOCS / page).read_text(encoding="utf-8")
+    if heading:
+        text = re.split(r"\n#+ ", re.split(rf"\n#+ {re.escape(heading)}\n", text)[1])[0]
+    found = re.findall(r"^ {4,}\$ (.*)\n((?: {4,}[^ $#\n].*\n)*)", re.sub(r"\\\n *", "", text),
+                       re.MULTILINE)
+    return [Example(command, shown.splitlines()) for command, shown in found]
+
+
 def commands_of(page: str, heading: str) -> list[str]:
-    """The lines that begin with `$` between a heading and the next one."""
-    text = re.split(rf"\n#+ {re.escape(heading)}\n", (DOCS / page).read_text(encoding="utf-8"))[1]
-    section = re.sub(r"\\\n *", "", re.split(r"\n#+ ", text)[0])
-    return re.findall(r"^ {4,}\$ (.*)", section, re.MULTILINE)
+    return [example.command for example in examples_of(page, heading)]
 
 
 def program_of(page: str, heading: str) -> str:
