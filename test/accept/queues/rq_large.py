@@ -8,6 +8,8 @@ import rq
 
 import redis
 
+PATIENCE_S = 90
+
 
 def reverse(data: bytes) -> bytes:
     print("done", len(data), flush=True)
@@ -15,14 +17,16 @@ def reverse(data: bytes) -> bytes:
 
 
 def main() -> None:
-    queue = rq.Queue(connection=redis.Redis.from_url(os.environ["REDIS_URL"]))
+    # latest_result blocks in XREAD, for longer than the default socket timeout of redis-py 8.
+    client = redis.Redis.from_url(os.environ["REDIS_URL"], socket_timeout=PATIENCE_S)
+    queue = rq.Queue(connection=client)
     if sys.argv[1:] == ["work"]:
         rq.Worker([queue], connection=queue.connection).work(logging_level="WARNING")
         return
     for line in sys.stdin:
         data = os.urandom(int(line))
         job = queue.enqueue("main.reverse", data, description="reverse")  # This file is main.py.
-        assert job.latest_result(timeout=90).return_value == data[::-1]
+        assert job.latest_result(timeout=PATIENCE_S).return_value == data[::-1]
         print("returned", len(data), flush=True)
 
 
