@@ -37,9 +37,9 @@ static void fill_member(struct kvapp_member *member, const struct status_respons
     text_copy(member->version, sizeof member->version, status->version);
 }
 
-/* Any server can list the members, so that request need not wait for a server that was only tried
- * first. Otherwise, one frozen server would hide a cluster that has no leader. */
-static bool any_server_will_do(struct kvapp_client *client)
+/* Returns true if the client knows no leader and is waiting for the member list. Any data member
+ * can answer that request, so a frozen server must not block it. */
+static bool awaits_member_list(struct kvapp_client *client)
 {
     const struct pending_request *pending = requests_oldest(&client->requests);
     return client->routes[ROUTE_LEADER].id == 0 && pending != NULL && pending->admin != NULL &&
@@ -52,8 +52,8 @@ static void leave_silent_leader(struct endpoint *endpoint, bool leads)
 {
     struct kvapp_client *client = endpoint->client;
     struct endpoint *target = client_leader_endpoint(client);
-    if (endpoint == target || !client_leader_is_silent(client) ||
-        !(leads || (!endpoint->is_witness && any_server_will_do(client)))) {
+    const bool can_answer = leads || (!endpoint->is_witness && awaits_member_list(client));
+    if (endpoint == target || !client_leader_is_silent(client) || !can_answer) {
         return;
     }
     target->closed_by_client = true;
