@@ -12,11 +12,17 @@ class Example(NamedTuple):
     shown: list[str]  # the lines of its output that the manual shows
 
 
+def text_after(page: str, heading: str) -> str:
+    """The rest of a page after a heading, or all of it if `heading` is empty."""
+    text = (DOCS / page).read_text(encoding="utf-8")
+    return re.split(rf"\n#+ {re.escape(heading)}\n", text)[1] if heading else text
+
+
 def examples_of(page: str, heading: str = "") -> list[Example]:
     """The lines that begin with `$` on a page, or between a heading and the next one."""
-    text = (DOCS / page).read_text(encoding="utf-8")
+    text = text_after(page, heading)
     if heading:
-        text = re.split(r"\n#+ ", re.split(rf"\n#+ {re.escape(heading)}\n", text)[1])[0]
+        text = re.split(r"\n#+ ", text)[0]
     found = re.findall(r"^ {4,}\$ (.*)\n((?: {4,}[^ $#\n].*\n)*)", re.sub(r"\\\n *", "", text),
                        re.MULTILINE)
     return [Example(command, shown.splitlines()) for command, shown in found]
@@ -28,7 +34,7 @@ def commands_of(page: str, heading: str) -> list[str]:
 
 def program_of(page: str, heading: str) -> str:
     """The first fenced block of code after a heading."""
-    text = re.split(rf"\n#+ {re.escape(heading)}\n", (DOCS / page).read_text(encoding="utf-8"))[1]
+    text = text_after(page, heading)
     program: str = re.findall(r"^```\w+\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)[0]
     return program
 
