@@ -1,8 +1,8 @@
 /*
  * Reasons for the design that founding.h describes:
  *
- * Deriving 8.4 from the feature level would change the replies of an upgraded cluster. A flag in
- * the membership would be invisible to tools that replay only commands.
+ * If the reported Redis version followed the feature level, an upgrade would change a cluster's
+ * replies. A flag in the membership would be invisible to tools that replay only commands.
  */
 #include "node/founding.h"
 

@@ -76,7 +76,8 @@ static void wait_for_address(struct kvapp_node *node, const struct wanted_port *
     io_timer_set(node->io, &node->server->listen_again, io_now_us(node->io) + LATE_PAUSE_US);
 }
 
-/* If this is another member's machine, --listen would start the wrong server here. */
+/* Does not suggest --listen if this machine has another member's address. It then probably has the
+ * wrong configuration file, and that option would start the wrong server on it. */
 static void wait_for_foreign_address(struct kvapp_node *node, const struct wanted_port *port)
 {
     /* The simulator's addresses are unknown to the system. */

@@ -5,11 +5,12 @@
  *     no leader for 10 s                       every server   which members to start
  *     a member is away for a minute            the leader     start it, or replace it
  *     --audit is not written for 2 s           every server   why
- *     cluster time is 5 s ahead (no end line)  the leader     the effect, and how long it lasts
+ *     cluster time is 5 s ahead of the clocks  the leader     the effect, and how long it lasts
  *     anybody may do anything (once)           every server   how to set a password, and use TLS
  *     the members' protections differ          every server   which option to change, and where
  *
- * With long election timeouts, these times are longer.
+ * With long election timeouts, these times are longer. No line is logged when cluster time is back
+ * to normal.
  */
 #include "node/health/alarm.h"
 
