@@ -2,10 +2,12 @@
 The container image, run as Docker runs it, but by crun and without root's rights: io_uring
 forbidden, a read-only root, 64 MB of memory.
 
-KVAPP_IMAGE names an image that `./dev image` made before; it saves a build.
+KVAPP_IMAGE names an image that `./dev image` made before, or KVAPP_DIST the directory of
+`./dev release`. Either saves a build.
 """
-# packages: crun skopeo
+# packages: crun etcd-client redis-tools skopeo
 
+import glob
 import json
 import os
 import platform
@@ -21,10 +23,15 @@ import container
 from cluster import HOST, PORT_FIRST, Environment
 from container import Container, Image
 from index_definitions import send
+from namespaces import in_network
+from quick_start import installation_of, run_quick_start
 from tap import Skip, case, expect, expect_equal, run, wait_until
 from terminal import PROMPT, Terminal
 
-PATH = os.environ.get("KVAPP_IMAGE", os.path.join(ROOT, "build-image", "kvapp.tar"))
+PREBUILT = os.environ.get("KVAPP_IMAGE")
+if "KVAPP_DIST" in os.environ and not PREBUILT:
+    PREBUILT, = glob.glob(os.path.join(os.environ["KVAPP_DIST"], "kvapp-*-image.tar"))
+PATH = PREBUILT or os.path.join(ROOT, "build-image", "kvapp.tar")
 MIB = 1024 * 1024
 MEMORY = 64 * MIB
 VALUE = "v" * 100000
@@ -33,6 +40,10 @@ FOLDERS = {"bin", "data", "dev", "etc", "proc", "sys", "tmp"}
 
 def image(processor=platform.machine()):
     return Image(PATH, processor)
+
+
+def image_name() -> str:
+    return "kvapp:" + str(image().config["Labels"]["org.opencontainers.image.version"])
 
 
 @case()
@@ -100,6 +111,20 @@ def a_server_keeps_its_data_and_ends_when_it_is_asked_to(env):
                 expect_equal(server.run("kvapp", "client", "get", "planet"), (0, "earth\n"), "get")
             expect_equal(server.run("kvapp", "client", "put", "planet", value), (0, "OK\n"), "put")
             expect_equal(server.stop(timeout=10), 0, "exit status")
+
+
+@case(timeout=60)
+def the_image_runs_the_quick_start(env: Environment) -> None:
+    """The clients enter the container's network, which takes the place of published ports."""
+    start, kvapp, data = installation_of("container image")
+    expect_equal((start[:2], start[-1]), (["docker", "run"], image_name()), "the manual's command")
+    expect({"127.0.0.1:9080:9080", "127.0.0.1:11080:11080"} <= set(start), "published ports", start)
+    expect_equal(kvapp[:3], ["docker", "exec", start[start.index("--name") + 1]], "the container")
+    with Container(env, image()) as server:
+        server.start().wait_for("kvapp", "server", "--probe", "ready")
+        with in_network(server.first_process()):
+            run_quick_start(env, server.exec_command(*kvapp[3:]), data)
+        expect_equal(server.stop(), 0, "exit status")
 
 
 @case(timeout=60)
@@ -185,6 +210,6 @@ def three_servers_need_a_list_and_their_numbers(env):
 
 
 if __name__ == "__main__":
-    if "KVAPP_IMAGE" not in os.environ:
+    if not PREBUILT:
         subprocess.run([os.path.join(ROOT, "dev"), "image"], check=True, stdout=sys.stderr)
     run()

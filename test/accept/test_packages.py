@@ -1,10 +1,12 @@
 """
 The Debian packages, on a Debian 12 of their own in a temporary folder, with its systemd.
 
-KVAPP_PACKAGES names a folder with packages that `./dev package` made before; it saves a build.
+KVAPP_PACKAGES names a folder with packages that `./dev package` made before, or KVAPP_DIST the
+directory of `./dev release`. Either saves a build.
 KVAPP_RELEASED_PACKAGE names the package of a release to upgrade from; without it, one is imitated.
 """
 # packages: debootstrap lintian man-db util-linux iproute2 procps build-essential debhelper
+# packages: etcd-client redis-tools
 
 import glob
 import os
@@ -19,11 +21,14 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 from bucket import Bucket
 from certificates import Authority
+from cluster import Environment
 from debian_system import Debian, bootstrap, call, needs_of, with_version
+from quick_start import installation_of, run_quick_start
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-PACKAGES = os.environ.get("KVAPP_PACKAGES", os.path.join(ROOT, "build-package"))
+PREBUILT = os.environ.get("KVAPP_PACKAGES") or os.environ.get("KVAPP_DIST")
+PACKAGES = PREBUILT or os.path.join(ROOT, "build-package")
 TOOLS = ["gcc", "libc6-dev", "needrestart", "pkg-config"]
 # Nobody uploads these packages to Debian, so they have no address for mail and close no bug. A list
 # of symbols would be new with each version, as the library's name is. The service needs systemd.
@@ -88,7 +93,7 @@ def process_of(machine, unit):
 
 @case(timeout=900)
 def lintian_and_man_have_no_complaints(env):
-    if "KVAPP_PACKAGES" not in os.environ:
+    if not PREBUILT:
         call("./dev", "package", cwd=ROOT)
     expect_equal(call("lintian", "--allow-root", "--display-info", "--suppress-tags",
                       ",".join(NOT_FOR_US), *glob.glob(PACKAGES + "/*.deb")), "", "of lintian")
@@ -171,6 +176,17 @@ def one_machine_runs_several_servers(env):
     expect_equal(machine.run("kvapp", "client", "--cluster", "127.0.0.1:7100", "put", "a", "b"),
                  "OK", "a put")
     expect(machine.has("/var/lib/kvapp-two/IDENTITY"), "the second has its own data")
+
+
+@case(timeout=900)
+def the_package_runs_the_quick_start(env: Environment) -> None:
+    machine = without_kvapp()
+    machine.install(package("kvapp"))
+    start, kvapp, data = installation_of("Debian package")
+    expect_equal((start[0], kvapp[0]), ("sudo", "sudo"), "the manual's commands run as root")
+    machine.run(*start[1:])
+    with machine.network():
+        run_quick_start(env, machine.command(*kvapp[1:]), data)
 
 
 @case(timeout=900)

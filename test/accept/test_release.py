@@ -4,12 +4,13 @@ binary and its chart work.
 
 KVAPP_DIST names a directory that `./dev release` has already built; it saves a build.
 """
-# packages: python3-yaml qemu-user
+# packages: etcd-client python3-yaml qemu-user redis-tools
 
 import os
 import pathlib
 import platform
 import re
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -20,6 +21,8 @@ sys.path.insert(0, str(ROOT / "test" / "lib"))
 import chart
 from cluster import Environment
 from container import ARCHITECTURES, Image
+from namespaces import in_network
+from quick_start import installation_of, run_quick_start
 from tap import case, expect, expect_equal, run
 
 import yaml
@@ -80,6 +83,16 @@ def the_binary_runs_a_server_that_keeps_a_write(env: Environment) -> None:
     cluster.stop()
     cluster.start()
     expect_equal(env.client(cluster, "get", "planet").stdout, b"mars\n", "get after a restart")
+
+
+@case(timeout=60)
+def the_binary_runs_the_quick_start(env: Environment) -> None:
+    env.binary = shutil.copy(binary(platform.machine()), os.path.join(env.folder, "kvapp"))
+    start, kvapp, data = installation_of("static binary")
+    expect_equal((start[:2], kvapp), (["kvapp", "server"], ["kvapp"]), "the manual's commands")
+    with in_network():
+        env.lone_server(start[2:]).start(directory=env.folder)
+        run_quick_start(env, [env.binary], data)
 
 
 @case()

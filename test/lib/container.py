@@ -177,12 +177,16 @@ class Container:
         with open(os.path.join(self.folder, "log"), encoding="utf-8", errors="replace") as file:
             return file.read()
 
+    def first_process(self) -> int:
+        return int(json.loads(run(*self.command("state", self.name)).stdout)["pid"])
+
+    def exec_command(self, *words: str) -> list[str]:
+        return list(self.command("exec", "--user", self.image.config["User"], self.name, *words))
+
     def run(self, *words, stdin=b"", timeout=60):
         """As `docker exec`: (exit status, output)."""
-        done = subprocess.run(
-            self.command("exec", "--user", self.image.config["User"], self.name, *words),
-            input=stdin, check=False, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-            timeout=timeout)
+        done = subprocess.run(self.exec_command(*words), input=stdin, check=False,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=timeout)
         return done.returncode, done.stdout.decode("utf-8", "replace")
 
     def wait_for(self, *words, timeout=20):

@@ -1,7 +1,5 @@
 """A Debian of its own in a folder, to build in it and to run its systemd. Only root can do it."""
 
-import contextlib
-import ctypes
 import os
 import re
 import shutil
@@ -9,6 +7,7 @@ import subprocess
 import tempfile
 
 from cluster import die_with_parent
+from namespaces import in_network
 from tap import expect_equal, wait_until
 
 
@@ -94,17 +93,8 @@ class Debian:
     def command(self, *words):
         return ["nsenter", "--target", self.first_process(), "--all", "--root", "--wdns=/", *words]
 
-    @contextlib.contextmanager
     def network(self):
-        """The sockets that this thread opens meanwhile are in the network of this system."""
-        with open("/proc/thread-self/ns/net", "rb") as outside, \
-                open("/proc/%s/ns/net" % self.first_process(), "rb") as inside:
-            setns = ctypes.CDLL(None).setns
-            expect_equal(setns(inside.fileno(), 0), 0, "result of setns")
-            try:
-                yield
-            finally:
-                setns(outside.fileno(), 0)
+        return in_network(int(self.first_process()))
 
     def run(self, *words, **options):
         return call(*self.command(*words), **options).strip()

@@ -1,42 +1,85 @@
-"""Reads commands from the manual, so that tests run them as they are written."""
+"""
+Reads examples from the manual, so that tests run them as they are written. test/tidy/examples.py
+checks that some test reads each example.
+"""
 
 import re
+import textwrap
 from pathlib import Path
 from typing import NamedTuple
 
-DOCS = Path(__file__).resolve().parents[2] / "docs"
+ROOT = Path(__file__).resolve().parents[2]
+PARTS = re.compile(r"^#+ (?P<heading>.*)|^```\w*\n(?P<fenced>(?s:.*?))^```$"
+                   r"|(?<=\n\n)(?P<indented>(?:\n* {4,}\S.*\n)+)", re.MULTILINE)
+PROMPTED = re.compile(r"^([$#]) (.*; do\n(?s:.*?)done|.*)\n((?:[^$#\n].*\n)*)", re.MULTILINE)
+
+# How the examples begin that no test runs as written, and why. The functions below omit them.
+NOT_RUN = {
+    "./dev start": "builds the whole project",
+    "./dev bench": "takes hours, and needs an idle machine",
+    "editor ": "is interactive",
+    "kube-apiserver ": "is a fragment, which ends in `...`",
+    "kubectl logs ": "needs a kubelet",
+    "kubectl port-forward ": "needs a kubelet",
+}
 
 
 class Example(NamedTuple):
-    command: str
+    command: str  # or a whole block without prompts: a program, a file, or several commands
     shown: list[str]  # the lines of its output that the manual shows
+    prompt: str = "$"  # "#" for root, and empty for a block without prompts
+    heading: str = ""
 
 
-def text_after(page: str, heading: str) -> str:
-    """The rest of a page after a heading, or all of it if `heading` is empty."""
-    text = (DOCS / page).read_text(encoding="utf-8")
-    return re.split(rf"\n#+ {re.escape(heading)}\n", text)[1] if heading else text
+def parse(text: str) -> list[Example]:
+    found, heading = [], ""
+    for part in PARTS.finditer(text):
+        block = part["fenced"] or textwrap.dedent(part["indented"] or "")
+        if part["heading"]:
+            heading = part["heading"]
+        elif part["indented"] and PROMPTED.match(block):
+            found += [Example(command, shown.splitlines(), prompt, heading)
+                      for prompt, command, shown in PROMPTED.findall(re.sub(r"\\\n *", "", block))]
+        else:
+            found.append(Example(block, [], "", heading))
+    return found
+
+
+def is_excused(example: Example) -> bool:
+    return example.command.startswith(tuple(NOT_RUN))
+
+
+def text_of(page: str) -> str:
+    return (ROOT / ("" if page == "README.md" else "docs") / page).read_text(encoding="utf-8")
+
+
+def select(page: str, heading: str, prompt: str) -> list[Example]:
+    """The examples between a heading and the next one, or on the whole page. There must be some."""
+    found = [example for example in parse(text_of(page)) if example.prompt == prompt
+             and heading in ("", example.heading) and not is_excused(example)]
+    if not found:
+        raise AssertionError(f"{page} has no such example under {heading!r}")
+    return found
 
 
 def examples_of(page: str, heading: str = "") -> list[Example]:
-    """The lines that begin with `$` on a page, or between a heading and the next one."""
-    text = text_after(page, heading)
-    if heading:
-        text = re.split(r"\n#+ ", text)[0]
-    found = re.findall(r"^ {4,}\$ (.*)\n((?: {4,}[^ $#\n].*\n)*)", re.sub(r"\\\n *", "", text),
-                       re.MULTILINE)
-    return [Example(command, shown.splitlines()) for command, shown in found]
+    """The lines that begin with `$`, and their output."""
+    return select(page, heading, "$")
 
 
 def commands_of(page: str, heading: str) -> list[str]:
     return [example.command for example in examples_of(page, heading)]
 
 
+def root_commands_of(page: str, heading: str) -> list[str]:
+    """The lines that begin with `#`."""
+    return [example.command for example in select(page, heading, "#")]
+
+
 def program_of(page: str, heading: str) -> str:
-    """The first fenced block of code after a heading."""
-    text = text_after(page, heading)
-    program: str = re.findall(r"^```\w+\n(.*?)^```$", text, re.MULTILINE | re.DOTALL)[0]
-    return program
+    """The section's only block without prompts."""
+    block, = select(page, heading, "")
+    return block.command
 
 
 def with_addresses(program: str, addresses: list[str]) -> str:

@@ -1,5 +1,7 @@
-"""Runs a test program in network and mount namespaces of its own."""
+"""Runs a test program, or a part of it, in namespaces of its own."""
 
+import contextlib
+import ctypes
 import fcntl
 import os
 import shutil
@@ -7,20 +9,26 @@ import socket
 import struct
 import subprocess
 import sys
+from collections.abc import Iterator
 
-from tap import Skip
+from tap import Skip, expect_equal
 
 INSIDE = "KVAPP_TEST_IN_NAMESPACE"
 SIOCSIFFLAGS = 0x8914
 SIOCSIFADDR = 0x8916
 UP_AND_RUNNING = 0x41
+CLONE_NEWNET = 0x40000000
+
+
+def start_loopback() -> None:
+    with socket.socket() as any_socket:
+        fcntl.ioctl(any_socket, SIOCSIFFLAGS, struct.pack("16sH14x", b"lo", UP_AND_RUNNING))
 
 
 def enter_namespaces():
     """Starts this program again in namespaces of its own, if the system lets it."""
     if INSIDE in os.environ:
-        with socket.socket() as any_socket:
-            fcntl.ioctl(any_socket, SIOCSIFFLAGS, struct.pack("16sH14x", b"lo", UP_AND_RUNNING))
+        start_loopback()
     if INSIDE in os.environ or shutil.which("unshare") is None:
         return
     command = ["unshare", "--mount", "--net"] + (["--map-root-user"] if os.geteuid() else [])
@@ -32,6 +40,28 @@ def enter_namespaces():
 def need_namespaces():
     if INSIDE not in os.environ:
         raise Skip("network namespaces are forbidden here")
+
+
+@contextlib.contextmanager
+def in_network(process: int | None = None) -> Iterator[None]:
+    """
+    Meanwhile, this thread's new sockets and processes are in the network namespace of that process,
+    or else in a new one.
+    """
+    if os.geteuid() != 0:
+        raise Skip("only root can change its network namespace")
+    libc = ctypes.CDLL(None)
+    with open("/proc/thread-self/ns/net", "rb") as outside:
+        if process is None:
+            expect_equal(libc.unshare(CLONE_NEWNET), 0, "result of unshare")
+            start_loopback()
+        else:
+            with open(f"/proc/{process}/ns/net", "rb") as inside:
+                expect_equal(libc.setns(inside.fileno(), 0), 0, "result of setns")
+        try:
+            yield
+        finally:
+            libc.setns(outside.fileno(), 0)
 
 
 def add_address(number, address):
