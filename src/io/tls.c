@@ -229,7 +229,9 @@ static int read_files(struct io_tls *tls, char *reason, size_t reason_size)
     if (tls->files[CERTIFICATE] != NULL) {
         judge(tls, tls->context, &tls->verdict);
     }
-    reason[0] = '\0';
+    if (reason_size > 0) { /* The client library's buffer is optional. */
+        reason[0] = '\0';
+    }
     return 0;
 }
 

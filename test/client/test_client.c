@@ -577,6 +577,18 @@ static void invalid_options_are_rejected(void **state)
     kvapp_client_free(NULL);
 }
 
+static void tls_needs_no_buffer_for_the_reason(void **state)
+{
+    (void)state;
+    struct kvapp_client *client = NULL;
+    struct kvapp_client_options options = {.cluster = "127.0.0.1:1", .tls_ca = "/dev/null"};
+    assert_int_equal(kvapp_client_new(&options, &client), KV_ERR_IO);
+    options.tls_ca = NULL;
+    options.tls = true;
+    assert_int_equal(kvapp_client_new(&options, &client), 0);
+    kvapp_client_free(client);
+}
+
 /* A label of a host name has at most 63 bytes, so the resolver does not ask a name server. */
 static void unknown_host_names_are_reported(void **state)
 {
@@ -698,6 +710,7 @@ int main(void)
         cmocka_unit_test(status_asks_every_member),
         cmocka_unit_test(status_waits_no_longer_than_its_timeout),
         cmocka_unit_test(invalid_options_are_rejected),
+        cmocka_unit_test(tls_needs_no_buffer_for_the_reason),
         cmocka_unit_test(unknown_host_names_are_reported),
         cmocka_unit_test(host_names_are_resolved),
         cmocka_unit_test(a_client_works_after_a_long_idle_time),
