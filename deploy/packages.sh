@@ -27,7 +27,7 @@ export PATH="$PATH:$unpacked/usr/bin"
 # Follows the names of packages that cannot be installed.
 advice=
 static_advice='To run kvapp without building it here, use the static binary, which works on any'
-static_advice+=' Linux: see "Static binary" in docs/DEPLOYING.md.'
+static_advice+=' Linux: see "Installing" in docs/DEPLOYING.md.'
 
 # need PACKAGE...: returns when all are there, and exits if that is impossible.
 need() {

@@ -16,8 +16,8 @@ compat_program = executable(
     dependencies: threads,
 )
 foreach name, suites : {
-    'configuration': ['releases'], 'console': ['releases'], 'full_replies': [], 'mixed_json': ['releases'],
-    'mixed_leases': ['releases'], 'mixed_origins': ['releases'],
+    'configuration': ['releases'], 'console': ['releases'], 'full_replies': [], 'links': [],
+    'mixed_json': ['releases'], 'mixed_leases': ['releases'], 'mixed_origins': ['releases'],
     'mixed_protections': ['releases'], 'module_types': [],
     'program': [], 'redis_version': ['releases'], 'roles': ['releases'], 'samples': [],
     'search_level': [], 'surface': [], 'upgrade': ['releases'], 'witness_status': ['releases'],

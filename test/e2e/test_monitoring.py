@@ -12,12 +12,10 @@ import urllib.request
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
-sys.path.insert(0, os.path.join(ROOT, "test", "tidy"))
 
 import resp
 from certificates import Authority
 from tap import case, expect, expect_equal, run
-from tidy import anchors
 
 # These are Prometheus's own.
 SCRAPE_LABELS = {"job", "namespace", "cluster", "instance"}
@@ -86,13 +84,6 @@ def servers_print_every_series_that_alerts_and_dashboard_use(env):
     expect_equal(missing, [], "what no server prints")
 
 
-def is_in_manual(link: str) -> bool:
-    """Whether a link such as docs/PAGE.md#section leads to a page, and to a heading on it."""
-    page, _, anchor = link.partition("#")
-    in_page = anchors(text_of(page))
-    return not anchor or anchor in in_page
-
-
 @case(timeout=5)
 def the_manual_explains_every_alert(_env):
     rules = text_of("monitoring", "kvapp.rules.yml")
@@ -101,19 +92,6 @@ def the_manual_explains_every_alert(_env):
     table = re.findall(r"(?m)^\| \[`(Kvapp\w+)`", text_of("docs", "reference", "alerts.md"))
     expect_equal(table, alerts, "the table of alerts")
     expect_equal(len(links), len(alerts), "alerts that have a runbook")
-    expect_equal([link for link in links if not is_in_manual(link)], [], "broken links")
-
-
-@case(timeout=5)
-def the_manual_keeps_the_runbooks_of_released_alerts(_env):
-    links = ["docs/OPERATING.md#" + anchor for anchor in (
-        "a-full-disk", "a-server-that-does-not-keep-up", "backups", "changing-the-leader",
-        "elections-without-a-cause", "idle-and-broken-connections", "memory-is-full",
-        "something-is-wrong", "too-few-servers", "two-clusters-by-accident",
-        "when-a-server-stopped")]
-    links += ["docs/SECURITY.md#certificates", "docs/SECURITY.md#who-did-what",
-              "docs/KUBERNETES.md#monitoring"]
-    expect_equal([link for link in links if not is_in_manual(link)], [], "broken links")
 
 
 if __name__ == "__main__":
