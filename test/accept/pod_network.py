@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import shutil
 import signal
 import socket
@@ -211,11 +212,13 @@ class Pod:
         except (OSError, urllib.error.URLError):
             return False
 
+    def command(self) -> list[str]:
+        return ["ip", "netns", "exec", "pod%d" % Pod.starts_of(self.address), self.binary]
+
     def execute(self, *words, stdin=b""):
         """As `kubectl exec POD -- kvapp` does."""
-        return subprocess.run(
-            ["ip", "netns", "exec", "pod%d" % Pod.starts_of(self.address), self.binary, *words],
-            input=stdin, env=environment_of(**self.environment), capture_output=True, check=False)
+        return subprocess.run([*self.command(), *words], input=stdin, capture_output=True,
+                              env=environment_of(**self.environment), check=False)
 
 
 class Pods:
@@ -265,12 +268,25 @@ class Pods:
         self.wait_ready()
         return ended - begun
 
-    def admit(self, number, pod):
-        """Does what the log of a new pod asks for."""
-        wait_until(lambda: "member add N=" in pod.log(), 20, "what to do")
-        done = self.client("member", "add", "%d=%s" % (number, pod.environment["KVAPP_BIND"]))
-        expect_equal(done.returncode, 0, "status of member add")
-        wait_until(pod.is_ready, 30, "it is ready")
+    def paste(self, command: str, backups: dict[str, str] | None = None) -> str:
+        """Runs a `kubectl exec` of the manual. `backups` is the environment of the backup pod."""
+        name, rest = re.findall(r"^kubectl exec (?:-i )?(\S+) -- kvapp (.*)", command)[0]
+        words, variables = [self.env.binary], backups or {}
+        if name != "deployment/kvapp-backup":
+            pod, = [one for one in self.all if one.name == name]
+            words, variables = pod.command(), pod.environment
+        done = subprocess.run(["bash", "-c", '"$@" ' + rest, "bash", *words], cwd=self.env.folder,
+                              env=environment_of(**variables), stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, check=False)
+        expect_equal(done.returncode, 0, f"exit status of {command}: {done.stderr}")
+        return done.stdout
+
+    def admit(self, pods: list[Pod], commands: list[str]) -> None:
+        """Adds new pods with the manual's `kubectl exec` commands, as their logs ask."""
+        for pod, command in zip(pods, [one for one in commands if " exec " in one], strict=True):
+            wait_until(lambda pod=pod: "member add N=" in pod.log(), 20, "what to do")
+            self.paste(command)
+            wait_until(pod.is_ready, 30, "it is ready")
 
     def ids(self):
         done = self.client("--json", "member", "list")

@@ -8,13 +8,13 @@ import os
 import re
 import subprocess
 import sys
-import textwrap
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
 from cluster import HOST, die_with_parent
+from manual import program_of
 from tap import case, expect, expect_equal, run, wait_until
 
 import redis
@@ -24,15 +24,10 @@ HAPROXY = "/usr/sbin/haproxy"
 PAUSE_MAX = 5.0
 
 
-def documented_configuration():
-    with open(os.path.join(ROOT, "docs", "MONITORING.md"), encoding="utf-8") as file:
-        text = file.read()
-    return textwrap.dedent(re.search(r"^    defaults\n(?:(?:    .*)?\n)+", text, re.M).group(0))
-
-
 def configuration_for(cluster, port):
     """The documented one, with this cluster's addresses."""
-    text, count = re.subn(r"bind \S+", "bind %s:%d" % (HOST, port), documented_configuration())
+    text, count = re.subn(r"bind \S+", "bind %s:%d" % (HOST, port),
+                          program_of("MONITORING.md", "HAProxy"))
     expect_equal(count, 1, "lines that name HAProxy's address")
     text, count = re.subn(r".* check-ssl .*\n", "", text)
     expect_equal(count, 1, "lines that a cluster without TLS omits")

@@ -5,12 +5,13 @@ forbidden, a read-only root, 64 MB of memory.
 KVAPP_IMAGE names an image that `./dev image` made before, or KVAPP_DIST the directory of
 `./dev release`. Either saves a build.
 """
-# packages: crun etcd-client redis-tools skopeo
+# packages: crun etcd-client python3-yaml redis-tools skopeo
 
 import glob
 import json
 import os
 import platform
+import re
 import ssl
 import subprocess
 import sys
@@ -23,10 +24,13 @@ import container
 from cluster import HOST, PORT_FIRST, Environment
 from container import Container, Image
 from index_definitions import send
+from manual import program_of
 from namespaces import in_network
 from quick_start import installation_of, run_quick_start
 from tap import Skip, case, expect, expect_equal, run, wait_until
 from terminal import PROMPT, Terminal
+
+import yaml
 
 PREBUILT = os.environ.get("KVAPP_IMAGE")
 if "KVAPP_DIST" in os.environ and not PREBUILT:
@@ -186,13 +190,16 @@ def a_server_runs_and_renews_with_the_file_of_init(env):
 
 
 @case(timeout=60)
-def three_servers_need_a_list_and_their_numbers(env):
-    """They share the network of this machine, so each has an address of its own."""
-    addresses = ["127.0.0.%d:%d" % (number, PORT_FIRST) for number in (11, 12, 13)]
-    servers = [Container(env, image(), "kv%d" % (number + 1), shares_network=True,
-                         KVAPP_CLUSTER=",".join(addresses), KVAPP_NODE_ID=str(number + 1),
-                         KVAPP_LISTEN=address, KVAPP_HTTP_HOST=address.split(":", maxsplit=1)[0])
-               for number, address in enumerate(addresses)]
+def the_servers_of_the_compose_file_form_a_cluster(env):
+    """They share the network of this machine, so each gets an address in place of its name."""
+    text = re.sub(r"kv(\d):8080", rf"127.0.0.1\1:{PORT_FIRST}",
+                  program_of("DEPLOYING.md", "Containers"))
+    servers = []
+    for name, service in yaml.safe_load(text)["services"].items():
+        expect_equal((service["image"], service["volumes"]), (image_name(), [name + ":/data"]))
+        host = name.replace("kv", "127.0.0.1")
+        servers.append(Container(env, image(), name, shares_network=True, KVAPP_HTTP_HOST=host,
+                                 KVAPP_LISTEN=f"{host}:{PORT_FIRST}", **service["environment"]))
     with servers[0] as one, servers[1] as two, servers[2] as three:
         for server in servers:
             server.start()

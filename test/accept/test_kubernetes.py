@@ -9,11 +9,16 @@ programs of Kubernetes come from.
 import copy
 import json
 import os
+import pathlib
 import shutil
+import subprocess
 import sys
+from collections.abc import Callable
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+from cluster import Environment
+from manual import examples_of, program_of
 from tap import case, expect, expect_equal, run
 
 import yaml
@@ -160,6 +165,51 @@ def the_longest_name_gets_servers_and_a_backup_right_now(_env):
     pods = [*space.pods("backup").values(), *space.pods("backup-job").values()]
     nodes = [pod["spec"]["nodeName"] for pod in pods]
     expect_equal(nodes, nodes[:1] * 2, "the nodes of the two pods that mount the backups")
+
+
+def terminal_of(env: Environment, space: Namespace) -> Callable[[str], None]:
+    """A shell in a directory with the chart, whose PATH has kvapp, kubectl and Helm."""
+    home = pathlib.Path(env.folder)
+    for name, target in (("kvapp", env.binary), ("helm", chart.find_helm()),
+                         ("deploy", os.path.dirname(CHART))):
+        (home / name).symlink_to(target)
+    variables = {**space.plane.environment, "HOME": env.folder, "XDG_CONFIG_HOME": "",
+                 "PATH": env.folder + os.pathsep + space.plane.environment["PATH"]}
+
+    def paste(command: str) -> None:
+        done = subprocess.run(["bash", "-ec", command], cwd=home, env=variables, text=True,
+                              stdin=subprocess.DEVNULL, capture_output=True, check=False)
+        expect_equal(done.returncode, 0, f"exit status of {command}: {done.stderr}")
+    return paste
+
+
+# This case deletes a node, so it comes last.
+@case(timeout=300)
+def the_commands_of_the_manual_work_in_their_order(env: Environment) -> None:
+    """test_pods.py runs those that need a running pod."""
+    space = Namespace("default", quota="pods=20")
+    space.kubectl("delete", "secret", "kvapp-users")
+    paste = terminal_of(env, space)
+    files = pathlib.Path(env.folder)
+    (files / "credentials").write_text("[default]\n", "ascii")
+    node = ""
+    for example in examples_of("KUBERNETES.md"):
+        if example.command == "cat commands":
+            (files / "commands").write_text("\n".join(example.shown), "ascii")
+        elif example.command.startswith("kubectl taint "):
+            node = space.kubectl("get", "pod", "kvapp-1", "--output=jsonpath={.spec.nodeName}")
+        elif example.command.startswith("kubectl create job "):
+            space.helm("upgrade", "kvapp", CHART, "--reuse-values",
+                       values=yaml.safe_load(program_of("KUBERNETES.md", "Backups")))
+        elif example.heading == "Uninstall":
+            space.helm("uninstall", "kvapp")
+        if not example.command.startswith("kubectl exec "):
+            paste(example.command.replace(" NAME", " " + node))
+        if example.command.startswith("helm "):
+            space.wait(space.is_settled, "all pods are up to date")
+        if "storage.size" in example.command:
+            expect_equal(space.claims(), {f"data-kvapp-{number}": "20Gi" for number in range(5)})
+    expect_equal(space.all("persistentvolumeclaims"), [], "claims at the end")
 
 
 if __name__ == "__main__":

@@ -23,6 +23,7 @@ from bucket import Bucket
 from certificates import Authority
 from cluster import Environment
 from debian_system import Debian, bootstrap, call, needs_of, with_version
+from manual import commands_of, root_commands_of
 from quick_start import installation_of, run_quick_start
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
@@ -42,6 +43,7 @@ DATA = "/var/lib/kvapp"
 CONFIGURATION = "/etc/kvapp/kvapp.conf"
 TWO_LINES = "bind = 127.0.0.11:8080\ncluster = 1=127.0.0.11:8080\n"
 BACKUP_SETTINGS = "/etc/default/kvapp-backup"
+FILES = "/srv/.config/kvapp"  # of `kvapp init`
 
 
 def package(name):
@@ -138,26 +140,62 @@ def a_reload_fails_and_says_why_if_the_configuration_has_a_mistake(env):
     machine.run("systemctl", "reload", "kvapp")
 
 
+def paste(*commands: str) -> str:
+    """Runs them as root, whose home is /srv."""
+    return str(debian().run("env", "HOME=/srv", "sh", "-ec", "\n".join(["cd", *commands])))
+
+
+def serving_from_init(options: str = "") -> Debian:
+    """As `serving`, but with a cluster from `kvapp init`."""
+    machine: Debian = without_kvapp()
+    machine.install(package("kvapp"))
+    machine.write("/etc/hosts", "127.0.0.1 localhost\n127.0.0.11 db1\n")
+    advice = paste("kvapp init db1 " + options).split("package:")[1].split("container:")[0]
+    commands = root_commands_of("DEPLOYING.md", "Debian package")
+    expect_equal(re.findall(r"sudo (.*)", advice), commands, "the commands that `init` prints")
+    paste(f"cp -p {FILES}/server-1.conf kvapp.conf", *commands, "kvapp client put planet mars")
+    return machine
+
+
+@case(timeout=900)
+def the_manual_upgrades_backs_up_and_restores_a_cluster_from_init(env: Environment) -> None:
+    machine = serving_from_init()
+    before = process_of(machine, "kvapp")
+    upgrade = root_commands_of("UPGRADING.md", "Upgrading")
+    shutil.copy(with_version(env.folder, package("kvapp"), "99.0-1"),
+                os.path.join(machine.folder, "srv", upgrade[0].split()[-1]))
+    paste(*upgrade)
+    expect_equal(paste("dpkg-query --show kvapp").split(), ["kvapp", "99.0-1"], "the package")
+    expect(process_of(machine, "kvapp") not in (before, "0"), "the new version runs")
+
+    login = paste(*commands_of("BACKUP.md", "The backup service"))
+    password = re.findall(r"rediss://backup:(\w+)@", login)[0]
+    paste(f"install -m 644 {FILES}/certs/ca.pem /srv")
+    machine.write(BACKUP_SETTINGS, "DESTINATION=/var/backups/kvapp\nLOG_EVERY=10s\n"
+                  "KVAPP_CLUSTER=db1:8080\nKVAPP_TLS_CA=/srv/ca.pem\nKVAPP_USER=backup\n"
+                  f"KVAPP_PASSWORD={password}\n")
+    paste(*root_commands_of("BACKUP.md", "The backup service"))
+    backup = wait_until(lambda: glob.glob(machine.folder + "/var/backups/kvapp/*.backup"), 30,
+                        "a backup")[0]
+    shutil.copy(backup, machine.folder + "/srv/monday.kvapp")
+
+    paste("systemctl stop kvapp-backup kvapp", f"mv {DATA} old", "kvapp init --restore db1",
+          f"cp -p {FILES}/server-1.conf kvapp.conf")
+    install, start = root_commands_of("DEPLOYING.md", "Debian package")
+    paste(install, *root_commands_of("BACKUP.md", "Restoring a backup"), start)
+    expect_equal(paste("kvapp client get planet"), "mars", "the key after the restore")
+    machine.run("systemctl", "disable", "--now", "kvapp", "kvapp-backup")
+    without_kvapp()
+
+
 @case(timeout=900)
 def the_service_runs_and_renews_with_the_file_of_init(env):
     del env
-    machine = without_kvapp()
-    machine.install(package("kvapp"))
-    machine.write("/etc/hosts", "127.0.0.1 localhost\n127.0.0.11 db1\n")
-    files = "/srv/.config/kvapp"
-
-    def paste(command):
-        return machine.run("env", "HOME=/srv", "sh", "-ec", "cd /srv; " + command)
-
-    output = paste("kvapp init db1 --days 20")
-    paste(f"cp -p {files}/server-1.conf kvapp.conf")
-    for command in re.findall(r"sudo (.*)", output.split("package:")[1].split("container:")[0]):
-        paste(command)
-    paste("kvapp client put planet mars")
+    machine = serving_from_init("--days 20")
     expect(machine.has(DATA + "/IDENTITY"), "the data is in the service's directory")
     machine.run("runuser", "-u", "kvapp-backup", "--", "test", "-r", CONFIGURATION, status=1)
     install = re.findall(r"sudo (.*)", paste("kvapp cert --renew"))[0]
-    paste(f"{install} < {files}/server-1.conf")
+    paste(f"{install} < {FILES}/server-1.conf")
     wait_until(lambda: "Nothing to do" in paste("kvapp cert --renew"), 20, "the new certificate")
     machine.run("systemctl", "reload", "kvapp")
     password = paste(f"kvapp reset-admin --config {CONFIGURATION} 2>/dev/null")

@@ -10,6 +10,7 @@ Everything happens in network namespaces that the test makes for itself.
 import contextlib
 import os
 import pathlib
+import re
 import shlex
 import signal
 import subprocess
@@ -21,6 +22,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from bucket import Bucket
 from certificates import Authority
 from cluster import Environment, die_with_parent, environment_of
+from manual import commands_of, examples_of
+from migrating import Process
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
 import chart
@@ -98,8 +101,7 @@ def pods_of_kubectl_scale_wait_until_they_are_added(env):
         pods.all += [Pod(env, pods.names, number, pods.template) for number in (3, 4)]
         for pod in pods.all[3:]:
             pod.start()
-        for number, pod in enumerate(pods.all[3:], 4):
-            pods.admit(number, pod)
+        pods.admit(pods.all[3:], commands_of("KUBERNETES.md", "More servers"))
         expect_equal(pods.all[4].stop(), 0, "exit status")
         pods.all[4].start()
         pods.wait_ready()
@@ -222,8 +224,7 @@ def two_lost_volumes_change_nothing_until_a_person_decides(env):
         for pod in pods.all:
             pod.start()
         wait_until(left.is_ready, 30, "it leads alone")
-        for number, pod in enumerate(pods.all[:2], 1):
-            pods.admit(number, pod)
+        pods.admit(pods.all[:2], commands_of("KUBERNETES.md", "Most volumes are lost"))
         expect_equal(pods.ids(), [3, 1001, 1002], "members")
         expect_equal(pods.client("get", "planet").stdout, b"earth\n", "the value")
 
@@ -244,9 +245,39 @@ def a_backup_from_a_pod_is_restored_as_the_manual_says(env):
         for pod in pods.all:
             pod.start()
         wait_until(first.is_ready, 30, "it leads alone")
-        pods.admit(2, pods.all[1])
-        pods.admit(3, pods.all[2])
+        pods.admit(pods.all[1:], commands_of("KUBERNETES.md", "Restore a backup"))
         expect_equal(pods.client("get", "planet").stdout, b"earth\n", "the value")
+
+
+@case(timeout=120)
+def the_other_commands_of_the_manual_work_in_their_pods(env: Environment) -> None:
+    write_secret(env, "kvapp-users", {"password": "first"})
+    found = chart.objects({"users": {"secret": "kvapp-users"},
+                           "options": {"requirepass-file": "/users/password"},
+                           "backup": {"enabled": True, "logEvery": "1s"}})
+    words, variables = container_of(env, chart.pod_of(chart.find(found, "Deployment")), "backup")
+    archive = pathlib.Path(env.folder, "backup", "backups")
+    with Pods(env, chart.pod_of(chart.find(found, "StatefulSet"))) as pods:
+        pods.start_all()
+        Process(env, ["kvapp", *words], env.binary, **variables)
+        wait_until(lambda: list(archive.glob("*.backup")), 30, "a backup")
+        for mistake in (("put", "planet", "earth"), ("flushall",)):
+            expect_equal(pods.all[0].execute("client", *mistake).returncode, 0, mistake[0])
+        revision = int(wait_until(lambda: re.findall(
+            rb"(\d+) +\S+ +FLUSHALL", env.run("inspect", archive, "--command", "flush").stdout),
+            30, "the archive has the mistake")[0])
+        for example in examples_of("KUBERNETES.md"):
+            if (example.command.startswith("kubectl exec ") and example.heading != "Users"
+                    and " member add " not in example.command):  # Other cases run those.
+                pods.paste(example.command.replace("4711", str(revision - 1))
+                           .replace(" /backups", f" {archive}"), variables)
+        for backup in (archive / "before-4712.backup", pathlib.Path(env.folder, "monday.kvapp")):
+            expect_equal(env.run("verify", backup).returncode, 0, f"verifying {backup.name}")
+
+        pathlib.Path(env.folder, "rule").write_text(">second\n", "ascii")
+        pods.paste(*commands_of("KUBERNETES.md", "Users"))
+        pods.for_clients["KVAPP_PASSWORD"] = "second"
+        expect_equal(pods.client("list").returncode, 0, "a read with the new password")
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@ sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
 import resp
 from cluster import HOST, Environment, die_with_parent
+from manual import program_of
 from tap import case, expect, expect_equal, run, wait_until
 
 NUTCRACKER = shutil.which("nutcracker") or "/usr/sbin/nutcracker"
@@ -20,8 +21,7 @@ NUTCRACKER = shutil.which("nutcracker") or "/usr/sbin/nutcracker"
 
 def start_proxy(env: Environment, port: int, shards: list[str]) -> subprocess.Popen:
     """Runs the documented configuration with the addresses of this test."""
-    with open(os.path.join(ROOT, "docs", "SCALING.md"), encoding="utf-8") as file:
-        text = re.search(r"^```yaml\n(.*?)^```$", file.read(), re.MULTILINE | re.DOTALL)[1]
+    text = program_of("SCALING.md", "Sharding a cache")
     addresses = ["%s:%d" % (HOST, port), *shards]
     text = re.sub(r"127\.[\d.]+:\d+", lambda _: addresses.pop(0), text)
     expect_equal(addresses, [], "addresses that the configuration has no place for")

@@ -7,7 +7,7 @@ foreach file : [
     'test_elections.py', 'test_embed.py', 'test_emergencies.py', 'test_failures.py',
     'test_first_start.py', 'test_forward.py',
     'test_full.py', 'test_full_log.py', 'test_health.py', 'test_http.py',
-    'test_examples.py', 'test_manual_pages.py',
+    'test_examples.py', 'test_manual_migration.py', 'test_manual_pages.py',
     'test_init.py', 'test_init_hosts.py', 'test_initial_admin.py', 'test_inspect.py',
     'test_lock.py', 'test_members.py', 'test_memory.py', 'test_metrics.py', 'test_monitoring.py',
     'test_network.py', 'test_paths.py', 'test_protections.py', 'test_reads.py', 'test_repair.py',

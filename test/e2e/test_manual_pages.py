@@ -7,58 +7,163 @@ import contextlib
 import os
 import re
 import shlex
-import subprocess
+import socket
 import sys
 import time
 from collections.abc import Iterator
+from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-from cluster import Environment, die_with_parent
-from hosts import WAIT_S, Site, site_of
-from manual import Example, examples_of, program_of
-from namespaces import enter_namespaces
-from tap import case, expect, expect_equal, run, wait_until
+from bucket import Bucket
+from cluster import Environment
+from hosts import WAIT_S, Shell, Site, network, site_of
+from manual import ROOT, Example, commands_of, examples_of, program_of, text_of
+from namespaces import enter_namespaces, need_namespaces
+from pasting import keep_running, paste, paste_pages, paste_section
+from quick_start import run_quick_start
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
-
-def as_pattern(line: str) -> str:
-    """Spacing and numbers of several digits may differ, and `...` stands for any text."""
-    words = (".*" if word == "..." else re.sub(r"\d{2,}", r"\\d+", re.escape(word))
-             for word in line.split())
-    return "^ *" + " +".join(words)
-
-
-def paste(site: Site, example: Example) -> str:
-    """Shell variables survive from one command to the next."""
-    output = site.paste(f"set -a; touch .variables; . ./.variables; {{ {example.command}\n}} "
-                        "|| exit; export -p > .variables")
-    for line in example.shown:
-        expect(re.search(as_pattern(line), output, re.MULTILINE), "the output that is shown",
-               example.command, line, output)
-    return output
-
-
-def paste_pages(site: Site, *pages: str) -> None:
-    for page in pages:
-        examples = examples_of(page)
-        expect(examples, "it has commands", page)
-        for example in examples:
-            paste(site, example)
+COPY_CA = "cp ~/.config/kvapp/certs/ca.pem ."
 
 
 @contextlib.contextmanager
 def in_background(site: Site, command: str) -> Iterator[None]:
     """Runs a scheduled backup, from its first file on."""
-    words = shlex.split(command)
-    folder = site.root / "home" / words[-1]
-    with subprocess.Popen(words, cwd=folder.parent, env=site.variables, stdout=subprocess.DEVNULL,
-                          stderr=subprocess.DEVNULL, preexec_fn=die_with_parent) as process:
-        try:
-            wait_until(lambda: list(folder.rglob("*.backup")), WAIT_S, "the first backup")
-            yield
-            expect_equal(process.poll(), None, "the exit status of " + command)
-        finally:
-            process.terminate()
+    folder = site.root / "home" / command.split()[-1]
+    job = keep_running(site, command)
+    wait_until(lambda: list(folder.rglob("*.backup")), WAIT_S, "the first backup")
+    yield
+    expect_equal(job.process.poll(), None, "the exit status of " + command)
+    job.process.terminate()
+    job.process.wait(WAIT_S)
+
+
+@case()
+def the_quick_start_works(env: Environment) -> None:
+    need_namespaces()
+    env.lone_server(["--io", env.io, *env.segments]).start(directory=env.folder)
+    run_quick_start(env, [env.binary], "data")
+
+
+@case(timeout=60)
+def the_tutorial_starts_one_server_and_shows_a_failover(env: Environment) -> None:
+    need_namespaces()
+    shell = Shell(env)
+    built = shell.root / "home" / commands_of("README.md", "Undo a mistake")[1].split()[0]
+    built.parent.mkdir(parents=True)
+    built.symlink_to(env.binary)
+    alone = env.lone_server(["--io", env.io, *env.segments])
+    alone.start(directory=shell.root / "home")
+    paste_section(shell, "GETTING-STARTED.md", "One server")
+    expect_equal(alone.terminate(WAIT_S), 0, "exit status")
+
+    export, *starts = commands_of("GETTING-STARTED.md", "Three servers")
+    paste(shell, export)
+    servers = [keep_running(shell, shlex.join([*command.split(), *env.segments]))
+               for command in starts]
+    paste(shell, "kvapp client put planet mars")
+    leader, = re.findall(r"(?m)^ *(\d) .* leader ", paste(shell, "kvapp client status"))
+    servers[int(leader) - 1].stop_quietly()
+    expect_equal(paste(shell, "kvapp client get planet"), "mars\n", "the key after the failover")
+
+
+@case(timeout=120)
+def the_options_of_init_reach_every_server(env: Environment) -> None:
+    init, = commands_of("DEPLOYING.md", "Starting a cluster")
+    with network(Path(env.folder)), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as journal:
+        os.makedirs("/run/systemd/journal")  # `network` has mounted an empty /run.
+        journal.bind("/run/systemd/journal/socket")
+        journal.settimeout(WAIT_S)
+        site = Site(env, "", init)
+        expect(b"kvapp-audit" in journal.recv(65536), "the journal gets the audit log")
+        site.wait_for_voters([1, 2, 3])
+        for host in site.running():
+            site.paste(f"openssl s_client -connect {host}:2379 -verify_hostname db.example "
+                       "-verify_return_error -CAfile ~/.config/kvapp/certs/ca.pem")
+
+
+@case(timeout=120)
+def a_cluster_with_a_witness_survives_the_loss_of_a_data_member(env: Environment) -> None:
+    init, = commands_of("WITNESS.md", "Two servers and a witness")
+    with site_of(env, init=init) as site:
+        site.wait_for_health()
+        expect_equal([member["id"] for member in site.members() if member.get("witness")], [3],
+                     "the witnesses")
+        site.paste("kvapp client put planet earth")
+        site.servers["db1"].kill()
+        expect_equal(site.paste("kvapp client getset planet mars"), "earth\n", "the key")
+
+
+@case(timeout=120)
+def a_read_replica_is_added_and_a_member_removed(env: Environment) -> None:
+    with site_of(env) as site:
+        site.paste("kvapp client put planet earth")
+        for output in (paste_section(site, "SCALING.md", "Read replicas"),
+                       site.paste("kvapp client member add db5 --learner")):
+            for command in re.findall(r"(?m)^    (scp .*|kvapp server .*)", output):
+                site.paste(command)
+        read = f"redis-cli -h db4 -p 9080 --tls --cacert ca.pem --user app --pass {site.url()[1]} "
+        site.paste(COPY_CA)
+        wait_until(lambda: site.attempt(read + "get planet")[1].endswith("earth\n"), WAIT_S,
+                   "the replica serves reads")
+        paste_section(site, "MEMBERSHIP.md", "Removing a server")
+        site.servers["db5"].wait(WAIT_S)
+        paste_section(site, "MEMBERSHIP.md", "Changing the leader")
+        expect_equal([(member["id"], member["voter"]) for member in site.members()],
+                     [(1, True), (2, True), (3, True), (4, False)], "the members")
+        expect(re.search(r"db3:8080.* leader ", site.paste("kvapp client status")), "the leader")
+
+
+@case(timeout=120)
+def users_are_added_and_log_in(env: Environment) -> None:
+    with site_of(env) as site:
+        site.paste("kvapp client put session abc; " + COPY_CA)
+        get = program_of("CLIENT.md", "TLS and passwords")
+        expect_equal(site.paste(f"XDG_CONFIG_HOME=/dev/null KVAPP_PASSWORD={site.url()[1]} {get}"),
+                     "abc\n", "a read without the administrator's file")
+        site.paste("kvapp client acl deluser app")
+        paste_section(site, "REDIS-CLIENTS.md", "Connecting Redis clients")
+        site.paste(f"grep -q db3 app.py && {sys.executable} -m py_compile app.py")
+        site.paste("kvapp client acl deluser shop")
+        paste_section(site, "SECURITY.md", "Users")
+        keep_running(site, *examples_of("CONSOLE.md")).wait_for("/#token=")
+
+        admin = site.directory / "admin.conf"
+        password = re.findall(r"(?m)^password = (.*)", admin.read_text("ascii"))[0]
+        admin.write_text(program_of("SECURITY.md", "Without kvapp init").replace("...", password))
+        site.paste("mv ~/.config/kvapp/certs ~")
+        expect("~orders:*" in site.paste("kvapp client acl list"), "a handwritten admin.conf works")
+
+
+@case(timeout=120)
+def the_c_program_writes_its_key(env: Environment) -> None:
+    build = os.path.dirname(release_of(env))  # The library of a sanitizer needs other flags.
+    compile_it, = re.findall(r"Compile it with `(.*?)`", text_of("CLIENT.md"))
+    with site_of(env) as site:
+        (site.root / "home/program.c").write_text(program_of("CLIENT.md", "C library"), "utf-8")
+        site.variables.update(PKG_CONFIG_PATH=build + "/meson-private", CPATH=str(ROOT / "include"),
+                              LIBRARY_PATH=build, LD_LIBRARY_PATH=build)
+        expect_equal(site.paste(f"{COPY_CA}; {compile_it} -Wall -Wextra"), "", "warnings")
+        for mistake, cause in (("KVAPP_PASSWORD=wrong ./a.out", "password"),
+                               ("cd ..; home/a.out", "ca.pem")):
+            status, output = site.attempt(mistake)
+            expect(status == 1 and cause in output, "it explains a failure", status, output)
+        site.paste(f"KVAPP_PASSWORD={site.url()[1]} ./a.out")
+        expect_equal(site.paste("kvapp client get planet"), "earth\n", "the key")
+
+
+@case(timeout=120)
+def the_lock_program_writes_only_with_the_lock(env: Environment) -> None:
+    connect = program_of("REDIS-CLIENTS.md", "Python").partition("while True:")[0]
+    with site_of(env) as site:
+        (site.root / "home/lock.py").write_text(
+            connect + program_of("LOCKS.md", "With a Redis client"), "utf-8")
+        locked_write = f"{COPY_CA}; REDIS_PASSWORD={site.url()[1]} {sys.executable} lock.py; "
+        site.paste("kvapp client put lock other")
+        expect_equal(site.paste(locked_write + "kvapp client exists data"), "0\n", "without it")
+        site.paste("kvapp client del lock")
+        expect_equal(site.paste(locked_write + "kvapp client keys '*'"), "data\n", "with it")
 
 
 @case(timeout=120)
@@ -82,7 +187,7 @@ def the_search_program_prints_what_its_comments_say(env: Environment) -> None:
     program = program_of("SEARCH.md", "Example")
     with site_of(env) as site:
         (site.root / "home/search.py").write_text(program, encoding="utf-8")
-        printed = site.paste(f"cp ~/.config/kvapp/certs/ca.pem .; REDIS_PASSWORD={site.url()[1]} "
+        printed = site.paste(f"{COPY_CA}; REDIS_PASSWORD={site.url()[1]} "
                              f"{sys.executable} search.py")
     expect_equal(printed.splitlines(), re.findall(r"(?m)^# (\[.*)", program), "the output")
 
@@ -90,17 +195,27 @@ def the_search_program_prints_what_its_comments_say(env: Environment) -> None:
 @case(timeout=120)
 def backups_are_taken_and_verified(env: Environment) -> None:
     with site_of(env) as site:
-        for example in examples_of("BACKUP.md", "Taking a backup"):
-            paste(site, example)
+        paste_section(site, "BACKUP.md", "Taking a backup")
         mkdir, scheduled = examples_of("BACKUP.md", "Scheduled backups")
         paste(site, mkdir)
         for example in [scheduled, *examples_of("BACKUP.md", "Continuous archiving")]:
             site.paste("rm -rf backups/*")
             with in_background(site, example.command):
-                for check in examples_of("BACKUP.md", "Checking an archive"):
-                    paste(site, check)
-        for example in examples_of("BACKUP.md", "The backup service"):
-            paste(site, example)
+                paste_section(site, "BACKUP.md", "Checking an archive")
+        paste_section(site, "BACKUP.md", "The backup service")
+
+
+@case(timeout=120)
+def backups_reach_a_bucket(env: Environment) -> None:
+    export, scheduled = commands_of("BACKUP.md", "Backups to S3")
+    with site_of(env) as site, Bucket() as bucket:
+        site.variables.update(bucket.variables(AWS_ACCESS_KEY_ID="", AWS_SECRET_ACCESS_KEY=""))
+        bucket.region = export.partition("AWS_REGION=")[2]
+        paste(site, export.replace("...", bucket.key_id, 1).replace("...", bucket.secret))
+        job = keep_running(site, scheduled)
+        wait_until(lambda: any(".backup" in key for key in bucket.keys()), WAIT_S, "a backup")
+        paste(site, "kvapp verify " + scheduled.split()[-1])
+        job.stop_quietly()
 
 
 def make_the_mistake(site: Site) -> None:
@@ -132,7 +247,8 @@ def a_mistake_is_found_and_undone(env: Environment) -> None:
             wait_until(lambda: " SET " in site.attempt(search)[1], WAIT_S, "the archive has it")
             found = paste(site, inspect)
             revision = int(re.findall(r"(\d+) +\S+ +FLUSHALL", found)[0])
-            for example in (preview, undo, deployment, rewind):
+            for example in (preview, undo, deployment, rewind,
+                            *examples_of("RECOVERY.md", "Point-in-time recovery")):
                 command = example.command.replace("'10m ago'", start).replace("'5m ago'", end)
                 command = re.sub(r"\b471([12])\b", lambda last: str(revision - 2 + int(last[1])),
                                  command)
@@ -140,7 +256,7 @@ def a_mistake_is_found_and_undone(env: Environment) -> None:
                 expect(example is not deployment or '"/app/mode"' in output, "the preview", output)
         expect_equal(site.paste("kvapp client dbsize"), "4704\n", "the number of keys")
         expect_equal(site.paste("kvapp client lrange queue 0 -1").count("\n"), 2, "the elements")
-        site.paste(f"kvapp verify before-{revision}.backup")
+        site.paste(f"kvapp verify before-{revision}.backup && kvapp verify before.backup")
 
 
 if __name__ == "__main__":

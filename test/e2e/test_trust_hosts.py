@@ -232,7 +232,7 @@ def a_lost_ca_key_is_replaced(env: Environment) -> None:
         status, output = site.attempt("kvapp cert --renew")
         expect(status == 1 and "not the CA of this cluster" in output, "another CA", output)
         site.paste("rm -r certs && kvapp client put planet earth", site.directory)
-        for command in (commands_of("SECURITY.md", "A lost CA key")[0],
+        for command in (*commands_of("SECURITY.md", "A lost CA key"),
                         commands_of("SECURITY.md", "Rotating the CA")[2]):
             site.install(site.paste(command, site.directory))
             site.wait_for_health()

@@ -24,6 +24,7 @@ from namespaces import need_namespaces
 from tap import expect, expect_equal, wait_until
 
 HOSTS = [f"db{number}" for number in range(1, 6)]
+ALIASES = {"db4": "new", "db5": "old hosted"}  # The manual has Redis and etcd on these.
 WAIT_S = 60
 HEALTHY = "OK, the cluster serves reads and writes\n"
 PROTECTIONS = " --tls-clients required --audit audit.log --etcd-port 2379 --http-host 0.0.0.0"
@@ -46,7 +47,8 @@ def write_script(path: Path, text: str) -> None:
 def network(folder: Path) -> Iterator[None]:
     """Connects the hosts to a bridge, and gives them names."""
     need_namespaces()
-    names = "".join(f"10.77.0.{number} {host}\n" for number, host in enumerate(HOSTS, 1))
+    names = "".join(f"10.77.0.{number} {host} {ALIASES.get(host, '')}\n"
+                    for number, host in enumerate(HOSTS, 1))
     (folder / "hosts.txt").write_text("127.0.0.1 localhost\n" + names, encoding="ascii")
     subprocess.run(["mount", "-t", "tmpfs", "none", "/run"], check=True)
     subprocess.run(["mount", "--bind", folder / "hosts.txt", "/etc/hosts"], check=True)
@@ -68,36 +70,14 @@ def network(folder: Path) -> Iterator[None]:
         subprocess.run(["umount", "--lazy", "/etc/hosts", "/run"], check=True)
 
 
-class Site:
-    """The hosts, and the administrator's terminal."""
+class Shell:
+    """A terminal with a new home directory. PATH does not have kvapp yet."""
 
-    def __init__(self, env: Environment, options: str) -> None:
+    def __init__(self, env: Environment) -> None:
         self.env, self.root = env, Path(env.folder)
-        self.directory = self.root / "home/.config/kvapp"
-        self.servers: dict[str, Server] = {}
-        self.copied: list[str] = []  # the hosts that have got a file, and have not started since
-        for name in ["bin", "home", *HOSTS]:
-            (self.root / name).mkdir()
-        (self.root / "bin/kvapp").symlink_to(env.binary)
-        write_script(self.root / "bin/scp", SCP)
-        write_script(self.root / "bin/ssh", SSH)
-        self.variables = environment_of(PATH=f"{self.root}/bin:{os.environ['PATH']}",
-                                        HOME=str(self.root / "home"), HOSTS=str(self.root),
-                                        KVAPP_TIMEOUT="30s")
+        (self.root / "home").mkdir()
+        self.variables = environment_of(HOME=str(self.root / "home"), KVAPP_TIMEOUT="30s")
         del self.variables["XDG_CONFIG_HOME"]
-        init, *steps, user = commands_of("GETTING-STARTED.md", "A secure cluster")
-        expect_equal([step.split()[0] for step in steps], ["scp"] * 3 + ["kvapp"], "the steps")
-        options += " " + shlex.join(["--io", env.io] + env.threads + ELECTIONS + SMALL_SEGMENTS)
-        self.expect_printed(steps + [user], self.paste(init + options))
-        for step in steps:
-            self.paste(step)
-        self.login = self.paste(user)
-
-    def expect_printed(self, commands: list[str], output: str) -> None:
-        """The manual and kvapp's own instructions agree."""
-        for command in commands:
-            expect("    " + command.replace("~", str(self.root / "home")) + "\n" in output,
-                   "the instructions", command, output)
 
     def attempt(self, command: str, where: Path | None = None) -> tuple[int, str]:
         done = subprocess.run(["bash", "-o", "pipefail", "-ec", command], text=True, check=False,
@@ -108,6 +88,40 @@ class Site:
         return done.returncode, done.stdout
 
     def paste(self, command: str, where: Path | None = None) -> str:
+        status, output = self.attempt(command, where)
+        expect(status == 0, f"exit status {status}", command, output)
+        return output
+
+
+class Site(Shell):
+    """The hosts, and the administrator's terminal. `init` replaces the tutorial's first step."""
+
+    def __init__(self, env: Environment, options: str, init: str) -> None:
+        super().__init__(env)
+        self.directory = self.root / "home/.config/kvapp"
+        self.servers: dict[str, Server] = {}
+        self.copied: list[str] = []  # the hosts that have got a file, and have not started since
+        for name in ["bin", *HOSTS]:
+            (self.root / name).mkdir()
+        (self.root / "bin/kvapp").symlink_to(env.binary)
+        write_script(self.root / "bin/scp", SCP)
+        write_script(self.root / "bin/ssh", SSH)
+        self.variables.update(PATH=f"{self.root}/bin:{os.environ['PATH']}", HOSTS=str(self.root))
+        usual, *steps, user = commands_of("GETTING-STARTED.md", "A secure cluster")
+        expect_equal([step.split()[0] for step in steps], ["scp"] * 3 + ["kvapp"], "the steps")
+        options += " " + shlex.join(["--io", env.io] + env.threads + ELECTIONS + SMALL_SEGMENTS)
+        self.expect_printed(steps + [user], self.paste((init or usual) + options))
+        for step in steps:
+            self.paste(step)
+        self.login = self.paste(user)
+
+    def expect_printed(self, commands: list[str], output: str) -> None:
+        """The manual and kvapp's own instructions agree."""
+        for command in commands:
+            expect("    " + command.replace("~", str(self.root / "home")) + "\n" in output,
+                   "the instructions", command, output)
+
+    def paste(self, command: str, where: Path | None = None) -> str:
         """A `kvapp server` command runs on the hosts that have just got their files."""
         if command.startswith("kvapp server "):
             while self.copied:
@@ -115,9 +129,7 @@ class Site:
             return ""
         if command.startswith("scp "):
             self.copied.append(command.split()[-1].split(":")[0])
-        status, output = self.attempt(command, where)
-        expect(status == 0, f"exit status {status}", command, output)
-        return output
+        return super().paste(command, where)
 
     def start(self, host: str, command: str) -> None:
         write_script(self.root / "bin" / host,
@@ -168,9 +180,9 @@ class Site:
 
 
 @contextlib.contextmanager
-def site_of(env: Environment, options: str = "") -> Iterator[Site]:
+def site_of(env: Environment, options: str = "", init: str = "") -> Iterator[Site]:
     with network(Path(env.folder)):
-        yield Site(env, options)
+        yield Site(env, options, init)
         for server in env.servers:
             if server.running:
                 expect_equal(server.terminate(WAIT_S), 0, "exit status")

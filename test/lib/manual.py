@@ -1,6 +1,6 @@
 """
-Reads examples from the manual, so that tests run them as they are written. test/tidy/examples.py
-checks that some test reads each example.
+Reads examples from the manual, so that tests run them as they are written. A rule in
+test/tidy/manual_examples.py checks that some test reads each example.
 """
 
 import re
@@ -15,7 +15,7 @@ PROMPTED = re.compile(r"^([$#]) (.*; do\n(?s:.*?)done|.*)\n((?:[^$#\n].*\n)*)", 
 
 # How the examples begin that no test runs as written, and why. The functions below omit them.
 NOT_RUN = {
-    "./dev start": "builds the whole project",
+    "./dev start": "builds the whole project, as do `./dev demo` and `./dev test` beside it",
     "./dev bench": "takes hours, and needs an idle machine",
     "editor ": "is interactive",
     "kube-apiserver ": "is a fragment, which ends in `...`",

@@ -5,9 +5,10 @@ $KVAPP_TEST_REDIS has the path of another redis-server or valkey-server.
 
 import json
 import os
+import shutil
 import subprocess
 import tempfile
-from typing import Any
+from typing import Any, Self
 
 import resp
 from cluster import HOST, REPORTS, Cluster, Environment, die_with_parent, environment_of
@@ -15,6 +16,9 @@ from tap import expect, expect_equal, wait_until
 
 # Debian's redis-tools has the server under this name; argv[0] selects what the program does.
 SERVER = os.environ.get("KVAPP_TEST_REDIS", "/usr/bin/redis-check-rdb")
+# ./dev unpacks Debian's etcd-server here, because installing it would start a service.
+UNPACKED_ETCD = os.path.join(os.path.dirname(__file__), "../../build-unpacked/usr/bin/etcd")
+ETCD = os.environ.get("KVAPP_TEST_ETCD") or shutil.which("etcd") or UNPACKED_ETCD
 PATIENCE_S = 30
 FIELD_EXPIRY_MAX_MS = 2 ** 46 - 1  # kvapp shortens the later times that Valkey allows.
 
@@ -38,6 +42,23 @@ class Process:
     def stop_quietly(self) -> None:
         self.process.kill()
         self.process.wait()
+
+    def wait_for(self, text: str, count: int = 1) -> Self:
+        def has_printed() -> bool:
+            has_exited = self.process.poll() is not None
+            is_there = self.output().count(text) >= count
+            expect(is_there or not has_exited, "the process has exited", self.output())
+            return is_there
+        wait_until(has_printed, PATIENCE_S, f"the output {text!r}")
+        return self
+
+    def expect_exit(self, status: int, *texts: str) -> str:
+        self.process.wait(4 * PATIENCE_S)
+        output = self.output()
+        expect(self.process.returncode == status and all(text in output for text in texts)
+               and not REPORTS.search(output), f"expected status {status} with {texts}",
+               self.process.returncode, output)
+        return output
 
 
 class Redis(Process):
@@ -105,23 +126,6 @@ class Migrate(Process):
     def __init__(self, env: Environment, cluster: Cluster, *words: str, **variables: str) -> None:
         super().__init__(env, ["kvapp", "migrate", "--cluster", cluster.text, "--io", env.io,
                                "--timeout", f"{PATIENCE_S}s", *words], env.binary, **variables)
-
-    def wait_for(self, text: str, count: int = 1) -> "Migrate":
-        def has_printed() -> bool:
-            has_exited = self.process.poll() is not None
-            is_there = self.output().count(text) >= count
-            expect(is_there or not has_exited, "migrate has exited", self.output())
-            return is_there
-        wait_until(has_printed, PATIENCE_S, f"the output {text!r}")
-        return self
-
-    def expect_exit(self, status: int, *texts: str) -> str:
-        self.process.wait(4 * PATIENCE_S)
-        output = self.output()
-        expect(self.process.returncode == status and all(text in output for text in texts)
-               and not REPORTS.search(output), f"expected status {status} with {texts}",
-               self.process.returncode, output)
-        return output
 
 
 def as_dict(pairs: list[Any]) -> dict[bytes, Any]:

@@ -19,12 +19,9 @@ import grpc
 import resp
 import rpc
 from cluster import HOST, Cluster, Environment, die_with_parent
-from migrating import PATIENCE_S, Redis, as_dict, info
+from migrating import ETCD, PATIENCE_S, Redis, as_dict, info
 from tap import Skip, expect, expect_equal, wait_until
 
-# ./dev unpacks Debian's etcd-server here, because installing it would start a service.
-UNPACKED_ETCD = os.path.join(os.path.dirname(__file__), "../../build-unpacked/usr/bin/etcd")
-ETCD = os.environ.get("KVAPP_TEST_ETCD") or shutil.which("etcd") or UNPACKED_ETCD
 CLIENT_PORT_OFFSET = 1000
 GONE = (OSError, resp.Closed, resp.NoAnswer)
 LIBRARY = "#!lua name=shop\nredis.register_function('seven', function() return 7 end)"

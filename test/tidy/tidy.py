@@ -15,6 +15,7 @@ import subprocess
 import sys
 
 from c_text import code_of, functions, line_of, sources
+from manual_examples import every_example_is_run, excused_examples_exist
 from node_walls import node_calls_go_down, node_parts_keep_their_fields
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -699,6 +700,8 @@ def exceptions_are_still_needed(tree):
 # Each rule, and a tree in which it must find something.
 HEADER = "/* It. */\n#ifndef A\n#define A\n%s#endif\n"
 PART = {"src/node/node.h": "    struct reads reads;\n", "src/node/reads/a.h": "struct reads {\n"}
+EXAMPLE = {"docs/A.md": "# A\n\n## B\n\n    $ ls\n"}
+READER = "from manual import *\n"
 RULES = [
     (includes_follow_the_arrows, {"src/raft/a.c": '#include "io/io.h"\n'}),
     (fronts_do_not_see_the_node, {"src/front/a.c": '#include "node/tls.h"\n',
@@ -751,6 +754,10 @@ RULES = [
     (quoted_messages_exist, {"README.md": "    INFO  node 1: the cat sat on the mat\n",
                              "src/io/a.c": 'log("the cat is on %s");\n'}),
     (quoted_messages_exist, {"README.md": "| what you see | |\n|---|---|\n| `a cat sat` | |\n"}),
+    (every_example_is_run, EXAMPLE | {"test/a.py": READER + 'commands_of("A.md", "A")'}),
+    (every_example_is_run, EXAMPLE | {"test/a.py": READER + 'commands_of("A.md", "B")[0]'}),
+    (every_example_is_run, EXAMPLE | {"test/a.py": READER + 'program_of("A.md", "B")'}),
+    (excused_examples_exist, EXAMPLE),
     (nobodys_machine_is_named, {"README.md": "/ho" "me/somebody\n"}),
 ]
 

@@ -21,6 +21,7 @@ from archives import Archive, Writes
 from certificates import Authority
 from cluster import Cluster, Environment, Server, check_all_there
 from container import make_group
+from manual import commands_of
 from planted import (RESUME_S, Supervisor, attempt, health, is_held, planted, poison, supervised,
                      wait_for_writes)
 from tap import Skip, case, expect, expect_equal, release_of, run, wait_until
@@ -116,10 +117,13 @@ def operator_voids(env: Environment, kind: str) -> None:
         expect(re.search(r'held: .* entry \d+ \(hset.* on key "victim", logged at 2.*node %d has '
                          r"not reported" % down.id, told), "health explains it", told)
         expect_held_on_the_web_page(rest[0])
-        dry = env.client(cluster, "quarantine", "void", "--dry-run")
+        entry = re.findall(r"held: .*? entry (\d+) \(hset", told)[0]
+        preview, void = (re.sub(r"\d+", entry, command).split()[2:]
+                         for command in commands_of("RECOVERY.md", "Voiding an entry manually"))
+        dry = env.client(cluster, *preview)
         expect(dry.returncode == 0 and b"risk: node %d" % down.id in dry.stdout, "a dry run", dry)
         expect(all(map(is_held, rest)), "nothing is voided without the operator")
-        done = env.client(cluster, "quarantine", "void", timeout=60)
+        done = env.client(cluster, *void, timeout=60)
         expect(done.returncode == 0 and b"is void" in done.stdout, "the command", done)
         wait_for_writes(rest)
         expect_refused_everywhere(supervisor, poison(kind))
