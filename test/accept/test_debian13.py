@@ -16,6 +16,7 @@ import tempfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+from cluster import Environment
 from debian_system import Debian, bootstrap, call, with_version
 from tap import Skip, case, expect, expect_equal, run
 
@@ -64,6 +65,14 @@ def system():
         copy_checkout(FOLDER["path"] + "/srv/kvapp")
         FOLDER["is_made"] = True
     return FOLDER["path"]
+
+
+@case(timeout=LIMIT_S)
+def the_demo_runs_as_the_very_first_command(env: Environment) -> None:
+    del env
+    system()
+    output = in_checkout("./dev demo")
+    expect("not optimized" in output and "stopped cleanly" in output, output[-2000:])
 
 
 @case(timeout=LIMIT_S)
