@@ -2,7 +2,7 @@
 HAProxy in front of three servers, with the configuration of docs/MONITORING.md: clients that know
 only its address write to the leader, whichever server that is.
 """
-# packages: haproxy python3-redis
+# packages: haproxy iproute2 python3-redis redis-tools
 
 import os
 import re
@@ -13,8 +13,11 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
-from cluster import HOST, die_with_parent
+from cluster import HOST, Environment, die_with_parent
+from hosts import WAIT_S, site_of
 from manual import program_of
+from namespaces import enter_namespaces
+from pasting import keep_running
 from tap import case, expect, expect_equal, run, wait_until
 
 import redis
@@ -102,5 +105,20 @@ def writes_go_on_through_two_failovers(env):
         haproxy.wait(10)
 
 
+@case(timeout=120)
+def the_unchanged_configuration_serves_a_cluster_from_init(env: Environment) -> None:
+    with site_of(env, "--http-host 0.0.0.0 --names localhost --redis-writes refuse") as site:
+        (site.root / "home/haproxy.cfg").write_text(program_of("MONITORING.md", "HAProxy"), "ascii")
+        site.paste("cp ~/.config/kvapp/certs/ca.pem .")
+        keep_running(site, HAPROXY + " -db -f haproxy.cfg")
+        write = (f"REDISCLI_AUTH={site.url()[1]} redis-cli -h localhost --tls --cacert ca.pem "
+                 "--user app set planet earth")
+        for leader in (1, 2):
+            site.paste(f"kvapp client leader transfer {leader}")
+            wait_until(lambda: all(site.attempt(write) == (0, "OK\n") for _ in range(3)), WAIT_S,
+                       f"writes reach server {leader}")
+
+
 if __name__ == "__main__":
+    enter_namespaces()
     run()

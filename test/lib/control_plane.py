@@ -49,9 +49,12 @@ def free_ports(count):
 
 
 class ControlPlane:
-    """Runs within a `with` statement. `store` has endpoints to use instead of a new etcd."""
+    """
+    Runs within a `with` statement. `store` has endpoints to use instead of a new etcd, and
+    `api_options` are added to those of the API server.
+    """
 
-    def __init__(self, folder, store=None):
+    def __init__(self, folder, store=None, api_options=None):
         self.folder = folder
         self.store = store
         self.kubeconfig = os.path.join(folder, "kubeconfig")
@@ -59,7 +62,7 @@ class ControlPlane:
         self.authority = Authority(folder)
         self.token = secrets.token_hex()
         self.port = None
-        self.api_options = {}
+        self.api_options = dict(api_options or {})
         self.processes = []
         self.idle = threading.local()
         self.nodes = Nodes(self)
@@ -109,7 +112,7 @@ class ControlPlane:
                 "listen-client-urls": clients, "advertise-client-urls": clients,
                 "listen-peer-urls": peers, "initial-advertise-peer-urls": peers,
                 "initial-cluster": "default=" + peers})
-        self.api_options = {
+        self.api_options |= {
             "bind-address": "127.0.0.1", "secure-port": self.port,
             "advertise-address": "127.0.0.1", "endpoint-reconciler-type": "none",
             "tls-cert-file": certificate, "tls-private-key-file": certificate,

@@ -110,7 +110,7 @@ class Site(Shell):
         usual, *steps, user = commands_of("GETTING-STARTED.md", "A secure cluster")
         expect_equal([step.split()[0] for step in steps], ["scp"] * 3 + ["kvapp"], "the steps")
         options += " " + shlex.join(["--io", env.io] + env.threads + ELECTIONS + SMALL_SEGMENTS)
-        self.expect_printed(steps + [user], self.paste((init or usual) + options))
+        self.expect_printed(steps + [user], self.paste(f"{init or usual} {options}"))
         for step in steps:
             self.paste(step)
         self.login = self.paste(user)

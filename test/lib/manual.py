@@ -18,7 +18,6 @@ NOT_RUN = {
     "./dev start": "builds the whole project, as do `./dev demo` and `./dev test` beside it",
     "./dev bench": "takes hours, and needs an idle machine",
     "editor ": "is interactive",
-    "kube-apiserver ": "is a fragment, which ends in `...`",
     "kubectl logs ": "needs a kubelet",
     "kubectl port-forward ": "needs a kubelet",
 }
