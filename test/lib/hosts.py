@@ -76,7 +76,8 @@ class Shell:
     def __init__(self, env: Environment) -> None:
         self.env, self.root = env, Path(env.folder)
         (self.root / "home").mkdir()
-        self.variables = environment_of(HOME=str(self.root / "home"), KVAPP_TIMEOUT="30s")
+        self.variables = environment_of(HOME=str(self.root / "home"), KVAPP_TIMEOUT="30s",
+                                        DISPLAY="", WAYLAND_DISPLAY="")  # Opens no browser.
         del self.variables["XDG_CONFIG_HOME"]
 
     def attempt(self, command: str, where: Path | None = None) -> tuple[int, str]:
