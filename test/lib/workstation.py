@@ -9,6 +9,7 @@ from cluster import CLIENT_OFFSET, ELECTIONS, HOST, SMALL_SEGMENTS, Environment,
 from tap import expect_equal, wait_until
 
 WAIT_S = 40
+STARTED = re.compile("serving clients at|running as a witness at|asking the other servers")
 
 
 def without_cluster_note(output: str) -> str:
@@ -53,10 +54,14 @@ class Terminal:
             self.start(int(number), *shlex.split(words))
 
     def start(self, number: int, *words: str) -> Server:
+        """Waits until it has started or exited, because a refused client gives up quickly."""
         server = Server(self.env.binary, number, 0, self.env.folder, list(words))
+        earlier = len(server.log())
         server.start("--data-dir", server.data)
         self.env.servers.append(server)
         self.servers[number] = server
+        wait_until(lambda: not server.running or STARTED.search(server.log(), earlier), WAIT_S,
+                   f"server {number} has started")
         return server
 
     def wait_for_voters(self, ids: list[int]) -> None:
