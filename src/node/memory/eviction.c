@@ -55,6 +55,13 @@ static uint64_t size_to_keep(const struct kvapp_node *node)
     return state_max(node) - margin(node) - state_max(node) / SNAPSHOT_PARTS;
 }
 
+/* Returns the most that one write can get. Once nothing is left to evict, writes may use the margin
+ * too, so non-evictable keys reduce that room first. */
+static uint64_t size_after_evictions(const struct kvapp_node *node)
+{
+    return least(size_to_keep(node), minus(state_max(node), node->eviction.exempt));
+}
+
 static uint64_t size_to_wait(const struct kvapp_node *node)
 {
     return minus(node->memory.members.room, node->eviction.found_nothing ? 0 : margin(node));
@@ -244,6 +251,9 @@ void eviction_step(struct kvapp_node *node)
         prng_init(&eviction->chance, io_random(node->io));
     }
     eviction->seen_index = kv_applied_index(node_kv(node));
+    if (kv_map(node_kv(node)) != NULL) {
+        eviction->exempt = victims_exempt_memory(kv_map(node_kv(node)));
+    }
     if (eviction->command.size == 0 && eviction->index <= eviction->seen_index) {
         eviction->credit = is_shrinking(node) ? eviction->credit + eviction->freeing / 2 : 0;
         eviction->freeing = 0;
@@ -302,7 +312,7 @@ bool eviction_admits_write(struct kvapp_node *node, struct slice command)
     const uint64_t growth =
         result_growth(map, command) + (map == NULL ? 0 : kv_kept_size(map, command));
     const uint64_t before = eviction->growth;
-    eviction->growth = growth < size_to_keep(node) ? growth : 0; /* Else no eviction helps. */
+    eviction->growth = growth < size_after_evictions(node) ? growth : 0; /* Else nothing helps. */
     if (has_room(node) || !write_needs_space(command) ||
         takes_credit(node, command.size + eviction->growth)) {
         eviction->growth = 0;
@@ -318,19 +328,22 @@ bool eviction_rejects_upload(const struct kvapp_node *node, const struct request
     struct command part;
     if (!node->eviction.is_active || !operation_has(command.data[0], CHANGES_UPLOAD) ||
         command_decode(command, &part) != 0 || (part.options & OPTION_MAY_FREE) != 0 ||
-        part.expected_revision <= size_to_keep(node)) {
+        part.expected_revision <= size_after_evictions(node)) {
         return false;
     }
-    memory_refuse_size(&node->memory, request, "the write is larger than the whole cache: it",
+    memory_refuse_size(&node->memory, request,
+                       part.expected_revision > size_to_keep(node)
+                           ? "the write is larger than the whole cache: it"
+                           : "keys that cannot be evicted leave no room for the write: it",
                        part.expected_revision);
     return true;
 }
 
 uint64_t eviction_room_max(const struct kvapp_node *node)
 {
-    const uint64_t evictable = node->memory.usage.bytes[MEMORY_KEYS];
+    const uint64_t keys = node->memory.usage.bytes[MEMORY_KEYS];
     const bool can_evict = node->memory.makes_room && !node->eviction.found_nothing;
-    return can_evict ? minus(size_to_keep(node), minus(kv_memory(node_kv(node)), evictable)) : 0;
+    return can_evict ? minus(size_after_evictions(node), minus(kv_memory(node_kv(node)), keys)) : 0;
 }
 
 void eviction_make_room(struct kvapp_node *node, uint64_t bytes)

@@ -46,6 +46,7 @@ struct eviction {
     uint64_t aged_index; /* the previous marked_index; newer keys are not evicted for a snapshot */
     uint64_t marked_ms;
     bool takes_new_keys; /* Writes have waited too long for a snapshot. */
+    uint64_t exempt;     /* victims_exempt_memory at the last step */
     uint64_t growth;     /* what the waiting write needs beyond its own bytes */
     uint64_t reserved;   /* bytes for the retry of a write that has exceeded its budget */
     uint64_t reserved_until_ms;
@@ -65,13 +66,14 @@ void eviction_applied(struct kvapp_node *node);
 bool eviction_admits_write(struct kvapp_node *node, struct slice command);
 bool eviction_admits_scripts(struct kvapp_node *node, size_t size);
 
-/* Rejects the first part of an upload that would not fit even if all keys were evicted, and returns
- * true. */
+/* Rejects the first part of an upload that would not fit even after all possible evictions, and
+ * returns true. */
 bool eviction_rejects_upload(const struct kvapp_node *node, const struct request *request,
                              struct slice command);
 
-/* Returns the most memory that evictions may free for one write, which is what an empty cache
- * would have. Nothing is evicted for a write that needs more. 0: this server does not evict. */
+/* Returns the most memory that evictions may free for one write, which is what the cache would
+ * have with only its non-evictable keys. Nothing is evicted for a write that needs more. 0: this
+ * server does not evict. */
 uint64_t eviction_room_max(const struct kvapp_node *node);
 
 /* A write needs at least `bytes`, and will be retried: evicts for it, and keeps that room free. */

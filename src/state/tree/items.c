@@ -126,18 +126,22 @@ static bool can_reuse(const struct item *before, struct slice value)
 /* Subtracts an item, which is about to be overwritten or removed. */
 static void subtract(struct items *items, const struct item *item)
 {
+    const uint64_t memory = item->outside == NULL ? item->value.size : item_value_memory(item);
     items->weight -= item_weight(item);
     items->expiring -= item->facts.expires_ms != 0;
+    items->persistent -= item->facts.expires_ms != 0 ? 0 : item->key.size + memory;
     items->of_fields -= item->fields_ms != 0;
-    items->outside -= item->outside == NULL ? 0 : item_value_memory(item);
+    items->outside -= item->outside == NULL ? 0 : memory;
 }
 
 static void add(struct items *items, const struct item *item)
 {
+    const uint64_t memory = item->outside == NULL ? item->value.size : item_value_memory(item);
     items->weight += item_weight(item);
     items->expiring += item->facts.expires_ms != 0;
+    items->persistent += item->facts.expires_ms != 0 ? 0 : item->key.size + memory;
     items->of_fields += item->fields_ms != 0;
-    items->outside += item->outside == NULL ? 0 : item_value_memory(item);
+    items->outside += item->outside == NULL ? 0 : memory;
 }
 
 /* Replaces the record at the place, whose nodes are not shared. */
@@ -325,5 +329,6 @@ void items_check(const struct items *items)
     CHECK(sums.outside == items->outside);
     CHECK(sums.weight == items->weight);
     CHECK(sums.expiring == items->expiring);
+    CHECK(sums.persistent == items->persistent);
     CHECK(sums.of_fields == items->of_fields);
 }

@@ -24,6 +24,7 @@ struct items {
     uint64_t outside;        /* memory of the values outside the nodes */
     uint64_t weight;         /* sum of item_weight */
     uint64_t expiring;       /* number of items that have an expiry */
+    uint64_t persistent;     /* memory of the keys and values of the other items */
     uint64_t of_fields;      /* number of hashes with fields that expire */
     struct item_place known; /* the last result of items_find_known; still valid if `is_found` */
 };

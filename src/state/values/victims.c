@@ -1,5 +1,6 @@
 #include "state/values/victims.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 
 #include <stdlib.h>
@@ -10,6 +11,7 @@ enum {
     SAMPLES_PER_VICTIM_MAX = 64,
     PROBES_MAX = 2 * SAMPLE_MAX, /* After a walk that has looked at so many keys, none follows. */
     ITEM_OVERHEAD = 24,          /* bytes of a key in its leaf, beside its name and value */
+    RECORD_OVERHEAD = 7,         /* the minimum of these bytes: flags, a revision and two sizes */
     IDLE_BITS = 40,
     PREFETCHED_KEYS = 32,
 };
@@ -28,6 +30,22 @@ bool victim_is_allowed(const struct map *map, unsigned database, const struct it
     return map_policy(map) != POLICY_NOEVICTION && !map_is_expired(map, item) &&
            (item->facts.expires_ms != 0 || !policy_needs_expiry(map_policy(map))) &&
            map_may_evict(map, database, item->key);
+}
+
+uint64_t victims_exempt_memory(const struct map *map)
+{
+    uint64_t memory = 0;
+    if (policy_needs_expiry(map_policy(map))) {
+        for (unsigned database = 0; database < least(DATABASES, map->database_count); database++) {
+            const struct items *items = &map->databases[database].items;
+            memory += items->persistent + (items_count(items) - items->expiring) * RECORD_OVERHEAD;
+        }
+        memory = minus(memory, changes_size(map).memory);
+    }
+    if (map->database_count > ETCD_KEYS_DATABASE) {
+        memory += items_memory(&map->databases[ETCD_KEYS_DATABASE].items);
+    }
+    return memory;
 }
 
 static uint64_t worth_of(const struct sample *sample, unsigned database, const struct item *item)

@@ -36,6 +36,10 @@ static inline bool policy_needs_expiry(enum eviction_policy policy)
 /* Whether the policy allows evicting this key. */
 bool victim_is_allowed(const struct map *map, unsigned database, const struct item *item);
 
+/* Returns the memory of the clients' keys that the policy never evicts, without the change stream.
+ * It is a lower bound, which omits the overhead of the trees. Visits no keys. */
+uint64_t victims_exempt_memory(const struct map *map);
+
 /*
  * Returns the victims, least valuable first; the caller frees the array. They may free less memory
  * than requested, since a call is limited to a few milliseconds. There are none if no key may be

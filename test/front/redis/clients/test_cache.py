@@ -16,6 +16,7 @@ MIB = 1024 * 1024
 VALUE = b"v" * 20000
 ROOM = 16 * MIB  # for keys and buffers, beside what an empty server uses
 KEYS = 2 * ROOM // len(VALUE)
+INVERT = "return redis.call('BITOP', 'NOT', KEYS[1], KEYS[2])"
 SMALL = ("--cache-size", "1M")
 
 
@@ -99,6 +100,46 @@ def a_value_larger_than_the_cache_is_refused_and_evicts_nothing(env):
         answer = resp.ask(server.client_address, "SET", "k", b"v" * limit, timeout=30)
         expect(answer.startswith(b"OOM") and b"larger than the whole cache" in answer, "", answer)
         expect_equal(resp.ask(server.client_address, "DBSIZE"), 50, "keys")
+
+
+def cache_with_persistent_keys(env: Environment) -> tuple[str, int]:
+    """Returns the address and the key count of a cache of 64 MiB. Keys without a TTL take 40 MiB,
+    and those with one take 16 MiB."""
+    cluster, limit = make_cache(env, "volatile-lru", size=1)
+    address = cluster.client_addresses[0]
+    resp.ask(address, "CONFIG", "SET", "maxmemory", limit + 3 * ROOM)
+    for key, size in (("large", 28 * MIB), ("small", 12 * MIB)):
+        expect_equal(resp.ask(address, "SET", key, b"v" * size, timeout=30), b"OK", "the reply")
+    fill(address, "page", KEYS // 2, ("EX", 3600))
+    return address, resp.ask(address, "DBSIZE")
+
+
+@case(timeout=90)
+def a_write_that_persistent_keys_leave_no_room_for_evicts_nothing(env: Environment) -> None:
+    address, count = cache_with_persistent_keys(env)
+    for request, cause in ((("SET", "k", b"v" * 28 * MIB), b"cannot be evicted"),
+                           (("BITOP", "NOT", "k", "large"), b"OOM"),
+                           (("EVAL", INVERT, 2, "k", "large"), b"OOM")):
+        reply = resp.ask(address, *request, timeout=30)
+        expect_equal(resp.ask(address, "DBSIZE"), count, f"the keys after {request[0]}")
+        expect(isinstance(reply, bytes) and cause in reply, "a refusal", request[0], reply)
+
+
+@case(timeout=90)
+def a_write_that_fits_beside_persistent_keys_gets_room(env: Environment) -> None:
+    for request, wanted in ((("SET", "k", b"v" * 12 * MIB), b"OK"),
+                            (("BITOP", "NOT", "k", "small"), 12 * MIB),
+                            (("EVAL", INVERT, 2, "k", "small"), 12 * MIB)):
+        address, count = cache_with_persistent_keys(env)
+        expect_equal(resp.ask(address, *request, timeout=30), wanted, request[0])
+        expect(resp.ask(address, "DBSIZE") < count, "keys were evicted", request[0])
+
+
+@case(timeout=90)
+def a_key_that_gets_a_ttl_makes_room_for_a_large_write(env: Environment) -> None:
+    address, _ = cache_with_persistent_keys(env)
+    resp.ask(address, "EXPIRE", "large", 3600)
+    expect_equal(resp.ask(address, "SET", "k", b"v" * 28 * MIB, timeout=30), b"OK", "the reply")
 
 
 @case(timeout=60)
