@@ -448,6 +448,7 @@ bool peers_find(const struct peers *peers, uint64_t id, struct peer_view *ret_vi
     const struct inbound *inbound = inbound_of(peers, id, PEER_MESSAGES);
     ret_view->is_reached = outbound->state == OUTBOUND_UP;
     ret_view->stream = outbound->state == OUTBOUND_UP ? outbound->stream : NULL;
+    ret_view->address = outbound->state == OUTBOUND_UP ? outbound->address : NULL;
     ret_view->failures = outbound->failures;
     ret_view->round_trips = outbound->round_trips;
     ret_view->level = outbound->level;

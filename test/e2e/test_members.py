@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import native
 import resp
 from cluster import (
-    Environment, CLIENT_OFFSET, check_all_there, fill, members, voters)
+    Environment, CLIENT_OFFSET, HOST, check_all_there, fill, members, voters)
 from tap import case, expect, expect_equal, run, wait_until
 
 
@@ -574,6 +574,24 @@ def a_cluster_that_moves_as_a_whole_finds_itself_by_the_list(env):
     with there.client() as client:
         expect_equal(client.get(b"k")[0], b"v", "value")
     there.wait_equal()
+
+
+@case(timeout=60)
+def a_majority_moves_in_one_change_only_to_where_it_responds(env: Environment) -> None:
+    cluster = env.cluster()
+    cluster.wait_settled()
+    cluster.stop()
+    there = env.cluster(start=False)
+    for server, moved in zip(cluster.servers, there.servers):
+        os.rename(server.data, moved.data)
+    there.start()
+    there.wait_equal()
+    wrong = ",".join(f"{one.id}={HOST}:{env.ports.take()}" for one in there.followers())
+    done = env.client(there, "member", "move", wrong)
+    expect(done.returncode == 1 and b"a quorum needs" in done.stderr, "a refusal", done)
+    change(env, there, "move", ",".join(f"{one.id}={one.address}" for one in there.servers))
+    expect_equal({number: one["address"] for number, one in members(env, there).items()},
+                 {one.id: one.address for one in there.servers}, "the addresses")
 
 
 # ---- who comes back ----

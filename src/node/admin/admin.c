@@ -168,11 +168,13 @@ struct plan_question admin_plan_question(const struct kvapp_node *node)
                                      .client_port_offset = node->config.client_port_offset};
     for (size_t i = 0; i < question.present->count; i++) {
         const uint64_t id = question.present->members[i].id;
+        struct peer_view peer = {0};
+        (void)shared_find_peer(&node->shared, id, &peer);
         question.views[i] = (struct plan_view){
             .reachable = peer_is_reachable(node, id),
             .caught_up = leadership_transfer_is_caught_up(node, id),
             .is_witness = member_is_witness(node, id),
-            .address = id == node->config.id ? node->config.address : NULL,
+            .address = id == node->config.id ? node->config.address : peer.address,
         };
     }
     return question;

@@ -155,6 +155,7 @@ struct peer_view {
     bool has_transfer;     /* A snapshot transfer has not ended yet, even if it has no file now. */
     const char *tls_error; /* why TLS with the peer fails; NULL: it does not */
     const struct io_stream *stream;      /* the connection to the peer; NULL: is_reached is false */
+    const char *address;                 /* the address of that connection, or NULL */
     uint64_t failures;                   /* failed connections and dropped messages */
     const struct histogram *round_trips; /* leader: of appends; NULL: none so far */
 };

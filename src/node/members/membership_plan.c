@@ -2,8 +2,8 @@
  * Applies the edits to a copy of the membership, one by one, and counts the voters of the old and
  * the new set. While voters change, decisions need a quorum of both (Raft paper, 6).
  *
- * A voter whose address changes is not ready until it responds at the new address. The leader can
- * verify that only for itself.
+ * A voter whose address changes is not ready until it responds at the new address. The leader knows
+ * that for itself, and for a member that it has already reached there.
  *
  * Raft allows a change that loses the quorum, but it could never be committed, and the cluster
  * would stall. So it is refused unless the operator forces it.

@@ -45,45 +45,6 @@ bool commands_member_parse_id(struct cli *cli, struct slice word, uint64_t *ret_
     return true;
 }
 
-/* A new address stays in the log, so it must be the one that the user means. */
-static bool has_no_zeros(struct cli *cli, const char *address)
-{
-    char sentence[ADDRESS_SENTENCE_SIZE];
-    if (address_check_zeros(address, sentence) != ADDRESS_ZEROS_NONE) {
-        (void)output_usage(&cli->output, "Error: %s", sentence);
-        return false;
-    }
-    return true;
-}
-
-/* Parses "4=host:port". Without "4=", the port is optional and the id is 0. */
-static bool parse_member(struct cli *cli, struct slice word, struct listed_member *ret_member)
-{
-    char error[OPTIONS_ERROR_SIZE];
-    struct address_list members;
-    const bool has_id = memchr(word.data, '=', word.size) != NULL;
-    if (!has_id && !new_member_has_directory(cli)) {
-        (void)output_usage(&cli->output,
-                           "Error: specify one member as ID=HOST:PORT, such as 4=127.0.0.1:8083%s",
-                           cli_config_path(cli) == NULL
-                               ? ""
-                               : "; or run this on the machine that has the CA's key, where it "
-                                 "writes the new server's file");
-        return false;
-    }
-    const int err = has_id
-                        ? address_list_parse((const char *)word.data, &members, error, sizeof error)
-                        : host_list_parse(&word, 1, &members, error, sizeof error);
-    if (err != 0 || members.count != 1) {
-        (void)output_usage(&cli->output, "Error: %s",
-                           err != 0 ? error : "specify only one member at a time");
-        return false;
-    }
-    *ret_member = members.at[0];
-    ret_member->id = has_id ? ret_member->id : 0;
-    return has_no_zeros(cli, ret_member->address);
-}
-
 static bool has_flag(const struct cli_call *call, enum option_id id)
 {
     return options_number(call->options, id) != 0;
@@ -132,7 +93,7 @@ static enum exit_status change_and_advise(struct cli *cli, const struct cli_call
 static enum exit_status run_add(struct cli *cli, const struct cli_call *call)
 {
     struct new_member new = {.is_witness = has_flag(call, OPTION_WITNESS)};
-    if (!parse_member(cli, call->arguments[1], &new.member)) {
+    if (!new_member_parse(cli, call->arguments[1], &new.member)) {
         return EXIT_USAGE;
     }
     enum exit_status exit_status = new_member_prepare(cli, &new);
@@ -175,7 +136,7 @@ static enum exit_status run_move(struct cli *cli, const struct cli_call *call)
 {
     struct kvapp_edit edit = {.kind = KVAPP_MOVE, .address = (const char *)call->arguments[2].data};
     if (!commands_member_parse_id(cli, call->arguments[1], &edit.id) ||
-        !has_no_zeros(cli, edit.address)) {
+        !new_member_check_address(cli, edit.address)) {
         return EXIT_USAGE;
     }
     if (!new_member_has_directory(cli)) {
@@ -196,6 +157,22 @@ static enum exit_status run_move(struct cli *cli, const struct cli_call *call)
     }
     new_member_done(&moved);
     return exit_status;
+}
+
+/* One change for all, or the administrator's file would get the old addresses of the others. */
+static enum exit_status run_move_list(struct cli *cli, const struct cli_call *call)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    struct address_list moved;
+    struct kvapp_edit edits[MEMBERS_MAX];
+    if (host_list_parse(&call->arguments[1], 1, &moved, error, sizeof error) != 0) {
+        return output_usage(&cli->output, "Error: %s", error);
+    }
+    for (size_t i = 0; i < moved.count; i++) {
+        edits[i] = (struct kvapp_edit){
+            .kind = KVAPP_MOVE, .id = moved.at[i].id, .address = moved.at[i].address};
+    }
+    return change(cli, call, edits, moved.count);
 }
 
 static enum exit_status run_list(struct cli *cli, const struct cli_call *call)
@@ -465,7 +442,7 @@ static enum exit_status run_replace(struct cli *cli, const struct cli_call *call
 {
     struct new_member new = {.is_witness = has_flag(call, OPTION_WITNESS)};
     if (!commands_member_parse_id(cli, call->arguments[1], &new.leaving) ||
-        !parse_member(cli, call->arguments[2], &new.member)) {
+        !new_member_parse(cli, call->arguments[2], &new.member)) {
         return EXIT_USAGE;
     }
     if (new.leaving == new.member.id) {
@@ -543,6 +520,15 @@ static const struct part parts[] = {
         .changes = true,
         .run = run_move,
     },
+    {
+        .name = "move",
+        .arguments = " ID=HOST:PORT,...",
+        .help = "Advertise the addresses of members that have already moved, as after `kvapp init "
+                "--move`",
+        .argument_count = 2,
+        .changes = true,
+        .run = run_move_list,
+    },
 };
 
 enum { PART_COUNT = sizeof parts / sizeof parts[0] };
@@ -577,9 +563,11 @@ void commands_member_print_help(FILE *out)
 
 enum exit_status commands_member_run(struct cli *cli, const struct cli_call *call)
 {
+    const bool has_list =
+        call->count > 1 && memchr(call->arguments[1].data, '=', call->arguments[1].size) != NULL;
     for (size_t i = 0; i < PART_COUNT; i++) {
         const struct part *part = &parts[i];
-        if (!slice_is_word(call->arguments[0], part->name)) {
+        if (!slice_is_word(call->arguments[0], part->name) || (part->run == run_move && has_list)) {
             continue;
         }
         if (call->count != part->argument_count || has_misplaced_flag(part, call)) {

@@ -28,6 +28,43 @@ bool new_member_has_directory(const struct cli *cli)
     return cluster_directory_find(cli_config_path(cli), path);
 }
 
+bool new_member_check_address(struct cli *cli, const char *address)
+{
+    char sentence[ADDRESS_SENTENCE_SIZE];
+    if (address_check_zeros(address, sentence) != ADDRESS_ZEROS_NONE) {
+        (void)output_usage(&cli->output, "Error: %s", sentence);
+        return false;
+    }
+    return true;
+}
+
+bool new_member_parse(struct cli *cli, struct slice word, struct listed_member *ret_member)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    struct address_list members;
+    const bool has_id = memchr(word.data, '=', word.size) != NULL;
+    if (!has_id && !new_member_has_directory(cli)) {
+        (void)output_usage(&cli->output,
+                           "Error: specify one member as ID=HOST:PORT, such as 4=127.0.0.1:8083%s",
+                           cli_config_path(cli) == NULL
+                               ? ""
+                               : "; or run this on the machine that has the CA's key, where it "
+                                 "writes the new server's file");
+        return false;
+    }
+    const int err = has_id
+                        ? address_list_parse((const char *)word.data, &members, error, sizeof error)
+                        : host_list_parse(&word, 1, &members, error, sizeof error);
+    if (err != 0 || members.count != 1) {
+        (void)output_usage(&cli->output, "Error: %s",
+                           err != 0 ? error : "specify only one member at a time");
+        return false;
+    }
+    *ret_member = members.at[0];
+    ret_member->id = has_id ? ret_member->id : 0;
+    return new_member_check_address(cli, ret_member->address);
+}
+
 static void choose_id(struct new_member *new)
 {
     uint64_t highest = new->leaving <= CHOSEN_ID_MAX ? new->leaving : 0;

@@ -27,6 +27,13 @@ struct new_member {
 /* Whether the client's configuration file is in a directory of `kvapp init` with the CA's key. */
 bool new_member_has_directory(const struct cli *cli);
 
+/* Refuses leading zeros: a new address stays in the log, so it must be the one that the user means.
+ * Like new_member_parse, it returns false after printing an error. */
+bool new_member_check_address(struct cli *cli, const char *address);
+
+/* Parses "4=host:port". Without "4=", the port is optional and the id is 0. */
+bool new_member_parse(struct cli *cli, struct slice word, struct listed_member *ret_member);
+
 /* Runs all steps that can fail, before the membership changes. Prints an error on failure. Call
  * new_member_done even after a failure. */
 enum exit_status new_member_prepare(struct cli *cli, struct new_member *new);
