@@ -72,7 +72,7 @@ static void put_new(struct buf *out, const struct config_change *changes, size_t
         out->size == 0 || out->data[out->size - 1] == '\n' || out->data[out->size - 1] == '\r';
     const char *before = is_complete ? "" : line_end;
     for (size_t i = 0; i < count; i++) {
-        if (!was_there[i]) {
+        if (!was_there[i] && !changes[i].removes) {
             buf_print(out, "%s%s = ", before, changes[i].option->name);
             put_value(out, changes[i].value);
             buf_append_slice(out, slice_of_string(line_end));
@@ -92,6 +92,9 @@ void config_edit(struct slice text, const struct config_change *changes, size_t 
     buf_append(out, text.data, (size_t)(reader.rest.data - text.data)); /* the byte order mark */
     while (config_text_next(&reader, &line)) {
         const size_t at = line.name.size == 0 ? count : find(changes, count, &line);
+        if (at < count && changes[at].removes) {
+            continue;
+        }
         if (at == count) {
             buf_append_slice(out, line.whole);
         } else {

@@ -94,6 +94,7 @@ void config_file_find_data_dir(struct config_file *file);
 struct config_change {
     const struct option *option;
     struct slice value;
+    bool removes; /* The option's line is deleted, and `value` is ignored. */
 };
 
 /* Appends `text`, a valid configuration file, with the changes applied. Preserves comments, order

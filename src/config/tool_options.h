@@ -158,6 +158,10 @@ OPTION(RESTORE, "restore", OPTION_FLAG, NULL, OWNER_INIT,
     .help = "Create files for servers on which a backup of the existing cluster will be restored. "
             "They keep its CA, options and revoked keys.")
 
+OPTION(MOVE, "move", OPTION_FLAG, NULL, OWNER_INIT,
+    .help = "Give servers of the existing cluster new addresses, listed as ID=HOST. Updates all "
+            "files and certificates, and needs no running server.")
+
 OPTION(RECOVER, "recover", OPTION_FLAG, NULL, OWNER_INIT,
     .help = "Recreate the lost directory of a running cluster, with a new CA. Reads the output of "
             "`kvapp reset-admin --export` from standard input.")

@@ -145,6 +145,7 @@ tools_lib = static_library(
     'setup/init.c',
     'setup/install.c',
     'setup/instructions.c',
+    'setup/move.c',
     'setup/option_set.c',
     'setup/renew.c',
     'setup/revoked_file.c',

@@ -297,6 +297,19 @@ def the_files_of_init_run_and_administer_their_cluster(env: Environment, release
     machines.wait_for_voters([*init_sample.IDS, 4])
 
 
+@released.case_for_each(timeout=90, since="e2670409")
+def the_files_of_init_move_to_new_addresses(env: Environment, release: str) -> None:
+    machines, _ = unpack_init(env, release)
+    moves = ",".join(f"{number}=127.0.0.9:{env.ports.take()}" for number in init_sample.IDS)
+    machines.run("init", "--move", moves)
+    for number in init_sample.IDS:
+        shutil.copy(machines.directory / f"server-{number}.conf",
+                    machines.host(number) / "kvapp.conf")
+    machines.launch_all()
+    machines.run("client", "member", "move", moves)
+    expect_equal(machines.run("client", "get", "planet"), "earth\n", "the key")
+
+
 @released.case_for_each(timeout=60, since="e2670409")
 def unused_files_of_init_start_a_cluster(env: Environment, release: str) -> None:
     machines, _ = unpack_init(env, release)

@@ -242,8 +242,8 @@ static void an_edit_leaves_the_rest_of_the_file(void **state)
         {"", "memory-max = 512M\n"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        const struct config_change change = {&option_table[OPTION_MEMORY_MAX],
-                                             slice_of_string("512M")};
+        const struct config_change change = {.option = &option_table[OPTION_MEMORY_MAX],
+                                             .value = slice_of_string("512M")};
         struct buf out = {0};
         config_edit(slice_of_string(cases[i].before), &change, 1, &out);
         buf_put_u8(&out, 0);

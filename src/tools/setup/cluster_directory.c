@@ -300,6 +300,22 @@ int cluster_directory_refresh(struct cluster_directory *directory, const struct 
     return err;
 }
 
+int cluster_directory_edit(struct cluster_directory *directory, const char *path,
+                           const struct config_change *changes, size_t count)
+{
+    struct certificate_directory *errors = &directory->signer.directory;
+    struct config_file *file = NULL;
+    bool has_changed;
+    int err = config_save(path, changes, count, errors->error, sizeof errors->error);
+    if (err == 0) {
+        err = config_file_read_first(path, errors->error, sizeof errors->error, &file) == 0
+                  ? cluster_directory_refresh(directory, file, &has_changed)
+                  : KV_ERR_INVALID;
+    }
+    config_file_free(file);
+    return err;
+}
+
 void cluster_password_new(char ret_password[CLUSTER_PASSWORD_SIZE])
 {
     uint8_t bytes[CLUSTER_PASSWORD_SIZE / 2];

@@ -92,6 +92,10 @@ int cluster_directory_write_admin(struct cluster_directory *directory,
 int cluster_directory_refresh(struct cluster_directory *directory, const struct config_file *file,
                               bool *ret_has_changed);
 
+/* Changes options in an existing file, and then refreshes its certificates. */
+int cluster_directory_edit(struct cluster_directory *directory, const char *path,
+                           const struct config_change *changes, size_t count);
+
 /* Creates a random password that needs no quoting in a shell, a URL or a file. */
 void cluster_password_new(char ret_password[CLUSTER_PASSWORD_SIZE]);
 

@@ -1,6 +1,7 @@
 #include "tools/setup/host_list.h"
 
 #include "base/fixed_text.h"
+#include "io/address.h"
 #include "kvapp/err.h"
 #include "tools/cert/signer.h"
 
@@ -65,6 +66,37 @@ int host_list_parse(const struct slice *words, size_t count, struct address_list
         err = check_host(ret_members->at[i].address, error, error_size);
     }
     return err;
+}
+
+/* Whether two servers on one host would need the same port, for members or for clients. */
+static bool share_port(const char *address, const char *other, uint32_t offset)
+{
+    char client[ADDRESS_SIZE_MAX];
+    const char *port = strrchr(other, ':');
+    return host_is_same(address, other) && (strcmp(strrchr(address, ':'), port) == 0 ||
+                                            (address_add_port(address, offset, client) == 0 &&
+                                             strcmp(strrchr(client, ':'), port) == 0));
+}
+
+int host_list_check(const struct address_list *members, uint32_t offset, char *error,
+                    size_t error_size)
+{
+    for (size_t i = 0; i < members->count * members->count; i++) {
+        const char *address = members->at[i / members->count].address;
+        const char *other = members->at[i % members->count].address;
+        if (address != other && share_port(address, other, offset)) {
+            return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                             "%s and %s would share a port; each server also uses its port plus "
+                             "%u, for clients",
+                             address, other, offset);
+        }
+        if (address_is_loopback(address) && !address_is_loopback(other)) {
+            return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                             "%s cannot reach the loopback address %s; use this machine's name",
+                             other, address);
+        }
+    }
+    return 0;
 }
 
 void host_list_of_peers(const struct kvapp_peers *peers, struct address_list *ret_members)

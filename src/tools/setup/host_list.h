@@ -11,6 +11,11 @@
 int host_list_parse(const struct slice *words, size_t count, struct address_list *ret_members,
                     char *error, size_t error_size);
 
+/* Checks that the servers can form one cluster: they can reach each other, and share no port.
+ * `offset` is --client-port-offset. Returns 0, or KV_ERR_INVALID with a message. */
+int host_list_check(const struct address_list *members, uint32_t offset, char *error,
+                    size_t error_size);
+
 void host_list_of_peers(const struct kvapp_peers *peers, struct address_list *ret_members);
 
 /* Moves a member to the end. The administrator's file lists witnesses last, because commands such

@@ -1,19 +1,17 @@
 #include "tools/setup/init.h"
 
 #include "base/assert.h"
-#include "base/escape.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
-#include "io/address.h"
 #include "program/config_save.h"
 #include "server/configuration/server_check.h"
 #include "tools/common/exit_status.h"
 #include "tools/setup/handover.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"
+#include "tools/setup/move.h"
 #include "tools/setup/revoked_file.h"
 
-#include <limits.h>
 #include <openssl/sha.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -173,37 +171,6 @@ static void add_own_options(struct init *init)
     buf_done(&text);
 }
 
-/* Whether two servers on one host would need the same port, for members or for clients. */
-static bool share_port(const char *address, const char *other, uint32_t offset)
-{
-    char client[ADDRESS_SIZE_MAX];
-    const char *port = strrchr(other, ':');
-    return host_is_same(address, other) && (strcmp(strrchr(address, ':'), port) == 0 ||
-                                            (address_add_port(address, offset, client) == 0 &&
-                                             strcmp(strrchr(client, ':'), port) == 0));
-}
-
-static int check_addresses(const struct address_list *members, const struct options *options)
-{
-    const uint32_t offset = (uint32_t)options_number(options, OPTION_CLIENT_PORT_OFFSET);
-    for (size_t i = 0; i < members->count * members->count; i++) {
-        const char *address = members->at[i / members->count].address;
-        const char *other = members->at[i % members->count].address;
-        if (address != other && share_port(address, other, offset)) {
-            return tool_error("init", EXIT_USAGE,
-                              "%s and %s would share a port; each server also uses its port plus "
-                              "%u, for clients",
-                              address, other, offset);
-        }
-        if (address_is_loopback(address) && !address_is_loopback(other)) {
-            return tool_error("init", EXIT_USAGE,
-                              "%s cannot reach the loopback address %s; use this machine's name",
-                              other, address);
-        }
-    }
-    return EXIT_DONE;
-}
-
 /* Checks the options together, as each server will, before any file is written. */
 static int check_servers(const struct init *init, const struct options *given)
 {
@@ -293,19 +260,6 @@ static int write_files(struct init *init, const char *password, const char *old_
 
 /* ---- output ---- */
 
-/* Whether tools find the administrator's file in the present environment. */
-static bool is_found(const char *admin_path)
-{
-    const char *variable = getenv(option_table[OPTION_CONFIG].environment);
-    char found[CLUSTER_PATH_SIZE];
-    char paths[2][PATH_MAX];
-    const bool exists = variable != NULL && variable[0] != '\0'
-                            ? cluster_directory_find(variable, found)
-                            : cluster_directory_find_default(found);
-    return exists && realpath(found, paths[0]) != NULL &&
-           cluster_directory_find(admin_path, paths[1]) && strcmp(paths[0], paths[1]) == 0;
-}
-
 static struct instructions instructions_of(const struct init *init)
 {
     return (struct instructions){
@@ -329,19 +283,6 @@ static void print_server_files(const struct init *init, const char *purpose)
     }
 }
 
-static void print_environment(const struct init *init)
-{
-    char path[CLUSTER_FILE_SIZE];
-    char absolute[PATH_MAX];
-    cluster_directory_admin_path(&init->directory, path);
-    if (!is_found(path) && realpath(path, absolute) != NULL) {
-        struct buf word = {0};
-        escape_shell_word(absolute, &word);
-        (void)printf("    export KVAPP_CONFIG=%.*s\n", (int)word.size, (const char *)word.data);
-        buf_done(&word);
-    }
-}
-
 static void print_result(const struct init *init)
 {
     print_server_files(init, "of a new cluster");
@@ -351,7 +292,7 @@ static void print_result(const struct init *init)
     const struct instructions instructions = instructions_of(init);
     instructions_print_start(&instructions);
     (void)printf("\nThen, on this machine, create a user for your application:\n\n");
-    print_environment(init);
+    instructions_print_environment(&instructions);
     (void)printf("    kvapp client user add app\n"
                  "\nTo open the cluster's web console in a browser:\n\n"
                  "    kvapp console\n");
@@ -399,8 +340,10 @@ static int take_servers(struct init *init, const struct options *options, const 
     if (options->argument_count == 0) {
         return tool_error("init", EXIT_USAGE, "%s", refusal_of(OPTION_CLUSTER));
     }
-    return parse_servers(init, options, error, sizeof error) == 0
-               ? check_addresses(&init->members, options)
+    const uint32_t offset = (uint32_t)options_number(options, OPTION_CLIENT_PORT_OFFSET);
+    return parse_servers(init, options, error, sizeof error) == 0 &&
+                   host_list_check(&init->members, offset, error, sizeof error) == 0
+               ? EXIT_DONE
                : tool_error("init", EXIT_USAGE, "%s", error);
 }
 
@@ -520,7 +463,7 @@ static int recover_from(struct init *init, const struct options *options, const 
     instructions_print_update(&instructions);
     (void)printf("\nThen issue new client certificates, if there are any, and stop trusting the "
                  "old CA:\n\n");
-    print_environment(init);
+    instructions_print_environment(&instructions);
     (void)printf("    kvapp cert --drop-old-ca\n");
     return EXIT_DONE;
 }
@@ -545,7 +488,8 @@ static int recover(struct init *init, const struct options *options, const char 
 
 static int run(struct init *init, const struct options *options, const char *path)
 {
-    const int exit_status = options_given(options, OPTION_RECOVER) ? recover(init, options, path)
+    const int exit_status = options_given(options, OPTION_MOVE)      ? move_main(options, path)
+                            : options_given(options, OPTION_RECOVER) ? recover(init, options, path)
                             : options_given(options, OPTION_RESTORE)
                                 ? prepare_restore(init, options, path)
                                 : create(init, options, path);

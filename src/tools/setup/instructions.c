@@ -1,11 +1,14 @@
 #include "tools/setup/instructions.h"
 
+#include "base/escape.h"
 #include "base/version.h"
 #include "io/address.h"
 #include "tools/common/shell_quote.h"
 #include "tools/setup/host_list.h"
 
 #include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
 
 bool instructions_find_shared_machine(const struct address_list *members)
 {
@@ -160,4 +163,31 @@ void instructions_print_update(const struct instructions *instructions)
         "    sudo kvapp cert --install /etc/kvapp/kvapp.conf\n"
         "    docker exec -i kvapp kvapp cert --install /etc/kvapp/kvapp.conf\n",
         out);
+}
+
+/* Whether tools find the administrator's file in the present environment. */
+static bool is_found(const char *admin_path)
+{
+    const char *variable = getenv(option_table[OPTION_CONFIG].environment);
+    char found[CLUSTER_PATH_SIZE];
+    char paths[2][PATH_MAX];
+    const bool exists = variable != NULL && variable[0] != '\0'
+                            ? cluster_directory_find(variable, found)
+                            : cluster_directory_find_default(found);
+    return exists && realpath(found, paths[0]) != NULL &&
+           cluster_directory_find(admin_path, paths[1]) && strcmp(paths[0], paths[1]) == 0;
+}
+
+void instructions_print_environment(const struct instructions *instructions)
+{
+    char path[CLUSTER_FILE_SIZE];
+    char absolute[PATH_MAX];
+    cluster_directory_admin_path(instructions->directory, path);
+    if (!is_found(path) && realpath(path, absolute) != NULL) {
+        struct buf word = {0};
+        escape_shell_word(absolute, &word);
+        (void)fprintf(instructions->out, "    export KVAPP_CONFIG=%.*s\n", (int)word.size,
+                      (const char *)word.data);
+        buf_done(&word);
+    }
 }

@@ -26,4 +26,7 @@ void instructions_print_start(const struct instructions *instructions);
 /* For running servers whose files have new certificates (install.h). */
 void instructions_print_update(const struct instructions *instructions);
 
+/* Prints the command that sets KVAPP_CONFIG, unless tools already find the administrator's file. */
+void instructions_print_environment(const struct instructions *instructions);
+
 #endif

@@ -210,24 +210,17 @@ static int update_file(struct new_member *new, const struct kvapp_peers *peers, 
     if (err == 0) {
         const bool has_list = file->settings[OPTION_CLUSTER].line != 0;
         const struct config_change changes[] = {
-            {&option_table[OPTION_BIND], slice_of_string(new->member.address)},
-            {&option_table[has_list ? OPTION_CLUSTER : OPTION_JOIN],
-             slice_of_string(has_list ? (const char *)list.data : new->options.at[OPTION_JOIN])},
-            {&option_table[OPTION_WITNESS], slice_of_string("yes")},
+            {.option = &option_table[OPTION_BIND], .value = slice_of_string(new->member.address)},
+            {.option = &option_table[has_list ? OPTION_CLUSTER : OPTION_JOIN],
+             .value = slice_of_string(has_list ? (const char *)list.data
+                                               : new->options.at[OPTION_JOIN])},
+            {.option = &option_table[OPTION_WITNESS], .value = slice_of_string("yes")},
         };
-        err = config_save(path, changes, new->is_witness ? 3 : 2, error, error_size);
+        err = cluster_directory_edit(&new->directory, path, changes, new->is_witness ? 3 : 2);
         option_set_put(&new->options, OPTION_DATA_DIR,
                        file->has_auto_data_dir
                            ? CONFIG_AUTO_DATA_DIR
                            : (const char *)file->settings[OPTION_DATA_DIR].text.data);
-    }
-    config_file_free(file);
-    file = NULL;
-    bool has_changed;
-    if (err == 0) {
-        err = config_file_read_first(path, error, error_size, &file) == 0
-                  ? cluster_directory_refresh(&new->directory, file, &has_changed)
-                  : KV_ERR_INVALID;
     }
     config_file_free(file);
     buf_done(&list);
