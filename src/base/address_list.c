@@ -7,7 +7,6 @@
 #include <stdio.h>
 
 static const uint64_t ID_MAX = UINT64_MAX / 100; /* so that one more digit does not overflow */
-static const char DEFAULT_PORT[] = ":8080";
 
 /* Parses decimal digits. Returns 0 for any other text and for numbers above `max`. */
 static uint64_t parse_number(const char *text, size_t size, uint64_t max)
@@ -139,9 +138,9 @@ static int parse_member(const char *part, size_t size, struct list_form form, ui
         size -= (size_t)(address - part);
     }
     if (!form.has_ports && is_host_name(address, size) &&
-        size + sizeof DEFAULT_PORT <= ADDRESS_SIZE_MAX) {
+        size + sizeof ADDRESS_DEFAULT_PORT <= ADDRESS_SIZE_MAX) {
         memcpy(ret_member->address, address, size);
-        memcpy(ret_member->address + size, DEFAULT_PORT, sizeof DEFAULT_PORT);
+        memcpy(ret_member->address + size, ADDRESS_DEFAULT_PORT, sizeof ADDRESS_DEFAULT_PORT);
         return 0;
     }
     uint64_t port = 0;

@@ -9,6 +9,8 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 
+#define ADDRESS_DEFAULT_PORT ":8080"
+
 struct listed_member {
     uint64_t id;                    /* not 0 */
     char address[ADDRESS_SIZE_MAX]; /* as written in the list, but always with a port */

@@ -22,7 +22,7 @@ static void append_server(struct slice server, struct buf *out)
     buf_print(out, "%s%.*s%s%.*s%s%s", out->size == 0 ? "" : ",", (int)id_size,
               (const char *)server.data, is_bare_ipv6 ? "[" : "", (int)address.size,
               (const char *)address.data, is_bare_ipv6 ? "]" : "",
-              colons == 0 || is_bare_ipv6 ? ":8080" : "");
+              colons == 0 || is_bare_ipv6 ? ADDRESS_DEFAULT_PORT : "");
 }
 
 static int check_host(const char *address, char *error, size_t error_size)

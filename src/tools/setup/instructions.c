@@ -86,7 +86,7 @@ static void print_start_of_each(const struct instructions *instructions)
 static const char *container_listen_option(const struct address_list *servers)
 {
     for (size_t i = 0; i < servers->count; i++) {
-        if (strcmp(strrchr(servers->at[i].address, ':'), ":8080") != 0) {
+        if (strcmp(strrchr(servers->at[i].address, ':'), ADDRESS_DEFAULT_PORT) != 0) {
             return " --env KVAPP_LISTEN=";
         }
     }
