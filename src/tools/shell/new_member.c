@@ -28,6 +28,43 @@ bool new_member_has_directory(const struct cli *cli)
     return cluster_directory_find(cli_config_path(cli), path);
 }
 
+bool new_member_check_address(struct cli *cli, const char *address)
+{
+    char sentence[ADDRESS_SENTENCE_SIZE];
+    if (address_check_zeros(address, sentence) != ADDRESS_ZEROS_NONE) {
+        (void)output_usage(&cli->output, "Error: %s", sentence);
+        return false;
+    }
+    return true;
+}
+
+bool new_member_parse(struct cli *cli, struct slice word, struct listed_member *ret_member)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    struct address_list members;
+    const bool has_id = memchr(word.data, '=', word.size) != NULL;
+    if (!has_id && !new_member_has_directory(cli)) {
+        (void)output_usage(&cli->output,
+                           "Error: specify one member as ID=HOST:PORT, such as 4=127.0.0.1:8083%s",
+                           cli_config_path(cli) == NULL
+                               ? ""
+                               : "; or run this on the machine that has the CA's key, where it "
+                                 "writes the new server's file");
+        return false;
+    }
+    const int err = has_id
+                        ? address_list_parse((const char *)word.data, &members, error, sizeof error)
+                        : host_list_parse(&word, 1, &members, error, sizeof error);
+    if (err != 0 || members.count != 1) {
+        (void)output_usage(&cli->output, "Error: %s",
+                           err != 0 ? error : "specify only one member at a time");
+        return false;
+    }
+    *ret_member = members.at[0];
+    ret_member->id = has_id ? ret_member->id : 0;
+    return new_member_check_address(cli, ret_member->address);
+}
+
 static void choose_id(struct new_member *new)
 {
     uint64_t highest = new->leaving <= CHOSEN_ID_MAX ? new->leaving : 0;
@@ -173,24 +210,17 @@ static int update_file(struct new_member *new, const struct kvapp_peers *peers, 
     if (err == 0) {
         const bool has_list = file->settings[OPTION_CLUSTER].line != 0;
         const struct config_change changes[] = {
-            {&option_table[OPTION_BIND], slice_of_string(new->member.address)},
-            {&option_table[has_list ? OPTION_CLUSTER : OPTION_JOIN],
-             slice_of_string(has_list ? (const char *)list.data : new->options.at[OPTION_JOIN])},
-            {&option_table[OPTION_WITNESS], slice_of_string("yes")},
+            {.option = &option_table[OPTION_BIND], .value = slice_of_string(new->member.address)},
+            {.option = &option_table[has_list ? OPTION_CLUSTER : OPTION_JOIN],
+             .value = slice_of_string(has_list ? (const char *)list.data
+                                               : new->options.at[OPTION_JOIN])},
+            {.option = &option_table[OPTION_WITNESS], .value = slice_of_string("yes")},
         };
-        err = config_save(path, changes, new->is_witness ? 3 : 2, error, error_size);
+        err = cluster_directory_edit(&new->directory, path, changes, new->is_witness ? 3 : 2);
         option_set_put(&new->options, OPTION_DATA_DIR,
                        file->has_auto_data_dir
                            ? CONFIG_AUTO_DATA_DIR
                            : (const char *)file->settings[OPTION_DATA_DIR].text.data);
-    }
-    config_file_free(file);
-    file = NULL;
-    bool has_changed;
-    if (err == 0) {
-        err = config_file_read_first(path, error, error_size, &file) == 0
-                  ? cluster_directory_refresh(&new->directory, file, &has_changed)
-                  : KV_ERR_INVALID;
     }
     config_file_free(file);
     buf_done(&list);
