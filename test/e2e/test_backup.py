@@ -415,6 +415,11 @@ def what_root_restores_and_recovers_belongs_to_the_owner_of_the_directory(env):
     expect_equal(done.returncode, 1, "a server that may not read its files")
     expect(b"VOTE belongs to root" in done.stderr and b"chown -R" in done.stderr, "why",
            done.stderr)
+    os.chmod(path, 0o644)
+    missing = os.path.join(env.folder, "missing")
+    done = run_as(65534, "restore", path, "--cluster", cluster.text, "--data-dir", missing)
+    expect(done.returncode == 1 and f"install -d -o nobody {missing}`".encode() in done.stderr,
+           "the remedy names the data directory", done.stderr)
     # Who only looks at the files of a service does not take them from it.
     settings = os.path.join(data, "kvapp.conf")
     with open(settings, "w", encoding="ascii"):

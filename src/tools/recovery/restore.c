@@ -152,6 +152,16 @@ static int fill(struct restoring *restoring, struct blocking_storage *store,
     return err;
 }
 
+/* A remedy must apply to the data directory, not to the temporary directory in it. */
+static void name_data_directory(const struct data_dir_replace *replace, char *sentence)
+{
+    for (char *at = sentence; (at = strstr(at, replace->making)) != NULL;) {
+        const char *rest = at + strlen(replace->making);
+        at += strlen(replace->path);
+        memmove(at, rest, strlen(rest) + 1);
+    }
+}
+
 /* Returns an exit status. */
 static int make(struct restoring *restoring)
 {
@@ -168,6 +178,8 @@ static int make(struct restoring *restoring)
                                restoring->header.cluster_id);
         err = fill(restoring, &store, &reading);
         snapshot_walk_done(&reading.walk);
+    } else {
+        name_data_directory(&restoring->replace, store.sentence);
     }
     int closing = blocking_storage_close(&store);
     err = err != 0 ? err : closing;
