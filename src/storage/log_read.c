@@ -153,11 +153,16 @@ static void on_bytes_read(struct read_retry *retry, int64_t result)
     for (size_t i = 0; i < job->extent_count; i++) {
         const struct extent *extent = &job->extents[i];
         size_t damage;
-        if (!take_extent(job, extent, (size_t)(extent->offset - job->offset), &damage)) {
+        if (take_extent(job, extent, (size_t)(extent->offset - job->offset), &damage)) {
+            continue;
+        }
+        if (retry->error != 0) {
+            job_fail(job, KV_ERR_IO, retry->error_offset, io_error_sentence(retry->error));
+        } else {
             job_fail(job, KV_ERR_DAMAGED, job->offset + damage,
                      "the checksum of a log entry does not match");
-            return;
         }
+        return;
     }
     job_finish(job);
 }
@@ -171,7 +176,10 @@ static void on_segment_opened(struct read_retry *retry, int64_t result)
     }
     job->file = retry->file;
     job->bytes = memory_new(1, job->size);
-    job->retry = (struct read_retry){.io = job->storage->io, .on_done = on_bytes_read};
+    /* Recovery accepts an unreadable page that holds only padding. If this read did not, the server
+     * would stop after every start. */
+    job->retry =
+        (struct read_retry){.io = job->storage->io, .on_done = on_bytes_read, .salvages = true};
     read_retry_start(&job->retry, job->file, job->offset, job->bytes, job->size);
 }
 

@@ -1,4 +1,4 @@
-/* Starts on a disk that cannot read the end of the log, or cannot open a file. */
+/* A disk that cannot read a page of the log, or cannot open a file. */
 #include "bench.h"
 
 #include "kvapp/err.h"
@@ -76,6 +76,42 @@ static void a_stop_while_the_start_waits_for_the_disk_changes_nothing(void **sta
     disk_free(before);
 }
 
+/* ---- reading entries ---- */
+
+/* Restarts with three entries, each in its own large sector, and reads them while a page is
+ * unreadable. `offset` counts from the second entry's sector. */
+static int read_with_unreadable_page(void **state, uint64_t offset)
+{
+    enum { SECTOR = 4 * READ_PAGE_SIZE };
+    struct bench *bench = *state;
+    struct storage_recovered restored;
+    struct scene_read read = {.read.skips_cache = true};
+    replace_disk(bench, disk_new());
+    disk_control(bench->disk)->sector_size = SECTOR;
+    bench->scene.options.segment_size = (uint64_t)8 * SECTOR;
+    assert_int_equal(scene_open(&bench->scene), 0);
+    storage_use_sector_layout(bench->scene.storage);
+    run_some(bench);
+    fill(bench, 3);
+    reopen(bench, &restored);
+    disk_control(bench->disk)->bad_path = "data/log-0000000000000002";
+    disk_control(bench->disk)->bad_offset = (uint64_t)2 * SECTOR + offset;
+    const int err = scene_read(&bench->scene, &read, 1, 3, UINT64_MAX);
+    assert_int_equal(read.count, err == 0 ? 3 : 0);
+    buf_done(&read.entries);
+    return err;
+}
+
+static void an_unreadable_page_of_padding_does_not_fail_a_read(void **state)
+{
+    assert_int_equal(read_with_unreadable_page(state, READ_PAGE_SIZE), 0);
+}
+
+static void an_unreadable_page_of_an_entry_fails_the_read(void **state)
+{
+    assert_int_equal(read_with_unreadable_page(state, 0), KV_ERR_IO);
+}
+
 /* ---- opening files ---- */
 
 /* A closed storage, on a disk on which opening `path` fails with `error`. */
@@ -145,6 +181,8 @@ int main(void)
         CASE(a_last_entry_that_is_unreadable_for_five_seconds_is_kept),
         CASE(a_last_entry_that_stays_unreadable_is_cut_off_as_a_torn_tail),
         CASE(a_stop_while_the_start_waits_for_the_disk_changes_nothing),
+        CASE(an_unreadable_page_of_padding_does_not_fail_a_read),
+        CASE(an_unreadable_page_of_an_entry_fails_the_read),
         CASE(without_peers_a_segment_that_the_disk_cannot_open_stops_the_start),
         CASE(with_peers_a_segment_that_the_disk_cannot_open_awaits_a_leader),
         CASE(a_lack_of_file_descriptors_is_not_taken_for_a_lost_log),
