@@ -108,9 +108,16 @@ static bool choose_fields(struct search *search, struct plan *plan)
     return search_spend(search, 2 * schema->field_count);
 }
 
+/* For the kinds of clauses that always name a field. */
+static uint32_t field_number(const struct clause *clause)
+{
+    CHECK(clause->field != NULL);
+    return clause->field->number;
+}
+
 static bool add_span(struct search *search, struct plan *plan, double low, double high)
 {
-    const struct sorted_list *numbers = &search->index->fields[plan->clause->field->number].sorted;
+    const struct sorted_list *numbers = &search->index->fields[field_number(plan->clause)].sorted;
     if (!(low <= high)) {
         return true;
     }
@@ -193,9 +200,9 @@ static bool fill(struct search *search, struct plan *plan)
         plan->has_words = true;
         return choose_fields(search, plan) && find_terms(search, plan, SPACE_WORDS);
     case CLAUSE_TAG:
-        return find_terms(search, plan, clause->field->number);
+        return find_terms(search, plan, field_number(clause));
     case CLAUSE_MISSING: {
-        const uint32_t space = SPACE_MISSING + clause->field->number;
+        const uint32_t space = SPACE_MISSING + field_number(clause);
         return add_term(search, plan, term_find(search->index, space, slice_of("", 0)));
     }
     case CLAUSE_RANGE:
