@@ -20,10 +20,11 @@ table=
 number=0
 for file in "$@"; do
     type=$(type_of "$file")
-    echo "static const uint8_t file_${number}[] = {"
-    od -An -v -tu1 "$file" | sed 's/\([0-9]\)\( \|$\)/\1,\2/g'
-    echo '};'
-    table="$table    {\"/$(basename "$file")\", \"$type\", {file_$number, sizeof file_$number}},
+    echo "static const uint8_t file_${number}[] ="
+    # A string compiles much faster than a list of numbers.
+    od -An -v -tx1 "$file" | sed 's/ /\\x/g; s/.*/"&"/'
+    echo '"";'
+    table="$table    {\"/$(basename "$file")\", \"$type\", {file_$number, sizeof file_$number - 1}},
 "
     number=$((number + 1))
 done
