@@ -106,7 +106,12 @@ static const char *data_dir_clause(const char *data_dir)
 void instructions_print_start(const struct instructions *instructions)
 {
     print_copies(instructions);
-    if (instructions->restores) {
+    if (instructions->restores && have_own_machines(instructions)) {
+        (void)fputs("\nCopy the same backup to each server, and restore it there. docs/BACKUP.md\n"
+                    "has the commands for the Debian package:\n\n"
+                    "    kvapp restore BACKUP --config kvapp.conf\n",
+                    instructions->out);
+    } else if (instructions->restores) {
         (void)fputs(
             "\nRestore the same backup for each server, with the file that it starts with:\n\n"
             "    kvapp restore BACKUP --config FILE\n",

@@ -257,6 +257,11 @@ static void print_example(struct cli *cli, const struct login *login, const char
                   "\nThe program reads the password from its environment:\n\n"
                   "    export REDIS_PASSWORD=%s\n\n%s\n\n",
                   login->password, example_program_usage(login->language));
+    if (login->has_tls) {
+        (void)fputs("On another machine, also copy the TLS files, and change their paths in the "
+                    "program.\n\n",
+                    cli->remarks);
+    }
     (void)fputs(program, cli->output.out);
 }
 
