@@ -297,6 +297,11 @@ static void take_bytes(struct client_connection *connection, struct slice bytes)
         if (has_rest) {
             redis_reply_without_store(connection, KV_ERR_STOPPED);
         }
+        /* New requests are dropped, so their client must not wait for the end of the shutdown. */
+        redis->is_ending = redis->is_ending || bytes.size > 0;
+        if (redis->is_ending && redis->wait == NULL) {
+            connection_end(connection);
+        }
         return;
     }
     if (redis->received.size == 0) {

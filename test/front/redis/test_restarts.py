@@ -1,6 +1,7 @@
 """Workers take jobs with BLPOP and BLMOVE at all servers, while these are restarted."""
 
 import os
+import select
 import sys
 import threading
 import time
@@ -8,6 +9,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
 
 import resp
+from cluster import Environment
 from tap import case, expect, expect_equal, run, wait_until
 
 RESTARTS = 10  # of each server
@@ -75,6 +77,26 @@ class Producer(Client):
 
 def serves_again(server):
     wait_until(lambda: server.status() is not None, 20, "it serves again")
+
+
+@case()
+def a_new_request_does_not_wait_for_the_open_ones_of_a_stopping_server(env: Environment) -> None:
+    cluster = env.cluster()
+    leader = cluster.wait_settled()
+    address = leader.client_address
+    with resp.Connection(address) as writer, resp.Connection(address) as late:
+        for follower in cluster.followers():
+            follower.pause()
+        writer.send(resp.encode("SET", "open", "1"))
+        expect_equal(late.ask("PING"), b"PONG", "the reply before the shutdown")
+        leader.expected_end = True
+        leader.ask_to_end()
+        wait_until(lambda: "stopping" in leader.log(), 20, "the shutdown begins")
+        late.send(resp.encode("PING"))
+        ready, _, _ = select.select([writer.socket, late.socket], [], [], 20)
+        expect(late.socket in ready, "the new request's connection is closed first")
+        expect(isinstance(writer.receive(), resp.Error), "the open request still gets its reply")
+    expect_equal(leader.wait(), 0, "the server's exit status")
 
 
 @case(timeout=280)
