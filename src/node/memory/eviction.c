@@ -55,8 +55,8 @@ static uint64_t size_to_keep(const struct kvapp_node *node)
     return state_max(node) - margin(node) - state_max(node) / SNAPSHOT_PARTS;
 }
 
-/* Returns the most that one write can get. Once nothing is left to evict, writes may use the margin
- * too, so non-evictable keys reduce that room first. */
+/* Returns the most memory that one write can get after all evictable keys are gone. Writes may then
+ * use the margin too, so non-evictable keys count only once they exceed the spare room. */
 static uint64_t size_after_evictions(const struct kvapp_node *node)
 {
     return least(size_to_keep(node), minus(state_max(node), node->eviction.exempt));
@@ -312,7 +312,8 @@ bool eviction_admits_write(struct kvapp_node *node, struct slice command)
     const uint64_t growth =
         result_growth(map, command) + (map == NULL ? 0 : kv_kept_size(map, command));
     const uint64_t before = eviction->growth;
-    eviction->growth = growth < size_after_evictions(node) ? growth : 0; /* Else nothing helps. */
+    /* Evict nothing for a write that could never fit. */
+    eviction->growth = growth < size_after_evictions(node) ? growth : 0;
     if (has_room(node) || !write_needs_space(command) ||
         takes_credit(node, command.size + eviction->growth)) {
         eviction->growth = 0;

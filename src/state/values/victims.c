@@ -11,7 +11,7 @@ enum {
     SAMPLES_PER_VICTIM_MAX = 64,
     PROBES_MAX = 2 * SAMPLE_MAX, /* After a walk that has looked at so many keys, none follows. */
     ITEM_OVERHEAD = 24,          /* bytes of a key in its leaf, beside its name and value */
-    RECORD_OVERHEAD = 7,         /* the minimum of these bytes: flags, a revision and two sizes */
+    RECORD_OVERHEAD = 7,         /* a lower bound of the same: flags, a revision and two sizes */
     IDLE_BITS = 40,
     PREFETCHED_KEYS = 32,
 };

@@ -159,7 +159,8 @@ static enum exit_status run_move(struct cli *cli, const struct cli_call *call)
     return exit_status;
 }
 
-/* One change for all, or the administrator's file would get the old addresses of the others. */
+/* Moves all members in one change. Each change rewrites the administrator's file, so separate ones
+ * would put the other members' old addresses back into it. */
 static enum exit_status run_move_list(struct cli *cli, const struct cli_call *call)
 {
     char error[OPTIONS_ERROR_SIZE];

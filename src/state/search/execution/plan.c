@@ -108,7 +108,7 @@ static bool choose_fields(struct search *search, struct plan *plan)
     return search_spend(search, 2 * schema->field_count);
 }
 
-/* For the kinds of clauses that always name a field. */
+/* The clause must be of a kind that always names a field, such as a tag or a range. */
 static uint32_t field_number(const struct clause *clause)
 {
     CHECK(clause->field != NULL);
