@@ -5,6 +5,7 @@ started again under load.
 
 import os
 import random
+import select
 import sys
 import threading
 import time
@@ -12,7 +13,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import native
-from cluster import check_all_there
+from cluster import Environment, check_all_there
 from tap import case, expect, expect_equal, run, wait_until
 
 LEADER_KILLS = 20
@@ -314,6 +315,26 @@ def sigterm_ends_all_with_status_0_and_everything_acknowledged_is_there_after(en
     cluster.start()
     check_all_there(cluster, load.stop())
     cluster.wait_equal()
+
+
+@case()
+def a_new_request_does_not_wait_for_the_open_ones_of_a_stopping_server(env: Environment) -> None:
+    cluster = env.cluster()
+    leader = cluster.wait_settled()
+    address = leader.client_address
+    with native.Connection(address, 20) as writer, native.Connection(address, 20) as late:
+        for follower in cluster.followers():
+            follower.pause()
+        writer.send(native.request(1, native.command(native.PUT, key=b"open", value=b"1")))
+        late.status()
+        leader.expected_end = True
+        leader.ask_to_end()
+        wait_until(lambda: "stopping" in leader.log(), 20, "the shutdown begins")
+        late.send(native.request(1, native.command(native.GET, key=b"open")))
+        ready, _, _ = select.select([writer.socket, late.socket], [], [], 20)
+        expect(late.socket in ready, "the new request's connection is closed first")
+        expect(writer.receive().status in native.AGAIN, "the open request still gets its reply")
+    expect_equal(leader.wait(), 0, "the server's exit status")
 
 
 @case()

@@ -503,6 +503,10 @@ static int take(struct client_connection *connection, struct slice bytes)
         reject(connection, result);
         return FRAME_READER_PAUSE;
     }
+    /* New requests are dropped, so their client must not wait for the end of the shutdown. */
+    if (!view_is_serving(connection->front->node) && native->reader.unread.size > 0) {
+        connection_end(connection);
+    }
     return result;
 }
 
