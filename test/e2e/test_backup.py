@@ -257,6 +257,19 @@ def restored_members_wait_for_the_one_that_chose_the_revision(env: Environment) 
     expect(use_lock(copy.wait_leader())[1] > 10 ** 15, "the others have the new revisions")
 
 
+@case(timeout=60)
+def status_after_a_restore_mentions_etcd_only_once_it_is_used(env: Environment) -> None:
+    path, _ = backup(env, env.cluster(size=1))
+    copy = env.cluster(size=1, start=False)
+    restore(env, copy, path)
+    copy.start()
+    expect(b"etcd:" not in env.client(copy, "status").stderr, "no line about the unused keyspace")
+    done = env.client(copy, "--keyspace", "etcd", "put", "planet", "earth")
+    expect_equal(done.returncode, 0, "exit status of the put: %r" % done.stderr)
+    shown = env.client(copy, "status").stderr
+    expect(b"etcd:      1 key" in shown, "the line about the used keyspace", shown)
+
+
 @case(timeout=100)
 def backups_while_leaders_are_killed_are_whole(env):
     cluster = env.cluster()

@@ -106,7 +106,9 @@ static bool is_used(const struct overview *overview, enum part part)
     case CACHE:
         return overview->policy[0] != '\0' && strcmp(overview->policy, "noeviction") != 0;
     case ETCD:
-        return numbers[OVERVIEW_REVISION] > 1 ||
+        /* A restore raises the revision even of an unused keyspace, but leaves no history. */
+        return numbers[OVERVIEW_REVISION] > larger(numbers[OVERVIEW_COMPACTED], 1) ||
+               numbers[OVERVIEW_ETCD_KEYS] > 0 ||
                numbers[OVERVIEW_LEASES] + numbers[OVERVIEW_WATCHERS] > 0;
     case SEARCH:
         return numbers[OVERVIEW_INDEXES] > 0;
