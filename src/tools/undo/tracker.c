@@ -172,11 +172,10 @@ static void set_replaced(struct tracker *tracker, struct key_name key, struct ke
 }
 
 /* Without an intended value, nothing is lost. */
-static void set_conflict(struct tracker *tracker, struct key_name key, struct key_note *note,
-                         const char *reason, uint64_t index)
+static void open_conflict(struct tracker *tracker, struct key_name key, struct key_note *note,
+                          const char *reason, uint64_t index)
 {
     struct item room;
-    note->conflicts.has_others = true;
     if (note->state == KEY_CONFLICT) {
         return;
     }
@@ -187,6 +186,14 @@ static void set_conflict(struct tracker *tracker, struct key_name key, struct ke
     note->state = KEY_CONFLICT;
     note->conflict = reason;
     note->conflict_index = index;
+}
+
+/* The conflict concerns the whole key, so no later write to a member ends it. */
+static void set_conflict(struct tracker *tracker, struct key_name key, struct key_note *note,
+                         const char *reason, uint64_t index)
+{
+    note->conflicts.has_others = true;
+    open_conflict(tracker, key, note, reason, index);
 }
 
 /* Job queues name a new record after the next value of a counter. If that counter was lost, the
@@ -235,9 +242,8 @@ static void merge_into_note(struct tracker *tracker, struct later_write *write, 
         settle_if_identical(tracker, key, note);
     } else {
         const struct logged_write logged = {tracker->entry, write->command};
-        const bool has_others = note->conflicts.has_others || result != MERGE_MEMBER_CONFLICT;
-        set_conflict(tracker, key, note, logged_write_name(&logged), tracker->entry->index);
-        note->conflicts.has_others = has_others;
+        note->conflicts.has_others = note->conflicts.has_others || result != MERGE_MEMBER_CONFLICT;
+        open_conflict(tracker, key, note, logged_write_name(&logged), tracker->entry->index);
         note->is_permanent = result == MERGE_MOVED;
     }
 }
