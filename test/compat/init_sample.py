@@ -5,14 +5,13 @@ Runs `kvapp init` for two data members and a witness, and starts each server wit
     init/hostN/         the working directory of server N, with kvapp.conf and ./data
 """
 
-import contextlib
 import json
 import shutil
 from pathlib import Path
 
 import samples
 from cluster import ELECTIONS, HOST, Environment, Server
-from workstation import Terminal
+from workstation import Terminal, start_and_wait
 
 IDS = [1, 2, 3]
 
@@ -34,9 +33,7 @@ class Machines(Terminal):
                         ["--config", str(host / "kvapp.conf"), "--io", self.env.io, *ELECTIONS,
                          *samples.SERVER_OPTIONS])
         server.data = str(host / "data")
-        with contextlib.chdir(directory or host):
-            server.start()
-        self.env.servers.append(server)
+        start_and_wait(self.env, server, directory=directory or host)
         self.servers[number] = server
         return server
 

@@ -15,7 +15,7 @@ import resp
 from cluster import CLIENT_OFFSET, ELECTIONS, HOST, SMALL_SEGMENTS, Environment, Server
 from namespaces import enter_namespaces, need_namespaces
 from tap import case, expect, expect_equal, run
-from workstation import WAIT_S, Terminal
+from workstation import WAIT_S, Terminal, start_and_wait
 
 
 class Machine(Terminal):
@@ -39,9 +39,8 @@ class Machine(Terminal):
         """Starts a server in the directory `where`, with self.file unless `words` name another."""
         server = Server(self.env.binary, len(self.env.servers) + 1, 0, self.env.folder,
                         ["--config", str(self.file), *words])
-        with contextlib.chdir(self.root / where):
-            server.start(environment=self.variables | variables)
-        self.env.servers.append(server)
+        start_and_wait(self.env, server, environment=self.variables | variables,
+                       directory=self.root / where)
         return server
 
     def launch_printed(self, where: str, output: str) -> list[Server]:

@@ -18,7 +18,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 from cluster import ELECTIONS, HOST, SMALL_SEGMENTS, Environment, Server
 from tap import case, expect, expect_equal, run, wait_until
-from workstation import WAIT_S, Terminal
+from workstation import WAIT_S, Terminal, start_and_wait
 
 
 @case()
@@ -339,9 +339,7 @@ def servers_on_one_machine_are_restored_with_new_files(env: Environment) -> None
     for number in 4, 5, 6:
         config = str(terminal.directory / f"server-{number}.conf")
         terminal.run("restore", backup, "--config", config)
-        server = Server(env.binary, number, 0, env.folder, ["--config", config])
-        server.start()
-        env.servers.append(server)
+        start_and_wait(env, Server(env.binary, number, 0, env.folder, ["--config", config]))
     expect_equal(terminal.run("client", "get", "planet"), "earth\n", "the key")
 
 

@@ -4,6 +4,7 @@ import json
 import re
 import shlex
 from pathlib import Path
+from typing import Any
 
 from cluster import CLIENT_OFFSET, ELECTIONS, HOST, SMALL_SEGMENTS, Environment, Server
 from tap import expect_equal, wait_until
@@ -20,6 +21,15 @@ def without_cluster_note(output: str) -> str:
 def client_address(address: str) -> str:
     host, _, port = address.rpartition(":")
     return f"{host}:{int(port) + CLIENT_OFFSET}"
+
+
+def start_and_wait(env: Environment, server: Server, *words: str, **how: Any) -> None:
+    """Waits until the server has started or exited, because a refused client gives up quickly."""
+    earlier = len(server.log())
+    server.start(*words, **how)
+    env.servers.append(server)
+    wait_until(lambda: not server.running or STARTED.search(server.log(), earlier), WAIT_S,
+               f"server {server.id} has started")
 
 
 class Terminal:
@@ -54,14 +64,9 @@ class Terminal:
             self.start(int(number), *shlex.split(words))
 
     def start(self, number: int, *words: str) -> Server:
-        """Waits until it has started or exited, because a refused client gives up quickly."""
         server = Server(self.env.binary, number, 0, self.env.folder, list(words))
-        earlier = len(server.log())
-        server.start("--data-dir", server.data)
-        self.env.servers.append(server)
+        start_and_wait(self.env, server, "--data-dir", server.data)
         self.servers[number] = server
-        wait_until(lambda: not server.running or STARTED.search(server.log(), earlier), WAIT_S,
-                   f"server {number} has started")
         return server
 
     def wait_for_voters(self, ids: list[int]) -> None:
