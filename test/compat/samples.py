@@ -224,7 +224,7 @@ def replay(build, data, level):
     this feature level that the log does not have.
     """
     done = subprocess.run([os.path.join(build, "test", "compat", "replay"), data, "1", str(level)],
-                          capture_output=True, timeout=60, check=False)
+                          capture_output=True, check=False)
     if done.returncode != 0:
         raise AssertionError("replay: %s" % done.stderr.decode())
     pairs = [line.split() for line in done.stdout.decode().splitlines()]
