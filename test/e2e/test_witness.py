@@ -11,8 +11,7 @@ import re
 import sys
 import time
 import urllib.request
-from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Iterator
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
@@ -20,11 +19,11 @@ import resp
 from cluster import Cluster, Server, check_all_there
 from control_group import peak_mib
 from damage import flip_in_file
-from small_disk import DISK_MIB, fill, frozen, make_room, own_volumes, small_disk
-from store import VALUE_SIZE, VALUES_PER_MIB, Store
+from small_disk import DISK_MIB, fill, frozen, make_room, own_volumes
+from store import VALUE_SIZE, Store
 from tap import case, expect, expect_equal, release_of, run, wait_until
+from witness_outage import MEMORY_MIB, small_witness, survive_outage, write_without_retries
 
-MEMORY_MIB = 64
 SMALL = ["--segment-size", "4M", "--snapshot-bytes", "4M"]
 # Only the witness's lack of space causes snapshots.
 RARE = ["--segment-size", "4M", "--snapshot-bytes", "1G"]
@@ -32,67 +31,6 @@ RARE = ["--segment-size", "4M", "--snapshot-bytes", "1G"]
 
 def damage(path: str) -> None:
     flip_in_file(path, os.path.getsize(path) // 2)
-
-
-@contextlib.contextmanager
-def small_witness(cluster: Cluster, mib: int = DISK_MIB) -> Iterator[list[Server]]:
-    with small_disk(cluster.server(3).data, mib):
-        try:
-            yield cluster.start().servers
-        finally:
-            if cluster.server(3).running:  # Otherwise its exit must be reported.
-                cluster.server(3).kill()
-
-
-def write_without_retries(store: Store, server: Server, mib: int) -> None:
-    with resp.Connection(server.client_address, timeout=60) as connection:
-        for _ in range(mib):
-            pairs = [store.next_pair() for _ in range(VALUES_PER_MIB)]
-            replies = connection.pipeline([("SET", *pair) for pair in pairs])
-            expect_equal(set(replies), {b"OK"}, "the replies")
-            store.values.update(pairs)
-
-
-def kill_during_transfers(witness: Server, receiver: Server, work: Callable[[], object]) -> int:
-    """Restarts the witness once for each snapshot that arrives, and returns how often it did."""
-    killed = set()
-    with ThreadPoolExecutor(1) as pool:
-        working = pool.submit(work)
-        while not working.done():
-            time.sleep(0.005)
-            newest = max(receiver.snapshots(), default="")
-            with contextlib.suppress(FileNotFoundError):
-                if os.path.getsize(receiver.data + "/snapshot.part") and newest not in killed:
-                    killed.add(newest)
-                    witness.kill()
-                    witness.start()
-        working.result()
-    return len(killed)
-
-
-def survive_outage(env, data_mib: int, disk_mib: int, options: list[str], kills: bool) -> None:
-    """B misses ten times what the witness's disk holds. Then A is destroyed, and B returns."""
-    cluster = env.witness_cluster(start=False, arguments=options, binary=release_of(env))
-    store = Store(cluster, data_mib)
-    with small_witness(cluster, disk_mib) as (first, second, witness):
-        second.terminate()
-        cluster.wait_leader()
-        if kills:
-            count = kill_during_transfers(witness, witness, lambda: store.write(10 * disk_mib))
-            print("# killed during", count, "copies")
-            expect(count >= 10, "the witness was killed during the copies", count)
-        else:
-            write_without_retries(store, first, 10 * disk_mib)
-        first.destroy()
-        second.start()
-        if kills:
-            count = kill_during_transfers(witness, second, lambda: cluster.wait_leader(120))
-            expect(count > 0, "the witness was killed while it sent its snapshot")
-        expect_equal(cluster.wait_leader(120).id, second.id, "the leader")
-        store.check()
-        store.write(disk_mib)
-        print("# the witness's peak: %.0f MiB" % peak_mib(witness))
-        expect(peak_mib(witness) < MEMORY_MIB, "the witness stays small")
 
 
 @case(timeout=90)
@@ -137,16 +75,6 @@ def its_log_leaves_room_if_large_entries_do_not_fill_segments(env) -> None:
             store.cluster.server(1).client_address, timeout=60) as connection:
         for _ in range(100):
             expect_equal(connection.pipeline([("SET", "large", value)]), [b"OK"])
-
-
-@case(timeout=900)
-def large_store_survives_a_long_outage(env) -> None:
-    survive_outage(env, 10 * MEMORY_MIB, 2048, ["--snapshot-rate", "1G"], kills=False)
-
-
-@case(timeout=900)
-def large_store_survives_kills_during_each_transfer(env) -> None:
-    survive_outage(env, 10 * MEMORY_MIB, 2048, ["--snapshot-rate", "1G"], kills=True)
 
 
 def witness_snapshot_counts(server: Server) -> dict[str, int]:
