@@ -119,7 +119,10 @@ def a_damaged_or_foreign_file_is_not_used(env: Environment) -> None:
 
 
 def start_slow_index(env: Environment, size: int, *options: str) -> list[Server]:
-    """Returns the leader first. The index is too small to be saved."""
+    """
+    Returns the leader first. The index is too small to be saved. Its scan takes seconds of CPU time
+    and must end before a waiting request times out, so the case has to run alone.
+    """
     cluster = env.cluster(size=size, binary=release_of(env), arguments=list(options))
     leader = cluster.wait_settled()
     client = connect(leader)
@@ -142,7 +145,7 @@ def passes(server: Server, check: str) -> bool:
         return False
 
 
-@case(timeout=120)
+@case(timeout=120, alone=True)
 def a_restarted_follower_forwards_searches_until_it_has_its_index(env: Environment) -> None:
     leader, follower, _ = start_slow_index(env, 3)
     expect_reply(connect(leader), "FT.SEARCH i word LIMIT 0 0", [COUNT])
@@ -158,7 +161,7 @@ def a_restarted_follower_forwards_searches_until_it_has_its_index(env: Environme
     wait_until(lambda: passes(follower, "voter"), 30, "the rolling restart continues")
 
 
-@case(timeout=120)
+@case(timeout=120, alone=True)
 def the_old_fields_serve_while_new_ones_are_indexed(env: Environment) -> None:
     [server] = start_slow_index(env, 1)
     client, waiting = connect(server), connect(server)
@@ -175,7 +178,7 @@ def the_old_fields_serve_while_new_ones_are_indexed(env: Environment) -> None:
     expect_reply(client, "FT.SEARCH i new LIMIT 0 0", [COUNT])
 
 
-@case(timeout=120)
+@case(timeout=120, alone=True)
 def a_script_has_no_effect_until_its_index_is_ready(env: Environment) -> None:
     [server] = start_slow_index(env, 1)
     script, client = connect(server), connect(server)
