@@ -19,6 +19,7 @@ const panes = [listPane, valuePane];
 
 const positions = readPositions(); // by hash of a view: {top, row, offset, focus}
 let awaitingFocus = null; // the pane that gets the focus once it has rows
+let lastFocus = null; // outside dialogs: {node, id, pane}
 let panesTop = 0; // 0: hidden
 
 function readPositions() {
@@ -146,7 +147,20 @@ export function switchPanes(hasKey) {
     }
 }
 
+// A dialog returns the focus to the control that opened it, unless a redraw has replaced that one.
+function restoreAfterDialog() {
+    if (lastFocus?.pane !== undefined && !lastFocus.node.isConnected) {
+        restoreFocus(lastFocus.pane, [lastFocus.id], 0, true);
+    }
+}
+
 history.scrollRestoration = 'manual';
+addEventListener('close', restoreAfterDialog, { capture: true });
+document.addEventListener('focusin', ({ target }) => {
+    if (target.closest('dialog') === null) {
+        lastFocus = { node: target, id: controlIdOf(target), pane: focusedPane() };
+    }
+});
 new ResizeObserver(absorbShift).observe(document.body);
 addEventListener('pagehide', () => {
     panes.forEach(save);
