@@ -249,7 +249,10 @@ def fill_with_log(store: Store, witness: Server) -> None:
     """Afterwards, a snapshot fits on the witness only in place of its log."""
     store.write(28)
     fill(witness)
-    store.write(24)
+    for _ in range(24):
+        if DISCARDS in witness.log():  # Further writes could outlast the transfer of the snapshot.
+            return
+        store.write(1)
 
 
 @case(timeout=120)
