@@ -33,7 +33,8 @@ class Machines(Terminal):
                         ["--config", str(host / "kvapp.conf"), "--io", self.env.io, *ELECTIONS,
                          *samples.SERVER_OPTIONS])
         server.data = str(host / "data")
-        start_and_wait(self.env, server, directory=directory or host)
+        self.env.servers.append(server)
+        start_and_wait(server, directory=directory or host)
         self.servers[number] = server
         return server
 

@@ -39,8 +39,8 @@ class Machine(Terminal):
         """Starts a server in the directory `where`, with self.file unless `words` name another."""
         server = Server(self.env.binary, len(self.env.servers) + 1, 0, self.env.folder,
                         ["--config", str(self.file), *words])
-        start_and_wait(self.env, server, environment=self.variables | variables,
-                       directory=self.root / where)
+        self.env.servers.append(server)
+        start_and_wait(server, environment=self.variables | variables, directory=self.root / where)
         return server
 
     def launch_printed(self, where: str, output: str) -> list[Server]:

@@ -339,7 +339,9 @@ def servers_on_one_machine_are_restored_with_new_files(env: Environment) -> None
     for number in 4, 5, 6:
         config = str(terminal.directory / f"server-{number}.conf")
         terminal.run("restore", backup, "--config", config)
-        start_and_wait(env, Server(env.binary, number, 0, env.folder, ["--config", config]))
+        server = Server(env.binary, number, 0, env.folder, ["--config", config])
+        env.servers.append(server)
+        start_and_wait(server)
     expect_equal(terminal.run("client", "get", "planet"), "earth\n", "the key")
 
 

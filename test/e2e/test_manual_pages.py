@@ -23,6 +23,7 @@ from namespaces import enter_namespaces, need_namespaces
 from pasting import keep_running, paste, paste_pages, paste_section
 from quick_start import run_quick_start
 from tap import case, expect, expect_equal, release_of, run, wait_until
+from workstation import start_and_wait
 
 COPY_CA = "cp ~/.config/kvapp/certs/ca.pem ."
 
@@ -42,7 +43,7 @@ def in_background(site: Site, command: str) -> Iterator[None]:
 @case()
 def the_quick_start_works(env: Environment) -> None:
     need_namespaces()
-    env.lone_server(["--io", env.io, *env.segments]).start(directory=env.folder)
+    start_and_wait(env.lone_server(["--io", env.io, *env.segments]), directory=env.folder)
     run_quick_start(env, [env.binary], "data")
 
 
@@ -54,7 +55,7 @@ def the_tutorial_starts_one_server_and_shows_a_failover(env: Environment) -> Non
     built.parent.mkdir(parents=True)
     built.symlink_to(env.binary)
     alone = env.lone_server(["--io", env.io, *env.segments])
-    alone.start(directory=shell.root / "home")
+    start_and_wait(alone, directory=shell.root / "home")
     paste_section(shell, "GETTING-STARTED.md", "One server")
     expect_equal(alone.terminate(WAIT_S), 0, "exit status")
 
@@ -62,6 +63,7 @@ def the_tutorial_starts_one_server_and_shows_a_failover(env: Environment) -> Non
     paste(shell, export)
     servers = [keep_running(shell, shlex.join([*command.split(), *env.segments]))
                for command in starts]
+    servers[-1].wait_for("serving clients at")
     paste(shell, "kvapp client put planet mars")
     leader, = re.findall(r"(?m)^ *(\d) .* leader ", paste(shell, "kvapp client status"))
     servers[int(leader) - 1].stop_quietly()

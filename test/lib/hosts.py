@@ -22,6 +22,7 @@ from cluster import ELECTIONS, REPORTS, SMALL_SEGMENTS, Environment, Server, env
 from manual import commands_of
 from namespaces import need_namespaces
 from tap import expect, expect_equal, wait_until
+from workstation import start_and_wait
 
 HOSTS = [f"db{number}" for number in range(1, 6)]
 ALIASES = {"db4": "new", "db5": "old hosted"}  # The manual has Redis and etcd on these.
@@ -137,8 +138,8 @@ class Site(Shell):
                      ON_HOST.format(home=self.root / host, host=host, binary=self.env.binary))
         server = Server(str(self.root / "bin" / host), len(self.env.servers) + 1, 8080,
                         self.env.folder, shlex.split(command)[2:])
-        server.start()
         self.env.servers.append(server)
+        start_and_wait(server)
         self.servers[host] = server
 
     def install(self, output: str) -> None:

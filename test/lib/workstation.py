@@ -23,11 +23,10 @@ def client_address(address: str) -> str:
     return f"{host}:{int(port) + CLIENT_OFFSET}"
 
 
-def start_and_wait(env: Environment, server: Server, *words: str, **how: Any) -> None:
+def start_and_wait(server: Server, *words: str, **how: Any) -> None:
     """Waits until the server has started or exited, because a refused client gives up quickly."""
     earlier = len(server.log())
     server.start(*words, **how)
-    env.servers.append(server)
     wait_until(lambda: not server.running or STARTED.search(server.log(), earlier), WAIT_S,
                f"server {server.id} has started")
 
@@ -65,7 +64,8 @@ class Terminal:
 
     def start(self, number: int, *words: str) -> Server:
         server = Server(self.env.binary, number, 0, self.env.folder, list(words))
-        start_and_wait(self.env, server, "--data-dir", server.data)
+        self.env.servers.append(server)
+        start_and_wait(server, "--data-dir", server.data)
         self.servers[number] = server
         return server
 
