@@ -30,9 +30,9 @@ def expect_kept_by_a_snapshot(server: Server, documents: list[Document]) -> None
             play(client, document)
 
 
-def play_documents(server: Server, count: int, has_numbers: bool = False) -> None:
+def play_documents(server: Server, count: int, has_numbers: bool = False, level: int = 11) -> None:
     with resp.Connection(server.client_address, timeout=30) as client:
-        documents = play_new_documents(client, count, has_numbers)
+        documents = play_new_documents(client, count, has_numbers, level)
     expect_kept_by_a_snapshot(server, documents)
 
 
@@ -53,7 +53,7 @@ def long_arrays_of_numbers_give_the_replies_of_the_model(env: Environment) -> No
 
 @case(timeout=60)
 def random_commands_give_the_same_replies_at_feature_level_10(env: Environment) -> None:
-    play_documents(samples.start_empty(env, "e2670409", 10).servers[0], 50)
+    play_documents(samples.start_empty(env, "e2670409", 10).servers[0], 50, level=10)
 
 
 def insert_at_the_same_places(server: Server) -> None:
