@@ -109,18 +109,33 @@ static bool end_entry(struct script_runner *runner)
     return true;
 }
 
+/* A demand that outlived its script would keep the cache empty, and writes refused. Another script
+ * of the same size ends it too soon, but the next attempt then renews it. */
+static void end_demand(struct script_runner *runner)
+{
+    if (runner->hungry_size == runner->script.size) {
+        runner->hungry_size = 0;
+        memory_end_wait(&runner->node->memory);
+    }
+}
+
 /* In a cache, the client's server sends the request again after the evictions. */
 static bool rejects_for_memory(struct script_runner *runner, const struct request *request,
                                const struct reply *refusal)
 {
     if (refusal != NULL) {
+        if (refusal->status != KV_ERR_BUSY) {
+            end_demand(runner);
+        }
         request_finish(request, &(struct result){.reply = *refusal});
         return true;
     }
     if (runner->state.stop != STOP_MEMORY || runner->entries.size > 0 ||
         !memory_evicts_for_script(&runner->node->memory, &runner->memory)) {
+        end_demand(runner);
         return false;
     }
+    runner->hungry_size = runner->script.size;
     request_fail(request, KV_ERR_BUSY, "the cache is evicting keys for the script: try again");
     return true;
 }

@@ -509,6 +509,17 @@ def nor_do_clients_of_tls_and_network_threads(env: Environment) -> None:
                   concurrent_reads, slow_readers), has_tls=True)
 
 
+@case(timeout=120)
+def a_cache_stops_evicting_for_a_script_that_has_ended(env: Environment) -> None:
+    with full_cache(env, 1, False) as cache:
+        for megabytes in 60, 140:
+            cache.fill()
+            cache.ask("SAVE")  # Otherwise a snapshot would begin, and also cause evictions.
+            cache.ask("EVAL", strings_in_lua(megabytes), 0)
+            keys = [key for _ in range(4) for key in cache.store(50)]
+            expect_equal(cache.ask("EXISTS", *keys), len(keys), "the keys written after it")
+
+
 @case(timeout=300)
 def nor_do_clients_of_a_follower(env: Environment) -> None:
     survive(env, (large_values, pipelined_writes, open_transactions, concurrent_reads, slow_readers,
