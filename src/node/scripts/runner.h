@@ -30,7 +30,7 @@ struct script_runner {
     uint64_t end_index;  /* the first index for which there is no room */
     struct prng seeds;   /* for the scripts of a batch, since io_random is a system call */
     struct fork_memory memory;
-    size_t hungry_size; /* of the request for whose script the cache evicts keys; 0: none */
+    size_t hungry_size; /* The cache evicts keys for a script request of this size; 0: none. */
     struct script_results results;
     uint64_t first_index;  /* of the fork's first entry */
     uint64_t result_index; /* of the first entry that has no result yet */

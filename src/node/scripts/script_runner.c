@@ -109,8 +109,8 @@ static bool end_entry(struct script_runner *runner)
     return true;
 }
 
-/* A demand that outlived its script would keep the cache empty, and writes refused. Another script
- * of the same size ends it too soon, but the next attempt then renews it. */
+/* Stops the evictions for a script that has ended, or the cache would drop new keys. The request's
+ * size identifies the script. After a false match, the script's next retry resumes evicting. */
 static void end_demand(struct script_runner *runner)
 {
     if (runner->hungry_size == runner->script.size) {

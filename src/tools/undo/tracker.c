@@ -188,7 +188,7 @@ static void open_conflict(struct tracker *tracker, struct key_name key, struct k
     note->conflict_index = index;
 }
 
-/* The conflict concerns the whole key, so no later write to a member ends it. */
+/* The conflict concerns the whole key, so no later write to one element resolves it. */
 static void set_conflict(struct tracker *tracker, struct key_name key, struct key_note *note,
                          const char *reason, uint64_t index)
 {

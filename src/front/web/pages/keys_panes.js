@@ -19,7 +19,7 @@ const panes = [listPane, valuePane];
 
 const positions = readPositions(); // by hash of a view: {top, row, offset, focus}
 let awaitingFocus = null; // the pane that gets the focus once it has rows
-let lastFocus = null; // outside dialogs: {node, id, pane}
+let lastFocus = null; // the last focused control outside a dialog: {node, id, pane}
 let panesTop = 0; // 0: hidden
 
 function readPositions() {
