@@ -57,6 +57,7 @@ struct sent_batch {
     size_t alone_count;    /* requests to send one by one, after the whole batch was refused */
     uint64_t found_count;  /* blocking commands that have found elements in a row */
     const char *obstacle;  /* why it cannot be sent although there is a leader; or NULL */
+    bool was_refused;      /* The last attempt has reached a server that was busy. */
 };
 
 /* MULTI and WATCH: cmd_transactions.c. */

@@ -44,9 +44,11 @@ static bool may_try_again(struct client_connection *connection)
            sent->users_digest != connection->front->users->accounts.digest;
 }
 
+/* A busy leader gets one attempt after the deadline, so that the client learns its reason. */
 static void try_again(struct client_connection *connection)
 {
-    if (front_now_ms(connection->front) < redis_of(connection)->sent.retry.deadline_ms) {
+    const struct sent_batch *sent = &redis_of(connection)->sent;
+    if (front_now_ms(connection->front) < sent->retry.deadline_ms || sent->was_refused) {
         send_batch(connection);
     } else {
         redis_reply_without_store(connection, KV_ERR_NO_LEADER);
@@ -80,6 +82,7 @@ static void on_result(struct client_connection *connection, const struct request
         pipeline_batch_clear(&redis->batch);
     } else if (status != 0 && retry_after(&redis->sent.retry, request, status) == RETRY_AGAIN) {
         redis->sent.obstacle = view_outage(connection->front->node);
+        redis->sent.was_refused = status == KV_ERR_BUSY && redis->sent.obstacle == NULL;
         redis_wait_for_leader(connection);
     } else if ((status == KV_ERR_FULL || status == KV_ERR_REFUSED ||
                 (status == KV_ERR_BUSY && view_of(connection->front->node).has_stalled)) &&
@@ -206,6 +209,7 @@ static void send_batch(struct client_connection *connection)
 {
     struct redis_connection *redis = redis_of(connection);
     redis->sent.users_digest = connection->front->users->accounts.digest;
+    redis->sent.was_refused = false;
     if (!features_may_use_batch(connection)) {
         return;
     }

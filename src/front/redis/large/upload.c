@@ -73,7 +73,8 @@ static void on_result(struct client_connection *connection, const struct request
         redis_wait(connection, &for_leader, 0);
     } else {
         /* The command that would use the part was certainly not executed. */
-        uploads->on_done(connection, verdict == RETRY_TOO_LATE ? &no_leader : result);
+        const bool lacks_leader = verdict == RETRY_TOO_LATE && status != KV_ERR_BUSY;
+        uploads->on_done(connection, lacks_leader ? &no_leader : result);
     }
 }
 
