@@ -1,6 +1,7 @@
-/* A full cache on three simulated servers, one of which has trouble with its disk. */
+/* A cache on three simulated servers: when it evicts keys, and how it copes with a slow disk. */
 #include "server_cluster.h"
 
+#include "node/memory/ceiling.h"
 #include "state/commands/call.h"
 
 enum { VALUE_SIZE = 60 * 1000, KEYS = 180 /* more than fit */ };
@@ -102,6 +103,111 @@ static void a_stalled_snapshot_neither_fails_writes_nor_evicts_the_newest_key(vo
     cluster_done(&cluster);
 }
 
+/* ---- requests that wait for evictions ---- */
+
+enum { MIB = 1024 * 1024, CONTAINER_SIZE = 128 * MIB };
+
+static uint64_t overhead; /* what each server uses beside its trees; no trim returns it */
+static uint64_t end_us;
+
+/* Plays the kernel of the containers. */
+static bool is_time_up(struct cluster *cluster)
+{
+    for (size_t i = 0; i < SERVERS; i++) {
+        const uint64_t used = cluster->nodes[i]->memory.trees + overhead;
+        const struct io_memory_limit limit = {
+            .kind = IO_MEMORY_GROUP, .size = CONTAINER_SIZE, .available = CONTAINER_SIZE - used};
+        sim_memory_set(cluster->hosts[i],
+                       &(struct io_memory){.used = used, .limit_count = 1, .limits = {limit}});
+    }
+    return io_now_us(cluster->chosen->io) >= end_us;
+}
+
+static void pass(struct cluster *cluster, uint64_t ms)
+{
+    end_us = io_now_us(cluster->chosen->io) + ms * 1000;
+    sim_host_wake(cluster->hosts[leader_of(cluster)]);
+    run_until(cluster, is_time_up);
+}
+
+/* Returns the leader of a cache with 10 MiB of keys. */
+static struct kvapp_node *start_cache(struct cluster *cluster, unsigned overhead_mib)
+{
+    cluster_init(cluster);
+    run_until(cluster, is_founded);
+    cluster->chosen = cluster->nodes[leader_of(cluster)];
+    configure(cluster, "maxmemory-policy", "allkeys-lru");
+    for (unsigned key = 0; key < KEYS; key++) {
+        put(cluster, (uint8_t)key);
+    }
+    overhead = (uint64_t)overhead_mib * MIB;
+    pass(cluster, 2000);
+    return cluster->chosen;
+}
+
+static void a_write_that_is_refused_again_causes_evictions_although_there_is_room(void **state)
+{
+    (void)state;
+    struct cluster cluster;
+    struct kvapp_node *leader = start_cache(&cluster, 20);
+    eviction_make_room(leader, 8 * MIB);
+    pass(&cluster, 100);
+    assert_int_equal(kv_key_count(leader->machine.kv), KEYS);
+    eviction_make_room(leader, 8 * MIB);
+    pass(&cluster, 100);
+    assert_in_range(kv_key_count(leader->machine.kv), KEYS / 2, KEYS - MIB / VALUE_SIZE);
+    cluster_done(&cluster);
+}
+
+static void keys_are_evicted_as_soon_as_a_trim_has_not_met_a_demand(void **state)
+{
+    (void)state;
+    struct cluster cluster;
+    struct kvapp_node *leader = start_cache(&cluster, 40);
+    struct memory_account *memory = &leader->memory;
+    /* The next trim is due in 100 ms, and seems to promise enough. */
+    memory->trimmed_us = io_clock_us(leader->io);
+    memory->trim_took_us = SECOND_US / 100;
+    memory->unused_min = 30 * MIB;
+    assert_false(memory_demand(memory, memory_request_room(memory) + MIB));
+    pass(&cluster, 50);
+    assert_int_equal(kv_key_count(leader->machine.kv), KEYS);
+    pass(&cluster, 200);
+    assert_in_range(kv_key_count(leader->machine.kv), KEYS / 2, KEYS - MIB / VALUE_SIZE);
+    cluster_done(&cluster);
+}
+
+static void a_script_that_has_used_all_free_memory_gets_evictions_if_they_can_help(void **state)
+{
+    (void)state;
+    struct cluster cluster;
+    struct memory_account *memory = &start_cache(&cluster, 40)->memory;
+    struct fork_memory script = memory_of_new_fork(memory);
+    memory->free -= script.room;
+    script.missing = 64 * MIB;
+    assert_false(memory_evicts_for_script(memory, &script));
+    script.missing = MIB;
+    assert_true(memory_evicts_for_script(memory, &script));
+    cluster_done(&cluster);
+}
+
+static void a_script_gets_evictions_if_only_another_member_lacks_memory(void **state)
+{
+    (void)state;
+    struct cluster cluster;
+    struct memory_account *memory = &start_cache(&cluster, 0)->memory;
+    struct fork_memory script = memory_of_new_fork(memory);
+    assert_false(memory_evicts_for_script(memory, &script));
+    memory->members.system_free = memory_critical_line(memory) + 8 * MIB;
+    script = memory_of_new_fork(memory);
+    assert_true(memory_evicts_for_script(memory, &script));
+    pass(&cluster, 200);
+    assert_in_range(kv_key_count(cluster.chosen->machine.kv), 1, KEYS - 4 * MIB / VALUE_SIZE);
+    cluster_done(&cluster);
+}
+
+/* ---- disks ---- */
+
 enum { SEGMENT_SIZE = 16 * 1024 * 1024, SPARE_SIZE = 1024 * 1024 };
 
 static bool read_little_space(const struct kvapp_node *node, uint64_t *ret_free)
@@ -138,6 +244,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stalled_snapshot_neither_fails_writes_nor_evicts_the_newest_key),
+        cmocka_unit_test(a_write_that_is_refused_again_causes_evictions_although_there_is_room),
+        cmocka_unit_test(keys_are_evicted_as_soon_as_a_trim_has_not_met_a_demand),
+        cmocka_unit_test(a_script_that_has_used_all_free_memory_gets_evictions_if_they_can_help),
+        cmocka_unit_test(a_script_gets_evictions_if_only_another_member_lacks_memory),
         cmocka_unit_test(a_slow_follower_leaves_disk_space_for_its_next_snapshot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -117,7 +117,8 @@ void memory_trim_now(struct memory_account *memory)
     memory->trim_took_us = memory->trimmed_us - now_us;
     memory->unused_min = memory_unused(memory);
     memory->freed = 0;
-    if (minus(used, memory->system.used) >= memory->share) {
+    /* The last report may have counted on this trim to meet the demand. */
+    if (minus(used, memory->system.used) >= memory->share || memory->demand > memory->free) {
         memory_refresh(memory);
     }
 }

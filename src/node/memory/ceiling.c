@@ -38,7 +38,10 @@ bool memory_is_above_floor(struct memory_account *memory, size_t size)
 
 struct fork_memory memory_of_new_fork(struct memory_account *memory)
 {
-    return (struct fork_memory){.trees = memory->trees, .room = memory_request_room(memory)};
+    const uint64_t room = memory_request_room(memory);
+    return (struct fork_memory){.trees = memory->trees,
+                                .room = room,
+                                .least_room = least(room, memory_system_room(memory))};
 }
 
 void memory_check_fork(struct memory_account *memory, const struct fork_memory *used,
@@ -55,11 +58,15 @@ void memory_check_fork(struct memory_account *memory, const struct fork_memory *
 bool memory_evicts_for_script(struct memory_account *memory, const struct fork_memory *used)
 {
     const uint64_t gain = memory->freeable - memory->freeable / OVERHEAD_PARTS;
-    const uint64_t most = memory_request_room(memory) + gain;
-    if (!memory_can_evict(memory) || most < used->room + larger(used->missing, used->room / 4)) {
+    /* The latest reading may include the memory of the script itself, unlike the report. */
+    const uint64_t room_if_empty =
+        minus(memory->available_if_empty + memory->headroom, memory_critical_line(memory));
+    const uint64_t most = least(used->room + gain, minus(room_if_empty, memory->freeable - gain));
+    const uint64_t step = used->least_room / 2;
+    if (!memory_can_evict(memory) || most < used->room + larger(used->missing, step / 2)) {
         return false;
     }
-    (void)memory_demand(memory, least(used->room + larger(used->missing, used->room / 2), most));
+    (void)memory_demand(memory, least(used->room + larger(used->missing, step), most));
     return true;
 }
 

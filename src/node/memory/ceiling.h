@@ -26,9 +26,10 @@ bool memory_is_above_floor(struct memory_account *memory, size_t size);
 
 /* The memory of the scripts that share a fork. Unlike an entry, a script can be refused. */
 struct fork_memory {
-    uint64_t trees;   /* the size of all trees when the fork was made */
-    uint64_t room;    /* memory_request_room at that time */
-    uint64_t missing; /* the most that the running script's Lua was denied */
+    uint64_t trees;      /* the size of all trees when the fork was made */
+    uint64_t room;       /* memory_request_room at that time */
+    uint64_t least_room; /* the same for the member with the least, which limits its changes */
+    uint64_t missing;    /* the most that the running script's Lua was denied */
 };
 
 struct fork_memory memory_of_new_fork(struct memory_account *memory);

@@ -347,13 +347,22 @@ uint64_t eviction_room_max(const struct kvapp_node *node)
     return can_evict ? minus(size_after_evictions(node), minus(kv_memory(node_kv(node)), keys)) : 0;
 }
 
+static void reserve(struct kvapp_node *node, uint64_t bytes)
+{
+    struct eviction *eviction = &node->eviction;
+    eviction->reserved = larger(eviction->reserved, least(bytes, eviction_room_max(node)));
+}
+
 void eviction_make_room(struct kvapp_node *node, uint64_t bytes)
 {
     struct eviction *eviction = &node->eviction;
     /* A write that fails a second time did not know its full size, so it gets a larger margin. */
     const uint64_t wanted = bytes + (eviction->reserved == 0 ? bytes / 8 : bytes / 2);
     if (bytes > eviction->reserved) {
-        eviction->reserved = larger(eviction->reserved, least(wanted, eviction_room_max(node)));
+        reserve(node, wanted);
+    } else if (eviction->freeing == 0 && !is_held(node) && size_now(node) <= size_to_keep(node)) {
+        /* The room is there, but a member has no free pages: buffers have taken its holes. */
+        reserve(node, eviction->reserved + (size_to_keep(node) - size_now(node)) + bytes / 8);
     }
     eviction->reserved_until_ms = shared_now_ms(&node->shared) + RESERVED_MS;
     node->shared.more_work = true;
