@@ -5,7 +5,7 @@
  * An argument "PLACE:KIND" sets a bug off. PLACE is `execute` (any call of the state machine),
  * `translate` or `render` (the Redis front), or `index`; the kinds are below. With
  * PLANTED_LEASE_BUG in the environment, lease expiry crashes. With PLANTED_DIVERGENCE, a command
- * with the argument "execute:twice" runs twice.
+ * with the argument "execute:twice" runs twice. One with "execute:busy" is always refused.
  */
 #include "base/memory.h"
 #include "base/pause.h"
@@ -86,6 +86,10 @@ __typeof__(words_next) __real_words_next, __wrap_words_next;
 /* The bug strikes after the command has changed the state, as a real one may. */
 void __wrap_call_execute(struct store *store, const struct command *command, struct reply *reply)
 {
+    if (names(command->arguments, "execute", "busy")) {
+        *reply = (struct reply){.status = KV_ERR_BUSY};
+        return;
+    }
     __real_call_execute(store, command, reply);
     if (names(command->arguments, "execute", "twice") && getenv("PLANTED_DIVERGENCE") != NULL) {
         __real_call_execute(store, command, reply);

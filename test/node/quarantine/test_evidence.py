@@ -7,6 +7,7 @@ import os
 import signal
 import subprocess
 import sys
+import time
 from typing import Iterator, Optional
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
@@ -235,6 +236,17 @@ def expect_routed_when_full(server: Server) -> None:
     for path in ("/health/leader", "/health/ready", "/health/voter"):
         expect_equal([status_of(web, path + "?routing"), status_of(web, path, "OPTIONS")],
                      [200, 200], path)
+
+
+@case(timeout=120)
+def a_leader_that_stays_busy_is_not_reported_as_missing(env: Environment) -> None:
+    cluster = env.cluster(binary=planted(env.binary))
+    for server in cluster.wait_settled(), cluster.followers()[0]:
+        with resp.Connection(server.client_address, timeout=15) as redis:
+            began = time.monotonic()
+            reply = redis.ask("HSET", "key", "field", "execute:busy")
+            expect(reply.startswith(b"TRYAGAIN"), "the reply", reply)
+            expect(time.monotonic() - began > 2, "the server has retried the write first")
 
 
 @case(timeout=120)

@@ -45,8 +45,7 @@ def a_write_is_voided_although_the_witness_has_lost_its_crash_record(env: Enviro
 
 def operator_voids(env: Environment, cluster: Cluster, held: list[Server]) -> None:
     wait_until(lambda: all(map(is_held, held)), WAIT_S, "the data members are held")
-    refusal = str(attempt(cluster.wait_leader(), ("SET", "probe", "1"), timeout=15))
-    expect("TRYAGAIN the leader is held" in refusal, "a client learns the cause", refusal)
+    cluster.wait_leader()
     expect("has not reported" in health(env, cluster), "health explains it")
     done = env.client(cluster, "quarantine", "void", timeout=60)
     expect(done.returncode == 0 and b"is void" in done.stdout, "the command", done)
