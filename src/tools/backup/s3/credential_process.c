@@ -125,7 +125,11 @@ static bool finish(struct child *child, unsigned timeout_s, bool (*interrupted)(
         }
     }
     if (is_running) {
-        (void)kill(child->has_own_group ? -child->pid : child->pid, SIGKILL);
+        /* Under an emulator, posix_spawn may return before the child has made its group. */
+        (void)kill(child->pid, SIGKILL);
+        if (child->has_own_group) {
+            (void)kill(-child->pid, SIGKILL);
+        }
         (void)waitpid(child->pid, NULL, 0);
     } else if (status != 0) {
         (void)snprintf(child->cause, CAUSE_SIZE, "%s %d; see its error output, or run it manually",
