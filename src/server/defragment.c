@@ -24,9 +24,16 @@ static uint64_t useful_holes(const struct memory_account *memory)
     return least(larger(memory->trees, STATE_MIN) / HOLES_PARTS, memory->share);
 }
 
+/* A compaction allocates new slabs before it frees old ones, and they count toward `maxmemory`. */
+static uint64_t room_for_compaction(struct memory_account *memory)
+{
+    const uint64_t room = memory_request_room(memory) / 2;
+    return memory->max == 0 ? room : least(room, larger(memory->own.available / 2, memory->share));
+}
+
 static void begin_compaction(struct defragment *defragment, struct kvapp_node *node)
 {
-    slabs_begin_compaction(&node->memory.slabs, memory_request_room(&node->memory) / 2);
+    slabs_begin_compaction(&node->memory.slabs, room_for_compaction(&node->memory));
     defragment->phase = DEFRAGMENT_COMPACTING;
     defragment->began_us = io_now_us(node->io);
 }

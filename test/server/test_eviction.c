@@ -2,6 +2,7 @@
 #include "server_cluster.h"
 
 #include "node/memory/ceiling.h"
+#include "server/defragment.h"
 #include "state/commands/call.h"
 
 enum { VALUE_SIZE = 60 * 1000, KEYS = 180 /* more than fit */ };
@@ -103,7 +104,7 @@ static void a_stalled_snapshot_neither_fails_writes_nor_evicts_the_newest_key(vo
     cluster_done(&cluster);
 }
 
-/* ---- requests that wait for evictions ---- */
+/* ---- in containers ---- */
 
 enum { MIB = 1024 * 1024, CONTAINER_SIZE = 128 * MIB };
 
@@ -206,6 +207,22 @@ static void a_script_gets_evictions_if_only_another_member_lacks_memory(void **s
     cluster_done(&cluster);
 }
 
+static void a_compaction_stays_within_maxmemory(void **state)
+{
+    (void)state;
+    struct cluster cluster;
+    struct kvapp_node *leader = start_cache(&cluster, 20);
+    leader->memory.needs_compaction = true;
+    defragment_step(leader);
+    assert_in_range(leader->memory.slabs.room, 40 * MIB, 50 * MIB);
+    configure(&cluster, "maxmemory", "40mb");
+    pass(&cluster, 2000);
+    leader->memory.needs_compaction = true;
+    defragment_step(leader);
+    assert_in_range(leader->memory.slabs.room, MIB, 5 * MIB);
+    cluster_done(&cluster);
+}
+
 /* ---- disks ---- */
 
 enum { SEGMENT_SIZE = 16 * 1024 * 1024, SPARE_SIZE = 1024 * 1024 };
@@ -248,6 +265,7 @@ int main(void)
         cmocka_unit_test(keys_are_evicted_as_soon_as_a_trim_has_not_met_a_demand),
         cmocka_unit_test(a_script_that_has_used_all_free_memory_gets_evictions_if_they_can_help),
         cmocka_unit_test(a_script_gets_evictions_if_only_another_member_lacks_memory),
+        cmocka_unit_test(a_compaction_stays_within_maxmemory),
         cmocka_unit_test(a_slow_follower_leaves_disk_space_for_its_next_snapshot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
