@@ -106,6 +106,7 @@ static bool add_to_file(const char *path, const struct lost_protection *lost, si
 {
     struct config_change changes[LOST_PROTECTIONS_MAX];
     char error[OPTIONS_ERROR_SIZE];
+    CHECK(count <= LOST_PROTECTIONS_MAX);
     for (size_t i = 0; i < count; i++) {
         changes[i] = (struct config_change){.option = option_find(slice_of_string(lost[i].option)),
                                             .value = lost[i].value};
