@@ -132,7 +132,7 @@ static void update(struct collection *dictionary, struct slice key, bool exists,
 {
     struct elements *members = &dictionary->members;
     const uint8_t height = height_of(key);
-    for (uint8_t level = 1; level <= SUMMARY_LEVELS; level++) {
+    for (uint8_t level = 1; level <= (uint8_t)SUMMARY_LEVELS; level++) {
         struct block_key room;
         const struct slice block = set_block_key(&room, level, key);
         if (level <= height && exists) {
@@ -152,7 +152,7 @@ static void update(struct collection *dictionary, struct slice key, bool exists,
 
 static void build(struct collection *dictionary, uint64_t *reads)
 {
-    for (uint8_t level = 1; level <= SUMMARY_LEVELS; level++) {
+    for (uint8_t level = 1; level <= (uint8_t)SUMMARY_LEVELS; level++) {
         (void)refresh(dictionary, level, slice_of(NULL, 0), reads);
     }
     struct elements_place place;
