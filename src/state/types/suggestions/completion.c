@@ -167,7 +167,7 @@ static void add_edits_at(struct completion *completion, struct slice prefix, siz
 {
     const struct slice same = slice_of(prefix.data, size);
     const struct slice rest = skip(prefix, size);
-    struct stem stem;
+    struct stem stem = {0};
     struct boundary next = locate(completion, extend(&stem, 0, same), AFTER_WHOLE);
     const uint64_t end = locate(completion, &stem, AFTER).rank;
     while (next.rank < end && !completion->has_stopped) {
@@ -182,7 +182,7 @@ static void add_edits_at(struct completion *completion, struct slice prefix, siz
 
 void completion_begin(struct completion *completion, struct slice prefix, bool is_fuzzy)
 {
-    struct stem stem;
+    struct stem stem = {0};
     stem.size = case_fold_text(prefix, stem.bytes);
     completion->prefix_length = case_fold_length(prefix);
     const struct boundary first = locate(completion, &stem, BEFORE);
