@@ -65,6 +65,7 @@ subdir('src/state/scripts')
 subdir('src/config')
 subdir('src/node')
 subdir('src/peers')
+subdir('src/shards')
 subdir('src/front/web/pages')
 subdir('src/front')
 subdir('src/server')
@@ -74,7 +75,7 @@ subdir('src/client')
 library_objects = [scripts_lib.extract_objects(scripts_sources)]
 foreach part : [
     base_lib, raft_lib, command_lib, tree_lib, store_lib, kv_lib, io_lib,
-    storage_lib, protocol_lib, redis_lib, node_lib, peers_lib, pages_lib, front_lib,
+    storage_lib, protocol_lib, redis_lib, node_lib, peers_lib, shards_lib, pages_lib, front_lib,
     front_browse_lib, front_http_lib, front_redis_lib, front_etcd_lib, front_statistics_lib,
     option_table_lib, server_lib, client_lib,
 ]

@@ -22,7 +22,7 @@ binaries = ['--kvapp', kvapp, '--release', meson.project_source_root() / 'build'
 foreach name, room : {
     'base': base, 'raft': raft, 'command': command, 'tree': tree, 'store': store,
     'kv': kv, 'io': io, 'io_sim': io_sim, 'storage': storage, 'protocol': protocol,
-    'redis': redis, 'scripts': scripts, 'node': node, 'peers': peers, 'pages': pages,
+    'redis': redis, 'scripts': scripts, 'node': node, 'peers': peers, 'shards': shards, 'pages': pages,
     'front': front, 'front_redis': front_redis, 'server': server, 'client': client, 'config': config,
     'front_etcd': front_etcd, 'front_statistics': front_statistics,
     'front_browse': front_browse, 'front_http': front_http, 'server_configuration': server_configuration,
@@ -336,6 +336,7 @@ subdir('history')
 subdir('config')
 subdir('sim')
 subdir('e2e')
+subdir('shards')
 subdir('scale')
 subdir('soak')
 subdir('compat')

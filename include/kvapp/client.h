@@ -53,7 +53,8 @@ struct kvapp_client;
 
 /* A field that is zero or NULL has the default shown in brackets. */
 struct kvapp_client_options {
-    /* The members' addresses: "host:port,..." or "1=host:port,...". Required. */
+    /* The members' addresses: "host:port,..." or "1=host:port,...". Required. For a sharded
+     * cluster, list each shard, separated by slashes. One shard is enough while it is running. */
     const char *cluster;
     /* The timeout for one request, including its retries [5000]. For a write that waits for a new
      * session, it starts when the session is open. */
@@ -91,6 +92,12 @@ struct kvapp_client_options {
     /* A buffer for the error message of kvapp_client_new [none]. */
     char *reason;
     size_t reason_size;
+
+    /* Send all requests to this shard, whose members `cluster` must list. Without this, requests
+     * for keys go to the shards that own them, and others that would cover only one shard, such as
+     * kvapp_list, fail with KV_ERR_WRONG_SHARD. */
+    bool has_shard;
+    uint32_t shard;
 };
 
 /*
@@ -439,6 +446,18 @@ struct kvapp_member {
  * says why. */
 KVAPP_PUBLIC int kvapp_status(struct kvapp_client *client, uint32_t wait_ms,
                               struct kvapp_member *members, size_t *ret_count);
+
+/* ---- shards ---- */
+
+/* Returns the number of shards, or 0 if the cluster has none. Unless the client already knows, it
+ * asks any member, which needs no leader. */
+KVAPP_PUBLIC int kvapp_shard_count(struct kvapp_client *client, uint32_t *ret_count);
+
+/* Returns a client that has the option `shard`, for listings and for the calls about members. It
+ * belongs to `client`, and shares its loop and login. Returns KV_ERR_INVALID for a shard that does
+ * not exist. */
+KVAPP_PUBLIC int kvapp_shard_client(struct kvapp_client *client, uint32_t shard,
+                                    struct kvapp_client **ret_client);
 
 /* ---- the cluster: members, leadership, snapshots ---- */
 

@@ -65,7 +65,8 @@ extern "C" {
     X(FORBIDDEN, -43, "access", "the user does not have the required permission")                  \
     X(UPLOAD_GONE, -44, "key-value",                                                               \
       "nothing was written, since the parts of a large request expired: send it again")            \
-    X(READ_ONLY, -45, "key-value", "the cluster is read-only while it follows a source")
+    X(READ_ONLY, -45, "key-value", "the cluster is read-only while it follows a source")           \
+    X(WRONG_SHARD, -46, "key-value", "the request belongs to another shard")
 
 enum kv_err {
 #define KV_ERR_ENUM(code, number, kind, sentence) KV_ERR_##code = (number),

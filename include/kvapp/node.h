@@ -300,6 +300,10 @@ struct kvapp_node_options {
     bool witness;
     /* The console may run commands and edit keys, with its user's permissions [false]. */
     bool http_edit;
+    /* The node belongs to the shard with this number, and serves no keys until `kvapp client shard
+     * assemble` has given that shard its slots. See docs/SHARDS.md [false]. */
+    bool has_shard;
+    uint32_t shard;
 };
 
 /* ---- changing options while the node runs ---- */

@@ -203,6 +203,44 @@ int address_list_parse(const char *text, struct address_list *ret_members, char 
     return 0;
 }
 
+size_t address_list_count_shards(const char *text)
+{
+    /* A URL is a common mistake, which has its own message. */
+    const char *at = strstr(text, "//") != NULL ? NULL : strchr(text, '/');
+    size_t count = 1;
+    for (; at != NULL; at = strchr(at + 1, '/')) {
+        count++;
+    }
+    return count;
+}
+
+int address_list_parse_shard(const char *text, size_t shard, struct address_list *ret_members,
+                             char *error, size_t error_size)
+{
+    const size_t count = address_list_count_shards(text);
+    if (count == 1) {
+        return address_list_parse(text, ret_members, error, error_size);
+    }
+    if (count > SHARDS_MAX) {
+        return EXPLAINED(KV_ERR_INVALID, error, error_size, "a cluster has at most %d shards",
+                         SHARDS_MAX);
+    }
+    if (shard >= count) {
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "there is no shard %zu: the list has the shards 0 to %zu", shard,
+                         count - 1);
+    }
+    for (size_t i = 0; i < shard; i++) {
+        text += strcspn(text, "/") + 1;
+    }
+    struct buf list = {0};
+    buf_append(&list, text, strcspn(text, "/"));
+    buf_put_u8(&list, '\0');
+    const int err = address_list_parse((const char *)list.data, ret_members, error, error_size);
+    buf_done(&list);
+    return err;
+}
+
 const struct listed_member *address_list_find(const struct address_list *members, uint64_t id)
 {
     for (size_t i = 0; i < members->count; i++) {

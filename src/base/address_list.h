@@ -27,6 +27,14 @@ struct address_list {
 int address_list_parse(const char *text, struct address_list *ret_members, char *error,
                        size_t error_size);
 
+/* A sharded cluster has a list for each shard, with slashes between them. Returns their number. */
+size_t address_list_count_shards(const char *text);
+
+/* As address_list_parse, for the list of one shard. A text with only one list is that of any shard.
+ */
+int address_list_parse_shard(const char *text, size_t shard, struct address_list *ret_members,
+                             char *error, size_t error_size);
+
 /* Return NULL if the server is not in the list. */
 const struct listed_member *address_list_find(const struct address_list *members, uint64_t id);
 const struct listed_member *address_list_find_address(const struct address_list *members,

@@ -89,6 +89,7 @@ enum feature_level {
     LEVEL_LAST_ARRAY = 11,  /* A legacy JSON path gets the result of Redis's last array. */
     LEVEL_EMPTY_JSON = 11,  /* Servers know the setting json-empty-documents. */
     LEVEL_ORIGINS = 11,     /* The log names users and scripts: command/origin.h. */
+    LEVEL_SHARDS = 11,      /* A cluster may be a shard: src/shards. */
 
     LEVEL_NEWEST = 11,
     LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */

@@ -73,6 +73,8 @@ enum {
     ORIGIN_SIZE_MAX = LIMIT(32 * 1024, 1024),
     /* servers in one cluster */
     MEMBERS_MAX = 9,
+    /* shards of one cluster, each with its own members */
+    SHARDS_MAX = 16,
     /* "host:port" with its NUL: 255 + 1 + 5, rounded up */
     ADDRESS_SIZE_MAX = 264,
 };

@@ -40,6 +40,7 @@ base_sources = files(
     'regex_compile.c',
     'secret.c',
     'slabs.c',
+    'slots.c',
     'sorter.c',
     'text_encoding.c',
     'trace.c',

@@ -37,6 +37,9 @@ void client_explain(struct kvapp_client *client, const char *format, ...)
             *at = '?';
         }
     }
+    if (client->parent != NULL) {
+        memcpy(client->parent->error, client->error, sizeof client->error);
+    }
 }
 
 void client_explain_loop(struct kvapp_client *client)
@@ -117,9 +120,11 @@ int client_new_on(struct io *io, const struct kvapp_client_options *options,
                   struct kvapp_client **ret_client)
 {
     struct address_list members;
-    char error[256] = "`cluster` is missing, or `reads` is not valid";
+    char error[256] = "`cluster` is missing, or `reads` or `shard` is not valid";
+    const uint32_t shard = options->has_shard ? options->shard : 0;
     if (options->cluster == NULL || (size_t)options->reads >= KVAPP_READS_COUNT ||
-        address_list_parse(options->cluster, &members, error, sizeof error) != 0) {
+        shard >= SHARDS_MAX ||
+        address_list_parse_shard(options->cluster, shard, &members, error, sizeof error) != 0) {
         return EXPLAINED(KV_ERR_INVALID, options->reason, options->reason_size, "%s", error);
     }
     struct loop *loop = NULL;
@@ -155,8 +160,12 @@ int client_new_on(struct io *io, const struct kvapp_client_options *options,
     session_init(&client->session);
     requests_init(&client->requests);
     list_init(&client->rejected);
+    client->addressed = (uint8_t)(options->has_shard ? 1 + shard : 0);
+    if (address_list_count_shards(options->cluster) > 1) {
+        client_shards_init(client, options->cluster);
+    }
     err = init_endpoints(client);
-    if (err == 0 && has_no_address(client)) {
+    if (err == 0 && client->shards == NULL && has_no_address(client)) {
         err = KV_ERR_ADDRESS;
     }
     if (err != 0) {
@@ -228,6 +237,7 @@ void kvapp_client_free(struct kvapp_client *client)
     client->stopping = true;
     client_explain(client, "the client was stopped");
     client_fail_all(client, KV_ERR_STOPPED);
+    client_shards_free(client);
     close_session(client);
     for (size_t i = 0; i < client->endpoint_count; i++) {
         connection_close(&client->endpoints[i].connection, "the client was stopped");
@@ -282,8 +292,11 @@ struct pending_request *client_submit_read(struct kvapp_client *client,
                                            const struct command *command, enum kvapp_reads reads,
                                            request_done_fn done, void *context)
 {
+    const bool is_routed = client->addressed == 0;
+    client = client_route(client, command);
     struct pending_request *pending =
         requests_add(&client->requests, command, reads, done, context);
+    pending->is_routed = is_routed;
     if (client_check_request(client, pending) != 0) {
         list_remove(&pending->queue_link);
         list_push(&client->rejected, &pending->queue_link);
@@ -387,10 +400,24 @@ void client_wait(struct kvapp_client *client)
 {
     bool can_interrupt = client->interrupted != NULL;
     (void)kvapp_client_run(client, can_interrupt ? INTERRUPTIBLE_WAIT_MS : TURN_WAIT_MS);
-    if (can_interrupt && requests_oldest(&client->requests) != NULL &&
+    if (can_interrupt && (requests_oldest(&client->requests) != NULL || client->shards != NULL) &&
         client->interrupted(client->interrupted_context)) {
         client_explain(client, "interrupted");
         client_fail_all(client, KV_ERR_STOPPED);
+    }
+}
+
+/* The parts of an upload name no key, so only its last step shows that the shard was wrong. */
+static void upload_to_owner(struct kvapp_client *client, const struct command *command,
+                            struct kvapp_reply *ret_reply)
+{
+    struct kvapp_client *owner = client_route(client, command);
+    if (client_upload(owner, command, ret_reply) == KV_ERR_WRONG_SHARD ||
+        ret_reply->status == KV_ERR_UPLOAD_GONE) {
+        struct kvapp_client *learned = client_route(client, command);
+        if (learned != owner) {
+            (void)client_upload(learned, command, ret_reply);
+        }
     }
 }
 
@@ -401,7 +428,7 @@ int client_call(struct kvapp_client *client, const struct command *command,
     struct buf last = client_take_last_reply(client);
     struct call call = {.client = client};
     if (admin == NULL && client_needs_upload(command)) {
-        (void)client_upload(client, command, ret_reply);
+        upload_to_owner(client, command, ret_reply);
         buf_done(&last);
         return ret_reply->status;
     }

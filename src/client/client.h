@@ -12,6 +12,7 @@
 #include "client/requests.h"
 #include "client/route.h"
 #include "client/session.h"
+#include "client/shards.h"
 #include "kvapp/client.h"
 
 enum {
@@ -75,6 +76,10 @@ struct kvapp_client {
     struct pending_request *opening; /* the request for a session; NULL: none */
     struct requests requests;
     struct list rejected; /* invalid requests, which fail without being sent */
+
+    uint8_t addressed;            /* 1 plus the option `shard`, or 0 */
+    struct client_shards *shards; /* NULL: the client knows of no shards */
+    struct kvapp_client *parent;  /* whose `shards` have this client; or NULL */
 
     uint64_t status_ids;
     uint64_t next_probe_us; /* when other servers may be asked again about a silent leader */

@@ -17,6 +17,7 @@ client_lib = static_library(
     'route.c',
     'send.c',
     'session.c',
+    'shards.c',
     'status.c',
     'timeouts.c',
     'trace.c',

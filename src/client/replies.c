@@ -50,13 +50,23 @@ void client_fail(struct kvapp_client *client, struct pending_request *pending, i
     client_finish(client, pending, &reply);
 }
 
-void client_fail_all(struct kvapp_client *client, int status)
+static void fail_own(struct kvapp_client *client, int status)
 {
     /* Requests that `done` submits are newer and do not fail. */
     uint64_t last = client->requests.last_number;
     for (struct pending_request *oldest = requests_oldest(&client->requests);
          oldest != NULL && oldest->number <= last; oldest = requests_oldest(&client->requests)) {
         client_fail(client, oldest, status);
+    }
+}
+
+void client_fail_all(struct kvapp_client *client, int status)
+{
+    fail_own(client, status);
+    for (size_t i = 0; client->shards != NULL && i < SHARDS_MAX; i++) {
+        if (client->shards->clients[i] != NULL) {
+            fail_own(client->shards->clients[i], status);
+        }
     }
 }
 
@@ -260,7 +270,12 @@ static int on_response(struct endpoint *endpoint, struct slice payload)
     if (pending == NULL || pending->sent_to != endpoint) {
         return 0; /* the request has timed out */
     }
-    if (!retry_later(endpoint, pending, &response)) {
+    if (response.reply.status == KV_ERR_WRONG_SHARD) {
+        if (!client_follow_shard(client, pending, &response.reply)) {
+            response.reply.data = slice_of(NULL, 0);
+            finish_with(endpoint, pending, &response);
+        }
+    } else if (!retry_later(endpoint, pending, &response)) {
         if (response.reply.status == KV_ERR_STOPPED || response.reply.status == KV_ERR_TIMEOUT) {
             response.reply.status = KV_ERR_OUTCOME_UNKNOWN;
         }

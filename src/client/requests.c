@@ -135,19 +135,23 @@ void requests_mark_sent(struct requests *requests, struct pending_request *pendi
     list_push(sent, &pending->queue_link);
 }
 
-void requests_requeue(struct requests *requests, struct pending_request *pending)
+void requests_sort_into(struct list *list, struct pending_request *pending)
 {
-    CHECK(pending->request_id != 0);
-    leave_slot(requests, pending);
     list_remove(&pending->queue_link);
     /* Requests mostly return in order, so the search from the end is short. */
-    struct list *again = &requests->to_retry[pending->route];
-    struct list *before = again->prev;
-    while (before != again &&
+    struct list *before = list->prev;
+    while (before != list &&
            CONTAINER_OF(before, struct pending_request, queue_link)->number > pending->number) {
         before = before->prev;
     }
     list_push(before->next, &pending->queue_link); /* inserts the request right behind `before` */
+}
+
+void requests_requeue(struct requests *requests, struct pending_request *pending)
+{
+    CHECK(pending->request_id != 0);
+    leave_slot(requests, pending);
+    requests_sort_into(&requests->to_retry[pending->route], pending);
 }
 
 struct pending_request *requests_find(const struct requests *requests, uint64_t request_id)

@@ -58,6 +58,7 @@ struct pending_request {
     bool asks_activity;                  /* sent instead of `command` */
     bool waited_for_session; /* the request's timeout started again when the session was open */
     bool maybe_applied;      /* a write that a server may have applied when it was sent before */
+    bool is_routed;          /* The library has chosen its shard: shards.h. */
     struct backup_exchange *backup; /* sent instead of `command`; NULL: none */
     request_done_fn done;
     void *context;
@@ -105,6 +106,8 @@ static inline bool requests_has_slot(const struct requests *requests)
  * slot. */
 void requests_mark_sent(struct requests *requests, struct pending_request *pending,
                         struct endpoint *to, struct list *sent);
+/* Moves the request from its queue to its place in a list that is sorted by number. */
+void requests_sort_into(struct list *list, struct pending_request *pending);
 /* Moves a sent request to its place in `to_retry`. */
 void requests_requeue(struct requests *requests, struct pending_request *pending);
 /* Returns the request that was sent with this id and still waits for its reply, or NULL. */

@@ -96,13 +96,15 @@ static void put_command(struct kvapp_client *client, struct pending_request *pen
                                    : 0;
     }
 
-    if (client->on_step != NULL) {
-        trace_request_encode(pending->request_id, pending->reads, &command, out);
-    } else if (pending->reads == KVAPP_READS_DEFAULT) {
+    if (client->on_step == NULL && pending->reads == KVAPP_READS_DEFAULT &&
+        client->addressed == 0) {
         client_request_encode(pending->request_id, &command, out);
-    } else {
-        read_request_encode(pending->request_id, pending->reads, &command, out);
+        return;
     }
+    const struct read_request request = {
+        .request_id = pending->request_id, .reads = pending->reads, .addressed = client->addressed};
+    addressed_request_encode(client->on_step != NULL ? FRAME_TRACE_REQUEST : FRAME_READ_REQUEST,
+                             &request, &command, out);
 }
 
 static void send_one(struct endpoint *endpoint, struct pending_request *pending)

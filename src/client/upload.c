@@ -114,7 +114,8 @@ int client_upload(struct kvapp_client *client, const struct command *command,
         client_explain(client, "the server is too old for values above 1 MiB: upgrade it");
     }
     /* Other clients need the room before the upload expires. */
-    if (ret_reply->status == KV_ERR_FULL || ret_reply->status == KV_ERR_REFUSED) {
+    if (ret_reply->status == KV_ERR_FULL || ret_reply->status == KV_ERR_REFUSED ||
+        ret_reply->status == KV_ERR_WRONG_SHARD) {
         char reason[sizeof client->error];
         const struct command drop = command_drop_uploads(upload.id);
         struct kvapp_reply unused;

@@ -5,6 +5,8 @@ command_sources = files(
     'operation_parts.c',
     'origin.c',
     'reply.c',
+    'shard_assembly.c',
+    'shard_directory.c',
 )
 command_lib = static_library(
     'command',

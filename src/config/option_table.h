@@ -56,13 +56,14 @@ enum option_owner {
     OWNER_INIT = 1 << 26,
     OWNER_USER = 1 << 27, /* the client's user */
     OWNER_CONSOLE = 1 << 28,
+    OWNER_SHARD = 1 << 29, /* the client's shard */
     /* The subcommands that connect to a cluster. */
     OWNERS_CONNECTED = OWNER_CLIENT | OWNER_BENCH | OWNER_IMPORT | OWNER_EXPORT | OWNER_MIGRATE |
                        OWNER_UNDO | OWNER_CONSOLE,
     /* All commands of `kvapp client` that have their own options. */
     OWNERS_OF_COMMANDS = OWNER_CLIENT_CONFIG | OWNER_RANGE | OWNER_LIST | OWNER_MEMBER |
                          OWNER_BACKUP | OWNER_PUT | OWNER_PUT_IF | OWNER_TOP | OWNER_WATCH |
-                         OWNER_QUARANTINE | OWNER_USER,
+                         OWNER_QUARANTINE | OWNER_USER | OWNER_SHARD,
 };
 
 /* The sections of the server's help, in their order. */

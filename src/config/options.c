@@ -384,12 +384,12 @@ int options_check_ports(const struct options *options, char *error, size_t error
                          error_size);
     }
     const char *cluster = options_string(options, OPTION_CLUSTER);
-    struct address_list members = {0};
-    if (cluster != NULL) {
-        CHECK(address_list_parse(cluster, &members, error, error_size) == 0);
-    }
-    for (size_t i = 0; i < members.count && err == 0; i++) {
-        err = check_port(options, OPTION_CLUSTER, members.at[i].address, error, error_size);
+    for (size_t shard = 0; cluster != NULL && shard < address_list_count_shards(cluster); shard++) {
+        struct address_list members;
+        CHECK(address_list_parse_shard(cluster, shard, &members, error, error_size) == 0);
+        for (size_t i = 0; i < members.count && err == 0; i++) {
+            err = check_port(options, OPTION_CLUSTER, members.at[i].address, error, error_size);
+        }
     }
     return err;
 }

@@ -61,13 +61,16 @@ static bool lists_one_of(const struct config_file *file, const char *cluster)
     char error[OPTIONS_ERROR_SIZE];
     struct address_list listed;
     struct address_list wanted;
-    if (text == NULL || address_list_parse(text, &listed, error, sizeof error) != 0 ||
-        address_list_parse(cluster, &wanted, error, sizeof error) != 0) {
+    if (text == NULL || address_list_parse_shard(cluster, 0, &wanted, error, sizeof error) != 0) {
         return false;
     }
-    for (size_t i = 0; i < wanted.count; i++) {
-        if (address_list_find_address(&listed, wanted.at[i].address) != NULL) {
-            return true;
+    for (size_t shard = 0; shard < address_list_count_shards(text) &&
+                           address_list_parse_shard(text, shard, &listed, error, sizeof error) == 0;
+         shard++) {
+        for (size_t i = 0; i < wanted.count; i++) {
+            if (address_list_find_address(&listed, wanted.at[i].address) != NULL) {
+                return true;
+            }
         }
     }
     return false;

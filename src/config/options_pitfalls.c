@@ -63,9 +63,11 @@ static void warn_of_members(const char *name, const char *list, struct option_te
 {
     struct address_list members;
     char error[OPTIONS_ERROR_SIZE];
-    CHECK(address_list_parse(list, &members, error, sizeof error) == 0);
-    for (size_t i = 0; i < members.count; i++) {
-        warn_of_address(name, members.at[i].address, texts);
+    for (size_t shard = 0; shard < address_list_count_shards(list); shard++) {
+        CHECK(address_list_parse_shard(list, shard, &members, error, sizeof error) == 0);
+        for (size_t i = 0; i < members.count; i++) {
+            warn_of_address(name, members.at[i].address, texts);
+        }
     }
 }
 

@@ -75,7 +75,11 @@ static int check_members(const char *name, struct slice text, char *error, size_
 {
     struct address_list members;
     char why[512];
-    int err = address_list_parse((const char *)text.data, &members, why, sizeof why);
+    const char *lists = (const char *)text.data;
+    int err = 0;
+    for (size_t i = 0; i < address_list_count_shards(lists) && err == 0; i++) {
+        err = address_list_parse_shard(lists, i, &members, why, sizeof why);
+    }
     if (err != 0) {
         (void)snprintf(error, error_size, "%s: %s", name, why);
     }

@@ -60,6 +60,7 @@ SHARED_OPTION(CLUSTER, "cluster", OPTION_MEMBERS, "LIST", GROUP_COMMON,
     OWNERS_CONNECTED | OWNER_RESTORE | OWNER_CERT,
     .help = "The addresses of all members, the same list for servers and clients. Either A,B,C for "
             "node ids 1, 2 and 3, or 1=A,2=B,3=C. If no address has a port, all use 8080. "
+            "A slash separates the lists of shards. "
             "Without this option, a server starts a single-node cluster, and `kvapp client` checks "
             "~/.config/kvapp/admin.conf and /etc/kvapp/kvapp.conf, and then connects to the server "
             "at 127.0.0.1:8080.",
@@ -85,6 +86,16 @@ SHARED_OPTION(WITNESS, "witness", OPTION_FLAG, NULL, GROUP_CLUSTER, OWNER_INIT |
     .help = "Run as a witness: a member that votes and stores the log and snapshots, but never "
             "loads the data or serves clients. It needs as much disk space as other members, but "
             "only 64 MiB of memory. To convert a member, restart it with or without this option.")
+
+SHARED_OPTION(SHARD, "shard", OPTION_U64, "N", GROUP_CLUSTER,
+    OWNERS_CONNECTED | OWNER_RESTORE | OWNER_RECOVER | OWNER_RESET_ADMIN | OWNER_REWIND |
+        OWNER_CONFIG,
+    RANGE(0, SHARDS_MAX - 1), .is_new = true,
+    .help = "The number of the shard that this server belongs to, from 0. A new shard serves no "
+            "keys until you run `kvapp client shard assemble`.",
+    .other_owners = OWNERS_CONNECTED | OWNER_RESTORE | OWNER_RECOVER | OWNER_RESET_ADMIN |
+                    OWNER_REWIND | OWNER_CONFIG,
+    .other_help = "In a sharded cluster, work on this shard only.")
 
 SHARED_OPTION(DATA_DIR, "data-dir", OPTION_PATH, "PATH", GROUP_COMMON,
     OWNER_RESTORE | OWNER_RECOVER | OWNER_RESET_ADMIN,

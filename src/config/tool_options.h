@@ -90,9 +90,9 @@ OPTION(EVEN_IF_APPLIED, "even-if-applied", OPTION_FLAG, NULL, OWNER_QUARANTINE,
     .help = "Void the entry even if a member has already applied it.")
 
 OPTION(FORCE, "force", OPTION_FLAG, NULL,
-    OWNER_MEMBER | OWNER_BACKUP | OWNER_EXPORT | OWNER_MIGRATE | OWNER_REWIND,
-    .help = "Make the change even if the cluster would lose its quorum, or if a migration's "
-            "rollback would lose writes or cannot copy some users.",
+    OWNER_MEMBER | OWNER_BACKUP | OWNER_EXPORT | OWNER_MIGRATE | OWNER_REWIND | OWNER_SHARD,
+    .help = "Make the change even if the cluster would lose its quorum, if a shard would lose its "
+            "keys, or if a migration's rollback would lose writes or cannot copy some users.",
     .other_owners = OWNER_BACKUP | OWNER_EXPORT | OWNER_REWIND,
     .other_help = "Overwrite an existing file.")
 
@@ -256,6 +256,15 @@ OPTION(TARGET, "target", OPTION_ENUM, "VERSION", OWNER_EXPORT,
 OPTION(DAYS, "days", OPTION_U64, "N", OWNER_CERT | OWNER_INIT,
     RANGE(1, 3650), .initial = "365",
     .help = "How long new certificates are valid.")
+
+OPTION(SHARDS, "shards", OPTION_U64, "N", OWNER_INIT,
+    RANGE(2, SHARDS_MAX),
+    .help = "Divide the keys among this many shards, each a Raft cluster with its own leader. "
+            "Applications then need a Redis Cluster client.")
+
+OPTION(LIKE, "like", OPTION_TEXT, "URL", OWNER_SHARD,
+    .help = "Give the shards the slots of the masters of this Redis Cluster, so that `kvapp "
+            "migrate` can copy each master to one shard.")
 
 OPTION(NAMES, "names", OPTION_TEXT, "LIST", OWNER_CERT | OWNER_INIT,
     .help = "Additional host names and IP addresses for server certificates, such as "

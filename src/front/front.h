@@ -77,6 +77,7 @@ struct front {
     struct loans *loans;
     struct latency_monitor *latency;
     struct peers *peers;                   /* for peers/messages.h */
+    struct shards *shards;                 /* shards/shards.h */
     struct reports *reports;               /* of the other members, for /cluster */
     struct reports *histories;             /* the same for /history */
     struct reports *witness_metrics;       /* the same for /metrics */

@@ -33,7 +33,7 @@ front_lib = static_library(
     'web/panels.c',
     'web/sessions.c',
     include_directories: inc,
-    dependencies: [base, store, peers, pages, node, storage, kv, protocol, redis, io, option_table],
+    dependencies: [base, store, peers, shards, pages, node, storage, kv, protocol, redis, io, option_table],
 )
 front = declare_dependency(link_with: front_lib, include_directories: inc)
 
@@ -80,7 +80,6 @@ front_redis_lib = static_library(
     'front_redis',
     'redis/blocking_batch.c',
     'redis/cmd_acl.c',
-    'redis/cmd_cluster.c',
     'redis/cmd_connection.c',
     'redis/cmd_function.c',
     'redis/cmd_info.c',
@@ -135,6 +134,7 @@ front_redis_lib = static_library(
     'redis/pubsub/pubsub_clients.c',
     'redis/pubsub/pubsub_events.c',
     'redis/pubsub/pubsub_peers.c',
+    'redis/pubsub/pubsub_shards.c',
     'redis/pubsub/script_messages.c',
     'redis/replication/backlog.c',
     'redis/replication/cmd_replication.c',
@@ -152,8 +152,11 @@ front_redis_lib = static_library(
     'redis/server/config_of_cluster.c',
     'redis/server/kept_parameters.c',
     'redis/server/parameters.c',
+    'redis/shards/cmd_cluster.c',
+    'redis/shards/routing.c',
+    'redis/shards/topology.c',
     include_directories: inc,
-    dependencies: [base, store, front, peers, node, storage, kv, protocol, redis, scripts, io,
+    dependencies: [base, store, front, peers, shards, node, storage, kv, protocol, redis, scripts, io,
                    option_table],
 )
 front_redis = declare_dependency(link_with: front_redis_lib, include_directories: inc)

@@ -124,6 +124,10 @@ static int take_frame(void *context, const struct frame *frame)
 {
     struct inbound *inbound = context;
     struct kvapp_node *node = inbound->node;
+    if (frame->type == FRAME_SHARD_HELLO && !inbound->is_answered) {
+        inbound->is_link = true;
+        return FRAME_READER_RETRY;
+    }
     if (inbound->from == 0) {
         return inbound->may_ask ? admission_receive(inbound, frame)
                                 : handshake_receive(inbound, frame);
@@ -224,10 +228,26 @@ static void on_received(struct io_receive *receive, struct slice bytes, int64_t 
     }
 }
 
+/* The other side sends nothing after its hello until it has a reply, so no bytes are lost. */
+static void hand_over(struct inbound *inbound)
+{
+    struct frame hello;
+    size_t size;
+    CHECK(frame_decode(buf_slice(&inbound->in.unread), &hello, &size) == 0);
+    io_timer_cancel(inbound->node->io, &inbound->deadline);
+    inbound->node->peers->on_link(inbound->node, inbound->stream, hello.payload);
+    on_closed(&inbound->close);
+}
+
 void inbound_resume(struct kvapp_node *node)
 {
-    for (struct list *at = node->peers->inbound.next; at != &node->peers->inbound; at = at->next) {
+    for (struct list *at = node->peers->inbound.next; at != &node->peers->inbound;) {
         struct inbound *inbound = CONTAINER_OF(at, struct inbound, link);
+        at = at->next;
+        if (inbound->is_link && !inbound->closing) {
+            hand_over(inbound);
+            continue;
+        }
         const bool is_refused = inbound->from == 0 && inbound->is_answered && !inbound->may_ask;
         if (inbound->paused && !inbound->closing && !is_refused &&
             !snapshot_receive_is_busy(node, inbound)) {

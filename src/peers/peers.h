@@ -234,6 +234,7 @@ struct inbound {
     uint64_t received_us;     /* when bytes last arrived */
     bool paused;
     bool closing;
+    bool is_link; /* It comes from another shard, and waits to be handed over. */
 
     /* From the handshake. */
     uint64_t from;             /* the peer's id; 0: not accepted yet, or refused */
@@ -428,6 +429,8 @@ struct peers {
     const struct peer_events *events; /* pub/sub: src/front/redis/pubsub */
     /* Takes a message of protocol/peer/leases.h, as `events` takes those of pub/sub. */
     int (*on_lease_frame)(struct front *front, uint64_t from, const struct frame *frame);
+    /* Takes over a connection from another shard: shards/shards.h. */
+    void (*on_link)(struct kvapp_node *node, struct io_stream *stream, struct slice hello);
     struct outbound outbounds[OUTBOUNDS_MAX];
     struct snapshot_send snapshot_sends[OUTBOUNDS_MAX]; /* to the same servers */
     size_t outbound_count;                              /* slots that are or were in use */

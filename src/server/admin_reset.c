@@ -5,6 +5,7 @@
 #include "io/request_file.h"
 #include "node/node.h"
 #include "server/server.h"
+#include "shards/shards.h"
 #include "state/commands/admin/trust.h"
 #include "state/commands/call.h"
 
@@ -51,7 +52,8 @@ static void submit(struct admin_reset *reset, uint32_t level)
         put_call("acl|setuser", &reset->administrator, &calls);
     }
     const struct command batch = command_batch(buf_slice(&calls), true);
-    submit_own((struct request){.caller = &reset->caller}, &batch);
+    shards_submit_own(reset->caller.node->front->shards, (struct request){.caller = &reset->caller},
+                      &batch);
     buf_done(&calls);
 }
 

@@ -6,6 +6,7 @@
 #include "front/users/login.h"
 #include "node/node.h"
 #include "server/server.h"
+#include "shards/shards.h"
 #include "state/commands/admin/users.h"
 #include "state/commands/call.h"
 
@@ -208,16 +209,19 @@ static bool encode_setting(const struct kvapp_node *node, size_t id, struct buf 
 static void submit(struct kvapp_node *node, size_t id, struct slice command)
 {
     struct configured_settings *all = &node->server->configured;
-    const struct request request = {
-        .caller = &all->caller,
-        .id = id,
-        .context = all->settings[id].version,
-        .started_us = io_now_us(node->io),
-        .size = (uint32_t)command.size,
-    };
-    all->settings[id].is_open = true;
-    request_accept(&request);
-    submit_anywhere(request, command);
+    struct configured_setting *setting = &all->settings[id];
+    const struct map *map = view_map(node);
+    /* Only shard 0 applies options, and the other shards must not depend on it to start. */
+    if (node->front->shards->number != 0 && id != CONFIGURED_ADMIN && map != NULL &&
+        setting_is_configured(map, cluster_setting_name(id), setting->value)) {
+        setting->is_pending = false;
+        return;
+    }
+    const struct request request = {.caller = &all->caller, .id = id, .context = setting->version};
+    struct command call;
+    command_decode_checked(command, &call);
+    setting->is_open = true;
+    shards_submit_own(node->front->shards, request, &call);
 }
 
 /* ---- turns ---- */

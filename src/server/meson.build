@@ -17,7 +17,7 @@ server_lib = static_library(
     'turn.c',
     include_directories: inc,
     dependencies: [
-        base, front_etcd, front_redis, front, peers, node, raft, storage, kv, protocol, redis, scripts, io,
+        base, front_etcd, front_redis, front, peers, shards, node, raft, storage, kv, protocol, redis, scripts, io,
         option_table, front_http, front_statistics,
     ],
 )

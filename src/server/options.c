@@ -287,7 +287,14 @@ static int take_list(const struct kvapp_node_options *options, struct node_confi
                        options->bind);
         cluster = alone;
     }
-    int err = address_list_parse(cluster, &config->members, error, error_size);
+    if (options->has_shard ? options->shard >= SHARDS_MAX
+                           : address_list_count_shards(cluster) > 1) {
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "a server of a sharded cluster needs --shard with a number from 0 to %d",
+                         SHARDS_MAX - 1);
+    }
+    int err =
+        address_list_parse_shard(cluster, options->shard, &config->members, error, error_size);
     if (err != 0) {
         return err;
     }

@@ -21,6 +21,7 @@
 #include "peers/peers.h"
 #include "peers/replace_lost.h"
 #include "server/server.h"
+#include "shards/shards.h"
 
 /* Each function may be NULL. */
 struct part {
@@ -92,6 +93,26 @@ static void free_deleted(struct kvapp_node *node)
     }
 }
 
+static void step_shards(struct kvapp_node *node)
+{
+    shards_step(node->front->shards);
+}
+
+static uint64_t shards_wake_us(struct kvapp_node *node)
+{
+    return shards_next_us(node->front->shards);
+}
+
+static bool has_drained_shards(const struct kvapp_node *node)
+{
+    return shards_are_drained(node->front->shards);
+}
+
+static void stop_shards(struct kvapp_node *node)
+{
+    shards_stop(node->front->shards);
+}
+
 static const struct part parts[] = {
     /* receive */
     {.step = inputs_stored},
@@ -161,6 +182,10 @@ static const struct part parts[] = {
     {.step = forward_expire, .is_drained = forwards_none, .stop = forward_stop},
     {.is_drained = waits_is_drained, .stop = waits_stop}, /* Their commands have ended by now. */
     /* resume */
+    {.step = step_shards,
+     .wake_us = shards_wake_us,
+     .is_drained = has_drained_shards,
+     .stop = stop_shards},
     {.step = client_buffers_step, .wake_us = client_buffers_next_us},
     {.step = redis_resume,
      .wake_us = redis_next_us,
@@ -216,6 +241,7 @@ static const struct part witness_parts[] = {
     {.step = reads_expire, .stop = reads_stop},
     {.step = forward_expire, .stop = forward_stop}, /* for `kvapp reset-admin` */
     /* resume */
+    {.step = step_shards}, /* closes the links that it has refused */
     {.step = client_buffers_step, .wake_us = client_buffers_next_us},
     {.step = front_resume, .wake_us = front_next_us, .is_drained = front_is_drained},
     {.step = inbound_resume},

@@ -20,6 +20,7 @@
 #include "node/search/linker.h"
 #include "peers/peers.h"
 #include "server/options.h"
+#include "shards/shards.h"
 #include "state/commands/check.h"
 
 #include <inttypes.h>
@@ -264,6 +265,24 @@ static bool read_free_space(const struct kvapp_node *node, uint64_t *ret_free)
     return io_disk_space(node->config.data_dir, ret_free, &size);
 }
 
+static void accept_link(struct kvapp_node *node, struct io_stream *stream, struct slice hello)
+{
+    shards_accept(node->front->shards, stream, hello);
+}
+
+static struct shards *make_shards(struct kvapp_node *node)
+{
+    node->peers->on_link = accept_link;
+    return shards_new(&(struct shards_host){.node = node,
+                                            .io = node->io,
+                                            .config = &node->config,
+                                            .options = &node->options,
+                                            .trace = &node->trace,
+                                            .tls = &node->tls,
+                                            .on_publication = pubsub_shards_receive,
+                                            .on_link_closed = pubsub_shards_forget});
+}
+
 static void init_rooms(struct kvapp_node *node)
 {
     node->peers = peers_new(node);
@@ -281,6 +300,7 @@ static void init_rooms(struct kvapp_node *node)
                                             .loans = &node->machine.loans,
                                             .latency = &node->latency,
                                             .peers = node->peers,
+                                            .shards = make_shards(node),
                                             .reports = &node->peers->reports,
                                             .histories = &node->peers->histories,
                                             .witness_metrics = &node->peers->witness_metrics,
@@ -318,6 +338,7 @@ static void free_parts(struct kvapp_node *node)
         searches_done(&node->searches);
         indexer_done(node);
         redis_server_done(node->front);
+        shards_free(node->front->shards);
         front_free(node->front);
         peers_free(node->peers);
     }

@@ -8,6 +8,7 @@
 #include "node/protections/recorded.h"
 #include "peers/peers.h"
 #include "server/server.h"
+#include "shards/shards.h"
 #include "state/commands/admin/trust.h"
 #include "state/commands/call.h"
 
@@ -70,7 +71,7 @@ static void submit(struct kvapp_node *node, struct slice arguments)
     const struct command call = command_call(call_row(TRUST_NUMBER), 0, arguments);
     if (!trust->is_submitting && node->level.used >= LEVEL_TRUST) {
         trust->is_submitting = true;
-        submit_own((struct request){.caller = &trust->caller}, &call);
+        shards_submit_own(node->front->shards, (struct request){.caller = &trust->caller}, &call);
     }
 }
 

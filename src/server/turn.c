@@ -11,6 +11,7 @@
 #include "node/search/linker.h"
 #include "peers/peers.h"
 #include "server/server.h"
+#include "shards/shards.h"
 
 enum {
     TOGETHER_US = 100, /* Requests that arrive within this time of each other share a turn. */
@@ -42,6 +43,7 @@ void server_close(struct kvapp_node *node)
     snapshot_stop(node);
     snapshot_receive_stop(node);
     front_close(node->front);
+    shards_close(node->front->shards);
     peers_stop(node->peers);
     inbound_stop(node->peers);
     if (node->ended_err == KV_ERR_DIVERGED) {
@@ -76,7 +78,8 @@ static bool is_closed(const struct kvapp_node *node)
 {
     return node->core.storage == NULL && front_is_closed(node->front) &&
            list_empty(&node->peers->inbound) && peers_closed(node->peers) &&
-           linker_is_closed(node) && indexer_is_closed(node) && own_facts_are_closed(&node->facts);
+           shards_are_closed(node->front->shards) && linker_is_closed(node) &&
+           indexer_is_closed(node) && own_facts_are_closed(&node->facts);
 }
 
 void kvapp_node_stop(struct kvapp_node *node)
@@ -159,6 +162,7 @@ void node_turn(struct kvapp_node *node)
         parts_step(node);
     }
     peers_flush(node->peers);
+    shards_flush(node->front->shards);
     front_flush(node->front);
     if (node->membership.removed && node->shared.state == NODE_SERVING) {
         membership_end(node);

@@ -29,7 +29,7 @@ FOR_FRONTS = ["node/interface/%s.h" % name
               for name in ("submit", "view", "health", "observe", "snapshot_reader", "script_host",
                            "migration", "log_reader", "indexes")] + [
     "node/requests/request.h", "node/config.h", "node/latency_monitor.h", "node/tls.h",
-    "node/memory/account.h", "peers/messages.h", "peers/reports.h"]
+    "node/memory/account.h", "peers/messages.h", "peers/reports.h", "shards/shards.h"]
 FOR_TOOLS = [
     "client", "command", "config", "history", "node", "program", "protocol", "server",
     "server/configuration", "state/access", "state/commands", "state/etcd", "state/machine",
@@ -77,6 +77,9 @@ ARROWS = {
         "state/values/victims.h", "state/redis/command_table.h"],
     "peers": [
         "command", "io", "node", "protocol", "state/commands", "storage", "state/scripts/script.h"],
+    "shards": [
+        "command", "io", "protocol", "state/commands", "node/interface/submit.h",
+        "node/interface/view.h", "node/config.h", "node/tls.h"],
     "front/web/pages": [],
     "front": FOR_FRONTS + [
         "command", "front/web/pages", "io", "protocol", "state/access", "state/commands",
@@ -103,7 +106,7 @@ ARROWS = {
         "state/commands/call.h", "state/etcd/request.h"],
     "server": [
         "command", "front", "front/etcd", "front/redis", "front/statistics", "front/web/port", "io",
-        "node", "peers", "config/option_table.h", "protocol/http/browser_ports.h",
+        "node", "peers", "shards", "config/option_table.h", "protocol/http/browser_ports.h",
         "state/access/administrator.h", "state/commands/admin/settings.h",
         "state/commands/admin/users.h", "state/commands/call.h", "state/commands/check.h",
         "state/commands/admin/trust.h", "state/machine/compaction.h"],

@@ -13,6 +13,7 @@
 #include "front/etcd/submit.h"
 #include "front/etcd/transport.h"
 #include "front/front.h"
+#include "shards/shards.h"
 #include "state/etcd/errors.h"
 
 #include <stdalign.h>
@@ -112,6 +113,13 @@ struct etcd_call *call_open(struct client_connection *connection, const struct c
                             const struct transport *transport, void *stream)
 {
     struct front *front = connection->front;
+    const struct shards *shards = front->shards;
+    if (shards->number != 0 || shards->obstacle != NULL) {
+        finish_stream(transport, stream, head->method, CALL_UNAVAILABLE,
+                      shards->number != 0 ? "etcd's keys are in shard 0: connect to its members"
+                                          : shards->obstacle);
+        return NULL;
+    }
     const enum etcd_error error = refusal(front, head);
     if (error != ETCD_OK) {
         finish_stream(transport, stream, head->method, etcd_error_code(error),

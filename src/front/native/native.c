@@ -14,8 +14,10 @@
 #include "front/users/login_native.h"
 #include "protocol/native/frame_reader.h"
 #include "protocol/native/native.h"
+#include "shards/shards.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"
+#include "state/commands/shards/scope.h"
 #include "state/redis/key_rules.h"
 
 #include <stdio.h>
@@ -240,6 +242,42 @@ static int prepare_search(const struct client_connection *connection, const stru
     return fits ? 0 : KV_ERR_VALUE_TOO_LARGE;
 }
 
+/* Otherwise ends the request. */
+static bool is_for_this_shard(const struct request *request, const struct command *command,
+                              unsigned addressed)
+{
+    struct shard_refusal refusal;
+    refusal.result = (struct result){0};
+    refusal.directory = (struct buf){0};
+    if (shards_admit(front_of(request->caller->node)->shards, command, addressed, &refusal)) {
+        return true;
+    }
+    request_finish(request, &refusal.result);
+    buf_done(&refusal.directory);
+    return false;
+}
+
+static void submit(struct client_connection *connection, const struct request *request,
+                   const struct command *command, struct slice bytes)
+{
+    struct front *front = connection->front;
+    audit_expect_write(connection, request, AUDIT_WHOLE, bytes);
+    if (key_uses_are_noted(front->node)) {
+        key_uses_note_command(&connection->caller, bytes);
+    }
+    if (front->activity != NULL) {
+        activity_note(connection, slice_of(NULL, 0), bytes);
+    }
+    if (front->shards->is_sharded && command_changes_shared_items(command) &&
+        (request->is_traced || view_is_leader(front->node))) {
+        shards_submit_change(front->shards, request, bytes, connection->user);
+    } else if (request->is_traced && submit_has_route(request)) {
+        submit_anywhere(*request, bytes); /* Any server shows the way of a request. */
+    } else {
+        submit_here(request, bytes);
+    }
+}
+
 static void take_command(struct client_connection *connection, const struct read_request *taken,
                          enum frame_type type)
 {
@@ -261,7 +299,7 @@ static void take_command(struct client_connection *connection, const struct read
     }
     request.is_read = err == 0 && !operation_is_write(command.operation);
     request.user = request.is_read ? 0 : login_user(connection);
-    if (err == 0 && type == FRAME_READ_REQUEST && !request.is_read) {
+    if (err == 0 && type == FRAME_READ_REQUEST && !request.is_read && taken->addressed == 0) {
         err = KV_ERR_INVALID;
     }
     char error[ERROR_SIZE] = "";
@@ -278,19 +316,9 @@ static void take_command(struct client_connection *connection, const struct read
     connection_accept(connection, &request);
     if (err != 0) {
         request_fail(&request, err, error[0] == '\0' ? NULL : error);
-    } else {
-        audit_expect_write(connection, &request, AUDIT_WHOLE, bytes);
-        if (key_uses_are_noted(connection->front->node)) {
-            key_uses_note_command(&connection->caller, bytes);
-        }
-        if (connection->front->activity != NULL) {
-            activity_note(connection, slice_of(NULL, 0), bytes);
-        }
-        if (type == FRAME_TRACE_REQUEST && submit_has_route(&request)) {
-            submit_anywhere(request, bytes); /* Any server shows the way of a request. */
-        } else {
-            submit_here(&request, bytes);
-        }
+    } else if ((!connection->front->shards->is_sharded && taken->addressed == 0) ||
+               is_for_this_shard(&request, &command, taken->addressed)) {
+        submit(connection, &request, &command, bytes);
     }
     if (restricted.size > 0) {
         buf_done(&restricted);

@@ -74,6 +74,8 @@ struct redis_transaction {
     bool has_failed_watch; /* WATCH or KV.FENCE failed, so the next EXEC fails. */
     bool has_search;       /* A queued command has READS_INDEX. */
     bool has_new_rules;    /* The rules of the user have changed since MULTI. */
+    bool has_slot;         /* With shards: a queued request has a key, */
+    uint16_t slot;         /* and this is its hash slot. */
 };
 
 /* Returns the bytes of the queue, which has each request as text and as commands. */
@@ -148,8 +150,10 @@ struct redis_connection {
     struct tracking_client *tracking; /* NULL: CLIENT TRACKING is off */
     struct replica *replica;          /* NULL: it has sent no REPLCONF, PSYNC or SYNC */
     uint64_t behind_since_ms;         /* for output_limit_is_broken */
-    bool sees_sentinel; /* ROLE has told the client that this is a sentinel: sentinel_role.c. */
-    bool is_delay_over; /* The delay before the next AUTH reply has passed: login_redis.c. */
+    bool sees_sentinel;     /* ROLE has told the client that this is a sentinel: sentinel_role.c. */
+    bool may_span_slots;    /* KV.SPANSLOTS: shards/routing.c */
+    bool has_awaited_shard; /* It has waited in vain for this shard to serve. */
+    bool is_delay_over;     /* The delay before the next AUTH reply has passed: login_redis.c. */
 };
 
 /* The last stored index of each follower, as the leader has reported it to this server. */

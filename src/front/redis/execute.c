@@ -3,6 +3,7 @@
 #include "front/redis/execute.h"
 
 #include "base/amounts.h"
+#include "base/slots.h"
 #include "front/front.h"
 #include "front/redis/members.h"
 
@@ -13,35 +14,24 @@ extern const struct command_rows redis_acl_rows, redis_admin_rows, redis_blocked
     redis_client_rows, redis_cluster_rows, redis_config_rows, redis_connection_rows,
     redis_debug_rows, redis_function_rows, redis_info_rows, redis_latency_rows, redis_memory_rows,
     redis_monitor_rows, redis_pause_rows, redis_pubsub_rows, redis_replication_rows,
-    redis_scripting_rows, redis_search_rows, redis_sentinel_rows, redis_server_rows,
-    redis_slowlog_rows, redis_tracking_rows, redis_transactions_rows, redis_wait_rows;
+    redis_routing_rows, redis_scripting_rows, redis_search_rows, redis_sentinel_rows,
+    redis_server_rows, redis_slowlog_rows, redis_tracking_rows, redis_transactions_rows,
+    redis_wait_rows;
 
 const struct command_rows *const redis_front_rows[] = {
-    &redis_acl_rows,
-    &redis_admin_rows,
-    &redis_blocked_rows,
-    &redis_client_rows,
-    &redis_cluster_rows,
-    &redis_config_rows,
-    &redis_connection_rows,
-    &redis_debug_rows,
-    &redis_function_rows,
-    &redis_info_rows,
-    &redis_latency_rows,
-    &redis_memory_rows,
-    &redis_monitor_rows,
-    &redis_pause_rows,
-    &redis_pubsub_rows,
-    &redis_replication_rows,
-    &redis_scripting_rows,
-    &redis_search_rows,
-    &redis_sentinel_rows,
-    &redis_server_rows,
-    &redis_slowlog_rows,
-    &redis_tracking_rows,
-    &redis_transactions_rows,
-    &redis_wait_rows,
-    NULL,
+    &redis_acl_rows,        &redis_admin_rows,
+    &redis_blocked_rows,    &redis_client_rows,
+    &redis_cluster_rows,    &redis_config_rows,
+    &redis_connection_rows, &redis_debug_rows,
+    &redis_function_rows,   &redis_info_rows,
+    &redis_latency_rows,    &redis_memory_rows,
+    &redis_monitor_rows,    &redis_pause_rows,
+    &redis_pubsub_rows,     &redis_replication_rows,
+    &redis_routing_rows,    &redis_scripting_rows,
+    &redis_search_rows,     &redis_sentinel_rows,
+    &redis_server_rows,     &redis_slowlog_rows,
+    &redis_tracking_rows,   &redis_transactions_rows,
+    &redis_wait_rows,       NULL,
 };
 
 const struct redis_index *redis_index_of(const struct front *front)
@@ -52,7 +42,7 @@ const struct redis_index *redis_index_of(const struct front *front)
 void redis_execute(struct client_connection *connection, const struct command_row *row,
                    const struct resp_request *request, const struct resp_writer *writer)
 {
-    if (connection->front->options->redis_mode == KVAPP_REDIS_STANDALONE &&
+    if (members_mode(connection->front) == KVAPP_REDIS_STANDALONE &&
         strcmp(row->group, "cluster") == 0) {
         resp_error(writer, "ERR This instance has cluster support disabled");
         return;
@@ -92,7 +82,7 @@ bool redis_redirect_write(const struct client_connection *connection, const stru
     } else if (front->options->redis_writes == KVAPP_REDIS_MOVED) {
         size_t place = 0;
         size_t key_count = redis_keys(row, request, &place, 1);
-        unsigned slot = key_count == 0 ? 0 : redis_slot(request->arguments[place]);
+        unsigned slot = key_count == 0 ? 0 : key_slot(request->arguments[place]);
         /* Clients split the address at its last colon, and do not remove brackets. */
         resp_error(writer, "MOVED %u %s:%u", slot, leader.host, leader.port);
     } else {

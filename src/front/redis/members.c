@@ -4,17 +4,17 @@
 #include "front/redis/members.h"
 
 #include "front/front.h"
+#include "shards/shards.h"
 #include "state/redis/command_table.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-bool members_find(const struct front *front, uint64_t id, struct member_address *ret_member)
+bool members_split_address(const char *peer_address, uint32_t port_offset,
+                           struct member_address *member)
 {
-    const struct member_view member = view_of_member(front->node, id);
     char address[ADDRESS_SIZE_MAX];
-    if (member.address == NULL ||
-        address_add_port(member.address, front->config->client_port_offset, address) != 0) {
+    if (address_add_port(peer_address, port_offset, address) != 0) {
         return false;
     }
     const char *colon = strrchr(address, ':');
@@ -24,10 +24,20 @@ bool members_find(const struct front *front, uint64_t id, struct member_address 
     }
     bool is_bracketed = address[0] == '['; /* IPv6 */
     size_t size = (size_t)(colon - address) - (is_bracketed ? 2 : 0);
-    memcpy(ret_member->host, address + (is_bracketed ? 1 : 0), size);
-    ret_member->host[size] = '\0';
+    memcpy(member->host, address + (is_bracketed ? 1 : 0), size);
+    member->host[size] = '\0';
+    member->port = (unsigned)port;
+    return true;
+}
+
+bool members_find(const struct front *front, uint64_t id, struct member_address *ret_member)
+{
+    const char *address = view_of_member(front->node, id).address;
+    if (address == NULL ||
+        !members_split_address(address, front->config->client_port_offset, ret_member)) {
+        return false;
+    }
     ret_member->id = id;
-    ret_member->port = (unsigned)port;
     return true;
 }
 
@@ -48,9 +58,14 @@ bool members_is_master(const struct front *front)
     return view_is_leader(front->node) || front->options->redis_role == KVAPP_REDIS_MASTER;
 }
 
+enum kvapp_redis_mode members_mode(const struct front *front)
+{
+    return front->shards->is_sharded ? KVAPP_REDIS_CLUSTER : front->options->redis_mode;
+}
+
 const char *members_redis_mode(const struct front *front)
 {
-    return front->options->redis_mode == KVAPP_REDIS_STANDALONE ? "standalone" : "cluster";
+    return members_mode(front) == KVAPP_REDIS_STANDALONE ? "standalone" : "cluster";
 }
 
 size_t members_list(const struct front *front, uint64_t excluded,
@@ -86,8 +101,12 @@ size_t members_remove_unreachable(struct front *front, struct member_address *me
     return kept;
 }
 
+void members_format_id(uint64_t cluster_id, uint64_t id, char ret_id[MEMBER_ID_SIZE])
+{
+    (void)snprintf(ret_id, MEMBER_ID_SIZE, "%016" PRIx64 "%08x%016" PRIx64, cluster_id, 0u, id);
+}
+
 void members_redis_id(const struct front *front, uint64_t id, char ret_id[MEMBER_ID_SIZE])
 {
-    (void)snprintf(ret_id, MEMBER_ID_SIZE, "%016" PRIx64 "%08x%016" PRIx64,
-                   view_of(front->node).cluster_id, 0u, id);
+    members_format_id(view_of(front->node).cluster_id, id, ret_id);
 }

@@ -19,6 +19,10 @@ struct member_address {
     unsigned port; /* the port at which the member serves clients */
 };
 
+/* Sets the host and the client port for a peer address. Returns false if there is no such port. */
+bool members_split_address(const char *peer_address, uint32_t port_offset,
+                           struct member_address *member);
+
 /* Finds a member's address. Returns false if there is no such member. */
 bool members_find(const struct front *front, uint64_t id, struct member_address *ret_member);
 
@@ -32,7 +36,10 @@ bool members_leader_address(const struct front *front, char ret_address[ADDRESS_
 /* Whether this server reports itself as a master: it is the leader, or --redis-role is master. */
 bool members_is_master(const struct front *front);
 
-/* Returns "cluster" or "standalone" (--redis-mode), as HELLO reports it. */
+/* Returns the option --redis-mode. Shards always use the mode "cluster". */
+enum kvapp_redis_mode members_mode(const struct front *front);
+
+/* Returns "cluster" or "standalone", as HELLO reports it. */
 const char *members_redis_mode(const struct front *front);
 
 /* Lists all members except the one with the id `excluded`; 0 excludes none. Returns the count. */
@@ -48,6 +55,8 @@ size_t members_remove_unreachable(struct front *front, struct member_address *me
                                   size_t count);
 
 /* Makes a member's Redis id from the cluster's id and the member's. */
+void members_format_id(uint64_t cluster_id, uint64_t id, char ret_id[MEMBER_ID_SIZE]);
+/* The same for a member of this cluster. */
 void members_redis_id(const struct front *front, uint64_t id, char ret_id[MEMBER_ID_SIZE]);
 
 #endif

@@ -18,9 +18,11 @@
 #include "front/redis/blocking_batch.h"
 #include "front/redis/large/large.h"
 #include "peers/messages.h"
+#include "shards/shards.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"
 #include "state/commands/executor/continuation.h"
+#include "state/commands/shards/scope.h"
 #include "state/scripts/script.h"
 
 STATIC_CHECK((int)FORWARDED_MAX >= (int)CLIENTS_MAX, "each client forwards one batch at a time");
@@ -161,6 +163,13 @@ static bool may_stream(const struct redis_connection *redis)
     return true;
 }
 
+static bool changes_all_shards(const struct front *front, struct slice bytes)
+{
+    struct command command;
+    return front->shards->is_sharded && command_decode(bytes, &command) == 0 &&
+           command_changes_shared_items(&command);
+}
+
 /* Submits the batch's command, or what stands for it, or forwards that to the leader. */
 static void send_command(struct client_connection *connection, struct slice command)
 {
@@ -195,11 +204,15 @@ static void send_command(struct client_connection *connection, struct slice comm
     if (request.is_read && !command_needs_parts(command, redis->sent.command.count)) {
         request.read_place = redis->sent.retry.read_place;
     }
-    if (submit_has_route(&request)) {
-        accept_request(connection, &request);
-        submit_anywhere(request, command);
-    } else {
+    if (!submit_has_route(&request)) {
         redis_wait_for_leader(connection);
+        return;
+    }
+    accept_request(connection, &request);
+    if (request.waits_until_applied && changes_all_shards(front, command)) {
+        shards_submit_change(front->shards, &request, command, connection->user);
+    } else {
+        submit_anywhere(request, command);
     }
 }
 

@@ -60,7 +60,7 @@ static void server_rows(struct front *front, struct renderer *renderer)
     const char *colon = strrchr(front->config->client_address, ':');
     const uint64_t uptime_ms = view_of(front->node).uptime_ms;
     const uint32_t turns_per_second = 1000 / front->config->timing.event_loop_ms;
-    const bool is_both = front->options->redis_mode == KVAPP_REDIS_BOTH;
+    const bool is_both = members_mode(front) == KVAPP_REDIS_BOTH;
     char id[MEMBER_ID_SIZE];
     char config_file[PATH_MAX] = "";
     members_redis_id(front, front->config->id, id);
@@ -522,7 +522,7 @@ static void raft_rows(struct front *front, struct renderer *renderer)
 static void cluster_rows(struct front *front, struct renderer *renderer)
 {
     const struct statistic rows[] = {
-        {"cluster_enabled", .value = front->options->redis_mode != KVAPP_REDIS_STANDALONE},
+        {"cluster_enabled", .value = members_mode(front) != KVAPP_REDIS_STANDALONE},
     };
     RENDER(renderer, rows);
 }

@@ -3,6 +3,7 @@
 #include "base/fixed_text.h"
 #include "front/front.h"
 #include "front/users/login.h"
+#include "shards/shards.h"
 #include "state/commands/admin/trust.h"
 #include "state/commands/call.h"
 
@@ -144,7 +145,8 @@ static void log_first(struct client_certificates *certificates)
                       seen->identity.renew_ms, &arguments);
     const struct command call = command_call(call_row(TRUST_NUMBER), 0, buf_slice(&arguments));
     certificates->is_logging = true;
-    submit_own((struct request){.caller = &certificates->caller}, &call);
+    shards_submit_own(front_of(certificates->caller.node)->shards,
+                      (struct request){.caller = &certificates->caller}, &call);
     buf_done(&arguments);
 }
 

@@ -4,6 +4,7 @@
 #include "node/node.h"
 #include "state/commands/admin/trust.h"
 #include "state/commands/admin/users.h"
+#include "state/commands/shards/records.h"
 
 static void tell_leader(struct kvapp_node *node, uint64_t index)
 {
@@ -91,7 +92,8 @@ bool user_changes_rejects(const struct kvapp_node *node, const struct request *r
     struct command command;
     if (!node->user_changes.has_initial_admin || own_digest(node) != 0 ||
         command_decode(bytes, &command) != 0 || !users_are_changed_by(&command) ||
-        (command_is_call(command.operation) && command.number == INITADMIN_NUMBER)) {
+        (command_is_call(command.operation) &&
+         (command.number == INITADMIN_NUMBER || command.number == SHARD_NUMBER))) {
         return false;
     }
     if (level_of(newest_members(node)) >= LEVEL_INITIAL_ADMIN ||

@@ -94,6 +94,14 @@ enum frame_type {
     /* Between servers: protocol/peer/peer.h. */
     FRAME_OBSTACLE_NOTICE = 57,
     FRAME_REVOKED_KEYS = 58,
+    /* Between shards: protocol/peer/shards.h. */
+    FRAME_SHARD_HELLO = 59,
+    FRAME_SHARD_STATUS = 60,
+    FRAME_SHARD_DIRECTORY = 61,
+    FRAME_SHARD_PAGE_REQUEST = 62,
+    FRAME_SHARD_PAGE = 63,
+    FRAME_SHARD_RELAY = 64,
+    FRAME_SHARD_RELAY_RESULT = 65,
 };
 
 struct frame {

@@ -84,13 +84,14 @@ int client_request_decode(struct slice payload, struct client_request *ret_reque
     return 0;
 }
 
-static void put_read_request(enum frame_type type, uint64_t request_id, enum kvapp_reads reads,
-                             const struct command *command, struct buf *out)
+void addressed_request_encode(enum frame_type type, const struct read_request *request,
+                              const struct command *command, struct buf *out)
 {
     size_t mark = frame_begin(out, (uint8_t)type);
-    buf_put_u64(out, request_id);
-    buf_put_u8(out, (uint8_t)reads);
-    put_zeros(out, 7);
+    buf_put_u64(out, request->request_id);
+    buf_put_u8(out, (uint8_t)request->reads);
+    buf_put_u8(out, request->addressed);
+    put_zeros(out, 6);
     command_encode(command, out);
     frame_end(out, mark);
 }
@@ -98,13 +99,15 @@ static void put_read_request(enum frame_type type, uint64_t request_id, enum kva
 void read_request_encode(uint64_t request_id, enum kvapp_reads reads, const struct command *command,
                          struct buf *out)
 {
-    put_read_request(FRAME_READ_REQUEST, request_id, reads, command, out);
+    const struct read_request request = {.request_id = request_id, .reads = reads};
+    addressed_request_encode(FRAME_READ_REQUEST, &request, command, out);
 }
 
 void trace_request_encode(uint64_t request_id, enum kvapp_reads reads,
                           const struct command *command, struct buf *out)
 {
-    put_read_request(FRAME_TRACE_REQUEST, request_id, reads, command, out);
+    const struct read_request request = {.request_id = request_id, .reads = reads};
+    addressed_request_encode(FRAME_TRACE_REQUEST, &request, command, out);
 }
 
 int read_request_decode(struct slice payload, struct read_request *ret_request)
@@ -112,10 +115,12 @@ int read_request_decode(struct slice payload, struct read_request *ret_request)
     struct reader reader = reader_of(payload);
     struct read_request request = {.request_id = reader_u64(&reader)};
     uint8_t reads = reader_u8(&reader);
-    bool reserved_is_zero = read_zeros(&reader, 7);
+    request.addressed = reader_u8(&reader);
+    bool reserved_is_zero = read_zeros(&reader, 6);
     request.command = reader_bytes(&reader, reader.left);
     if (!reader_finished(&reader) || !reserved_is_zero || reads >= KVAPP_READS_COUNT ||
-        request.command.size == 0 || request.command.size > COMMAND_SIZE_MAX) {
+        request.addressed > SHARDS_MAX || request.command.size == 0 ||
+        request.command.size > COMMAND_SIZE_MAX) {
         return KV_ERR_MALFORMED;
     }
     request.reads = (enum kvapp_reads)reads;

@@ -19,6 +19,8 @@ struct client_request {
 struct read_request {
     uint64_t request_id;
     enum kvapp_reads reads;
+    uint8_t
+        addressed; /* 1 plus the shard for which it is meant, or 0. If set, it may be a write. */
     struct slice command;
 };
 
@@ -89,6 +91,9 @@ void client_request_encode(uint64_t request_id, const struct command *command, s
 int client_request_decode(struct slice payload, struct client_request *ret_request);
 void read_request_encode(uint64_t request_id, enum kvapp_reads reads, const struct command *command,
                          struct buf *out);
+/* A ReadRequest or TraceRequest with the id, `reads` and `addressed` of `request`. */
+void addressed_request_encode(enum frame_type type, const struct read_request *request,
+                              const struct command *command, struct buf *out);
 int read_request_decode(struct slice payload, struct read_request *ret_request);
 void trace_request_encode(uint64_t request_id, enum kvapp_reads reads,
                           const struct command *command, struct buf *out);

@@ -99,6 +99,8 @@ int server_options_fill_member(const struct options *options,
     node_options->join = join;
     node_options->replace_lost = options_number(options, OPTION_REPLACE_LOST) != 0;
     node_options->witness = options_number(options, OPTION_WITNESS) != 0;
+    node_options->has_shard = options_given(options, OPTION_SHARD);
+    node_options->shard = (uint32_t)options_number(options, OPTION_SHARD);
     node_options->client_port_offset = (uint32_t)options_number(options, OPTION_CLIENT_PORT_OFFSET);
     return 0;
 }

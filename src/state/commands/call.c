@@ -12,6 +12,7 @@
 #include "state/commands/large/large_elements.h"
 #include "state/commands/large/uploads.h"
 #include "state/commands/operations.h"
+#include "state/commands/shards/shared_items.h"
 
 #include <strings.h>
 
@@ -531,6 +532,9 @@ void call_execute(struct store *store, const struct command *command, struct rep
     buf_clear(&store->page);
     event_rename(&store->map, row->event != NULL ? row->event : row->name);
     row->execute(store, &arguments, reply);
+    if ((row->flags & (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS)) != 0) {
+        shared_items_update_version(&store->map);
+    }
     if (command->arguments.size + store->page.size > WORK_FREE_SIZE) {
         note_call_work(store, row, command);
     }

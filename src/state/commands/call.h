@@ -20,8 +20,8 @@
     CALLS(15, expiry_rows) CALLS(16, scan_rows) CALLS(17, range_rows) CALLS(23, function_rows) \
     CALLS(26, dump_rows) CALLS(27, backup_rows) CALLS(28, setting_rows) CALLS(29, follow_rows) \
     CALLS(30, source_rows) CALLS(31, etcd_import_rows) CALLS(32, trust_rows) \
-    CALLS(46, index_definition_rows) CALLS(47, search_rows) CALLS(48, aggregate_rows) \
-    CALLS(49, index_info_rows)
+    CALLS(33, shard_rows) CALLS(46, index_definition_rows) CALLS(47, search_rows) \
+    CALLS(48, aggregate_rows) CALLS(49, index_info_rows)
 /* clang-format on */
 
 #define TABLE_ROWS(block, rows) extern const struct command_rows rows;

@@ -119,6 +119,11 @@ static void execute_swapdb(struct store *store, struct reader *arguments, struct
             return;
         }
     }
+    if (store->map.shard.is_set && (numbers[0] == 0 || numbers[1] == 0)) {
+        reply_put_error(&store->page,
+                        "ERR SWAPDB cannot move database 0, because it is divided among shards");
+        return;
+    }
     map_swap(&store->map, (unsigned)numbers[0], (unsigned)numbers[1]);
     reply_put_ok(&store->page);
 }

@@ -14,6 +14,7 @@ commands_row_sources = files(
     'admin/trust.c',
     'admin/users.c',
     'dump/restore.c',
+    'shards/shard_commands.c',
 )
 commands_sources = commands_row_sources + files(
     'arguments.c',
@@ -46,4 +47,8 @@ commands_sources = commands_row_sources + files(
     'large/large_elements.c',
     'large/loans.c',
     'large/uploads.c',
+    'shards/ownership.c',
+    'shards/records.c',
+    'shards/scope.c',
+    'shards/shared_items.c',
 )

@@ -12,6 +12,7 @@
 #include "command/reply_value.h"
 #include "state/commands/executor/drain.h"
 #include "state/commands/large/uploads.h"
+#include "state/commands/shards/ownership.h"
 
 const char *operation_redis_name(const struct command *command)
 {
@@ -36,6 +37,9 @@ static void select_database(struct store *store, const struct command *command)
 
 void operation_write(struct store *store, const struct command *command, struct reply *reply)
 {
+    if (!shard_admits(store, command, reply)) {
+        return;
+    }
     subject_set_command(command);
     select_database(store, command);
     event_begin(&store->map, NULL, "del", 0);
@@ -49,6 +53,9 @@ void operation_write(struct store *store, const struct command *command, struct 
 
 void operation_read(struct store *store, const struct command *command, struct reply *reply)
 {
+    if (!shard_admits(store, command, reply)) {
+        return;
+    }
     select_database(store, command);
     buf_clear(&store->page);
     buf_shrink(&store->page, FRAME_SIZE_MAX);

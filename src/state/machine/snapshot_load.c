@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "command/plain_command.h"
+#include "state/commands/shards/records.h"
 #include "state/etcd/keyspace.h"
 #include "state/etcd/request.h"
 #include "state/machine/state.h"
@@ -290,7 +291,7 @@ int kv_load_end(struct kv_load *load, uint64_t index, uint64_t digest, struct kv
                     load->format == snapshot_format(kv) &&
                     map_count(&kv->store.map) == load->key_count &&
                     kv->sessions.count == load->session_count && settings_load(&kv->store.map) &&
-                    links_load(&kv->store.map);
+                    links_load(&kv->store.map) && shard_records_load(&kv->store.map);
     if (!complete || sessions_load_end(&kv->sessions) != 0 || kv_digest(kv) != digest) {
         return KV_ERR_DAMAGED;
     }

@@ -16,7 +16,6 @@
 enum {
     NAME_SIZE_MAX = sizeof((struct command_row *)NULL)->name,
     ERROR_ARGUMENTS_MAX = 128, /* about how many bytes of the arguments an error repeats */
-    SLOTS = 16384,
 };
 
 /* ---- finding ---- */
@@ -244,35 +243,6 @@ size_t redis_keys(const struct command_row *row, const struct resp_request *requ
         places[i] = key_places_at(&all, i);
     }
     return count;
-}
-
-/* CRC-16/XMODEM: polynomial 0x1021, initial value 0, four bits at a time. */
-static uint16_t crc16(struct slice bytes)
-{
-    static const uint16_t table[16] = {
-        0x0000, 0x1021, 0x2042, 0x3063, 0x4084, 0x50a5, 0x60c6, 0x70e7,
-        0x8108, 0x9129, 0xa14a, 0xb16b, 0xc18c, 0xd1ad, 0xe1ce, 0xf1ef,
-    };
-    unsigned crc = 0;
-    for (size_t i = 0; i < bytes.size; i++) {
-        crc = (crc << 4 & 0xffff) ^ table[crc >> 12 ^ bytes.data[i] >> 4];
-        crc = (crc << 4 & 0xffff) ^ table[crc >> 12 ^ (bytes.data[i] & 0xf)];
-    }
-    return (uint16_t)crc;
-}
-
-unsigned redis_slot(struct slice key)
-{
-    const uint8_t *open = key.size > 0 ? memchr(key.data, '{', key.size) : NULL;
-    if (open != NULL) {
-        const uint8_t *tag = open + 1;
-        size_t rest = key.size - (size_t)(tag - key.data);
-        const uint8_t *close = rest > 0 ? memchr(tag, '}', rest) : NULL;
-        if (close != NULL && close > tag) {
-            key = slice_of(tag, (size_t)(close - tag));
-        }
-    }
-    return crc16(key) % SLOTS;
 }
 
 bool redis_parse_database(struct slice argument, const struct resp_writer *writer,

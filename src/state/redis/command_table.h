@@ -173,10 +173,6 @@ struct key_places redis_key_places(const struct command_row *row,
 size_t redis_keys(const struct command_row *row, const struct resp_request *request, size_t *places,
                   size_t max);
 
-/* Returns Redis Cluster's slot of a key: the CRC16 of the key, or of its part in braces, modulo
- * 16384. */
-unsigned redis_slot(struct slice key);
-
 /* ---- describing commands: cmd_command.c, argument_spec.c ---- */
 
 /* Replies to the HELP subcommand of a container. */

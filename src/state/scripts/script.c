@@ -339,9 +339,11 @@ static enum effects_result put_effects(struct script_state *state, struct buf *e
 
 /* Applies the flags of a function, or of a script with a shebang. Returns false, after appending an
  * error, if they do not allow it to run now. */
-static bool apply_flags(struct script_state *state, struct lua_script *script, bool may_write,
-                        bool may_fill, const struct resp_writer *writer)
+static bool apply_flags(struct script_state *state, struct lua_script *script, unsigned flags,
+                        const struct resp_writer *writer)
 {
+    const bool may_write = (flags & FUNCTION_NO_WRITES) == 0;
+    const bool may_fill = (flags & FUNCTION_ALLOW_OOM) != 0;
     if (script->read_only && may_write) {
         return WITH_ERROR(false, writer,
                           "ERR Can not execute a script with write flag using *_ro command.");
@@ -351,7 +353,9 @@ static bool apply_flags(struct script_state *state, struct lua_script *script, b
     }
     script->read_only = !may_write;
     state->may_fill = may_fill;
-    return true;
+    return script_slots_confine(&state->slots, kv_map(state->kv), flags,
+                                script->key_count > 0 ? script->keys[0] : slice_of(NULL, 0),
+                                writer);
 }
 
 /* Finds the function that the request calls, and puts it into the script. Returns false if it
@@ -365,8 +369,7 @@ static bool find_function(struct script_state *state, struct lua_script *script,
     }
     script->function = function.name;
     script->text = function.text;
-    return apply_flags(state, script, (function.flags & FUNCTION_NO_WRITES) == 0,
-                       (function.flags & FUNCTION_ALLOW_OOM) != 0, writer);
+    return apply_flags(state, script, function.flags, writer);
 }
 
 /* As find_function, for a script. Without a shebang, each of its commands is checked instead. */
@@ -376,9 +379,10 @@ static bool read_header(struct script_state *state, struct lua_script *script,
     struct script_header header;
     (void)script_header_read(script->text, NULL, &header);
     state->may_fill = false;
+    state->slots.is_confined = false;
     return header.size == 0 ||
-           apply_flags(state, script, !header.is_read_only && !script->read_only,
-                       header.may_fill_memory, writer);
+           apply_flags(state, script, header.flags | (script->read_only ? FUNCTION_NO_WRITES : 0),
+                       writer);
 }
 
 /* Copies the name that the log gets for a script, since a pause may invalidate the request. Returns

@@ -37,8 +37,7 @@ static bool read_flags(struct slice list, const struct resp_writer *writer,
         if (function_flag_name(i) == NULL) {
             return fail(writer, "Unexpected flag in script shebang", name);
         }
-        header->is_read_only = header->is_read_only || 1 << i == FUNCTION_NO_WRITES;
-        header->may_fill_memory = header->may_fill_memory || 1 << i == FUNCTION_ALLOW_OOM;
+        header->flags |= 1U << i;
     }
     return true;
 }

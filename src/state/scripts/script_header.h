@@ -7,9 +7,8 @@
 #include "protocol/resp/resp_write.h"
 
 struct script_header {
-    size_t size; /* bytes, without the line break; 0: the script has no header */
-    bool is_read_only;
-    bool may_fill_memory; /* allow-oom */
+    size_t size;    /* bytes, without the line break; 0: the script has no header */
+    unsigned flags; /* enum function_flag */
 };
 
 /* Returns false and appends an error if the header is invalid. `writer` may be NULL. */

@@ -12,6 +12,7 @@
 #include "state/redis/command_table.h"
 #include "state/redis/key_rules.h"
 #include "state/redis/message_limit.h"
+#include "state/redis/request_slots.h"
 
 /* Work is counted as in state/commands/executor/work_budget.h. */
 enum {
@@ -451,13 +452,33 @@ static bool lacks_memory(struct script_state *state, const struct command_row *r
     return lacks;
 }
 
+/* Checks a request in a sharded cluster, or appends an error. */
+static bool check_shard(struct script_state *state, const struct command_row *row,
+                        const struct resp_request *request, const struct resp_writer *writer)
+{
+    const struct map *map = &kv_store(state->kv)->map;
+    if (!map->shard.is_set) {
+        return true;
+    }
+    if (redis_id(row) == REDIS_SELECT) {
+        return request_may_select(map->shard.number, request, writer);
+    }
+    const char *problem = script_slots_check(&state->slots, map, state->database, row, request);
+    if (problem != NULL) {
+        script_state_exceed(state, slice_of_string(problem));
+        resp_error(writer, "ERR %s", problem);
+    }
+    return problem == NULL;
+}
+
 /* Returns false if the script may not make the request. */
 static bool call(struct script_state *state, const struct command_row *row,
                  const struct resp_request *request, bool read_only,
                  const struct resp_writer *writer)
 {
     if (!is_allowed(state, row, request, read_only, writer) ||
-        !check_user(state, row, request, writer) || lacks_memory(state, row, writer)) {
+        !check_user(state, row, request, writer) || !check_shard(state, row, request, writer) ||
+        lacks_memory(state, row, writer)) {
         return false;
     }
     const bool is_for_store = redis_id(row) == REDIS_FOR_STORE;

@@ -20,6 +20,7 @@
 #include "state/redis/subscriptions.h"
 #include "state/redis/translate.h"
 #include "state/scripts/script_calls.h"
+#include "state/scripts/script_slots.h"
 #include "state/scripts/script_time.h"
 
 /* Why a script or transaction is stopped, so that it has no effect. */
@@ -98,6 +99,7 @@ struct script_state {
     size_t reply_room; /* memory available for the reply to the next command */
     size_t write_room; /* the same for what that command writes */
     bool is_executing; /* The fork is in a command. */
+    struct script_slots slots;
 };
 
 /* Applying large changes needs the upload, the JOIN's copy of it, and the keys. */

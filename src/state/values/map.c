@@ -47,6 +47,7 @@ void map_fork(struct map *fork, const struct map *map)
     fork->time_ms = map->time_ms;
     memcpy(fork->settings, map->settings, sizeof map->settings);
     fork->followed = map->followed;
+    shard_state_copy(&fork->shard, &map->shard);
     fork->usage = map->usage;
     fork->changes.is_fork = true;
 }

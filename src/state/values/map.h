@@ -16,6 +16,7 @@
 #include "state/values/events.h"
 #include "state/values/journal.h"
 #include "state/values/settings.h"
+#include "state/values/shard_state.h"
 
 struct usage;
 
@@ -36,6 +37,7 @@ enum {
     MIGRATION_DATABASE, /* state/values/links.h */
     INDEXES_DATABASE,   /* state/search/definitions/catalog.h */
     TRUST_DATABASE,     /* state/commands/admin/trust.h */
+    SHARDS_DATABASE,    /* state/commands/shards/records.h */
     STORED_DATABASES,
 };
 
@@ -84,6 +86,8 @@ struct map {
     struct event_names event; /* the current command's names for them */
     struct change_notes changes;
     struct map_counts counts; /* of the last entry */
+
+    struct shard_state shard;
 };
 
 /* Creates the first `count` databases, unless they exist already. */

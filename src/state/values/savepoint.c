@@ -13,6 +13,7 @@ void savepoint_begin(struct savepoint *savepoint, struct map *map)
     }
     memcpy(savepoint->settings, map->settings, sizeof map->settings);
     savepoint->followed = map->followed;
+    shard_state_copy(&savepoint->shard, &map->shard);
     savepoint->notify = map->notify;
     savepoint->allocated = map->allocated;
     savepoint->counts = map->counts;
@@ -46,6 +47,7 @@ void savepoint_rollback(struct savepoint *savepoint, struct map *map)
     map_select(map, 0);
     memcpy(map->settings, savepoint->settings, sizeof map->settings);
     map->followed = savepoint->followed;
+    shard_state_copy(&map->shard, &savepoint->shard);
     map->notify = savepoint->notify;
     map->allocated = savepoint->allocated;
     map->counts = savepoint->counts;

@@ -16,6 +16,7 @@ struct savepoint {
     struct database databases[STORED_DATABASES];
     struct setting settings[SETTINGS];
     unsigned followed;
+    struct shard_state shard;
     uint32_t notify;
     uint64_t allocated;
     struct map_counts counts;

@@ -206,6 +206,18 @@ void setting_note_configured(struct map *map, const char *name, const char *valu
     map->database = selected;
 }
 
+bool setting_item_is_valid(struct slice key, struct slice value)
+{
+    const enum setting_id id = setting_find(key);
+    struct setting setting;
+    char problem[SETTING_PROBLEM_SIZE];
+    if (slice_has_prefix(key, slice_of_string(configured_prefix))) {
+        return key.size < SETTING_SIZE_MAX && value.size < SETTING_SIZE_MAX;
+    }
+    return id != SETTINGS && slice_equal(key, slice_of_string(rows[id].name)) &&
+           setting_parse(id, value, &setting, problem);
+}
+
 static uint64_t count_configured(const struct items *items)
 {
     const struct slice prefix = slice_of_string(configured_prefix);

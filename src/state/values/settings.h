@@ -78,6 +78,9 @@ void setting_store(struct map *map, enum setting_id id, const struct setting *se
 bool setting_is_configured(const struct map *map, const char *name, const char *value);
 void setting_note_configured(struct map *map, const char *name, const char *value);
 
+/* Whether settings_load would accept this item. */
+bool setting_item_is_valid(struct slice key, struct slice value);
+
 /* Fills `map->settings` from the items, for a new map or one from a snapshot. Returns false if an
  * item is not a valid setting. */
 bool settings_load(struct map *map);

@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "kvapp/client.h"
 #include "program/password.h"
+#include "tools/common/shard_choice.h"
 
 struct backup_place;
 struct backup_plan;
@@ -59,8 +60,8 @@ void cli_print_help_for(const struct options *options);
 /* The arguments for kvapp_client_new. The strings point into this struct and into `options`. */
 struct cli_connection {
     struct kvapp_client_options options;
-    char address[ADDRESS_SIZE_MAX]; /* of the only server, if there is no list */
-    char user[256];                 /* after `auth` in the shell */
+    char address[SHARD_LIST_SIZE]; /* of the only server, or of the members that --shard chooses */
+    char user[256];                /* after `auth` in the shell */
     char password[PASSWORD_SIZE];
     char reason[512]; /* why kvapp_client_new failed */
     const struct options *given;

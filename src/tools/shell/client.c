@@ -153,6 +153,8 @@ bool cli_connection_init(struct cli_connection *connection, const struct options
         .client_port_offset = (uint32_t)options_number(options, OPTION_CLIENT_PORT_OFFSET),
         .reads = (enum kvapp_reads)options_number(options, OPTION_READS),
         .portable_io = options_number(options, OPTION_IO) == OPTION_IO_PORTABLE,
+        .has_shard = options_given(options, OPTION_SHARD),
+        .shard = (uint32_t)options_number(options, OPTION_SHARD),
         .user = options_string(options, OPTION_USER),
         .password = connection->password[0] == '\0' ? NULL : connection->password,
         .reason = connection->reason,
@@ -163,6 +165,9 @@ bool cli_connection_init(struct cli_connection *connection, const struct options
         connection->options.tls_ca = options_string(options, OPTION_TLS_CA);
         connection->options.tls_cert = options_string(options, OPTION_TLS_CERT);
         connection->options.tls_key = options_string(options, OPTION_TLS_KEY);
+    }
+    if (shard_choice_find_members(&connection->options, connection->address)) {
+        connection->options.cluster = connection->address;
     }
     return true;
 }

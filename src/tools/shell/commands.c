@@ -22,6 +22,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "tools/shell/shards/commands_shard.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -475,6 +476,16 @@ static const struct cli_command own_commands[] = {
         .options = OWNER_QUARANTINE,
         .has_subcommands = true,
         .run = commands_health_quarantine,
+    },
+    {
+        .name = "shard",
+        .arguments = "assemble",
+        .help = "assemble: give new or restored shards their hash slots",
+        .arguments_min = 1,
+        .arguments_max = 1,
+        .has_subcommands = true,
+        .options = OWNER_SHARD,
+        .run = commands_shard,
     },
     {
         .name = "upgrade",

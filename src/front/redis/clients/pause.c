@@ -6,6 +6,7 @@
 #include "state/scripts/script_header.h"
 
 #include "base/number.h"
+#include "state/commands/functions.h"
 
 static struct client_pause *pause_of(const struct client_connection *connection)
 {
@@ -30,7 +31,7 @@ static bool is_reading_script(const struct client_connection *connection,
         !script_cache_find(&connection->front->redis->script_cache, text, &text)) {
         return false;
     }
-    return script_header_read(text, NULL, &header) && header.is_read_only;
+    return script_header_read(text, NULL, &header) && (header.flags & FUNCTION_NO_WRITES) != 0;
 }
 
 /* Users and settings are written here, but not in Redis. */

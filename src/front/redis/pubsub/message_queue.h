@@ -16,6 +16,7 @@ enum { MESSAGE_COPIED_MAX = LIMIT(64 * 1024, 2048) }; /* bytes; larger messages 
 /* Where a message comes from, which decides who gets it. */
 enum message_source {
     FROM_SCRIPT,  /* or a PUBLISH of this server: for the subscribers of all servers */
+    FROM_SHARD,   /* another shard: for the subscribers of all servers of this one */
     FROM_HERE,    /* for those of this server */
     FROM_LOG,     /* for those of this server that had subscribed before the message's entry */
     FROM_EVENTS,  /* It holds the keyspace events of an entry: pubsub_events.c. */

@@ -2,6 +2,7 @@
 
 #include "front/front.h"
 #include "front/redis/connection.h"
+#include "shards/shards.h"
 
 /* Messages handed to clients in one turn, so that other clients do not wait for long. */
 enum { WORK_MAX = 20 * 1000 };
@@ -45,6 +46,10 @@ static uint64_t publish_everywhere(struct front *front, const struct pubsub_mess
             count += remote->receivers;
         }
     }
+    if (front->shards->directory != NULL && message->source != FROM_SHARD &&
+        message->publication.kind == CHANNEL_PLAIN) {
+        pubsub_shards_send(front, message);
+    }
     node_wake(front->node); /* pubsub_step sends the messages. */
     return count;
 }
@@ -82,18 +87,23 @@ static bool queue_has_room(const struct front *front)
     return pubsub->queue.size <= 2 * front->memory->request_max;
 }
 
+static bool must_wait(struct front *front, enum message_source source)
+{
+    return ((source == FROM_SCRIPT || source == FROM_SHARD) && pubsub_peers_are_full(front)) ||
+           (source == FROM_SCRIPT && pubsub_shards_are_full(front));
+}
+
 static void publish_queued(struct front *front)
 {
     struct pubsub *pubsub = pubsub_of(front);
     struct pubsub_message message;
     while (pubsub->work < WORK_MAX && message_queue_peek(&pubsub->queue, &message)) {
-        if (message.source == FROM_SCRIPT && pubsub_peers_are_full(front) &&
-            queue_has_room(front)) {
+        if (must_wait(front, message.source) && queue_has_room(front)) {
             break; /* A turn after their next progress continues. */
         }
-        if (message.source == FROM_SCRIPT) {
+        if (message.source == FROM_SCRIPT || message.source == FROM_SHARD) {
             (void)publish_everywhere(front, &message);
-            pubsub->queued_scripts--;
+            pubsub->queued_scripts -= message.source == FROM_SCRIPT;
         } else if (message.source == FROM_EVENTS) {
             if (!pubsub_publish_event(front, &message.publication)) {
                 continue;
@@ -126,7 +136,7 @@ uint64_t pubsub_publish(struct front *front, struct pubsub_message message)
 
 bool pubsub_is_congested(struct front *front)
 {
-    return pubsub_of(front)->queued_scripts > 0 || pubsub_peers_are_full(front);
+    return pubsub_of(front)->queued_scripts > 0 || must_wait(front, FROM_SCRIPT);
 }
 
 bool pubsub_is_busy(struct front *front)
@@ -138,7 +148,7 @@ size_t pubsub_memory(const struct front *front)
 {
     const struct pubsub *pubsub = pubsub_of(front);
     return pubsub->queue.size + pubsub->scripts.waiting.size + pubsub->scripts.deferred.size +
-           pubsub_peers_memory(front);
+           pubsub_peers_memory(front) + pubsub_shards_memory(front);
 }
 
 /* ---- the turn ---- */
@@ -150,6 +160,7 @@ void pubsub_step(struct front *front)
     script_messages_step(front);
     publish_queued(front);
     pubsub_peers_step(front);
+    pubsub_shards_step(front);
     pubsub_clients_step(front);
 }
 
@@ -166,6 +177,7 @@ void pubsub_done(struct front *front)
 {
     struct pubsub *pubsub = pubsub_of(front);
     pubsub_peers_done(front);
+    pubsub_shards_done(front);
     subscriptions_done(&pubsub->subscriptions);
     script_messages_done(front);
     message_queue_done(&pubsub->queue);

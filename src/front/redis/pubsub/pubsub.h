@@ -5,6 +5,7 @@
 #ifndef FRONT_REDIS_PUBSUB_PUBSUB_H
 #define FRONT_REDIS_PUBSUB_PUBSUB_H
 
+#include "front/redis/pubsub/pubsub_shards.h"
 #include "front/redis/pubsub/script_messages.h"
 #include "peers/messages.h"
 #include "state/redis/subscriptions.h"
@@ -78,6 +79,7 @@ struct pubsub {
     size_t part_size;  /* bytes of a large message in one frame; the simulator lowers it */
     struct list remotes;
     struct list lost; /* remotes whose channels are being forgotten */
+    struct pubsub_shards shards;
 };
 
 void pubsub_init(struct front *front);

@@ -84,6 +84,22 @@ uint64_t trust_digest(const struct map *map)
     return map_items_digest(map, TRUST_DATABASE);
 }
 
+enum trust_item trust_item_kind(struct slice key)
+{
+    switch (key.size == 0 || key.size > NAME_SIZE ? 0 : key.data[0]) {
+    case CERTIFICATE:
+        return key.size > 2 + KEY_HASH_SIZE ? TRUST_ITEM_SHARED : TRUST_ITEM_INVALID;
+    case DISCONNECT:
+        return TRUST_ITEM_SHARED;
+    case PROTECTIONS:
+        return TRUST_ITEM_OF_SHARD;
+    case REVOKED:
+        return key.size == 1 + KEY_HASH_SIZE ? TRUST_ITEM_REVOCATION : TRUST_ITEM_INVALID;
+    default:
+        return TRUST_ITEM_INVALID;
+    }
+}
+
 /* ---- revoked keys ---- */
 
 void trust_put_revoked(const struct map *map, struct buf *out)

@@ -53,6 +53,16 @@ void trust_put_certify(const char *user, struct slice key, uint64_t expires_ms, 
 void trust_each_disconnected(const struct map *map, uint64_t revision,
                              void (*each)(void *context, struct slice user), void *context);
 
+/* What shards do with an item: state/commands/shards/shared_items.h. */
+enum trust_item {
+    TRUST_ITEM_INVALID,
+    TRUST_ITEM_OF_SHARD, /* Each shard has its own. */
+    TRUST_ITEM_SHARED,
+    TRUST_ITEM_REVOCATION, /* shared, and never deleted */
+};
+
+enum trust_item trust_item_kind(struct slice key);
+
 /* Returns the recorded protections; empty: there are none. */
 struct slice trust_protections(const struct map *map);
 

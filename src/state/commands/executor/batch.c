@@ -34,12 +34,16 @@
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/large/uploads.h"
 #include "state/commands/operations.h"
+#include "state/commands/shards/ownership.h"
 
 STATIC_CHECK(REPLY_SIZE_MAX - BATCH_COUNT_MAX * BATCH_EMPTY_REPLY_SIZE >= VALUE_SIZE_MAX,
              "the first value of a batch always fits");
 
 static void check_guard(struct store *store, const struct command *command, struct reply *reply)
 {
+    if (!shard_admits(store, command, reply)) {
+        return;
+    }
     map_select(&store->map, command->database);
     struct item room;
     const struct item *item = map_find(&store->map, command->key, &room);

@@ -20,6 +20,7 @@ static struct store *view_new(const struct store *store)
     view->map.time_ms = store->map.time_ms;
     memcpy(view->map.settings, store->map.settings, sizeof view->map.settings);
     view->map.followed = store->map.followed;
+    shard_state_copy(&view->map.shard, &store->map.shard);
     view->map.usage = store->map.usage;
     view->map.notify = store->map.notify;
     view->map.changes.is_fork = true;

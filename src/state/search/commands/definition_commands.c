@@ -149,6 +149,11 @@ static void execute_create(struct store *store, struct reader *arguments, struct
 {
     (void)reply;
     struct change change;
+    if (store->map.shard.is_set) {
+        reply_put_error(&store->page, "ERR search does not work with shards: keep the indexed keys "
+                                      "in a separate cluster without shards");
+        return;
+    }
     if (begin(&change, store, arguments)) {
         create_index(&change, *arguments);
     }

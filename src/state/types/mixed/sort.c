@@ -17,6 +17,7 @@
 #include "state/commands/admin/follow.h"
 #include "state/commands/arguments.h"
 #include "state/commands/large/large_elements.h"
+#include "state/commands/shards/ownership.h"
 #include "state/types/list/list_commands.h"
 #include "state/types/sorted_set/sorted_set.h"
 #include "state/values/field_expiry.h"
@@ -574,6 +575,7 @@ void execute_sort(struct store *store, struct reader *arguments, struct reply *r
     struct sort_options options = {.count = -1, .store = store};
     struct collection source;
     if (parse_options(store, arguments, may_store, &options) &&
+        shard_admits_patterns(store, key, options.by, buf_slice(&options.patterns)) &&
         check_stored_key(store, options.destination, reply) && read_source(store, key, &source)) {
         options.has_scores = source.type == TYPE_SORTED_SET;
         if (source.type == TYPE_SET && options.keeps_order) {

@@ -1,0 +1,25 @@
+/* Redis Cluster's hash slots, by which a sharded cluster divides the keys of database 0. */
+#ifndef BASE_SLOTS_H
+#define BASE_SLOTS_H
+
+#include "base/bytes.h"
+
+enum {
+    SLOTS = 16384,
+    /* Not a hash slot. It stands for what shard 0 owns besides its slots, such as the users. */
+    SLOT_OF_FIRST_SHARD = SLOTS,
+};
+
+/* Returns the key's hash tag: the bytes in its first pair of braces. Empty if it has none. */
+struct slice key_hash_tag(struct slice key);
+
+/* Returns the CRC16 of the hash tag, or of the whole key if it has none, modulo SLOTS. */
+unsigned key_slot(struct slice key);
+
+/* Returns the owner of a slot if `count` shards own consecutive ranges of equal size. */
+static inline unsigned slot_even_owner(unsigned slot, size_t count)
+{
+    return slot == SLOT_OF_FIRST_SHARD ? 0 : (unsigned)(slot * count / SLOTS);
+}
+
+#endif

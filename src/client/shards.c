@@ -1,0 +1,285 @@
+#include "client/shards.h"
+
+#include "base/memory.h"
+#include "client/client.h"
+#include "command/reply_value.h"
+#include "state/commands/check.h"
+#include "state/commands/shards/records.h"
+#include "state/commands/shards/scope.h"
+
+#include <stdlib.h>
+
+/* ---- the clients of the shards ---- */
+
+void client_shards_init(struct kvapp_client *client, const char *lists)
+{
+    struct client_shards *shards = memory_new(1, sizeof *shards);
+    shards->lists = memory_new(strlen(lists) + 1, 1);
+    memcpy(shards->lists, lists, strlen(lists));
+    shards->directory = memory_new(1, sizeof *shards->directory);
+    shards->directory->count = address_list_count_shards(lists);
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        shards->directory->owners[slot] = (uint8_t)slot_even_owner(slot, shards->directory->count);
+    }
+    client->shards = shards;
+}
+
+void client_shards_free(struct kvapp_client *client)
+{
+    struct client_shards *shards = client->shards;
+    if (shards == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < SHARDS_MAX; i++) {
+        struct kvapp_client *of_shard = shards->clients[i];
+        shards->clients[i] = NULL;
+        kvapp_client_free(of_shard);
+    }
+    free(shards->lists);
+    free(shards->directory);
+    free(shards);
+    client->shards = NULL;
+}
+
+/* The application's addresses come first, since a restored shard is not in the directory yet. */
+static int open_shard(struct kvapp_client *client, unsigned shard)
+{
+    struct client_shards *shards = client->shards;
+    const struct shard_row *row = &shards->directory->rows[shard];
+    const bool is_listed =
+        shards->lists != NULL && shard < address_list_count_shards(shards->lists);
+    char reason[256] = "";
+    struct buf members = {0};
+    shard_row_put_cluster(row, &members);
+    const struct kvapp_client_options options = {
+        .cluster = is_listed ? shards->lists : (const char *)members.data,
+        .timeout_ms = (uint32_t)(client->timeout_us / 1000),
+        .retries = client->routes[ROUTE_LEADER].retries,
+        .backoff_ms = client->routes[ROUTE_LEADER].backoff_ms,
+        .reads = client->reads,
+        .client_port_offset = is_listed ? client->port_offset : row->client_port_offset,
+        .no_session = client->no_session,
+        .share_loop_with = client,
+        .reason = reason,
+        .reason_size = sizeof reason,
+        .has_shard = true,
+        .shard = shard,
+    };
+    const int err = kvapp_client_new(&options, &shards->clients[shard]);
+    buf_done(&members);
+    if (err != 0) {
+        client_explain(client, "shard %u: %s", shard, reason);
+        return err;
+    }
+    shards->clients[shard]->parent = client;
+    return 0;
+}
+
+static int client_of_shard(struct kvapp_client *client, unsigned shard,
+                           struct kvapp_client **ret_client)
+{
+    const int err = client->shards->clients[shard] != NULL ? 0 : open_shard(client, shard);
+    if (err == 0) {
+        struct kvapp_client *of_shard = *ret_client = client->shards->clients[shard];
+        kvapp_client_interrupt_when(of_shard, client->interrupted, client->interrupted_context);
+        of_shard->database = client->database;
+        if (of_shard->on_step != client->on_step) {
+            kvapp_client_trace(of_shard, client->on_step, client->step_context);
+        }
+    }
+    return err;
+}
+
+/* ---- routing ---- */
+
+/* Returns the shard whose session a question about a write is for. Session ids repeat between
+ * shards, so this is SHARD_EACH if the answer is not certain. */
+static int shard_of_session(const struct kvapp_client *client, uint64_t session)
+{
+    const struct client_shards *shards = client->shards;
+    int found[2] = {SHARD_ANY, SHARD_ANY}; /* among all sessions, and those with an open question */
+    for (unsigned i = 0; i <= SHARDS_MAX; i++) {
+        const struct kvapp_client *one = i == SHARDS_MAX ? client : shards->clients[i];
+        if (one != NULL && one->session.id == session) {
+            int *place = &found[one->session.has_unknown_outcome];
+            *place = *place == SHARD_ANY ? (int)(one == client ? shards->home : i) : SHARD_EACH;
+        }
+    }
+    return found[1] != SHARD_ANY ? found[1] : found[0];
+}
+
+struct kvapp_client *client_route(struct kvapp_client *client, const struct command *command)
+{
+    const struct client_shards *shards = client->shards;
+    if (shards == NULL || client->addressed != 0 || client->stopping ||
+        command_check_large(command) != 0) {
+        return client;
+    }
+    const int shard = command->session != 0
+                          ? shard_of_session(client, command->session)
+                          : command_shard(command, shards->directory->owners, slice_of(NULL, 0));
+    struct kvapp_client *target = client;
+    if (shard >= 0 && (shard != (int)shards->home || command->session != 0)) {
+        (void)client_of_shard(client, (unsigned)shard, &target);
+    }
+    return target;
+}
+
+static void move_requests(struct kvapp_client *client, struct kvapp_client *from)
+{
+    const struct list *all = &from->requests.all;
+    struct list moved;
+    list_init(&moved);
+    /* `all` is sorted by deadline, which may differ from the order of submission. */
+    for (struct list *at = all->next; at != all; at = at->next) {
+        struct pending_request *pending = CONTAINER_OF(at, struct pending_request, all_link);
+        if (pending->is_routed && client_route(client, &pending->command) != from) {
+            requests_sort_into(&moved, pending);
+        }
+    }
+    while (!list_empty(&moved)) {
+        struct pending_request *pending =
+            CONTAINER_OF(moved.next, struct pending_request, queue_link);
+        (void)client_submit_read(client, &pending->command, pending->reads, pending->done,
+                                 pending->context);
+        requests_remove(&from->requests, pending);
+    }
+}
+
+/* Takes over the directory that a member of the shard `source` has sent. */
+static void learn(struct kvapp_client *client, struct shard_directory *directory, unsigned source)
+{
+    if (client->shards == NULL) {
+        client->shards = memory_new(1, sizeof *client->shards);
+        client->shards->home = source;
+    }
+    struct client_shards *shards = client->shards;
+    const bool was_confirmed = shards->is_confirmed;
+    free(shards->directory);
+    shards->directory = directory;
+    shards->is_confirmed = true;
+    for (size_t i = 0; i <= SHARDS_MAX && !was_confirmed; i++) {
+        struct kvapp_client *from = i == SHARDS_MAX ? client : shards->clients[i];
+        if (from != NULL) {
+            move_requests(client, from);
+        }
+    }
+}
+
+bool client_follow_shard(struct kvapp_client *client, struct pending_request *pending,
+                         const struct reply *refusal)
+{
+    struct kvapp_client *root = client->parent != NULL ? client->parent : client;
+    const uint64_t request_id = pending->request_id;
+    struct shard_directory *directory =
+        root->addressed == 0 ? shard_directory_decode(refusal->data) : NULL;
+    if (directory == NULL) {
+        return false;
+    }
+    learn(root, directory, (unsigned)refusal->revision);
+    return requests_find(&client->requests, request_id) == NULL;
+}
+
+/* ---- asking ---- */
+
+static bool decode_report(struct slice bytes, struct shard_report *report)
+{
+    struct reader reader = reader_of(bytes);
+    struct reply_value values[6] = {0};
+    size_t count = 0;
+    while (count < 6 && reader.left > 0 && reply_value_next(&reader, &values[count])) {
+        count++;
+    }
+    *report = (struct shard_report){
+        .number = (unsigned)values[1].integer,
+        .identity = (uint64_t)values[2].integer,
+        .users_complete = (uint64_t)values[3].integer,
+        .users_newest = (uint64_t)values[4].integer,
+        .directory = shard_directory_decode(values[5].bytes),
+    };
+    if (report->directory != NULL && report->number >= report->directory->count) {
+        free(report->directory);
+        report->directory = NULL;
+    }
+    return report->directory != NULL || (count == 1 && values[0].kind == VALUE_NULL);
+}
+
+int client_shard_report(struct kvapp_client *client, bool is_for_assembly,
+                        struct shard_report *ret_report)
+{
+    static const char stored[] = "\6\0\0\0stored"; /* the argument, with its size */
+    const struct command call = command_call(
+        call_row(SHARDS_NUMBER), 0, slice_of(stored, is_for_assembly ? sizeof stored - 1 : 0));
+    const enum kvapp_reads usual = client->reads;
+    struct kvapp_reply reply;
+    client->reads = is_for_assembly ? KVAPP_READS_DEFAULT : KVAPP_READS_STALE;
+    const int status = client_call(client, &call, NULL, &reply);
+    client->reads = usual;
+    if (status == KV_ERR_COMMAND_UNKNOWN) { /* The server is older than shards. */
+        *ret_report = (struct shard_report){0};
+        return 0;
+    }
+    if (status == 0 && !decode_report(slice_of(reply.data, reply.size), ret_report)) {
+        client_explain(client, "the directory of the shards is malformed");
+        return KV_ERR_MALFORMED;
+    }
+    return status;
+}
+
+/* Asks the listed shards in turn, so that any one of them is enough. */
+static int ask_for_directory(struct kvapp_client *client)
+{
+    const size_t listed = client->shards == NULL ? 1 : client->shards->directory->count;
+    int err = 0;
+    for (unsigned i = 0; i < listed; i++) {
+        struct kvapp_client *asked = client;
+        struct shard_report report = {0};
+        err = i == 0 ? 0 : client_of_shard(client, i, &asked);
+        err = err != 0 ? err : client_shard_report(asked, false, &report);
+        if (report.directory != NULL) {
+            learn(client, report.directory, report.number);
+            return 0;
+        }
+        if (err == KV_ERR_STOPPED || err == KV_ERR_LOGIN) {
+            break;
+        }
+    }
+    return err;
+}
+
+int client_shard_directory(struct kvapp_client *client,
+                           const struct shard_directory **ret_directory)
+{
+    struct kvapp_client *root = client->parent != NULL ? client->parent : client;
+    const int err =
+        root->shards != NULL && root->shards->is_confirmed ? 0 : ask_for_directory(root);
+    if (err == 0) {
+        const bool is_known = root->shards != NULL && root->shards->is_confirmed;
+        *ret_directory = is_known ? root->shards->directory : NULL;
+    }
+    return err;
+}
+
+int kvapp_shard_count(struct kvapp_client *client, uint32_t *ret_count)
+{
+    struct kvapp_client *root = client->parent != NULL ? client->parent : client;
+    const int err = root->shards != NULL ? 0 : ask_for_directory(root);
+    if (err == 0) {
+        *ret_count = root->shards == NULL ? 0 : (uint32_t)root->shards->directory->count;
+    }
+    return err;
+}
+
+int kvapp_shard_client(struct kvapp_client *client, uint32_t shard,
+                       struct kvapp_client **ret_client)
+{
+    uint32_t count = 0;
+    const int err = kvapp_shard_count(client, &count);
+    if (err == 0 && shard >= count) {
+        client_explain(client, "there is no shard %u: the cluster has %u shards", shard, count);
+        return KV_ERR_INVALID;
+    }
+    return err != 0 ? err
+                    : client_of_shard(client->parent != NULL ? client->parent : client, shard,
+                                      ret_client);
+}

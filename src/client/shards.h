@@ -1,0 +1,48 @@
+/*
+ * A client of a sharded cluster has a client for each shard, which it creates on first use. It
+ * learns the directory from the first request that a server refuses with KV_ERR_WRONG_SHARD, so a
+ * cluster without shards costs no extra request.
+ *
+ * When it learns where the slots are, the client moves all pending requests to their owners, also
+ * those that it has sent. A shard never executes a foreign key, so that is safe, and the requests
+ * for one key keep their order.
+ */
+#ifndef CLIENT_SHARDS_H
+#define CLIENT_SHARDS_H
+
+#include "client/requests.h"
+#include "command/shard_assembly.h"
+
+struct client_shards {
+    char *lists; /* the option `cluster` if it lists several shards; else NULL */
+    /* Until `is_confirmed`, this has no rows, and guesses that the slots are divided evenly. */
+    struct shard_directory *directory;
+    bool is_confirmed;
+    unsigned home; /* the shard to which the client itself is connected */
+    struct kvapp_client *clients[SHARDS_MAX];
+};
+
+/* For a new client whose option `cluster` lists several shards. */
+void client_shards_init(struct kvapp_client *client, const char *lists);
+/* Frees the clients of the shards. */
+void client_shards_free(struct kvapp_client *client);
+
+/* Returns the client that should send a command: `client` itself, or that of a shard. */
+struct kvapp_client *client_route(struct kvapp_client *client, const struct command *command);
+
+/* Handles KV_ERR_WRONG_SHARD. Returns true if the request has moved to another client. */
+bool client_follow_shard(struct kvapp_client *client, struct pending_request *pending,
+                         const struct reply *refusal);
+
+/* Asks the cluster to which the client itself is connected. The caller frees the directory. With
+ * `is_for_assembly`, the leader replies, even if the shard is not assembled. Otherwise any member
+ * does, but only if its shard serves. */
+int client_shard_report(struct kvapp_client *client, bool is_for_assembly,
+                        struct shard_report *ret_report);
+
+/* Returns the directory, which belongs to the client, or NULL without shards. Asks for it unless
+ * the client has it already. */
+int client_shard_directory(struct kvapp_client *client,
+                           const struct shard_directory **ret_directory);
+
+#endif

@@ -1,0 +1,89 @@
+/*
+ * Decides whether a native request belongs to this shard. A refusal has the directory as its data,
+ * so the client library learns where all keys belong from its first mistake. `count` is then the
+ * number of the right shard, if there is one, and `revision` that of this shard.
+ */
+#include "shards/internal.h"
+
+#include "state/commands/shards/scope.h"
+
+#include <stdio.h>
+
+__attribute__((format(printf, 3, 4))) static bool refuse(struct shard_refusal *refusal, int status,
+                                                         const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(refusal->sentence, sizeof refusal->sentence, format, arguments);
+    va_end(arguments);
+    refusal->result.reply.status = status;
+    refusal->result.sentence = refusal->sentence;
+    return false;
+}
+
+static bool redirect(const struct shards *shards, int shard, const char *what,
+                     struct shard_refusal *refusal)
+{
+    shard_directory_encode(shards->directory, &refusal->directory);
+    refusal->result.reply = (struct reply){.revision = shards->number,
+                                           .count = shard < 0 ? UINT64_MAX : (uint64_t)shard,
+                                           .data = buf_slice(&refusal->directory)};
+    if (shard == SHARD_EACH) {
+        return refuse(refusal, KV_ERR_WRONG_SHARD,
+                      "the request would cover only one of the %zu shards: choose one with --shard",
+                      shards->directory->count);
+    }
+    if (shard == SHARD_SEVERAL) {
+        return refuse(refusal, KV_ERR_WRONG_SHARD,
+                      "the keys belong to different shards: give them the same hash tag, as in "
+                      "{user1}:name and {user1}:mail");
+    }
+    return refuse(refusal, KV_ERR_WRONG_SHARD, "%s shard %d at %s, but this is shard %u", what,
+                  shard, shards_view(shards, (unsigned)shard).primary->address, shards->number);
+}
+
+/* Without a directory, only what no slot is needed for works: sessions, and assembling. */
+static bool admit_unassembled(const struct shards *shards, const struct command *command,
+                              struct shard_refusal *refusal)
+{
+    static const uint8_t owners[SLOTS + 1];
+    const bool asks_for_directory = command->operation == OPERATION_READ_CALL &&
+                                    command->number == SHARDS_NUMBER &&
+                                    command->arguments.size == 0;
+    return (!asks_for_directory &&
+            command_shard(command, owners, slice_of(NULL, 0)) == SHARD_ANY) ||
+           refuse(refusal, shards->is_obstacle_brief ? KV_ERR_BUSY : KV_ERR_REFUSED, "%s",
+                  shards->obstacle);
+}
+
+bool shards_admit(const struct shards *shards, const struct command *command, unsigned addressed,
+                  struct shard_refusal *ret_refusal)
+{
+    const struct kvapp_node *node = server_of(shards)->host.node;
+    if (!shards->is_sharded) {
+        return addressed == 0 ||
+               refuse(ret_refusal, view_freshness(node).is_replayed ? KV_ERR_REFUSED : KV_ERR_BUSY,
+                      "this cluster has no shards: omit --shard");
+    }
+    if (addressed != 0 && addressed - 1 != shards->number) {
+        return shards->directory != NULL && addressed <= shards->directory->count
+                   ? redirect(shards, (int)addressed - 1, "the request is for", ret_refusal)
+                   : refuse(ret_refusal, KV_ERR_REFUSED,
+                            "the request is for shard %u, but this server belongs to shard %u",
+                            addressed - 1, shards->number);
+    }
+    if (shards->obstacle != NULL) {
+        return admit_unassembled(shards, command, ret_refusal);
+    }
+    const struct slice stream = slice_of_string(view_setting(node, SETTING_CHANGES_STREAM));
+    const int shard = command_shard(command, shards->directory->owners, stream);
+    if (shard == (int)shards->number || shard == SHARD_ANY ||
+        (shard == SHARD_EACH && addressed != 0)) {
+        return true;
+    }
+    return redirect(shards, shard,
+                    command_changes_shared_items(command) ? "users and settings change at"
+                    : command->database != 0              ? "databases 1 to 15 are in"
+                                                          : "the key belongs to",
+                    ret_refusal);
+}

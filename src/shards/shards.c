@@ -1,0 +1,97 @@
+/*
+ * The turn of a shard's server. Most turns change nothing that concerns other shards, so they only
+ * compare a few numbers.
+ */
+#include "shards/internal.h"
+
+#include "base/memory.h"
+
+#include <stdlib.h>
+
+struct shards *shards_new(const struct shards_host *host)
+{
+    struct shard_server *server = memory_new(1, sizeof *server);
+    server->host = *host;
+    list_init(&server->links);
+    directory_init(server);
+    user_copy_init(server);
+    changes_init(server);
+    return &server->shared;
+}
+
+void shards_free(struct shards *shards)
+{
+    CHECK(shards_are_closed(shards) && shards_are_drained(shards));
+    free(shards->directory);
+    free(server_of(shards));
+}
+
+void shard_server_wake(struct shard_server *server)
+{
+    server->has_news = true;
+    node_wake(server->host.node);
+}
+
+static void look(struct shard_server *server)
+{
+    server->has_news = false;
+    server->look_ms = shard_now_ms(server) + shard_heartbeat_ms(server);
+    links_step(server);
+    if (server->shared.directory != NULL) {
+        directory_step(server);
+        user_copy_step(server);
+        status_step(server);
+    }
+}
+
+void shards_step(struct shards *shards)
+{
+    struct shard_server *server = server_of(shards);
+    const struct kvapp_node *node = server->host.node;
+    const struct map *map = view_map(node);
+    if (map != NULL && (shards->obstacle != NULL ||
+                        map_items_digest(map, SHARDS_DATABASE) != server->records_digest)) {
+        directory_read(server, map);
+    }
+    if (!shards->is_sharded) {
+        return;
+    }
+    if (server->has_news || shard_now_ms(server) >= server->look_ms ||
+        (shards->directory != NULL && view_leader(node) != server->status.leader)) {
+        look(server);
+    }
+    changes_step(server);
+}
+
+void shards_flush(struct shards *shards)
+{
+    struct shard_server *server = server_of(shards);
+    if (!server->has_output) {
+        return;
+    }
+    server->has_output = false;
+    EACH_LINK (server, link) {
+        if (link->out.stream != NULL) {
+            send_buffer_flush(&link->out);
+        }
+    }
+}
+
+uint64_t shards_next_us(const struct shards *shards)
+{
+    return shards->is_sharded ? 1000 * server_of(shards)->look_ms : UINT64_MAX;
+}
+
+void shards_close(struct shards *shards)
+{
+    struct shard_server *server = server_of(shards);
+    server->is_closing = true;
+    EACH_LINK (server, link) {
+        link_close(link, NULL);
+    }
+}
+
+bool shards_are_closed(const struct shards *shards)
+{
+    return list_empty(&server_of(shards)->links);
+}

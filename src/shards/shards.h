@@ -1,0 +1,109 @@
+/*
+ * What a server knows about the shards of its cluster, for the fronts and for src/server. Every
+ * server has this struct. In a cluster without shards, `is_sharded` is false and nothing else runs.
+ */
+#ifndef SHARDS_SHARDS_H
+#define SHARDS_SHARDS_H
+
+#include "base/trace.h"
+#include "command/shard_directory.h"
+#include "node/config.h"
+#include "node/interface/submit.h"
+#include "node/tls.h"
+#include "protocol/peer/shards.h"
+
+struct send_buffer;
+
+/* The process, which src/server lends. */
+struct shards_host {
+    struct kvapp_node *node;
+    struct io *io;
+    const struct node_config *config;
+    const struct kvapp_node_options *options;
+    const struct trace *trace;
+    const struct node_tls *tls;
+    /* Takes a published message that has arrived on the link with this number. Returns as a
+     * frame_reader_fn does. */
+    int (*on_publication)(struct kvapp_node *node, uint64_t link, struct slice payload);
+    void (*on_link_closed)(struct kvapp_node *node, uint64_t link);
+};
+
+struct shards {
+    bool is_sharded; /* by the option --shard, or by the replicated state */
+    unsigned number; /* of this shard */
+    /* Why this shard serves no keys, with the remedy; NULL: it does. */
+    const char *obstacle;
+    /* Whether the obstacle will probably end in a moment, so that a request should wait. */
+    bool is_obstacle_brief;
+    /* NULL unless this cluster was assembled. It may be newer than the replicated one. */
+    struct shard_directory *directory;
+};
+
+/* ---- src/server ---- */
+
+struct shards *shards_new(const struct shards_host *host);
+void shards_free(struct shards *shards);
+
+/* Follows the replicated state. Call it in each turn, after entries were applied. */
+void shards_step(struct shards *shards);
+/* Sends what the turn has produced. */
+void shards_flush(struct shards *shards);
+uint64_t shards_next_us(const struct shards *shards);
+
+/* Takes over a connection to the peer port, whose first frame was a FRAME_SHARD_HELLO. */
+void shards_accept(struct shards *shards, struct io_stream *stream, struct slice hello);
+
+/* Whether no client waits for a change of the users. shards_stop ends such requests. */
+bool shards_are_drained(const struct shards *shards);
+void shards_stop(struct shards *shards);
+/* Starts to close all links. */
+void shards_close(struct shards *shards);
+bool shards_are_closed(const struct shards *shards);
+
+/* ---- requests: admission.c, changes.c ---- */
+
+enum { SHARD_SENTENCE_SIZE = 512 };
+
+/* Why a native request is refused. */
+struct shard_refusal {
+    struct result result;
+    char sentence[SHARD_SENTENCE_SIZE];
+    struct buf directory; /* the data of the result, which the caller frees */
+};
+
+/* Checks whether this shard executes a native request. `addressed` is 1 plus the shard for which
+ * the client has meant it, or 0. Otherwise fills the refusal, whose result and buffer must be
+ * zeroed. */
+bool shards_admit(const struct shards *shards, const struct command *command, unsigned addressed,
+                  struct shard_refusal *ret_refusal);
+
+/* As submit_anywhere, for a client's command that changes the users or settings of an assembled
+ * cluster. It ends when all shards have the change. `user` is for the log, and may be NULL. */
+void shards_submit_change(struct shards *shards, const struct request *request,
+                          struct slice command, const char *user);
+
+/* As submit_own, for a command that may change the users or settings. It ends when this shard has
+ * the change. It also works in a cluster without shards. */
+void shards_submit_own(struct shards *shards, struct request request,
+                       const struct command *command);
+
+/* ---- the other shards: status.c, links.c ---- */
+
+struct shard_view {
+    bool is_linked; /* If not, `status` is the last one that this server has received, or zeros. */
+    struct shard_status status;
+    /* The data member to which clients are sent: the leader, or else one that will know the next
+     * leader, or else the last one that did. */
+    const struct shard_member *primary;
+};
+
+/* Describes any shard of the directory, including this one. */
+struct shard_view shards_view(const struct shards *shards, unsigned shard);
+
+bool shard_status_reaches(const struct shard_status *status, uint64_t id);
+
+/* Returns the buffer of this server's link to another shard, and that link's number. Returns NULL
+ * if the link is down. */
+struct send_buffer *shards_send_buffer(struct shards *shards, unsigned shard, uint64_t *ret_link);
+
+#endif

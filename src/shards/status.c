@@ -1,0 +1,157 @@
+/*
+ * Each member tells the other shards who leads its own. A server may have several links with a
+ * shard, whose members can disagree during an election or a partition. It believes the member that
+ * knows the leader of the highest term.
+ */
+#include "shards/internal.h"
+
+#include "base/amounts.h"
+
+/* ---- this shard ---- */
+
+static struct shard_status own_status(const struct shard_server *server)
+{
+    const struct kvapp_node *node = server->host.node;
+    const struct group_view view = view_of(node);
+    const struct members members = view_members(node);
+    struct shard_status status = {
+        .from = server->host.config->id,
+        .term = view.term,
+        .leader = view_leader(node),
+        .commit_index = view.commit_index,
+        /* A leader holds its reply to a page until its followers have the users, too. */
+        .users_version =
+            server->copy.is_logging ? server->copy.version_before : server->users.complete,
+        .is_serving = server->shared.obstacle == NULL,
+        .offers_users = server->users.complete == server->users.newest,
+        .key_count = view.has_keys ? kv_key_count(view_keys(node)) : 0,
+        .memory = view.has_keys ? kv_memory(view_keys(node)) : 0,
+        .memory_max = view_memory(node).max,
+    };
+    for (size_t i = 0; i < members.count; i++) {
+        if (members.at[i].is_reachable) {
+            status.reachable[status.reachable_count++] = members.at[i].id;
+        }
+    }
+    return status;
+}
+
+void status_tell(struct link *link)
+{
+    const struct shard_status status = own_status(link->server);
+    shard_status_encode(&status, link_begin_message(link));
+    link_end_message(link);
+}
+
+/* Whether the other shards must learn of a difference before the next heartbeat. */
+static bool is_news(const struct shard_status *a, const struct shard_status *b)
+{
+    return a->leader != b->leader || a->users_version != b->users_version ||
+           a->is_serving != b->is_serving || a->offers_users != b->offers_users ||
+           a->reachable_count != b->reachable_count;
+}
+
+void status_step(struct shard_server *server)
+{
+    const struct shard_status status = own_status(server);
+    const uint64_t now_ms = shard_now_ms(server);
+    if (now_ms >= server->status_ms || is_news(&status, &server->status)) {
+        server->status = status;
+        server->status_ms = now_ms + shard_heartbeat_ms(server);
+        EACH_LINK (server, link) {
+            if (link->state == LINK_UP) {
+                shard_status_encode(&status, link_begin_message(link));
+                link_end_message(link);
+            }
+        }
+    }
+    server->look_ms = least(server->look_ms, server->status_ms);
+}
+
+/* ---- other shards ---- */
+
+bool shard_status_reaches(const struct shard_status *status, uint64_t id)
+{
+    for (size_t i = 0; i < status->reachable_count; i++) {
+        if (status->reachable[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_leader(const struct shard_status *status)
+{
+    return status->leader != 0 && shard_status_reaches(status, status->leader);
+}
+
+static bool is_better(const struct shard_status *a, const struct shard_status *b)
+{
+    return has_leader(a) != has_leader(b) ? has_leader(a)
+           : a->term != b->term           ? a->term > b->term
+                                          : a->from == a->leader;
+}
+
+/* Returns NULL if no link with the shard is up. */
+static const struct shard_status *best_status(const struct shard_server *server, unsigned shard)
+{
+    const struct shard_status *best = NULL;
+    EACH_LINK (server, link) {
+        if (link->has_status && link->shard == shard &&
+            (best == NULL || is_better(&link->status, best))) {
+            best = &link->status;
+        }
+    }
+    return best;
+}
+
+int status_take(struct link *link, struct slice payload)
+{
+    struct shard_server *server = link->server;
+    struct dialer *dialer = &server->dialers[link->shard];
+    if (shard_status_decode(payload, &link->status) != 0) {
+        return KV_ERR_MALFORMED;
+    }
+    if (link->is_outbound && link->status.leader != 0 &&
+        (dialer->failures > 0 || !link->has_status)) {
+        TRACE(server->host.trace, TRACE_INFO, "connected to shard %u at %s", link->shard,
+              link->address);
+        dialer->failures = 0;
+    }
+    link->has_status = true;
+    link->led_ms = link->status.leader != 0 ? shard_now_ms(server) : link->led_ms;
+    dialer->last_status = *best_status(server, link->shard);
+    if (link->status.users_version > server->users.complete) {
+        shard_server_wake(server);
+    }
+    return 0;
+}
+
+uint64_t status_users_version(const struct shard_server *server, unsigned shard)
+{
+    uint64_t version = shard == server->shared.number ? server->status.users_version : 0;
+    EACH_LINK (server, link) {
+        if (link->has_status && link->shard == shard) {
+            version = larger(version, link->status.users_version);
+        }
+    }
+    return version;
+}
+
+struct shard_view shards_view(const struct shards *shards, unsigned shard)
+{
+    const struct shard_server *server = server_of(shards);
+    const struct shard_row *row = &shards->directory->rows[shard];
+    const struct shard_status *best = best_status(server, shard);
+    struct shard_view view = {
+        .is_linked = shard == shards->number || best != NULL,
+        .status = shard == shards->number ? own_status(server)
+                  : best != NULL          ? *best
+                                          : server->dialers[shard].last_status,
+    };
+    const uint64_t wanted[] = {has_leader(&view.status) ? view.status.leader : 0, view.status.from};
+    for (size_t i = 0; view.primary == NULL || view.primary->is_witness; i++) {
+        view.primary = i < 2 ? shard_row_member(row, wanted[i]) : &row->members[i - 2];
+    }
+    return view;
+}

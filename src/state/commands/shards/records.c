@@ -1,0 +1,100 @@
+#include "state/commands/shards/records.h"
+
+#include "state/values/map.h"
+
+#include <stdlib.h>
+
+static struct slice stored(const struct map *map, const char *name)
+{
+    struct item room;
+    const struct item *item = map_find_stored(map, SHARDS_DATABASE, slice_of_string(name), &room);
+    return item == NULL ? slice_of(NULL, 0) : item->value;
+}
+
+/* Frees `value`. */
+static void store(struct map *map, const char *name, struct buf *value)
+{
+    map_put_in(map, SHARDS_DATABASE, slice_of_string(name), buf_slice(value));
+    buf_done(value);
+}
+
+struct slice shard_stored_directory(const struct map *map)
+{
+    return stored(map, "directory");
+}
+
+void shard_store_directory(struct map *map, const struct shard_directory *directory)
+{
+    struct buf value = {0};
+    shard_directory_encode(directory, &value);
+    store(map, "directory", &value);
+}
+
+struct shard_own shard_stored_own(const struct map *map)
+{
+    struct reader reader = reader_of(stored(map, "own"));
+    struct shard_own own = {.number = reader_u32(&reader)};
+    own.identity = reader_u64(&reader);
+    return own;
+}
+
+void shard_store_own(struct map *map, struct shard_own own)
+{
+    struct buf value = {0};
+    buf_put_u32(&value, own.number);
+    buf_put_u64(&value, own.identity);
+    store(map, "own", &value);
+}
+
+struct users_version shard_users_version(const struct map *map)
+{
+    struct reader reader = reader_of(stored(map, "users"));
+    struct users_version version = {.complete = reader_u64(&reader)};
+    version.newest = reader_u64(&reader);
+    version.begun = reader_u64(&reader);
+    version.digest = reader_u64(&reader);
+    version.cursor = reader_bytes(&reader, reader.left);
+    return version;
+}
+
+void shard_store_users_version(struct map *map, const struct users_version *version)
+{
+    struct buf value = {0};
+    buf_put_u64(&value, version->complete);
+    buf_put_u64(&value, version->newest);
+    buf_put_u64(&value, version->begun);
+    buf_put_u64(&value, version->digest);
+    buf_append_slice(&value, version->cursor);
+    store(map, "users", &value);
+}
+
+static void load_slots(struct map *map, const struct shard_directory *directory,
+                       struct shard_own own)
+{
+    const struct shard_row *row = &directory->rows[own.number];
+    struct shard_state *shard = &map->shard;
+    *shard = (struct shard_state){
+        .is_set = true,
+        .is_ready =
+            row->identity == own.identity && shard_users_version(map).complete >= row->users_min,
+        .number = (uint8_t)own.number,
+    };
+    for (unsigned slot = 0; shard->is_ready && slot <= SLOT_OF_FIRST_SHARD; slot++) {
+        shard->slots[slot / 8] |= (uint8_t)((directory->owners[slot] == own.number) << slot % 8);
+    }
+}
+
+bool shard_records_load(struct map *map)
+{
+    map->shard.is_set = false;
+    if (map_items_digest(map, SHARDS_DATABASE) == 0) {
+        return true;
+    }
+    struct shard_directory *directory = shard_directory_decode(shard_stored_directory(map));
+    const struct shard_own own = shard_stored_own(map);
+    if (directory != NULL && own.number < directory->count) {
+        load_slots(map, directory, own);
+    }
+    free(directory);
+    return map->shard.is_set;
+}

@@ -1,0 +1,33 @@
+/*
+ * What all shards share: the users, the settings, and whom the cluster trusts. Only shard 0 changes
+ * these items, and gives each change a new version. The other shards copy them in pages:
+ *
+ *     page    is_last u8 │ for each item: name (size u32, bytes) │ value (size u32, bytes)
+ *     name    'n': notify-keyspace-events; or 's', 't' or 'u' and the key in its database
+ *
+ * A page replaces all items whose names are in its range, so it also deletes. Copying the state,
+ * instead of each command, needs no journal, and is the same for a shard that has missed one change
+ * and for one that was just restored. Revoked keys are never deleted.
+ */
+#ifndef STATE_COMMANDS_SHARDS_SHARED_ITEMS_H
+#define STATE_COMMANDS_SHARDS_SHARED_ITEMS_H
+
+#include "base/bytes.h"
+
+struct map;
+
+/* Appends the page of the items whose names come after `after`. */
+void shared_items_put_page(const struct map *map, struct slice after, struct buf *out);
+
+bool shared_items_page_is_valid(struct slice after, struct slice page);
+
+/* Applies a valid page from a shard that has this version. Returns false, and changes nothing, if
+ * the page is outdated or does not continue the previous one. */
+bool shared_items_take_page(struct map *map, uint64_t version, struct slice after,
+                            struct slice page);
+
+/* Call it after the records of a shard or its shared items may have changed. If this is shard 0,
+ * gives changed items a new version. */
+void shared_items_update_version(struct map *map);
+
+#endif

@@ -1,0 +1,278 @@
+#include "tools/shell/shards/assemble.h"
+
+#include "base/memory.h"
+#include "client/client.h"
+#include "program/clock.h"
+
+#include <stdlib.h>
+
+enum { STATUS_WAIT_MS = 2000, POLL_NS = 20 * 1000 * 1000 };
+
+struct assembling {
+    struct cli *cli;
+    size_t count;
+    struct kvapp_client *clients[SHARDS_MAX];
+    struct shard_candidate candidates[SHARDS_MAX];
+    struct shard_assembly plan;
+};
+
+__attribute__((format(printf, 2, 3))) static enum exit_status refuse(struct cli *cli,
+                                                                     const char *format, ...)
+{
+    char text[1400];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    return output_refusal(&cli->output, "refused", text);
+}
+
+static enum exit_status fail_at(struct cli *cli, size_t shard, int status)
+{
+    char text[1200];
+    (void)snprintf(text, sizeof text, "shard %zu: %s", shard, kvapp_client_error(cli->client));
+    return output_error(&cli->output, status, text);
+}
+
+/* ---- asking the shards ---- */
+
+/* Returns 0 if no member replies. */
+static uint64_t find_cluster_id(struct kvapp_client *client, uint64_t leader)
+{
+    struct kvapp_member members[MEMBERS_MAX];
+    size_t count = 0;
+    uint64_t cluster_id = 0;
+    (void)kvapp_status(client, STATUS_WAIT_MS, members, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].reachable && members[i].leader == leader) {
+            cluster_id = members[i].cluster_id;
+        }
+    }
+    return cluster_id;
+}
+
+static int describe(struct kvapp_client *client, struct shard_candidate *candidate)
+{
+    struct kvapp_peers peers;
+    int status = client_shard_report(client, true, &candidate->report);
+    status = status != 0 ? status : kvapp_members(client, &peers);
+    if (status != 0) {
+        return status;
+    }
+    struct shard_row *row = &candidate->row;
+    row->cluster_id = find_cluster_id(client, peers.leader);
+    row->client_port_offset = client->port_offset;
+    row->member_count = peers.count;
+    for (size_t i = 0; i < peers.count; i++) {
+        row->members[i] =
+            (struct shard_member){.id = peers.at[i].id, .is_witness = peers.at[i].witness};
+        memcpy(row->members[i].address, peers.at[i].address, ADDRESS_SIZE_MAX);
+    }
+    if (row->cluster_id == 0) {
+        client_explain(client, "its leader has just changed: try again");
+        return KV_ERR_NO_LEADER;
+    }
+    return 0;
+}
+
+static enum exit_status describe_all(struct assembling *assembling)
+{
+    struct cli *cli = assembling->cli;
+    uint32_t count = 0;
+    int status = kvapp_shard_count(cli->client, &count);
+    if (status == KV_ERR_REFUSED || (status == 0 && count == 0)) {
+        return refuse(cli, "list the members of every shard, as in --cluster A,B,C/D,E,F. `kvapp "
+                           "init --shards N` writes such a list");
+    }
+    if (status != 0) {
+        return cli_show_error(cli, status);
+    }
+    assembling->count = count;
+    for (uint32_t i = 0; i < count; i++) {
+        status = kvapp_shard_client(cli->client, i, &assembling->clients[i]);
+        status =
+            status != 0 ? status : describe(assembling->clients[i], &assembling->candidates[i]);
+        if (status != 0) {
+            return fail_at(cli, i, status);
+        }
+    }
+    return EXIT_DONE;
+}
+
+/* ---- what needs --force ---- */
+
+/* Whether the cluster that has had a row still has a leader. */
+static bool is_running(struct cli *cli, const struct shard_row *row, uint64_t successor)
+{
+    struct kvapp_member members[MEMBERS_MAX];
+    struct kvapp_client *client = NULL;
+    struct buf list = {0};
+    size_t count = 0;
+    shard_row_put_cluster(row, &list);
+    if (row->member_count > 0 && row->cluster_id != successor &&
+        client_new_for_server(cli->client, (const char *)list.data, &client) == 0) {
+        (void)kvapp_status(client, STATUS_WAIT_MS, members, &count);
+    }
+    kvapp_client_free(client);
+    buf_done(&list);
+    bool has_leader = false;
+    for (size_t i = 0; i < count; i++) {
+        has_leader |= members[i].reachable && members[i].cluster_id == row->cluster_id &&
+                      members[i].leader != 0;
+    }
+    return has_leader;
+}
+
+static enum exit_status check_losses(const struct assembling *assembling)
+{
+    const struct shard_assembly *plan = &assembling->plan;
+    for (size_t i = 0; i < assembling->count; i++) {
+        if (plan->steps[i] == ASSEMBLY_EMPTY) {
+            return refuse(assembling->cli,
+                          "the servers of shard %zu have none of its data: restore its backup "
+                          "there, or use --force to continue without its keys",
+                          i);
+        }
+        if (is_running(assembling->cli, &plan->replaced[i], plan->directory.rows[i].cluster_id)) {
+            return refuse(assembling->cli,
+                          "the old servers of shard %zu are still running at %s, and their newer "
+                          "writes would be lost: stop them, or use --force",
+                          i, plan->replaced[i].members[0].address);
+        }
+    }
+    return EXIT_DONE;
+}
+
+/* ---- writing ---- */
+
+static int send_directory(struct assembling *assembling, size_t shard, struct slice directory)
+{
+    const bool is_kept = assembling->plan.steps[shard] == ASSEMBLY_KEPT;
+    struct kvapp_client *client = assembling->clients[shard];
+    char number[8];
+    const int digits = snprintf(number, sizeof number, "%zu", shard);
+    const struct kvapp_word bytes = {directory.data, directory.size};
+    const struct kvapp_word assign[] = {
+        {"kv.shard", 8}, {"assign", 6}, {number, (size_t)digits}, bytes};
+    const struct kvapp_word merge[] = {{"kv.shard", 8}, {"merge", 5}, bytes};
+    struct kvapp_reply reply;
+    return kvapp_call(client, is_kept ? merge : assign, is_kept ? 3 : 4, &reply);
+}
+
+static enum exit_status send_all(struct assembling *assembling)
+{
+    struct buf directory = {0};
+    enum exit_status exit_status = EXIT_DONE;
+    shard_directory_encode(&assembling->plan.directory, &directory);
+    for (size_t i = 0; i < 2 * assembling->count && exit_status == EXIT_DONE; i++) {
+        const size_t shard = i % assembling->count;
+        const bool is_kept = assembling->plan.steps[shard] == ASSEMBLY_KEPT;
+        const int status = is_kept == (i >= assembling->count)
+                               ? send_directory(assembling, shard, buf_slice(&directory))
+                               : 0;
+        exit_status = status == 0 ? EXIT_DONE : fail_at(assembling->cli, shard, status);
+    }
+    buf_done(&directory);
+    return exit_status;
+}
+
+/* ---- waiting ---- */
+
+/* A member that is down does not count. It will serve when it returns. */
+static int await_member(struct cli *cli, const char *address)
+{
+    const uint64_t until_ns = clock_now_ns() + (uint64_t)cli->timeout_ms * 1000 * 1000;
+    struct kvapp_client *client = NULL;
+    int status = client_new_for_server(cli->client, address, &client);
+    while (status == 0) {
+        struct shard_report report = {0};
+        status = client_shard_report(client, false, &report);
+        const bool serves = report.directory != NULL;
+        free(report.directory);
+        if (serves || (status != 0 && status != KV_ERR_REFUSED) || clock_now_ns() > until_ns ||
+            !cli_wait_until(cli, clock_now_ns() + POLL_NS)) {
+            client_explain(cli->client, "%s", kvapp_client_error(client));
+            break;
+        }
+        status = 0;
+    }
+    kvapp_client_free(client);
+    return status == KV_ERR_CONNECTION ? 0 : status;
+}
+
+static enum exit_status await_shards(struct assembling *assembling)
+{
+    for (size_t shard = 0; shard < assembling->count; shard++) {
+        const struct shard_row *row = &assembling->candidates[shard].row;
+        for (size_t i = 0; assembling->plan.steps[shard] != ASSEMBLY_KEPT && i < row->member_count;
+             i++) {
+            const int status = row->members[i].is_witness
+                                   ? 0
+                                   : await_member(assembling->cli, row->members[i].address);
+            if (status != 0) {
+                return fail_at(assembling->cli, shard, status);
+            }
+        }
+    }
+    return EXIT_DONE;
+}
+
+static void show_result(const struct assembling *assembling)
+{
+    static const char *const words[] = {
+        [ASSEMBLY_KEPT] = "unchanged",
+        [ASSEMBLY_NEW] = "new",
+        [ASSEMBLY_RESTORED] = "restored",
+        [ASSEMBLY_EMPTY] = "emptied",
+    };
+    struct output *output = &assembling->cli->output;
+    json_t *array = json_array();
+    for (size_t shard = 0; shard < assembling->count; shard++) {
+        const char *word = words[assembling->plan.steps[shard]];
+        int slots = 0;
+        for (unsigned slot = 0; slot < SLOTS; slot++) {
+            slots += assembling->plan.directory.owners[slot] == shard;
+        }
+        output_add(array, json_pack("{s:i, s:i, s:s}", "shard", (int)shard, "slots", slots, "state",
+                                    word));
+        if (!output->json) {
+            (void)fprintf(output->out, "shard %zu: %s, %d slots\n", shard, word, slots);
+        }
+    }
+    if (output->json) {
+        output_json(output, json_pack("{s:b, s:O}", "ok", 1, "shards", array));
+    } else {
+        (void)fprintf(output->out, "OK, %zu shards serve all slots\n", assembling->count);
+    }
+    json_decref(array);
+}
+
+static enum exit_status run(struct assembling *assembling, const uint8_t *owners, bool is_forced)
+{
+    struct prng chance;
+    prng_init(&chance, io_random(assembling->cli->client->loop->io));
+    enum exit_status exit_status = describe_all(assembling);
+    if (exit_status == EXIT_DONE && !shard_assembly_plan(assembling->candidates, assembling->count,
+                                                         owners, &chance, &assembling->plan)) {
+        return refuse(assembling->cli, "%s", assembling->plan.error);
+    }
+    exit_status = exit_status != EXIT_DONE || is_forced ? exit_status : check_losses(assembling);
+    exit_status = exit_status != EXIT_DONE ? exit_status : send_all(assembling);
+    exit_status = exit_status != EXIT_DONE ? exit_status : await_shards(assembling);
+    if (exit_status == EXIT_DONE) {
+        show_result(assembling);
+    }
+    return exit_status;
+}
+
+enum exit_status shards_assemble(struct cli *cli, const uint8_t *owners, bool is_forced)
+{
+    struct assembling *assembling = memory_new(1, sizeof *assembling);
+    assembling->cli = cli;
+    const enum exit_status exit_status = run(assembling, owners, is_forced);
+    for (size_t i = 0; i < assembling->count; i++) {
+        free(assembling->candidates[i].report.directory);
+    }
+    free(assembling);
+    return exit_status;
+}

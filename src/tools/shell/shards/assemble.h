@@ -1,0 +1,11 @@
+/* `kvapp client shard assemble`: command/shard_assembly.h explains why it is needed. */
+#ifndef TOOLS_SHELL_SHARDS_ASSEMBLE_H
+#define TOOLS_SHELL_SHARDS_ASSEMBLE_H
+
+#include "tools/shell/commands.h"
+
+/* Gives each new or restored shard its slots, and waits until it serves them. `owners` has the
+ * shard of each slot, or is NULL for equal ranges. */
+enum exit_status shards_assemble(struct cli *cli, const uint8_t *owners, bool is_forced);
+
+#endif

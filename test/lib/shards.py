@@ -1,0 +1,104 @@
+"""A sharded cluster of real servers on loopback."""
+
+import binascii
+import itertools
+import json
+import subprocess
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+import resp
+from cluster import Cluster, Environment, Server
+from tap import expect, wait_until
+
+SLOTS = 16384
+
+
+def slot_of(key: str | bytes) -> int:
+    data = key.encode() if isinstance(key, str) else key
+    tag, closed, _ = data.partition(b"{")[2].partition(b"}")
+    return binascii.crc_hqx(tag if tag and closed else data, 0) % SLOTS
+
+
+class Shards:
+    """Clusters with the option --shard. With `witness`, the last of three members is one."""
+
+    def __init__(self, env: Environment, count: int = 3, size: int = 1,
+                 arguments: Sequence[str] = (), witness: bool = False) -> None:
+        self.env = env
+        self.size, self.arguments, self.witness = size, list(arguments), witness
+        self.login: list[str] = []  # options of `kvapp client`
+        self.clusters = [self.new_cluster(number) for number in range(count)]
+
+    def new_cluster(self, number: int) -> Cluster:
+        """Returns the servers of a shard, which are not started."""
+        arguments = [*self.arguments, "--shard", str(number)]
+        if self.witness:
+            return self.env.witness_cluster(start=False, arguments=arguments)
+        made: Cluster = self.env.cluster(self.size, start=False, arguments=arguments)
+        return made
+
+    def start(self, assemble: bool = True) -> "Shards":
+        for cluster in self.clusters:
+            cluster.start(wait=False)
+        for number in range(len(self.clusters)):
+            self.await_leader(number)
+        if assemble:
+            self.succeed("shard", "assemble")
+        return self
+
+    def await_leader(self, number: int) -> Server:
+        cluster = self.clusters[number]
+        if not self.login:
+            leader: Server = cluster.wait_leader()
+            return leader
+
+        def find() -> Server | None:
+            done = self.run("--shard", str(number), "--json", "member", "list")
+            found = json.loads(done.stdout or "{}").get("leader")
+            return cluster.server(found) if found else None
+
+        leader = wait_until(find, 15, f"shard {number} has a leader")
+        return leader
+
+    @property
+    def text(self) -> str:
+        """The value of --cluster."""
+        return "/".join(cluster.text for cluster in self.clusters)
+
+    @property
+    def servers(self) -> list[Server]:
+        return [server for cluster in self.clusters for server in cluster.servers]
+
+    def run(self, *words: str, stdin: bytes = b"") -> "subprocess.CompletedProcess[bytes]":
+        """Runs `kvapp client` with the addresses of all shards."""
+        done: subprocess.CompletedProcess[bytes] = self.env.run(
+            "client", "--cluster", self.text, *self.login, *words, stdin=stdin, timeout=30)
+        return done
+
+    def succeed(self, *words: str) -> str:
+        done = self.run(*words)
+        expect(done.returncode == 0, "kvapp client failed", words, done.stdout, done.stderr)
+        return done.stdout.decode()
+
+    def owner(self, key: str | bytes) -> int:
+        return slot_of(key) * len(self.clusters) // SLOTS
+
+    def keys_of(self, number: int, prefix: str = "key") -> Iterator[str]:
+        """Yields keys that belong to a shard."""
+        names = (f"{prefix}{index}" for index in itertools.count())
+        return (name for name in names if self.owner(name) == number)
+
+    def key_of(self, number: int, prefix: str = "key") -> str:
+        return next(self.keys_of(number, prefix))
+
+    def connect(self, number: int) -> resp.Connection:
+        """Connects to the leader of a shard."""
+        return resp.Connection(self.await_leader(number).client_address)
+
+    def ask(self, number: int, *words: Any) -> Any:
+        with self.connect(number) as connection:
+            return connection.ask(*words)
+
+    def ask_owner(self, command: str, key: str, *words: Any) -> Any:
+        return self.ask(self.owner(key), command, key, *words)

@@ -1,0 +1,13 @@
+# Sharded clusters of real servers.
+foreach file : [
+    'test_routing.py',
+    'test_users.py',
+]
+    test(
+        'shards-' + fs.stem(file).substring(5),
+        python,
+        args: [files(file), binaries],
+        protocol: 'tap',
+        suite: 'cases',
+    )
+endforeach

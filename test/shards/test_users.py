@@ -1,0 +1,107 @@
+"""Users and settings change at shard 0, and reach every shard."""
+
+import hashlib
+import os
+import shutil
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import resp
+from cluster import Environment
+from shards import Shards
+from tap import case, expect, expect_equal, run, wait_until
+
+
+def users_of(shards: Shards) -> list[list[bytes]]:
+    return [shards.ask(number, "ACL", "LIST") for number in range(len(shards.clusters))]
+
+
+@case()
+def an_acknowledged_change_is_in_every_shard(env: Environment) -> None:
+    shards = Shards(env, 3, 3, witness=True).start()
+    members = [server.client_address for server in shards.servers if not server.is_witness]
+    for index, address in enumerate(members):
+        name, limit = f"user{index}", str(100_000_000 + index).encode()
+        expect_equal(resp.ask(address, "ACL", "SETUSER", name, "on", ">secret", "+@all"), b"OK")
+        expect_equal([resp.ask(other, "AUTH", name, "secret") for other in members], [b"OK"] * 6)
+        expect_equal(resp.ask(address, "CONFIG", "SET", "maxmemory", limit,
+                              "notify-keyspace-events", "Kg" if index % 2 else ""), b"OK")
+        for number in range(3):
+            settings = shards.ask(number, "KV.SETTINGS")
+            expect(limit in settings and (b"gK" in settings) == index % 2, "differs", settings)
+        sessions = [resp.Connection(other) for other in members]
+        for session in sessions:
+            session.ask("AUTH", name, "secret")
+        expect_equal(resp.ask(address, "ACL", "DELUSER", name), 1)
+        expect(all(session.is_closed(1) for session in sessions), "a deleted user is connected")
+    shards.succeed("acl", "setuser", "native")
+    expect(all(any(b"native" in line for line in lines) for lines in users_of(shards)), "missing")
+    with shards.connect(0) as connection:
+        replies = connection.pipeline([("MULTI",), ("ACL", "SETUSER", "queued"), ("EXEC",)])
+        expect(b"on its own" in replies[1] and replies[2].code == "EXECABORT", "ran", replies)
+    expect(b"Syntax error" in shards.ask(1, "ACL", "SETUSER", "u", "nonsense"), "no error")
+
+
+@case()
+def a_shard_that_was_down_is_named_and_catches_up(env: Environment) -> None:
+    shards = Shards(env).start()
+    shards.ask(0, "ACL", "SETUSER", "gone")
+    rules = [f"~{'k' * 1000}{index}" for index in range(30)]
+    for index in range(20):  # several pages
+        expect_equal(shards.ask(2, "ACL", "SETUSER", f"large{index}", *rules), b"OK")
+    shards.clusters[2].stop()
+    reply = shards.ask(1, "ACL", "DELUSER", "gone", "large7", "large19")
+    expect(reply.startswith(b"UNKNOWN") and b"at shard 2 " in reply, "another reply", reply)
+    shards.clusters[2].start()
+    wanted = shards.ask(0, "ACL", "LIST")
+    expect_equal(len(wanted), 19)
+    wait_until(lambda: users_of(shards) == [wanted] * 3, 10, "all shards have the same users")
+    shards.clusters[0].stop()
+    reply = shards.ask(1, "ACL", "SETUSER", "late")
+    expect(reply.startswith(b"TRYAGAIN") and b"shard 0" in reply, "another reply", reply)
+    expect_equal(shards.ask(1, "SET", shards.key_of(1), "v"), b"OK")
+
+
+@case()
+def a_first_shard_that_lost_its_data_does_not_erase_the_users(env: Environment) -> None:
+    digest = hashlib.sha256(b"first").hexdigest()
+    shards = Shards(env, 2, arguments=["--initial-admin", f"admin:{digest}"])
+    password = os.path.join(env.folder, "password")
+    with open(password, "w", encoding="ascii") as file:
+        file.write("first")
+    shards.login = ["--user", "admin", "--password-file", password]
+    shards.start()
+    shards.succeed("acl", "setuser", "app", "on", ">secret", "~*", "+@all")
+    server = shards.servers[0]
+    server.kill()
+    shutil.rmtree(server.data)
+    server.start()
+    shards.await_leader(0)
+    expect(b"shard assemble" in shards.run("get", shards.key_of(0)).stderr, "an empty shard serves")
+    done = shards.run("shard", "assemble")
+    expect(done.returncode != 0 and b"none of its data" in done.stderr, "no refusal", done)
+    expect("shard 0: emptied" in shards.succeed("shard", "assemble", "--force"), "not replaced")
+    for number in range(2):
+        expect_equal(shards.ask(number, "AUTH", "app", "secret"), b"OK")
+    shards.succeed("acl", "deluser", "app")
+    expect_equal(shards.ask(1, "AUTH", "app", "secret").code, "WRONGPASS")
+
+
+@case()
+def a_replaced_shard_stops_serving(env: Environment) -> None:
+    shards = Shards(env, 2).start()
+    old, key = shards.clusters[1], shards.key_of(1)
+    shards.clusters[1] = shards.new_cluster(1).start()
+    expect(shards.run("shard", "assemble").returncode != 0, "a running shard was replaced")
+    expect_equal(resp.ask(old.client_addresses[0], "SET", key, "old"), b"OK")
+    shards.succeed("shard", "assemble", "--force")
+    wait_until(lambda: b"has replaced" in resp.ask(old.client_addresses[0], "GET", key), 5,
+               "the old servers refuse their keys")
+    expect(shards.clusters[1].client_addresses[0].encode() in shards.ask(0, "GET", key), "MOVED")
+    shards.clusters[1] = old
+    expect(b"has replaced" in shards.run("shard", "assemble").stderr, "the old one came back")
+
+
+if __name__ == "__main__":
+    run()
