@@ -92,6 +92,11 @@ enum mutation {
     MUTATION_discard_unstored_log = 78,   /* discard entries that another voter has not stored */
     MUTATION_vote_after_discard = 79,     /* vote before the discarded entries are replaced */
     MUTATION_trust_saved_index = 80,      /* use the saved record of a key that has changed */
+    MUTATION_ignore_ownership = 81,       /* the executor accepts the keys of other shards */
+    MUTATION_ack_users_early = 82,        /* acknowledge a change of users that a shard lacks */
+    MUTATION_keep_deleted_users = 83,     /* a copy of the users deletes nothing */
+    MUTATION_serve_without_users = 84,    /* an emptied shard serves before it has the users */
+    MUTATION_serve_when_replaced = 85,    /* a shard serves although another one has its row */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

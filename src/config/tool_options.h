@@ -257,10 +257,13 @@ OPTION(DAYS, "days", OPTION_U64, "N", OWNER_CERT | OWNER_INIT,
     RANGE(1, 3650), .initial = "365",
     .help = "How long new certificates are valid.")
 
-OPTION(SHARDS, "shards", OPTION_U64, "N", OWNER_INIT,
+OPTION(SHARDS, "shards", OPTION_U64, "N", OWNER_INIT | OWNER_SIM,
     RANGE(2, SHARDS_MAX),
     .help = "Divide the keys among this many shards, each a Raft cluster with its own leader. "
-            "Applications then need a Redis Cluster client.")
+            "Applications then need a Redis Cluster client.",
+    .other_owners = OWNER_SIM,
+    .other_help = "Simulate a cluster of 2 to 4 shards. --nodes then applies to each shard, and "
+                  "--duration defaults to 10.")
 
 OPTION(LIKE, "like", OPTION_TEXT, "URL", OWNER_SHARD,
     .help = "Give the shards the slots of the masters of this Redis Cluster, so that `kvapp "
