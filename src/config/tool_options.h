@@ -216,24 +216,25 @@ OPTION(ROLL_BACK, "roll-back", OPTION_FLAG, NULL, OWNER_MIGRATE,
     .help = "Reverse a cut-over: the old Redis gets the cluster's users and accepts writes, and "
             "the cluster follows it again.")
 
-OPTION(SOURCE_USER, "source-user", OPTION_TEXT, "NAME", OWNER_MIGRATE,
+OPTION(SOURCE_USER, "source-user", OPTION_TEXT, "NAME", OWNER_MIGRATE | OWNER_SHARD,
     .environment = "KVAPP_SOURCE_USER",
     .help = "Log in to the source as this user, unless the URL names one.")
 
-OPTION(SOURCE_PASSWORD_FILE, "source-password-file", OPTION_PATH, "FILE", OWNER_MIGRATE,
+OPTION(SOURCE_PASSWORD_FILE, "source-password-file", OPTION_PATH, "FILE",
+    OWNER_MIGRATE | OWNER_SHARD,
     .environment = "KVAPP_SOURCE_PASSWORD_FILE",
     .help = "Read the source's password from the first non-empty line of this file, instead of "
             "the URL or $KVAPP_SOURCE_PASSWORD.")
 
-OPTION(SOURCE_TLS_CA, "source-tls-ca", OPTION_PATH, "FILE", OWNER_MIGRATE,
+OPTION(SOURCE_TLS_CA, "source-tls-ca", OPTION_PATH, "FILE", OWNER_MIGRATE | OWNER_SHARD,
     .environment = "KVAPP_SOURCE_TLS_CA",
     .help = "The CA certificates for verifying the source. Defaults to the system trust store.")
 
-OPTION(SOURCE_TLS_CERT, "source-tls-cert", OPTION_PATH, "FILE", OWNER_MIGRATE,
+OPTION(SOURCE_TLS_CERT, "source-tls-cert", OPTION_PATH, "FILE", OWNER_MIGRATE | OWNER_SHARD,
     .environment = "KVAPP_SOURCE_TLS_CERT",
     .help = "The client certificate for the source.")
 
-OPTION(SOURCE_TLS_KEY, "source-tls-key", OPTION_PATH, "FILE", OWNER_MIGRATE,
+OPTION(SOURCE_TLS_KEY, "source-tls-key", OPTION_PATH, "FILE", OWNER_MIGRATE | OWNER_SHARD,
     .environment = "KVAPP_SOURCE_TLS_KEY",
     .help = "The unencrypted private key for --source-tls-cert.")
 
