@@ -157,7 +157,7 @@ unit_tests = {
             'kv_compaction', 'kv_compare',
             'kv_databases', 'kv_expiry', 'kv_forget', 'kv_fork', 'kv_functions', 'kv_hash_expiry',
             'kv_hash_model', 'kv_large_strings', 'kv_load', 'kv_memory_scan', 'kv_operations',
-            'kv_pauses', 'kv_replicas', 'kv_session', 'kv_session_data', 'kv_sharing',
+            'kv_pauses', 'kv_replicas', 'kv_session', 'kv_session_data', 'kv_shards', 'kv_sharing',
             'kv_snapshot', 'kv_snapshot_load', 'kv_uploads', 'kv_users', 'kv_work', 'scan_cursor',
             'sorted_set_algebra',
         ],

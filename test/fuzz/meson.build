@@ -17,7 +17,7 @@ foreach name : [
     'fuzz_archive', 'fuzz_cbor', 'fuzz_json', 'fuzz_json_path', 'fuzz_query',
     'fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_native', 'fuzz_rdb', 'fuzz_resp',
     'fuzz_migrate', 'fuzz_resp_reply', 'fuzz_s3', 'fuzz_shell_words', 'fuzz_streams', 'fuzz_time',
-    'fuzz_expression',
+    'fuzz_expression', 'fuzz_shards',
 ]
     fuzz_targets += executable(
         get_option('fuzz') ? name : name + '_replay',

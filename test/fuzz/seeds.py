@@ -11,6 +11,7 @@ import hashlib
 import os
 import random
 import re
+import struct
 import sys
 from collections.abc import Iterator
 
@@ -139,6 +140,17 @@ def times() -> Iterator[bytes]:
                 b"yesterday 2:05pm Europe/Berlin", b"14:05 CET")
 
 
+def shards() -> Iterator[bytes]:
+    """A directory of two shards, and a page of their shared items."""
+    def sized(data: bytes) -> bytes:
+        return struct.pack("<I", len(data)) + data
+
+    row = struct.pack("<5QIIQI", 1, 7, 0, 9, 0, 1000, 1, 1, 0) + sized(b"db1:8080")
+    yield struct.pack("<QQI", 1, 2, 2) + 2 * row + struct.pack("<HBHB", 8192, 0, 16384, 1)
+    yield b"\1" + b"".join(map(sized, (b"n", b"KEA", b"smaxmemory", b"1048576",
+                                       b"tr" + bytes(32), b"", b"ubob", b"on ~a +get")))
+
+
 def shell_words() -> Iterator[bytes]:
     """Lines of the shell, with each kind of quote and escape."""
     yield b'set "a\\x00\\n\\"" \'b c\' it\'s ""'
@@ -243,7 +255,7 @@ def write(target, folder):
              "fuzz_s3": bucket, "fuzz_streams": streams, "fuzz_resp_reply": resp_reply,
              "fuzz_migrate": migrate, "fuzz_time": times, "fuzz_archive": archive,
              "fuzz_shell_words": shell_words, "fuzz_json": json, "fuzz_json_path": json_path,
-             "fuzz_cbor": cbor, "fuzz_query": query}
+             "fuzz_cbor": cbor, "fuzz_query": query, "fuzz_shards": shards}
     for seed in seeds[target]():
         with open(os.path.join(folder, hashlib.sha1(seed).hexdigest()), "wb") as file:
             file.write(seed)

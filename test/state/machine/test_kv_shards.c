@@ -1,0 +1,427 @@
+/* Shards in the state: assembly, the ownership check, and the copying of users and settings. */
+#include "base/memory.h"
+#include "command/shard_assembly.h"
+#include "kv_lines.h"
+#include "kv_snapshots.h"
+#include "state/commands/admin/users.h"
+#include "state/commands/call.h"
+#include "state/commands/shards/records.h"
+#include "state/commands/shards/shared_items.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { COUNT = 2, DELUSER = 1101, SETUSER = 1102 };
+
+/* "b" belongs to shard 0, and "a" to shard 1. */
+struct cluster {
+    struct driver shards[COUNT];
+    uint64_t cluster_ids[COUNT];
+    struct prng chance;
+    struct shard_assembly plan;
+};
+
+static const struct map *map_of(const struct cluster *cluster, size_t shard)
+{
+    return kv_map(cluster->shards[shard].kv);
+}
+
+static int64_t number_of(const char *name)
+{
+    return command_row_named(text(name))->number;
+}
+
+static struct reply_value change_records(struct driver *driver, const char *word, uint64_t number,
+                                         const struct slice *rest, size_t count)
+{
+    struct buf arguments = {0};
+    char digits[24];
+    (void)snprintf(digits, sizeof digits, "%" PRIu64, number);
+    buf_put_sized(&arguments, text(word));
+    if (strcmp(word, "merge") != 0) {
+        buf_put_sized(&arguments, text(digits));
+    }
+    for (size_t i = 0; i < count; i++) {
+        buf_put_sized(&arguments, rest[i]);
+    }
+    const struct reply reply =
+        apply(driver, command_call(call_row(SHARD_NUMBER), 0, buf_slice(&arguments)));
+    buf_done(&arguments);
+    struct reply_value value;
+    struct reader reader = reader_of(reply.data);
+    assert_true(reply_value_next(&reader, &value));
+    return value;
+}
+
+static bool plan(struct cluster *cluster)
+{
+    struct shard_candidate candidates[COUNT];
+    for (size_t i = 0; i < COUNT; i++) {
+        const struct map *map = map_of(cluster, i);
+        candidates[i] = (struct shard_candidate){
+            .report = {shard_directory_decode(shard_stored_directory(map)),
+                       shard_stored_own(map).number, shard_stored_own(map).identity,
+                       shard_users_version(map).complete, shard_users_version(map).newest},
+            .row = {.cluster_id = cluster->cluster_ids[i],
+                    .member_count = 1,
+                    .members = {{.id = 1, .address = "db:8080"}}},
+        };
+    }
+    memset(&cluster->plan, 0, sizeof cluster->plan);
+    const bool is_planned =
+        shard_assembly_plan(candidates, COUNT, NULL, &cluster->chance, &cluster->plan);
+    for (size_t i = 0; i < COUNT; i++) {
+        free(candidates[i].report.directory);
+    }
+    return is_planned;
+}
+
+static enum reply_value_kind send_plan(struct cluster *cluster, size_t shard)
+{
+    struct buf bytes = {0};
+    shard_directory_encode(&cluster->plan.directory, &bytes);
+    const struct slice directory = buf_slice(&bytes);
+    const char *word = cluster->plan.steps[shard] == ASSEMBLY_KEPT ? "merge" : "assign";
+    const struct reply_value value =
+        change_records(&cluster->shards[shard], word, shard, &directory, 1);
+    buf_done(&bytes);
+    return value.kind;
+}
+
+static void assemble(struct cluster *cluster)
+{
+    assert_true(plan(cluster));
+    for (size_t i = 0; i < COUNT; i++) {
+        assert_int_equal(send_plan(cluster, i), VALUE_INTEGER);
+    }
+}
+
+/* A page on its way to another shard. */
+struct page {
+    uint64_t version;
+    struct buf after;
+    struct buf bytes;
+};
+
+static void fetch(const struct cluster *cluster, size_t from, struct page *page)
+{
+    buf_clear(&page->after);
+    buf_clear(&page->bytes);
+    page->version = shard_users_version(map_of(cluster, from)).complete;
+    buf_append_slice(&page->after, shard_users_version(map_of(cluster, 1 - from)).cursor);
+    shared_items_put_page(map_of(cluster, from), buf_slice(&page->after), &page->bytes);
+}
+
+static struct reply_value deliver(struct cluster *cluster, size_t to, const struct page *page)
+{
+    const struct slice rest[] = {buf_slice(&page->after), buf_slice(&page->bytes)};
+    return change_records(&cluster->shards[to], "users", page->version, rest, 2);
+}
+
+static void page_done(struct page *page)
+{
+    buf_done(&page->after);
+    buf_done(&page->bytes);
+}
+
+static void copy_users(struct cluster *cluster, size_t from)
+{
+    struct page page = {0};
+    while (shard_users_version(map_of(cluster, 1 - from)).complete <
+           shard_users_version(map_of(cluster, from)).complete) {
+        fetch(cluster, from, &page);
+        assert_int_equal(deliver(cluster, 1 - from, &page).integer, 1);
+    }
+    page_done(&page);
+}
+
+static struct cluster *cluster_new(uint64_t seed)
+{
+    struct cluster *cluster = memory_new(1, sizeof *cluster);
+    prng_init(&cluster->chance, seed);
+    for (size_t i = 0; i < COUNT; i++) {
+        cluster->shards[i] = driver_new(10, 10);
+        cluster->cluster_ids[i] = 1 + i;
+    }
+    return cluster;
+}
+
+static struct cluster *cluster_assembled(uint64_t seed)
+{
+    struct cluster *cluster = cluster_new(seed);
+    assemble(cluster);
+    copy_users(cluster, 0);
+    return cluster;
+}
+
+static void cluster_free(struct cluster *cluster)
+{
+    for (size_t i = 0; i < COUNT; i++) {
+        driver_done(&cluster->shards[i]);
+    }
+    free(cluster);
+}
+
+static struct driver copy_of(const struct driver *driver)
+{
+    struct buf bytes = {0};
+    struct kv_snapshot *snapshot = kv_freeze(driver->kv);
+    read_snapshot(snapshot, &bytes);
+    assert_true(kv_snapshot_free_step(snapshot, SIZE_MAX));
+    int err = 0;
+    const struct driver copy = {.kv = restore_bytes(&kv_options_default, buf_slice(&bytes),
+                                                    kv_applied_index(driver->kv),
+                                                    kv_digest(driver->kv), &err)};
+    assert_int_equal(err, 0);
+    buf_done(&bytes);
+    return copy;
+}
+
+static void restore(struct cluster *cluster, size_t shard, struct driver backup)
+{
+    driver_done(&cluster->shards[shard]);
+    cluster->shards[shard] = backup;
+    cluster->cluster_ids[shard] += 100;
+}
+
+/* ---- ownership ---- */
+
+static void keys_have_the_slots_of_redis_cluster(void **state)
+{
+    (void)state;
+    assert_int_equal(key_slot(text("123456789")), 0x31c3); /* the check value of CRC-16/XMODEM */
+    assert_int_equal(key_slot(text("x{123456789}{y}")), 0x31c3);
+    assert_int_equal(key_slot(text("x{{123456789}}")), key_slot(text("{123456789")));
+    assert_int_not_equal(key_slot(text("{}{123456789}")), 0x31c3);
+    assert_int_equal(key_slot(text("")), 0);
+}
+
+static void the_executor_refuses_foreign_keys_also_after_a_snapshot(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_assembled(1);
+    struct driver copy = copy_of(&cluster->shards[1]);
+    struct driver *drivers[] = {&cluster->shards[1], &copy};
+    struct buf arguments = {0};
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(put(drivers[i], "a", "1").status, 0);
+        assert_int_equal(put(drivers[i], "b", "1").status, KV_ERR_WRONG_SHARD);
+        assert_int_equal(get(drivers[i], "b").status, KV_ERR_WRONG_SHARD);
+        const struct command refused[] = {
+            {.operation = OPERATION_RENAME, .key = text("a"), .target = text("b")},
+            {.operation = OPERATION_PUT, .key = text("a"), .database = 1},
+            command_of(SETUSER, "setuser bob", &arguments),
+        };
+        for (size_t j = 0; j < 3; j++) {
+            assert_int_equal(apply(drivers[i], refused[j]).status, KV_ERR_WRONG_SHARD);
+        }
+        assert_int_equal(
+            apply(drivers[i], command_of(number_of("sunionstore"), "{a}x b", &arguments)).status,
+            KV_ERR_WRONG_SHARD);
+        assert_int_equal(kv_key_count(drivers[i]->kv), 1);
+    }
+    buf_done(&arguments);
+    driver_done(&copy);
+    cluster_free(cluster);
+}
+
+/* ---- assembly ---- */
+
+static void a_shard_serves_only_once_it_has_the_users(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(1);
+    assemble(cluster);
+    assert_int_equal(put(&cluster->shards[0], "b", "1").status, 0);
+    assert_int_equal(put(&cluster->shards[1], "a", "1").status, KV_ERR_WRONG_SHARD);
+    copy_users(cluster, 0);
+    assert_int_equal(put(&cluster->shards[1], "a", "1").status, 0);
+    cluster_free(cluster);
+}
+
+static void a_cluster_with_keys_cannot_become_a_shard(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(1);
+    (void)put(&cluster->shards[0], "a", "1");
+    assert_true(plan(cluster));
+    assert_int_equal(send_plan(cluster, 0), VALUE_ERROR);
+    assert_int_equal(get(&cluster->shards[0], "a").status, 0);
+    cluster_free(cluster);
+}
+
+static void an_interrupted_assembly_continues_and_a_second_one_fails(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(1);
+    assert_true(plan(cluster));
+    const struct shard_assembly *first =
+        memcpy(memory_new(1, sizeof *first), &cluster->plan, sizeof *first);
+    assert_true(plan(cluster));
+    assert_int_equal(send_plan(cluster, 0), VALUE_INTEGER);
+    cluster->plan = *first;
+    assert_int_equal(send_plan(cluster, 0), VALUE_ERROR);
+    assemble(cluster);
+    assert_int_equal(cluster->plan.steps[0], ASSEMBLY_KEPT);
+    assert_int_equal(cluster->plan.steps[1], ASSEMBLY_NEW);
+    assert_true(slice_equal(shard_stored_directory(map_of(cluster, 0)),
+                            shard_stored_directory(map_of(cluster, 1))));
+    free((void *)first);
+    cluster_free(cluster);
+}
+
+static void a_backup_of_another_shard_or_cluster_is_refused(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_assembled(1);
+    struct cluster *other = cluster_assembled(2);
+    const struct driver own = copy_of(&cluster->shards[1]);
+    restore(cluster, 1, copy_of(&other->shards[1]));
+    assert_false(plan(cluster));
+    assert_non_null(strstr(cluster->plan.error, "another cluster"));
+    restore(cluster, 1, copy_of(&cluster->shards[0]));
+    assert_false(plan(cluster));
+    assert_non_null(strstr(cluster->plan.error, "the data of shard 0"));
+    restore(cluster, 1, own);
+    assemble(cluster);
+    assert_int_equal(cluster->plan.steps[1], ASSEMBLY_RESTORED);
+    cluster_free(other);
+    cluster_free(cluster);
+}
+
+static void restored_shards_get_the_newest_users_of_their_backups(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_assembled(1);
+    (void)run(&cluster->shards[0], SETUSER, "setuser fired");
+    const struct driver early = copy_of(&cluster->shards[0]);
+    (void)run(&cluster->shards[0], DELUSER, "deluser fired");
+    copy_users(cluster, 0);
+    const uint64_t old_id = cluster->plan.directory.id;
+    restore(cluster, 0, early);
+    restore(cluster, 1, copy_of(&cluster->shards[1]));
+    assemble(cluster);
+    assert_int_not_equal(cluster->plan.directory.id, old_id);
+    assert_int_equal(put(&cluster->shards[0], "b", "1").status, KV_ERR_WRONG_SHARD);
+    struct page page = {0};
+    fetch(cluster, 1, &page);
+    assert_int_equal(deliver(cluster, 0, &page).integer, 1);
+    copy_users(cluster, 0);
+    for (size_t i = 0; i < COUNT; i++) {
+        assert_int_equal(users_digest(map_of(cluster, i)), 0);
+        assert_int_equal(put(&cluster->shards[i], i == 0 ? "b" : "a", "1").status, 0);
+    }
+    page_done(&page);
+    cluster_free(cluster);
+}
+
+/* ---- users and settings ---- */
+
+static void change_something(struct cluster *cluster)
+{
+    static char line[30 * 1024];
+    struct prng *chance = &cluster->chance;
+    const unsigned name = (unsigned)prng_between(chance, 0, 40);
+    const uint64_t kind = prng_between(chance, 0, 9);
+    if (kind < 2) {
+        (void)snprintf(line, sizeof line, "%s",
+                       kind == 0       ? (name % 2 == 0 ? "maxmemory 0" : "maxmemory 100mb")
+                       : name % 2 == 0 ? "notify-keyspace-events KEA"
+                                       : "notify-keyspace-events Kx");
+        assert_int_equal(run(&cluster->shards[0], number_of("kv.config"), line).kind, VALUE_OK);
+    } else if (kind < 4) {
+        (void)snprintf(line, sizeof line, "deluser u%u", name);
+        (void)run(&cluster->shards[0], DELUSER, line);
+    } else { /* The users are large, so that a copy takes several pages. */
+        (void)snprintf(line, sizeof line, "setuser u%u reset ~%028000" PRIu64, name, kind);
+        assert_int_equal(run(&cluster->shards[0], SETUSER, line).kind, VALUE_OK);
+    }
+}
+
+static void assert_same_items(const struct cluster *cluster)
+{
+    struct stored_user users[COUNT] = {0};
+    for (bool has_next = true; has_next;) {
+        has_next = user_next(map_of(cluster, 0), users[0].name, &users[0]);
+        assert_int_equal(user_next(map_of(cluster, 1), users[1].name, &users[1]), has_next);
+        assert_true(slice_equal(users[0].name, users[1].name));
+        assert_true(slice_equal(users[0].rules, users[1].rules));
+    }
+    assert_int_equal(map_of(cluster, 0)->notify, map_of(cluster, 1)->notify);
+    assert_string_equal(map_of(cluster, 0)->settings[SETTING_MAXMEMORY].text,
+                        map_of(cluster, 1)->settings[SETTING_MAXMEMORY].text);
+}
+
+static void equal_versions_mean_equal_users_whatever_pages_are_late_or_repeated(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_assembled(7);
+    struct page pages[3] = {0};
+    unsigned compared = 0;
+    for (unsigned step = 0; step < 600; step++) {
+        struct page *page = &pages[prng_between(&cluster->chance, 0, 2)];
+        if (step < 60 || prng_chance(&cluster->chance, 1, 8)) {
+            change_something(cluster);
+        }
+        if (page->version == 0 || prng_chance(&cluster->chance, 2, 3)) {
+            fetch(cluster, 0, page);
+        }
+        assert_int_equal(deliver(cluster, 1, page).kind, VALUE_INTEGER);
+        if (shard_users_version(map_of(cluster, 0)).complete ==
+            shard_users_version(map_of(cluster, 1)).complete) {
+            assert_same_items(cluster);
+            compared++;
+        }
+    }
+    assert_true(compared > 20);
+    for (size_t i = 0; i < 3; i++) {
+        page_done(&pages[i]);
+    }
+    cluster_free(cluster);
+}
+
+/* The result must still be a state that a snapshot can hold. */
+static void no_damaged_page_or_directory_harms_the_state(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_assembled(1);
+    struct page page = {0};
+    struct buf directory = {0};
+    (void)run(&cluster->shards[0], SETUSER, "setuser bob on ~a +get");
+    (void)run(&cluster->shards[0], number_of("kv.config"), "maxmemory 1mb changes-stream c");
+    fetch(cluster, 0, &page);
+    shard_directory_encode(&cluster->plan.directory, &directory);
+    for (size_t at = 0; at < page.bytes.size + directory.size; at++) {
+        const bool is_page = at < page.bytes.size;
+        uint8_t *byte = is_page ? &page.bytes.data[at] : &directory.data[at - page.bytes.size];
+        const uint8_t flipped = (uint8_t)(1 << prng_between(&cluster->chance, 0, 7));
+        const struct slice bytes = buf_slice(&directory);
+        *byte ^= flipped;
+        page.version++;
+        (void)(is_page ? deliver(cluster, 1, &page)
+                       : change_records(&cluster->shards[1], "merge", 0, &bytes, 1));
+        *byte ^= flipped;
+        struct driver copy = copy_of(&cluster->shards[1]);
+        driver_done(&copy);
+    }
+    page_done(&page);
+    buf_done(&directory);
+    cluster_free(cluster);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(keys_have_the_slots_of_redis_cluster),
+        cmocka_unit_test(the_executor_refuses_foreign_keys_also_after_a_snapshot),
+        cmocka_unit_test(a_shard_serves_only_once_it_has_the_users),
+        cmocka_unit_test(a_cluster_with_keys_cannot_become_a_shard),
+        cmocka_unit_test(an_interrupted_assembly_continues_and_a_second_one_fails),
+        cmocka_unit_test(a_backup_of_another_shard_or_cluster_is_refused),
+        cmocka_unit_test(restored_shards_get_the_newest_users_of_their_backups),
+        cmocka_unit_test(equal_versions_mean_equal_users_whatever_pages_are_late_or_repeated),
+        cmocka_unit_test(no_damaged_page_or_directory_harms_the_state),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
