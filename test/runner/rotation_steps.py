@@ -31,7 +31,7 @@ RESOURCES = {
         r"static_.*|accept_(arm64|image|packages|processors|release)",
     "build-kubernetes": r"accept_(etcd_kubernetes|kubernetes|witness_chart)",
     "npm and Maven": r"accept_(backlogs|cache|etcd_clients|large_jobs|manual|queues|undo|"
-                     r"witness_queues)",
+                     r"shard_clients|witness_queues)",
 }
 
 

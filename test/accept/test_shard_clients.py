@@ -1,0 +1,110 @@
+"""
+The cluster clients of five libraries, and BullMQ, use three shards with witnesses, while each
+shard's leader is killed in turn. A killed leader stays down until the client uses all shards again.
+
+The programs in shards/ add the numbers 0, 1, 2... to 12 keys in turn, and print each one that was
+acknowledged. They continue after an error, as an application would.
+"""
+# packages: nodejs npm python3-pip default-jdk-headless maven
+
+import os
+import sys
+import time
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parent / "lib"))
+
+import libraries
+import npm
+from cluster import Environment
+from queue_program import QUEUES, Program
+from shards import Shards
+from tap import case, expect, expect_equal, run, wait_until
+
+KEYS = 12
+PATIENCE_S = 60
+BUILD_S = 1200
+
+
+def text_of(name: str) -> str:
+    return (HERE / "shards" / name).read_text(encoding="utf-8")
+
+
+def await_all_keys(program: Program) -> None:
+    """Waits until every key has had two more writes, of which one was sent from now on."""
+    first = len(program.numbers["added"])
+
+    def has_all() -> bool:
+        expect(program.process.poll() is None, "the program has exited", list(program.others))
+        return len({number % KEYS for number in program.numbers["added"][first + 1:]}) == KEYS
+
+    wait_until(has_all, PATIENCE_S, "the client writes to all shards")
+
+
+def run_through_failovers(env: Environment, words: list[str]) -> tuple[Shards, Program]:
+    shards = Shards(env, witness=True).start()
+    expect_equal({shards.owner(f"set{index}") for index in range(KEYS)}, {0, 1, 2})
+    address = shards.clusters[0].wait_leader().client_address.split(":")
+    variables = os.environ | ({"NODE_PATH": npm.packages(env, QUEUES)} if "node" in words else {})
+    program = Program(env, words + address, variables)
+    await_all_keys(program)
+    pauses = []
+    for cluster in shards.clusters:
+        leader = cluster.wait_leader()
+        began = time.monotonic()
+        leader.kill()
+        await_all_keys(program)
+        pauses.append(round(time.monotonic() - began, 1))
+        leader.start()
+        wait_until(leader.status, PATIENCE_S, "the server has restarted")
+    await_all_keys(program)
+    print(f"# seconds until all keys were written again: {pauses}; errors: {len(program.others)}")
+    return shards, program
+
+
+def check_library(env: Environment, words: list[str]) -> None:
+    shards, program = run_through_failovers(env, words)
+    program.stop_quietly()
+    program.reader.join()
+    expect(not any(line.startswith(b"lost") for line in program.others), "a read was stale")
+    stored = {int(member) for index in range(KEYS)
+              for member in shards.ask_owner("SMEMBERS", f"set{index}")}
+    expect_equal(set(program.numbers["added"]) - stored, set(), "the lost writes")
+
+
+@case(timeout=BUILD_S)
+def redis_py_follows_each_failover(env: Environment) -> None:
+    check_library(env, libraries.python(env, text_of("redis_py.py.in"), "redis==8.2.1"))
+
+
+@case(timeout=BUILD_S)
+def ioredis_follows_each_failover(env: Environment) -> None:
+    check_library(env, ["node", str(HERE / "shards" / "ioredis.js")])
+
+
+@case(timeout=BUILD_S)
+def go_redis_follows_each_failover(env: Environment) -> None:
+    check_library(env, libraries.golang(env, text_of("go_redis.go.in"),
+                                        "github.com/redis/go-redis/v9@v9.24.0"))
+
+
+@case(timeout=BUILD_S)
+def jedis_follows_each_failover(env: Environment) -> None:
+    check_library(env, libraries.java(env, text_of("Jedis.java.in"), "redis.clients:jedis:8.0.2"))
+
+
+@case(timeout=BUILD_S)
+def lettuce_follows_each_failover(env: Environment) -> None:
+    check_library(env, libraries.java(env, text_of("Lettuce.java.in"),
+                                      "io.lettuce:lettuce-core:7.9.0.RELEASE"))
+
+
+@case(timeout=BUILD_S)
+def bullmq_runs_every_job_of_queues_with_hash_tags(env: Environment) -> None:
+    _, program = run_through_failovers(env, ["node", str(HERE / "shards" / "bullmq.js")])
+    added = set(program.numbers["added"])
+    wait_until(lambda: added <= set(program.numbers["done"]), PATIENCE_S, "all jobs are done")
+
+
+run()
