@@ -24,6 +24,7 @@ struct config_parser {
     config_mistake_fn mistake;
     void *context;
     size_t mistake_count;
+    struct config_setting *settings; /* of the present section, or the common ones */
 };
 
 __attribute__((format(printf, 3, 4))) static void reject(struct config_parser *parser, size_t line,
@@ -129,7 +130,7 @@ static void reject_name(struct config_parser *parser, const struct config_line *
     const struct option *nearest =
         option_nearest(normalize(line->name, normalized), OWNER_SERVER, config_file_has);
     if (nearest != NULL) {
-        parser->file->settings[nearest - option_table].is_wrong = true;
+        parser->settings[nearest - option_table].is_wrong = true;
     }
     struct buf shown = {0};
     escape_text(slice_of(line->name.data, line->name.size > 100 ? 100 : line->name.size), &shown);
@@ -179,7 +180,7 @@ static void read_value(struct config_parser *parser, const struct config_line *l
                        const struct option *option)
 {
     struct config_file *file = parser->file;
-    struct config_setting *setting = &file->settings[option - option_table];
+    struct config_setting *setting = &parser->settings[option - option_table];
     /* The byte after a value is a blank, a quote, a comment or the end of the line, and all of
      * these have been read. */
     file->values.data[line->value.data + line->value.size - file->values.data] = 0;
@@ -191,7 +192,7 @@ static void read_value(struct config_parser *parser, const struct config_line *l
     char error[OPTIONS_ERROR_SIZE];
     struct option_value value = {0};
     setting->line = line->number;
-    config_file_place(file, (enum option_id)(option - option_table), place, sizeof place);
+    (void)snprintf(place, sizeof place, "%.200s:%zu: ", file->path, line->number);
     const size_t used = strlen(place);
     (void)snprintf(place + used, sizeof place - used, "%s", option->name);
     if (option_read(option, place, text, &file->texts, &value, error, sizeof error) != 0) {
@@ -235,7 +236,7 @@ static void take_setting(struct config_parser *parser, const struct config_line 
         return;
     }
     struct config_setting *setting =
-        option == &config_password ? &file->password : &file->settings[option - option_table];
+        option == &config_password ? &file->password : &parser->settings[option - option_table];
     if (setting->line != 0) {
         reject(parser, line->number, "%s: already set on line %zu; delete one of the two lines",
                option->name, setting->line);
@@ -245,6 +246,34 @@ static void take_setting(struct config_parser *parser, const struct config_line 
     } else {
         read_value(parser, line, option);
     }
+}
+
+/* The header counts as the section's line `shard = N`. */
+static void begin_section(struct config_parser *parser, const struct config_line *line)
+{
+    struct config_file *file = parser->file;
+    struct config_setting **section = &file->sections[line->shard];
+    if (file->is_for_client) {
+        reject(parser, line->number, "a client's file has no sections: delete this line");
+        return;
+    }
+    if (file->settings[OPTION_SHARD].line != 0) {
+        reject(parser, line->number, "a file with sections cannot set `shard`: delete line %zu",
+               file->settings[OPTION_SHARD].line);
+    }
+    if (*section != NULL) {
+        reject(parser, line->number, "[shard %u] already begins on line %zu; merge the sections",
+               line->shard, (*section)[OPTION_SHARD].line);
+    } else {
+        char number[NUMBER_TEXT_SIZE];
+        (void)snprintf(number, sizeof number, "%u", line->shard);
+        *section = memory_new(OPTION_COUNT, sizeof **section);
+        (*section)[OPTION_SHARD] = (struct config_setting){
+            .line = line->number,
+            .text = option_texts_keep(&file->texts, slice_of_string(number)),
+            .number = line->shard};
+    }
+    parser->settings = *section;
 }
 
 /* ---- PEM blocks ---- */
@@ -323,10 +352,12 @@ static void read_lines(struct config_parser *parser)
             redis_conf_explain_line(line.whole, clause)) {
             reject(parser, line.number, "%s", clause);
         } else if (line.mistake != NULL && option != NULL) {
-            parser->file->settings[option - option_table].is_wrong = true;
+            parser->settings[option - option_table].is_wrong = true;
             reject(parser, line.number, "%s: %s", option->name, line.mistake);
         } else if (line.mistake != NULL) {
             reject(parser, line.number, "%s", line.mistake);
+        } else if (line.is_header) {
+            begin_section(parser, &line);
         } else if (line.name.size > 0) {
             take_setting(parser, &line);
         }
@@ -369,6 +400,7 @@ size_t config_file_parse(const char *path, struct slice bytes, config_mistake_fn
         buf_append_slice(&text, bytes); /* An edited file keeps its byte order mark. */
     }
     parser.file = memory_new(1, sizeof *parser.file);
+    parser.settings = parser.file->settings;
     parser.file->path = memory_copy_string(path);
     buf_append_slice(&parser.file->values, buf_slice(&text));
     parser.file->text = text;
@@ -387,6 +419,9 @@ void config_file_free(struct config_file *file)
         buf_done(&file->text);
         buf_done(&file->values);
         option_texts_done(&file->texts);
+        for (size_t i = 0; i < SHARDS_MAX; i++) {
+            free(file->sections[i]);
+        }
         free(file->path);
         free(file);
     }

@@ -8,10 +8,22 @@
  * Both kinds may embed PEM blocks. The file itself is then the default for tls-ca, and for tls-cert
  * if one block is a private key. So TLS reads and reloads it like any other certificate file, and
  * the key never becomes the value of an option, which CONFIG GET or a log line could reveal.
+ *
+ * The file of a machine in a sharded cluster has a section for each of its servers:
+ *
+ *     data-dir = /srv/kvapp     Lines before the first section are common to all servers.
+ *     [shard 0]                 This server's data is in /srv/kvapp/shard-0.
+ *     bind = db1:8080
+ *     [shard 2]
+ *     bind = db1:8081
+ *     data-dir = /mnt/other     A section overrides the common lines.
+ *
+ * PEM blocks are common to all servers, wherever they are.
  */
 #ifndef CONFIG_CONFIG_FILE_H
 #define CONFIG_CONFIG_FILE_H
 
+#include "base/limits.h"
 #include "config/options.h"
 
 enum { CONFIG_FILE_SIZE_MAX = 1024 * 1024 };
@@ -28,7 +40,11 @@ struct config_file {
     struct buf text;   /* the contents, as UTF-8 */
     struct buf values; /* a copy in which a zero byte follows each value */
     struct option_texts texts;
-    struct config_setting settings[OPTION_COUNT];
+    struct config_setting settings[OPTION_COUNT]; /* common, and those of the selected section */
+    struct config_setting *sections[SHARDS_MAX];  /* OPTION_COUNT each; NULL: no such section */
+    bool has_selection;                           /* config_file_select_shard has chosen `shard`. */
+    unsigned shard;
+    struct slice shard_data;   /* the default of data-dir for that shard, or empty */
     struct slice service_data; /* the default of data-dir if a service reads the file, or empty */
     bool has_auto_data_dir;    /* `data-dir = auto`, whose setting has the resulting path */
     bool is_for_client;
@@ -89,6 +105,38 @@ const struct option *config_file_key(struct slice name);
 /* Sets `service_data`, and resolves `data-dir = auto`. It is the last step of parsing. */
 void config_file_find_data_dir(struct config_file *file);
 
+/* ---- file_shards.c ---- */
+
+/* `file` may be NULL in these two functions. */
+bool config_file_has_sections(const struct config_file *file);
+
+/* Returns the lowest shard from `from` on that has a section, or SHARDS_MAX. */
+unsigned config_file_next_shard(const struct config_file *file, unsigned from);
+
+/* Returns the setting in a shard's section, or else the common one. */
+const struct config_setting *config_file_setting(const struct config_file *file, unsigned shard,
+                                                 enum option_id id);
+
+/* Whether an existing section names its own data directory. Otherwise the shard uses the
+ * subdirectory shard-N of the common one. */
+bool config_file_has_own_data_dir(const struct config_file *file, unsigned shard);
+
+/* Applies a section to `settings`, at most once for each file. Returns false if it is missing. */
+bool config_file_select_shard(struct config_file *file, unsigned shard);
+
+/* Like config_file_read with the path of `before`, and selects the same section. */
+size_t config_file_read_again(const struct config_file *before, config_mistake_fn mistake,
+                              void *context, struct config_file **ret_file);
+
+/* Selects a section of options->file, and sets --shard. A data directory from the command line or
+ * the environment is the parent of the shard's. options_parse calls this if a subcommand that works
+ * on a data directory has --shard. Returns 0, or KV_ERR_INVALID if the section is missing. */
+int options_select_shard(struct options *options, unsigned shard, char *error, size_t error_size);
+
+/* Makes a copy of the options in which an existing section is selected. The copy borrows from
+ * `options`. Release it with options_done. */
+void options_of_shard(const struct options *options, unsigned shard, struct options *ret_options);
+
 /* ---- config_edit.c ---- */
 
 struct config_change {
@@ -98,9 +146,16 @@ struct config_change {
 };
 
 /* Appends `text`, a valid configuration file, with the changes applied. Preserves comments, order
- * and spelling. Options that the file does not set yet are added at the end. */
+ * and spelling. Options that the file does not set yet are added at the end. If the file has
+ * sections, only its common lines change. */
 void config_edit(struct slice text, const struct config_change *changes, size_t count,
                  struct buf *out);
+
+enum { CONFIG_COMMON = SHARDS_MAX }; /* in place of a shard: the lines before the first section */
+
+/* Like config_edit, for the section of a shard, which it adds if necessary. */
+void config_edit_section(struct slice text, unsigned shard, const struct config_change *changes,
+                         size_t count, struct buf *out);
 
 /* Appends `text`, a valid configuration file, with its embedded PEM blocks replaced by `blocks`. */
 void config_edit_blocks(struct slice text, struct slice blocks, struct buf *out);

@@ -1,5 +1,8 @@
 #include "config/config_text.h"
 
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/number.h"
 #include "base/utf8.h"
 #include "config/lookalike.h"
 
@@ -115,10 +118,30 @@ static struct slice take_line(struct config_text *text)
     return slice_of(rest.data, size);
 }
 
+static const char *read_header(struct slice text, struct config_line *line)
+{
+    const struct slice start = slice_of_string("[shard");
+    if (!slice_has_prefix(text, start)) {
+        return "sections other than [shard N] are not supported: delete this line";
+    }
+    text = lookalike_trim(slice_of(text.data, find_comment(text, CONFIG_IN_FILE)));
+    uint64_t shard = 0;
+    STATIC_CHECK(SHARDS_MAX == 16, "the message names the last shard");
+    if (text.data[text.size - 1] != ']' ||
+        !number_parse_digits(
+            lookalike_trim(slice_of(text.data + start.size, text.size - start.size - 1)), &shard) ||
+        shard >= SHARDS_MAX) {
+        return "a section begins with a line from [shard 0] to [shard 15]";
+    }
+    line->is_header = true;
+    line->shard = (unsigned)shard;
+    return NULL;
+}
+
 static const char *read_setting(struct slice text, struct config_line *line)
 {
     if (text.data[0] == '[') {
-        return "sections are not supported: delete this line";
+        return read_header(text, line);
     }
     const uint8_t *equals = memchr(text.data, '=', text.size);
     if (equals == NULL) {

@@ -7,6 +7,7 @@
  *       data-dir="/srv/my data"     # Quotes keep spaces and hash signs.
  *     KVAPP_DATA_DIR='/srv/a"b'     ; Single quotes work, too.
  *     -----BEGIN CERTIFICATE-----   an embedded PEM block, up to its -----END line
+ *     [shard 1]                     begins a section
  *
  * Values have no escape sequences. Lines end with LF, CR LF or CR, and the file may begin with a
  * byte order mark. No-break spaces and the like (lookalike.h) count as spaces.
@@ -33,6 +34,8 @@ struct config_line {
     struct slice raw;    /* everything after the "=" */
     const char *mistake; /* what is wrong with the line and what to write; NULL: nothing */
     bool is_of_block;    /* The line belongs to a PEM block, and sets nothing. */
+    bool is_header;      /* The line begins the section of `shard`. */
+    unsigned shard;
 };
 
 /* Returns a reader for `bytes`. The slices of all lines point into `bytes`. */

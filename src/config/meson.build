@@ -15,6 +15,7 @@ config_lib = static_library(
     'config_file.c',
     'config_text.c',
     'file_data_dir.c',
+    'file_shards.c',
     'lookalike.c',
     'options.c',
     'options_environment.c',

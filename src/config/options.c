@@ -423,6 +423,8 @@ void options_use_file(struct options *options, const struct config_file *file)
                 .source = OPTION_FROM_FILE, .text = setting->text, .number = setting->number};
         } else if (i == OPTION_DATA_DIR && file->service_data.size > 0) {
             value->text = file->service_data;
+        } else if (i == OPTION_DATA_DIR && file->shard_data.size > 0) {
+            value->text = file->shard_data;
         } else {
             set_default(&parser, &option_table[i]);
         }
@@ -444,6 +446,13 @@ static int read_file(const struct parser *parser)
                          "specify the server's own file with --config",
                          path,
                          options_typed(parser->options, OPTION_CONFIG) ? "" : " (KVAPP_CONFIG)");
+    }
+    if (mistakes == 0 && config_file_has_sections(parser->options->file) &&
+        options_given(parser->options, OPTION_SHARD) &&
+        (parser->options->subcommand->owner & option_table[OPTION_DATA_DIR].owners) != 0) {
+        return options_select_shard(parser->options,
+                                    (unsigned)options_number(parser->options, OPTION_SHARD),
+                                    parser->error, parser->error_size);
     }
     if (mistakes == 0) {
         options_use_file(parser->options, parser->options->file);

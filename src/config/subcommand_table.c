@@ -13,6 +13,9 @@ const struct subcommand subcommand_table[] = {
             "SIGHUP makes it reload its configuration file, if it has one (--config). It ignores\n"
             "SIGUSR1 and SIGUSR2, and keeps running when its terminal closes.\n"
             "\n"
+            "If the file has [shard N] sections, it runs one process for each, divides the\n"
+            "memory among them, and restarts those that crash. --shard N runs only one.\n"
+            "\n"
             "Exit status: 0 after SIGTERM or SIGINT, or when the server was removed from the\n"
             "cluster; 1 after a failure; 2 if an option is invalid.\n",
     },
@@ -74,6 +77,7 @@ const struct subcommand subcommand_table[] = {
             "\n"
             "    kvapp init db1 db2 db3\n"
             "    kvapp init db1 db2 --witness db3\n"
+            "    kvapp init db1 db2 --witness db3 --shards 3\n"
             "    kvapp init db1 db2 db3 --tls-clients required --audit journal\n"
             "    kvapp init --restore db1 db2 db3\n"
             "    kvapp init --move 1=db4 2=db5\n"

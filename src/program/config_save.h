@@ -12,6 +12,11 @@
 int config_save(const char *path, const struct config_change *changes, size_t count, char *error,
                 size_t error_size);
 
+/* The same for the section of a shard, or CONFIG_COMMON. The servers that share a file take turns,
+ * so that none overwrites another's changes. */
+int config_save_section(const char *path, unsigned shard, const struct config_change *changes,
+                        size_t count, char *error, size_t error_size);
+
 /* Replaces the whole file in the same way, or creates it, readable only by its owner. */
 int config_save_text(const char *path, struct slice text, char *error, size_t error_size);
 

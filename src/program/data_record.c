@@ -63,8 +63,12 @@ static bool record_init(struct record *record, const struct options *options)
     const struct slice admin = file->settings[OPTION_INITIAL_ADMIN].text;
     char *directory = options_xdg_directory("XDG_STATE_HOME", "~/.local/state/kvapp");
     record->node_id = options_number(options, OPTION_NODE_ID);
-    (void)snprintf(record->path, sizeof record->path, "%s/data-dir-%016" PRIx64 "-%" PRIu64,
-                   directory, hash_bytes(admin.data, admin.size), record->node_id);
+    char shard[24] = "";
+    if (file->has_selection) {
+        (void)snprintf(shard, sizeof shard, "-shard-%u", file->shard);
+    }
+    (void)snprintf(record->path, sizeof record->path, "%s/data-dir-%016" PRIx64 "-%" PRIu64 "%s",
+                   directory, hash_bytes(admin.data, admin.size), record->node_id, shard);
     free(directory);
     make_absolute(data, record->data);
     record->is_relative = data[0] != '/';
@@ -168,6 +172,16 @@ enum data_record_verdict data_record_check(const struct options *options, struct
                   record.data, recorded, options->file->path, record.path);
         buf_put_u8(message, 0);
         return DATA_RECORD_DIFFERS;
+    }
+    if (options->file->has_selection) {
+        buf_print(message,
+                  "this server keeps its data in %s, so it will not create an empty data directory "
+                  "in %s. Set `data-dir = %s` in the section [shard %u] of %s. To start without "
+                  "the data, delete %s",
+                  recorded, record.data, recorded, options->file->shard, options->file->path,
+                  record.path);
+        buf_put_u8(message, 0);
+        return DATA_RECORD_REFUSES;
     }
     buf_print(message,
               "this server keeps its data in %s, so it will not create an empty data directory in "

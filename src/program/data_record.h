@@ -5,8 +5,8 @@
  *
  * A record is a file in $XDG_STATE_HOME/kvapp, by default ~/.local/state/kvapp, that contains an
  * absolute path. Its name is derived from `initial-admin`, which is unique to a run of init, and
- * from the node id. A server whose file names an absolute path, or belongs to a service of the
- * package, needs no record.
+ * from the node id and the shard. A server whose file names an absolute path, or belongs to a
+ * service of the package, needs no record.
  */
 #ifndef PROGRAM_DATA_RECORD_H
 #define PROGRAM_DATA_RECORD_H

@@ -151,6 +151,8 @@ tools_lib = static_library(
     'setup/renew.c',
     'setup/revoked_file.c',
     'setup/running_options.c',
+    'setup/shard_files.c',
+    'setup/shard_plan.c',
     'shell/client.c',
     'shell/command_help.c',
     'shell/commands.c',

@@ -196,7 +196,8 @@ static void every_mistake_is_reported_with_its_line_and_cure(void **state)
                       &mistakes));
     assert_string_equal(
         mistakes.text,
-        "2: sections are not supported: delete this line\n3: data-dri: unknown option; did you "
+        "2: sections other than [shard N] are not supported: delete this line\n"
+        "3: data-dri: unknown option; did you "
         "mean data-dir?\n4: missing \"=\": write \"name = value\", such as \"verbose = yes\"\n5: "
         "verbose: \"maybe\" is not one of yes, no\n6: bind: already set on line 1; delete one of "
         "the two lines\n7: debug-mode: only allowed on the command line; write \"timing-mode = "

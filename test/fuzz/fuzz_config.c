@@ -45,7 +45,10 @@ static void check_edit(const struct config_file *before)
         if (i == OPTION_SNAPSHOT_RATE) {
             CHECK(slice_equal(setting->text, change.value));
         } else {
-            CHECK(setting->line == before->settings[i].line);
+            /* The new line precedes the sections, and so it may precede a PEM block. */
+            const bool has_moved = config_file_has_sections(before) && setting->line > 1 &&
+                                   setting->line == before->settings[i].line + 1;
+            CHECK(setting->line == before->settings[i].line || has_moved);
             CHECK(slice_equal(setting->text, before->settings[i].text));
         }
     }

@@ -2,6 +2,7 @@ server_configuration_lib = static_library(
     'server_configuration',
     'server_check.c',
     'server_options.c',
+    'shard_check.c',
     include_directories: inc,
     implicit_include_directories: false,
     dependencies: [base, config, server, node, store],

@@ -326,11 +326,11 @@ static void use_saved_file(struct settings *settings, struct config_file *file)
 }
 
 /* Remembers what the file has now, so that the next SIGHUP finds only later changes. */
-static void read_saved_file(struct settings *settings, const char *path)
+static void read_saved_file(struct settings *settings)
 {
     char error[OPTIONS_ERROR_SIZE];
     struct config_file *file = NULL;
-    if (config_file_read(path, report_mistake, settings, &file) == 0) {
+    if (config_file_read_again(settings->file, report_mistake, settings, &file) == 0) {
         const struct options wanted = merge(settings, file, settings->changed);
         if (use(settings, &wanted, error, sizeof error) == 0) {
             use_saved_file(settings, file);
@@ -376,11 +376,12 @@ static int save_settings(void *context, char *error, size_t error_size)
     if (!server_check_first(&saved, error, error_size)) {
         return KV_ERR_INVALID;
     }
-    const int err = config_save(path, changes, count, error, error_size);
+    const unsigned section = settings->file->has_selection ? settings->file->shard : CONFIG_COMMON;
+    const int err = config_save_section(path, section, changes, count, error, error_size);
     if (err == 0) {
         say(settings, KVAPP_LOG_INFO, "saved the configuration in %.500s", path);
         warn_of_overrides(settings, path);
-        read_saved_file(settings, path);
+        read_saved_file(settings);
     }
     return err;
 }
@@ -479,7 +480,7 @@ static void read_again(struct settings *settings)
         report_mistake(settings, 0, "cannot be reloaded, because it is not a regular file");
         return;
     }
-    if (config_file_read(path, report_mistake, settings, &file) > 0) {
+    if (config_file_read_again(settings->file, report_mistake, settings, &file) > 0) {
         say(settings, KVAPP_LOG_WARN, "configuration: not reloaded; fix the file and reload again");
         config_file_free(file);
         return;

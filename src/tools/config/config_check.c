@@ -10,6 +10,7 @@
 #include "config/config_file.h"
 #include "io/tls.h"
 #include "server/configuration/server_check.h"
+#include "server/configuration/shard_check.h"
 #include "server/process/config_reload.h"
 #include "tools/common/exit_status.h"
 #include "tools/config/machine_check.h"
@@ -70,7 +71,9 @@ static bool choose_member(struct options *options)
         return true;
     }
     if (has_id || has_bind || joins || cluster == NULL ||
-        address_list_parse(cluster, &members, error, sizeof error) != 0 || members.count < 2) {
+        address_list_parse_shard(cluster, options_number(options, OPTION_SHARD), &members, error,
+                                 sizeof error) != 0 ||
+        members.count < 2) {
         return false;
     }
     set(options, OPTION_NODE_ID, "", members.at[0].id);
@@ -84,8 +87,47 @@ static const char *no_environment(void *context, const char *name)
     return NULL;
 }
 
-/* Checks the options of the file together. */
-static void check_together(struct checked *checked, struct config_file *file)
+static void check_server(struct checked *checked, struct options *options)
+{
+    const bool joins = options_given(options, OPTION_JOIN);
+    const bool is_shared = choose_member(options);
+    const size_t before = checked->mistakes;
+    checked->file = options->file;
+    (void)server_check_options(options, print_contradiction, checked);
+    if (checked->mistakes == 0) {
+        checked->mistakes = machine_check(options, is_shared);
+    }
+    if (is_shared && checked->mistakes == before) {
+        (void)printf(
+            "%s: does not identify a member, so start each server with --node-id %s --bind\n",
+            options->file->path, joins ? "and" : "or");
+    }
+}
+
+/* Stops at the first section with a mistake, since the others would repeat those of common lines.
+ */
+static void check_sections(struct checked *checked, const struct options *options)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    const size_t before = checked->mistakes;
+    for (unsigned shard = 0; checked->mistakes == before &&
+                             (shard = config_file_next_shard(options->file, shard)) < SHARDS_MAX;
+         shard++) {
+        struct options own;
+        options_of_shard(options, shard, &own);
+        check_server(checked, &own);
+        options_done(&own);
+    }
+    checked->file = options->file;
+    if (checked->mistakes == 0 && !shard_check_conflicts(options, error, sizeof error)) {
+        (void)fprintf(stderr, "%s\n", error);
+        checked->mistakes++;
+    }
+}
+
+/* Checks the options of the file together. `given` may select one section. */
+static void check_together(struct checked *checked, struct config_file *file,
+                           const struct options *given)
 {
     const struct slice word = slice_of_string("server");
     char error[OPTIONS_ERROR_SIZE];
@@ -94,20 +136,34 @@ static void check_together(struct checked *checked, struct config_file *file)
     CHECK(err == 0);
     options_use_file(&options, file);
     options.file = file;
-    const bool joins = options_given(&options, OPTION_JOIN);
-    const bool is_shared = choose_member(&options);
-    const size_t before = checked->mistakes;
-    (void)server_check_options(&options, print_contradiction, checked);
-    if (checked->mistakes == 0) {
-        checked->mistakes = machine_check(&options, is_shared);
-    }
-    if (is_shared && checked->mistakes == before) {
-        (void)printf(
-            "%s: does not identify a member, so start each server with --node-id %s --bind\n",
-            file->path, joins ? "and" : "or");
+    if (!config_file_has_sections(file)) {
+        if (options_given(given, OPTION_SHARD)) {
+            options.values[OPTION_SHARD] = given->values[OPTION_SHARD];
+        }
+        check_server(checked, &options);
+    } else if (!options_given(given, OPTION_SHARD)) {
+        check_sections(checked, &options);
+    } else if (options_select_shard(&options, (unsigned)options_number(given, OPTION_SHARD), error,
+                                    sizeof error) == 0) {
+        check_server(checked, &options);
+    } else {
+        (void)fprintf(stderr, "%s\n", error);
+        checked->mistakes++;
     }
     options.file = NULL; /* The caller frees it. */
     options_done(&options);
+}
+
+static size_t count_options(const struct config_file *file)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        count += file->settings[i].line != 0;
+        for (size_t shard = 0; shard < SHARDS_MAX && !file->has_selection; shard++) {
+            count += file->sections[shard] != NULL && file->sections[shard][i].line != 0;
+        }
+    }
+    return count;
 }
 
 static void check_client_tls(struct checked *checked, const struct config_file *file)
@@ -131,7 +187,7 @@ static void check_client_tls(struct checked *checked, const struct config_file *
     }
 }
 
-static int check(const char *path)
+static int check(const char *path, const struct options *given)
 {
     struct config_file *file = NULL;
     const size_t mistakes = config_file_read(path, print_mistake, (void *)(uintptr_t)path, &file);
@@ -143,13 +199,10 @@ static int check(const char *path)
         if (file->is_for_client) {
             check_client_tls(&checked, file);
         } else {
-            check_together(&checked, file);
+            check_together(&checked, file, given);
         }
     }
-    size_t count = 0;
-    for (size_t i = 0; i < OPTION_COUNT && file != NULL; i++) {
-        count += file->settings[i].line != 0;
-    }
+    const size_t count = file == NULL ? 0 : count_options(file);
     if (checked.mistakes == 0) {
         (void)printf("%s: no errors, %zu option%s\n", path, count, count == 1 ? "" : "s");
     }
@@ -177,5 +230,5 @@ int config_main(const struct options *options)
                           "expected `kvapp config check FILE`, `kvapp config reload PID` or `kvapp "
                           "config example`");
     }
-    return check((const char *)options->arguments[1].data);
+    return check((const char *)options->arguments[1].data, options);
 }

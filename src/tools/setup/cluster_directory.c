@@ -157,6 +157,19 @@ void cluster_directory_admin_path(const struct cluster_directory *directory,
     (void)snprintf(ret_path, CLUSTER_FILE_SIZE, "%s/" OPTIONS_ADMIN_FILE, directory->path);
 }
 
+unsigned cluster_directory_count_shards(const struct cluster_directory *directory)
+{
+    char path[CLUSTER_FILE_SIZE];
+    char error[OPTIONS_ERROR_SIZE];
+    struct config_file *file = NULL;
+    cluster_directory_admin_path(directory, path);
+    (void)config_file_read_first(path, error, sizeof error, &file);
+    const char *list = file == NULL ? NULL : (const char *)file->settings[OPTION_CLUSTER].text.data;
+    const size_t count = list == NULL ? 1 : address_list_count_shards(list);
+    config_file_free(file);
+    return count > 1 ? (unsigned)count : 0;
+}
+
 bool cluster_directory_server_path(const struct cluster_directory *directory, uint64_t id,
                                    char ret_path[CLUSTER_FILE_SIZE])
 {
@@ -229,13 +242,21 @@ int cluster_directory_write_server(struct cluster_directory *directory,
                                    const struct listed_member *member,
                                    const struct option_set *options)
 {
+    return cluster_directory_write_machine(directory, member, options, slice_of(NULL, 0));
+}
+
+int cluster_directory_write_machine(struct cluster_directory *directory,
+                                    const struct listed_member *machine,
+                                    const struct option_set *options, struct slice sections)
+{
     char host[ADDRESS_SIZE_MAX];
     char path[CLUSTER_FILE_SIZE];
     struct certificate_pair pair;
     struct buf text = {0};
-    address_host(member->address, host);
-    (void)cluster_directory_server_path(directory, member->id, path);
-    format_server(member, options, &text);
+    address_host(machine->address, host);
+    (void)cluster_directory_server_path(directory, machine->id, path);
+    format_server(machine, options, &text);
+    buf_append_slice(&text, sections);
     buf_append_slice(&text, buf_slice(&directory->server_comments));
     int err = signer_add_server(&directory->signer, host, slice_of(NULL, 0), &pair);
     err = err != 0 ? err : write_with_pair(directory, path, &pair, &text);
@@ -260,11 +281,17 @@ int cluster_directory_write_admin(struct cluster_directory *directory,
     return err;
 }
 
+struct slice cluster_file_address(const struct config_file *file)
+{
+    return config_file_setting(file, config_file_next_shard(file, 0), OPTION_BIND)->text;
+}
+
 /* Finds or issues the certificate that a file needs. */
 static int add_pair(struct cluster_directory *directory, const struct config_file *file,
                     struct certificate_pair *ret_pair)
 {
-    const struct slice owner = file->settings[file->is_for_client ? OPTION_USER : OPTION_BIND].text;
+    const struct slice owner =
+        file->is_for_client ? file->settings[OPTION_USER].text : cluster_file_address(file);
     if (owner.size == 0 || (file->is_for_client && !signer_accepts_user(owner))) {
         return REFUSED(directory, "%s needs a valid `%s` line, which names its certificate",
                        file->path, file->is_for_client ? "user" : "bind");

@@ -2,7 +2,7 @@
  * The directory that `kvapp init` creates on the administrator's machine:
  *
  *     admin.conf       the members, the administrator's login, and certificates
- *     server-ID.conf   everything that server ID needs
+ *     server-ID.conf   everything that server ID needs; with shards, all servers of a machine
  *     revoked.txt      the revoked keys (revoked_file.h)
  *     certs/           the CA, and the certificates that the files above embed (tools/cert)
  *
@@ -66,6 +66,9 @@ static inline const char *cluster_directory_error(const struct cluster_directory
 void cluster_directory_admin_path(const struct cluster_directory *directory,
                                   char ret_path[CLUSTER_FILE_SIZE]);
 
+/* Returns the number of shards in the administrator's file, or 0 for a cluster without shards. */
+unsigned cluster_directory_count_shards(const struct cluster_directory *directory);
+
 /* Returns whether the file exists. */
 bool cluster_directory_server_path(const struct cluster_directory *directory, uint64_t id,
                                    char ret_path[CLUSTER_FILE_SIZE]);
@@ -83,6 +86,11 @@ int cluster_directory_write_server(struct cluster_directory *directory,
                                    const struct listed_member *member,
                                    const struct option_set *options);
 
+/* The same for the file of a machine, whose common `options` are followed by `sections`. */
+int cluster_directory_write_machine(struct cluster_directory *directory,
+                                    const struct listed_member *machine,
+                                    const struct option_set *options, struct slice sections);
+
 /* The same for the administrator's file. `options` include the user. */
 int cluster_directory_write_admin(struct cluster_directory *directory,
                                   const struct option_set *options, const char *password);
@@ -95,6 +103,9 @@ int cluster_directory_refresh(struct cluster_directory *directory, const struct 
 /* Changes options in an existing file, and then refreshes its certificates. */
 int cluster_directory_edit(struct cluster_directory *directory, const char *path,
                            const struct config_change *changes, size_t count);
+
+/* Returns the address in a server's file, or in its first section. It may be empty. */
+struct slice cluster_file_address(const struct config_file *file);
 
 /* Creates a random password that needs no quoting in a shell, a URL or a file. */
 void cluster_password_new(char ret_password[CLUSTER_PASSWORD_SIZE]);

@@ -16,6 +16,10 @@
 #include <jansson.h>
 #include <stdio.h>
 
+#define HANDOVER_NO_SHARDS                                                                         \
+    "does not work with shards, because one server does not know the others' files. Get a new "    \
+    "password with `kvapp reset-admin`, take a backup, and restore it into a new cluster"
+
 /* The strings belong to `json`. */
 struct handover {
     json_t *json;

@@ -1,11 +1,14 @@
 #include "tools/setup/host_list.h"
 
 #include "base/fixed_text.h"
+#include "base/memory.h"
 #include "io/address.h"
 #include "kvapp/err.h"
+#include "server/server.h"
 #include "tools/cert/signer.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <strings.h>
 
 /* Appends one server, with the default port unless it has one. */
@@ -68,6 +71,37 @@ int host_list_parse(const struct slice *words, size_t count, struct address_list
     return err;
 }
 
+int host_list_parse_roles(const struct slice *words, size_t count, struct address_list *ret_members,
+                          struct address_list *ret_witnesses, char *error, size_t error_size)
+{
+    struct slice *hosts = memory_new(2 * count, sizeof *hosts);
+    struct slice *witnesses = hosts + count;
+    size_t host_count = 0;
+    size_t witness_count = 0;
+    bool follows_flag = false;
+    for (size_t i = 0; i < count; i++) {
+        const bool is_flag = slice_is_word(words[i], "--witness");
+        if (!is_flag) {
+            hosts[host_count++] = witnesses[witness_count] = words[i];
+            witness_count += follows_flag;
+        }
+        follows_flag = is_flag;
+    }
+    int err = follows_flag
+                  ? EXPLAINED(KV_ERR_INVALID, error, error_size, HOST_LIST_WITNESS_NEEDS_HOST)
+                  : host_list_parse(hosts, host_count, ret_members, error, error_size);
+    if (err == 0 && witness_count > 0) {
+        err = host_list_parse(witnesses, witness_count, ret_witnesses, error, error_size);
+    }
+    if (err == 0 && witness_count > 0 && 2 * ret_witnesses->count >= ret_members->count) {
+        err = EXPLAINED(KV_ERR_INVALID, error, error_size,
+                        "a majority of the servers must be data members: use at most one witness "
+                        "among three servers, or two among five");
+    }
+    free(hosts);
+    return err;
+}
+
 /* Whether two servers on one host would need the same port, for members or for clients. */
 static bool share_port(const char *address, const char *other, uint32_t offset)
 {
@@ -78,12 +112,12 @@ static bool share_port(const char *address, const char *other, uint32_t offset)
                                              strcmp(strrchr(client, ':'), port) == 0));
 }
 
-int host_list_check(const struct address_list *members, uint32_t offset, char *error,
+int host_list_check(const struct listed_member *members, size_t count, uint32_t offset, char *error,
                     size_t error_size)
 {
-    for (size_t i = 0; i < members->count * members->count; i++) {
-        const char *address = members->at[i / members->count].address;
-        const char *other = members->at[i % members->count].address;
+    for (size_t i = 0; i < count * count; i++) {
+        const char *address = members[i / count].address;
+        const char *other = members[i % count].address;
         if (address != other && share_port(address, other, offset)) {
             return EXPLAINED(KV_ERR_INVALID, error, error_size,
                              "%s and %s would share a port; each server also uses its port plus "
@@ -135,4 +169,80 @@ bool host_is_same(const char *address, const char *other)
     address_host(address, hosts[0]);
     address_host(other, hosts[1]);
     return strcasecmp(hosts[0], hosts[1]) == 0;
+}
+
+uint32_t host_port(const char *address)
+{
+    return (uint32_t)strtoul(strrchr(address, ':') + 1, NULL, 10);
+}
+
+/* ---- the servers of several shards ---- */
+
+struct server_list server_list_of(const struct address_list *members)
+{
+    struct server_list servers = {.count = members->count};
+    memcpy(servers.at, members->at, members->count * sizeof members->at[0]);
+    return servers;
+}
+
+void server_list_add(struct server_list *servers, const struct listed_member *server)
+{
+    for (size_t i = 0; i < servers->count; i++) {
+        if (servers->at[i].id == server->id) {
+            return;
+        }
+    }
+    if (servers->count < SERVER_LIST_MAX) {
+        servers->at[servers->count++] = *server;
+    }
+}
+
+int server_list_parse(struct server_list *servers, struct slice word, char *error,
+                      size_t error_size)
+{
+    struct address_list parsed;
+    const int err = host_list_parse(&word, 1, &parsed, error, error_size);
+    for (size_t i = 0; err == 0 && i < parsed.count; i++) {
+        const size_t count = servers->count;
+        if (memchr(word.data, '=', word.size) == NULL) {
+            parsed.at[i].id = count + 1;
+        }
+        server_list_add(servers, &parsed.at[i]);
+        if (servers->count == count) {
+            return count == SERVER_LIST_MAX
+                       ? EXPLAINED(KV_ERR_INVALID, error, error_size, "there are too many hosts")
+                       : EXPLAINED(KV_ERR_INVALID, error, error_size,
+                                   "member id %" PRIu64 " is given twice", parsed.at[i].id);
+        }
+    }
+    return err;
+}
+
+static bool share_any_port(const char *address, const char *other, uint32_t offset)
+{
+    const uint32_t offsets[] = {0, offset, HTTP_PORT_OFFSET};
+    const size_t count = sizeof offsets / sizeof offsets[0];
+    for (size_t i = 0; i < count * count; i++) {
+        if (host_port(address) + offsets[i / count] == host_port(other) + offsets[i % count]) {
+            return host_is_same(address, other);
+        }
+    }
+    return false;
+}
+
+bool server_list_find_free_port(const struct server_list *others, uint32_t offset,
+                                char address[ADDRESS_SIZE_MAX])
+{
+    char next[ADDRESS_SIZE_MAX];
+    for (size_t i = 0; i < others->count;) {
+        if (!share_any_port(address, others->at[i].address, offset)) {
+            i++;
+        } else if (address_add_port(address, 1, next) == 0) {
+            memcpy(address, next, sizeof next);
+            i = 0;
+        } else {
+            return false;
+        }
+    }
+    return address_add_port(address, offset, next) == 0;
 }

@@ -11,15 +11,18 @@
 #include "tools/setup/instructions.h"
 #include "tools/setup/move.h"
 #include "tools/setup/revoked_file.h"
+#include "tools/setup/shard_files.h"
 
 #include <openssl/sha.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 static const char admin_name[] = "admin";
+static const char assemble_command[] = "    kvapp client shard assemble\n";
 
 struct init {
     struct cluster_directory directory;
+    struct shard_plan *plan; /* NULL without shards. Otherwise the next two lists are empty. */
     struct address_list members;
     struct address_list witnesses; /* the members that follow --witness, without their ids */
     struct option_set server;      /* the options for the servers' files */
@@ -29,50 +32,34 @@ struct init {
 
 /* ---- servers ---- */
 
-/* Each --witness stands among the arguments, and applies to the next one. */
-static int parse_servers(struct init *init, const struct options *options, char *error,
-                         size_t error_size)
-{
-    struct slice *hosts = memory_new(2 * options->argument_count, sizeof *hosts);
-    struct slice *witnesses = hosts + options->argument_count;
-    size_t host_count = 0;
-    size_t witness_count = 0;
-    bool follows_flag = false;
-    for (size_t i = 0; i < options->argument_count; i++) {
-        const bool is_flag = slice_is_word(options->arguments[i], "--witness");
-        if (!is_flag) {
-            hosts[host_count++] = witnesses[witness_count] = options->arguments[i];
-            witness_count += follows_flag;
-        }
-        follows_flag = is_flag;
-    }
-    int err = follows_flag
-                  ? EXPLAINED(KV_ERR_INVALID, error, error_size,
-                              "--witness needs a host, as in `kvapp init db1 db2 --witness db3`")
-                  : host_list_parse(hosts, host_count, &init->members, error, error_size);
-    if (err == 0 && witness_count > 0) {
-        err = host_list_parse(witnesses, witness_count, &init->witnesses, error, error_size);
-    }
-    if (err == 0 && 2 * init->witnesses.count >= init->members.count) {
-        err = EXPLAINED(KV_ERR_INVALID, error, error_size,
-                        "a majority of the servers must be data members: use at most one witness "
-                        "among three servers, or two among five");
-    }
-    free(hosts);
-    return err;
-}
-
 static bool is_witness(const struct init *init, size_t place)
 {
     return address_list_find_address(&init->witnesses, init->members.at[place].address) != NULL;
 }
 
+/* Returns the servers that get a file: the members, or the machines of a sharded cluster. */
+static struct server_list servers_of(const struct init *init)
+{
+    return init->plan != NULL ? init->plan->machines : server_list_of(&init->members);
+}
+
+static bool share_machines(const struct init *init)
+{
+    const struct server_list servers = servers_of(init);
+    return instructions_find_shared_machine(servers.at, servers.count);
+}
+
 /* ---- options ---- */
 
 /* Returns why init does not accept an option of the server, or NULL. */
-static const char *refusal_of(enum option_id id)
+static const char *refusal_of(const struct init *init, enum option_id id)
 {
     switch (id) {
+    case OPTION_SHARD:
+        return "--shards N creates all shards";
+    case OPTION_PRIORITY:
+        return init->plan == NULL ? NULL
+                                  : "with shards, each shard's preferred leader gets its own";
     case OPTION_NODE_ID:
     case OPTION_BIND:
     case OPTION_CLUSTER:
@@ -102,9 +89,9 @@ static int take_server_options(struct init *init, const struct options *options)
         if (!options_typed(options, id) || (option->owners & OWNER_INIT) != 0) {
             continue;
         }
-        if (refusal_of(id) != NULL) {
+        if (refusal_of(init, id) != NULL) {
             return tool_error("init", EXIT_USAGE, "--%s cannot be used: %s", option->name,
-                              refusal_of(id));
+                              refusal_of(init, id));
         }
         option_set_put(&init->server, id, options_string(options, id));
     }
@@ -119,8 +106,7 @@ static int take_server_options(struct init *init, const struct options *options)
     for (size_t i = 0; i < sizeof of_one_server / sizeof of_one_server[0]; i++) {
         const char *value = init->server.at[of_one_server[i]];
         const char *harmless = of_one_server[i] == OPTION_DATA_DIR ? CONFIG_AUTO_DATA_DIR : "0";
-        if (value != NULL && strcmp(value, harmless) != 0 &&
-            instructions_find_shared_machine(&init->members)) {
+        if (value != NULL && strcmp(value, harmless) != 0 && share_machines(init)) {
             return tool_error("init", EXIT_USAGE,
                               "servers on the same host cannot share --%s; pass it to each `kvapp "
                               "server` instead",
@@ -146,6 +132,21 @@ static void add_administrator(struct init *init)
     buf_done(&text);
 }
 
+static void write_list(const struct init *init, bool has_witnesses_last, struct buf *out)
+{
+    if (init->plan != NULL) {
+        shard_plan_write_list(init->plan, out);
+        return;
+    }
+    struct address_list listed = init->members;
+    for (size_t i = 0; i < listed.count && has_witnesses_last; i++) {
+        if (is_witness(init, i)) {
+            host_list_move_last(&listed, init->members.at[i].id);
+        }
+    }
+    host_list_write(&listed, out);
+}
+
 static void add_own_options(struct init *init)
 {
     struct buf text = {0};
@@ -155,16 +156,10 @@ static void add_own_options(struct init *init)
     if (init->server.at[OPTION_HTTP_EDIT] == NULL) {
         option_set_put(&init->server, OPTION_HTTP_EDIT, "yes");
     }
-    host_list_write(&init->members, &text);
+    write_list(init, false, &text);
     option_set_put(&init->server, OPTION_CLUSTER, (const char *)text.data);
-    struct address_list listed = init->members;
-    for (size_t i = 0; i < listed.count; i++) {
-        if (is_witness(init, i)) {
-            host_list_move_last(&listed, init->members.at[i].id);
-        }
-    }
     buf_clear(&text);
-    host_list_write(&listed, &text);
+    write_list(init, true, &text);
     option_set_put(&init->admin, OPTION_CLUSTER, (const char *)text.data);
     option_set_put(&init->admin, OPTION_CLIENT_PORT_OFFSET,
                    init->server.at[OPTION_CLIENT_PORT_OFFSET]);
@@ -176,6 +171,11 @@ static int check_servers(const struct init *init, const struct options *given)
 {
     const struct slice word = slice_of_string("server");
     char error[OPTIONS_ERROR_SIZE];
+    if (init->plan != NULL) {
+        return shard_files_check(init->plan, &init->server, error, sizeof error)
+                   ? EXIT_DONE
+                   : tool_error("init", EXIT_USAGE, "%s", error);
+    }
     struct options options;
     const int err = options_parse_words(OWNER_SERVER, &word, 0, &options, error, sizeof error);
     CHECK(err == 0);
@@ -246,10 +246,14 @@ static int write_files(struct init *init, const char *password, const char *old_
         option_set_put(&init->server, OPTION_WITNESS, is_witness(init, i) ? "yes" : NULL);
         err = cluster_directory_write_server(&init->directory, &init->members.at[i], &init->server);
     }
+    if (err == 0 && init->plan != NULL) {
+        err = shard_files_write(init->plan, &init->server, &init->directory);
+    }
     err = err != 0 ? err : write_admin(init, password);
-    for (size_t i = 0; i < init->members.count && err != 0; i++) {
+    const struct server_list servers = servers_of(init);
+    for (size_t i = 0; i < servers.count && err != 0; i++) {
         char path[CLUSTER_FILE_SIZE];
-        if (cluster_directory_server_path(&init->directory, init->members.at[i].id, path)) {
+        if (cluster_directory_server_path(&init->directory, servers.at[i].id, path)) {
             (void)unlink(path); /* so that init can run again */
         }
     }
@@ -265,8 +269,9 @@ static struct instructions instructions_of(const struct init *init)
     return (struct instructions){
         .out = stdout,
         .directory = &init->directory,
-        .servers = init->members,
-        .share_machines = instructions_find_shared_machine(&init->members),
+        .servers = servers_of(init),
+        .share_machines = share_machines(init),
+        .has_shards = init->plan != NULL,
         .data_dir = init->server.at[OPTION_DATA_DIR],
     };
 }
@@ -275,12 +280,22 @@ static void print_server_files(const struct init *init, const char *purpose)
 {
     (void)printf("Created the files %s in %s. Keep them secret, and back them up.\n\n", purpose,
                  init->directory.path);
-    for (size_t i = 0; i < init->members.count; i++) {
+    const struct server_list servers = servers_of(init);
+    for (size_t i = 0; i < servers.count; i++) {
         char path[CLUSTER_FILE_SIZE];
-        (void)cluster_directory_server_path(&init->directory, init->members.at[i].id, path);
+        (void)cluster_directory_server_path(&init->directory, servers.at[i].id, path);
         (void)printf("    %-16s options and certificate of %s%s\n", strrchr(path, '/') + 1,
-                     init->members.at[i].address, is_witness(init, i) ? ", a witness" : "");
+                     servers.at[i].address,
+                     init->plan == NULL && is_witness(init, i) ? ", a witness" : "");
     }
+}
+
+static void print_start(const struct init *init, const struct instructions *instructions)
+{
+    if (init->plan != NULL) {
+        shard_files_print_plan(init->plan);
+    }
+    instructions_print_start(instructions);
 }
 
 static void print_result(const struct init *init)
@@ -290,17 +305,19 @@ static void print_result(const struct init *init)
                  "    %-16s the CA, which stays on this machine\n",
                  OPTIONS_ADMIN_FILE, admin_name, CLUSTER_CERTIFICATES "/");
     const struct instructions instructions = instructions_of(init);
-    instructions_print_start(&instructions);
-    (void)printf("\nThen, on this machine, create a user for your application:\n\n");
+    print_start(init, &instructions);
+    (void)printf("\nThen, on this machine, %screate a user for your application:\n\n",
+                 init->plan != NULL ? "assign the slots, and " : "");
     instructions_print_environment(&instructions);
-    (void)printf("    kvapp client user add app\n"
+    (void)printf("%s    kvapp client user add app\n"
                  "\nTo open the cluster's web console in a browser:\n\n"
-                 "    kvapp console\n");
+                 "    kvapp console\n",
+                 init->plan != NULL ? assemble_command : "");
 }
 
 static void print_warnings(const struct init *init)
 {
-    const size_t count = init->members.count;
+    const size_t count = init->plan != NULL ? init->plan->member_count : init->members.count;
     if (count % 2 == 0) {
         (void)fprintf(stderr,
                       "kvapp init: %zu servers tolerate no more failures than %zu; a cluster "
@@ -338,13 +355,27 @@ static int take_servers(struct init *init, const struct options *options, const 
         return EXIT_USAGE;
     }
     if (options->argument_count == 0) {
-        return tool_error("init", EXIT_USAGE, "%s", refusal_of(OPTION_CLUSTER));
+        return tool_error("init", EXIT_USAGE, "%s", refusal_of(init, OPTION_CLUSTER));
     }
     const uint32_t offset = (uint32_t)options_number(options, OPTION_CLIENT_PORT_OFFSET);
-    return parse_servers(init, options, error, sizeof error) == 0 &&
-                   host_list_check(&init->members, offset, error, sizeof error) == 0
-               ? EXIT_DONE
-               : tool_error("init", EXIT_USAGE, "%s", error);
+    /* A backup is restored into as many shards as it has. */
+    const unsigned shard_count =
+        options_given(options, OPTION_RESTORE) && !options_given(options, OPTION_SHARDS)
+            ? cluster_directory_count_shards(&init->directory)
+            : (unsigned)options_number(options, OPTION_SHARDS);
+    int err = 0;
+    if (shard_count > 0) {
+        init->plan = memory_new(1, sizeof *init->plan);
+        err = shard_plan_make(init->plan, shard_count, options->arguments, options->argument_count,
+                              offset, error, sizeof error);
+    } else {
+        err = host_list_parse_roles(options->arguments, options->argument_count, &init->members,
+                                    &init->witnesses, error, sizeof error);
+        err = err != 0 ? err
+                       : host_list_check(init->members.at, init->members.count, offset, error,
+                                         sizeof error);
+    }
+    return err == 0 ? EXIT_DONE : tool_error("init", EXIT_USAGE, "%s", error);
 }
 
 static int create(struct init *init, const struct options *options, const char *path)
@@ -368,33 +399,48 @@ static int create(struct init *init, const struct options *options, const char *
 
 /* ---- --restore ---- */
 
+static void raise_ids(struct listed_member *servers, size_t count, uint64_t highest)
+{
+    bool is_taken = false;
+    for (size_t i = 0; i < count; i++) {
+        is_taken = is_taken || servers[i].id <= highest;
+    }
+    for (size_t i = 0; i < count && is_taken; i++) {
+        servers[i].id += highest;
+    }
+}
+
 /* Takes the options of the newest data member, and gives the servers ids that no file has. */
 static int inherit_from_directory(struct init *init)
 {
     char path[CLUSTER_FILE_SIZE];
     char error[OPTIONS_ERROR_SIZE];
     uint64_t highest = 0;
+    struct option_set ports = {0};
     for (uint64_t id = 0; (id = cluster_directory_next_server(&init->directory, id)) != 0;) {
         struct config_file *file = NULL;
         highest = id;
         (void)cluster_directory_server_path(&init->directory, id, path);
         if (config_file_read_first(path, error, sizeof error, &file) > 0) {
             config_file_free(file);
+            option_set_done(&ports);
             return tool_error("init", EXIT_FAILED, "%s", error);
         }
         if (file->settings[OPTION_WITNESS].number == 0) {
             option_set_done(&init->server);
             option_set_inherit(&init->server, file);
         }
+        if (config_file_next_shard(file, 0) == 0) { /* Only shard 0 has a port for etcd. */
+            shard_files_inherit_ports(&ports, file);
+        }
         config_file_free(file);
     }
-    bool is_taken = false;
-    for (size_t i = 0; i < init->members.count; i++) {
-        is_taken = is_taken || init->members.at[i].id <= highest;
+    option_set_put_all(&init->server, &ports);
+    option_set_done(&ports);
+    if (init->plan != NULL) {
+        raise_ids(init->plan->machines.at, init->plan->machines.count, highest);
     }
-    for (size_t i = 0; i < init->members.count && is_taken; i++) {
-        init->members.at[i].id += highest;
-    }
+    raise_ids(init->members.at, init->members.count, highest);
     struct revoked_file revoked;
     cluster_directory_admin_path(&init->directory, path);
     const bool is_read = revoked_file_open(&revoked, path);
@@ -417,6 +463,11 @@ static int prepare_restore(struct init *init, const struct options *options, con
                           "is none. Specify it with --dir. If it is lost, omit --restore",
                           init->directory.path);
     }
+    if (exit_status == EXIT_DONE && init->plan != NULL &&
+        init->plan->shard_count != cluster_directory_count_shards(&init->directory)) {
+        return tool_error("init", EXIT_USAGE,
+                          "a restore cannot change the number of shards; omit --shards");
+    }
     exit_status = exit_status != EXIT_DONE ? exit_status : inherit_from_directory(init);
     exit_status = exit_status != EXIT_DONE ? exit_status : take_server_options(init, options);
     if (exit_status != EXIT_DONE) {
@@ -429,7 +480,12 @@ static int prepare_restore(struct init *init, const struct options *options, con
         struct instructions instructions = instructions_of(init);
         instructions.restores = true;
         print_server_files(init, "for a restore");
-        instructions_print_start(&instructions);
+        print_start(init, &instructions);
+        if (init->plan != NULL) {
+            (void)printf("\nThen, on this machine, make the shards serve their slots:\n\n");
+            instructions_print_environment(&instructions);
+            (void)fputs(assemble_command, stdout);
+        }
     }
     return exit_status;
 }
@@ -470,6 +526,9 @@ static int recover_from(struct init *init, const struct options *options, const 
 
 static int recover(struct init *init, const struct options *options, const char *path)
 {
+    if (options_given(options, OPTION_SHARDS)) {
+        return tool_error("init", EXIT_USAGE, "--recover " HANDOVER_NO_SHARDS);
+    }
     struct handover handover = {0};
     const bool is_valid = options->argument_count == 0 && !options_given(options, OPTION_RESTORE) &&
                           !isatty(STDIN_FILENO) && handover_read(stdin, &handover) &&
@@ -508,6 +567,7 @@ int init_main(const struct options *options)
         run(&init, options,
             options_given(options, OPTION_DIR) ? options_string(options, OPTION_DIR) : usual);
     free(usual);
+    free(init.plan);
     cluster_directory_done(&init.directory);
     option_set_done(&init.server);
     option_set_done(&init.admin);

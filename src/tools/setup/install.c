@@ -3,6 +3,7 @@
 #include "config/config_file.h"
 #include "program/config_save.h"
 #include "tools/common/exit_status.h"
+#include "tools/setup/cluster_directory.h"
 #include "tools/setup/host_list.h"
 
 #include <unistd.h>
@@ -40,7 +41,8 @@ static struct config_file *read_input(void)
 /* Returns the address of a server's file, or the user of a client's. */
 static const char *owner_of(const struct config_file *file)
 {
-    const struct slice text = file->settings[file->is_for_client ? OPTION_USER : OPTION_BIND].text;
+    const struct slice text =
+        file->is_for_client ? file->settings[OPTION_USER].text : cluster_file_address(file);
     return text.data == NULL ? NULL : (const char *)text.data;
 }
 

@@ -4,17 +4,16 @@
 #include "base/version.h"
 #include "io/address.h"
 #include "tools/common/shell_quote.h"
-#include "tools/setup/host_list.h"
 
 #include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 
-bool instructions_find_shared_machine(const struct address_list *members)
+bool instructions_find_shared_machine(const struct listed_member *members, size_t count)
 {
-    for (size_t i = 0; i < members->count; i++) {
+    for (size_t i = 0; i < count; i++) {
         for (size_t j = 0; j < i; j++) {
-            if (host_is_same(members->at[i].address, members->at[j].address)) {
+            if (host_is_same(members[i].address, members[j].address)) {
                 return true;
             }
         }
@@ -22,7 +21,7 @@ bool instructions_find_shared_machine(const struct address_list *members)
     return false;
 }
 
-static size_t count_remote(const struct address_list *servers)
+static size_t count_remote(const struct server_list *servers)
 {
     size_t count = 0;
     for (size_t i = 0; i < servers->count; i++) {
@@ -39,7 +38,7 @@ static bool have_own_machines(const struct instructions *instructions)
 
 static void print_copies(const struct instructions *instructions)
 {
-    const struct address_list *servers = &instructions->servers;
+    const struct server_list *servers = &instructions->servers;
     if (count_remote(servers) == 0) {
         return;
     }
@@ -65,7 +64,7 @@ static void print_copies(const struct instructions *instructions)
 /* Servers that share a machine each need their own data directory. */
 static void print_start_of_each(const struct instructions *instructions)
 {
-    const struct address_list *servers = &instructions->servers;
+    const struct server_list *servers = &instructions->servers;
     (void)fprintf(instructions->out, "\nStart %s:\n\n",
                   servers->count == 1 ? "the server" : "each server");
     for (size_t i = 0; i < servers->count; i++) {
@@ -83,10 +82,12 @@ static void print_start_of_each(const struct instructions *instructions)
 }
 
 /* The image listens on port 8080 unless this variable is cleared. */
-static const char *container_listen_option(const struct address_list *servers)
+static const char *container_listen_option(const struct instructions *instructions)
 {
+    const struct server_list *servers = &instructions->servers;
     for (size_t i = 0; i < servers->count; i++) {
-        if (strcmp(strrchr(servers->at[i].address, ':'), ADDRESS_DEFAULT_PORT) != 0) {
+        if (instructions->has_shards ||
+            strcmp(strrchr(servers->at[i].address, ':'), ADDRESS_DEFAULT_PORT) != 0) {
             return " --env KVAPP_LISTEN=";
         }
     }
@@ -136,13 +137,13 @@ void instructions_print_start(const struct instructions *instructions)
         "        --volume /etc/kvapp:/etc/kvapp --volume kvapp:/data%s \\\n"
         "        --env KVAPP_CONFIG=/etc/kvapp/kvapp.conf kvapp:%s\n",
         instructions->servers.count == 1 ? "that machine" : "each machine",
-        data_dir_clause(instructions->data_dir), container_listen_option(&instructions->servers),
+        data_dir_clause(instructions->data_dir), container_listen_option(instructions),
         KVAPP_VERSION);
 }
 
 void instructions_print_update(const struct instructions *instructions)
 {
-    const struct address_list *servers = &instructions->servers;
+    const struct server_list *servers = &instructions->servers;
     FILE *out = instructions->out;
     if (count_remote(servers) == 0) {
         (void)fputs("\nServers that use these files switch within seconds. To update a copy, run\n"

@@ -8,18 +8,20 @@
 #define TOOLS_SETUP_INSTRUCTIONS_H
 
 #include "tools/setup/cluster_directory.h"
+#include "tools/setup/host_list.h"
 
 struct instructions {
     FILE *out;
     const struct cluster_directory *directory;
-    struct address_list servers; /* whose files are new */
-    bool share_machines;         /* Two members of the cluster have the same host. */
-    const char *data_dir;        /* in their files; NULL in those of version 0.7 */
-    bool restores;               /* They first get a backup. */
+    struct server_list servers; /* whose files are new */
+    bool share_machines;        /* Two members of the cluster have the same host. */
+    const char *data_dir;       /* in their files; NULL in those of version 0.7 */
+    bool restores;              /* They first get a backup. */
+    bool has_shards;            /* The files have sections. */
 };
 
 /* Whether two of the members have the same host. */
-bool instructions_find_shared_machine(const struct address_list *members);
+bool instructions_find_shared_machine(const struct listed_member *members, size_t count);
 
 void instructions_print_start(const struct instructions *instructions);
 

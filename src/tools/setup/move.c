@@ -72,6 +72,12 @@ static int read_members(struct move *move)
         return tool_error("init", EXIT_FAILED, "%s", error);
     }
     const struct config_setting *list = &move->admin->settings[OPTION_CLUSTER];
+    if (list->line != 0 && address_list_count_shards((const char *)list->text.data) > 1) {
+        return tool_error("init", EXIT_FAILED,
+                          "--move does not work with shards. Replace one member at a time with "
+                          "`kvapp client --shard N member replace`, or move a backup with `kvapp "
+                          "init --restore`");
+    }
     if (list->line == 0 || strchr((const char *)list->text.data, '=') == NULL ||
         address_list_parse((const char *)list->text.data, &move->members, error, sizeof error) !=
             0) {
@@ -130,8 +136,8 @@ static int set_addresses(struct move *move)
         }
     }
     char error[OPTIONS_ERROR_SIZE];
-    return host_list_check(&move->members, client_port_offset(move->admin), error, sizeof error) ==
-                   0
+    return host_list_check(move->members.at, move->members.count, client_port_offset(move->admin),
+                           error, sizeof error) == 0
                ? EXIT_DONE
                : tool_error("init", EXIT_USAGE, "%s", error);
 }
@@ -208,8 +214,8 @@ static void print_result(const struct move *move)
     const struct instructions instructions = {
         .out = stdout,
         .directory = &move->directory,
-        .servers = move->members,
-        .share_machines = instructions_find_shared_machine(&move->members),
+        .servers = server_list_of(&move->members),
+        .share_machines = instructions_find_shared_machine(move->members.at, move->members.count),
         .data_dir = first->has_auto_data_dir
                         ? CONFIG_AUTO_DATA_DIR
                         : (const char *)first->settings[OPTION_DATA_DIR].text.data,

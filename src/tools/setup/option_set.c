@@ -14,6 +14,15 @@ void option_set_put(struct option_set *set, enum option_id id, const char *value
     set->at[id] = copy;
 }
 
+void option_set_put_all(struct option_set *set, const struct option_set *other)
+{
+    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        if (other->at[id] != NULL) {
+            option_set_put(set, id, other->at[id]);
+        }
+    }
+}
+
 void option_set_put_member(struct option_set *set, const struct listed_member *member)
 {
     char id[24];

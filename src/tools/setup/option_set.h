@@ -14,6 +14,9 @@ struct option_set {
 /* Copies the value. NULL removes the option. */
 void option_set_put(struct option_set *set, enum option_id id, const char *value);
 
+/* Copies the options that are set in `other`. */
+void option_set_put_all(struct option_set *set, const struct option_set *other);
+
 /* Sets node-id and bind. */
 void option_set_put_member(struct option_set *set, const struct listed_member *member);
 

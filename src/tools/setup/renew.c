@@ -238,7 +238,7 @@ static void renew_members(struct renewal *renewal, const char *admin_path)
     for (size_t i = 0; i < members.count; i++) {
         renew_member(renewal, &members.at[i], renewal->peers.at[i].witness);
     }
-    renewal->remaining.share_machines = instructions_find_shared_machine(&members);
+    renewal->remaining.share_machines = instructions_find_shared_machine(members.at, members.count);
     kvapp_client_free(renewal->client);
     options_done(&options);
 }

@@ -290,7 +290,7 @@ static enum exit_status renew_host(struct revocation *revocation, const struct k
     revocation->servers = (struct instructions){
         .out = revocation->cli->output.out,
         .directory = &revocation->directory,
-        .share_machines = instructions_find_shared_machine(&members),
+        .share_machines = instructions_find_shared_machine(members.at, members.count),
     };
     for (size_t i = 0; i < members.count && exit_status == EXIT_DONE; i++) {
         char path[CLUSTER_FILE_SIZE];

@@ -257,7 +257,7 @@ static enum exit_status write_file(struct cli *cli, struct new_member *new,
         .out = cli->output.out,
         .directory = &new->directory,
         .servers = {.count = 1, .at = {new->member}},
-        .share_machines = instructions_find_shared_machine(&members),
+        .share_machines = instructions_find_shared_machine(members.at, members.count),
         .data_dir = new->options.at[OPTION_DATA_DIR],
     };
     instructions_print_start(&instructions);
