@@ -85,7 +85,7 @@ def ioredis_follows_each_failover(env: Environment) -> None:
 
 @case(timeout=BUILD_S)
 def go_redis_follows_each_failover(env: Environment) -> None:
-    check_library(env, libraries.golang(env, text_of("go_redis.go.in"),
+    check_library(env, libraries.golang(env, text_of("go_redis.go"),
                                         "github.com/redis/go-redis/v9@v9.24.0"))
 
 

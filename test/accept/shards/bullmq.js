@@ -6,7 +6,8 @@ const { Queue, Worker } = require('bullmq');
 const Redis = require('ioredis');
 
 async function main() {
-    const connection = new Redis.Cluster([{ host: process.argv[2], port: Number(process.argv[3]) }]);
+    const seed = { host: process.argv[2], port: Number(process.argv[3]) };
+    const connection = new Redis.Cluster([seed]);
     const report = (error) => console.log(`error ${error.message}`);
     const queues = [];
     for (let index = 0; index < 12; index++) {
