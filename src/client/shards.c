@@ -146,8 +146,8 @@ static void move_requests(struct kvapp_client *client, struct kvapp_client *from
     }
 }
 
-/* Takes over the directory that a member of the shard `source` has sent. */
-static void learn(struct kvapp_client *client, struct shard_directory *directory, unsigned source)
+void client_learn_shards(struct kvapp_client *client, struct shard_directory *directory,
+                         unsigned source)
 {
     if (client->shards == NULL) {
         client->shards = memory_new(1, sizeof *client->shards);
@@ -176,7 +176,7 @@ bool client_follow_shard(struct kvapp_client *client, struct pending_request *pe
     if (directory == NULL) {
         return false;
     }
-    learn(root, directory, (unsigned)refusal->revision);
+    client_learn_shards(root, directory, (unsigned)refusal->revision);
     return requests_find(&client->requests, request_id) == NULL;
 }
 
@@ -237,7 +237,7 @@ static int ask_for_directory(struct kvapp_client *client)
         err = i == 0 ? 0 : client_of_shard(client, i, &asked);
         err = err != 0 ? err : client_shard_report(asked, false, &report);
         if (report.directory != NULL) {
-            learn(client, report.directory, report.number);
+            client_learn_shards(client, report.directory, report.number);
             return 0;
         }
         if (err == KV_ERR_STOPPED || err == KV_ERR_LOGIN) {

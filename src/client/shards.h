@@ -30,6 +30,10 @@ void client_shards_free(struct kvapp_client *client);
 /* Returns the client that should send a command: `client` itself, or that of a shard. */
 struct kvapp_client *client_route(struct kvapp_client *client, const struct command *command);
 
+/* Takes over the directory that a member of the shard `source` has sent. */
+void client_learn_shards(struct kvapp_client *client, struct shard_directory *directory,
+                         unsigned source);
+
 /* Handles KV_ERR_WRONG_SHARD. Returns true if the request has moved to another client. */
 bool client_follow_shard(struct kvapp_client *client, struct pending_request *pending,
                          const struct reply *refusal);

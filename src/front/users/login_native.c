@@ -15,6 +15,7 @@
 #include "state/commands/call.h"
 #include "state/commands/check.h"
 #include "state/commands/operations.h"
+#include "state/commands/shards/records.h"
 #include "state/redis/command_table.h"
 
 #include <stdio.h>
@@ -144,6 +145,9 @@ static const struct command_row *find_row(const struct tried *tried, const char 
 /* `command` has passed command_check, and is not a batch. */
 static bool may_execute(struct tried *tried, const struct command *command)
 {
+    if (command_is_call(command->operation) && command->number == SHARDS_NUMBER) {
+        return true; /* Any request for another shard's key returns the directory too. */
+    }
     if (command_is_call(command->operation)) {
         return backups_is_number(command->number) ? may_back_up(tried) : may_call(tried, command);
     }
