@@ -1,6 +1,7 @@
 # Sharded clusters of real servers.
 foreach file : [
     'test_routing.py',
+    'test_shell.py',
     'test_users.py',
 ]
     test(

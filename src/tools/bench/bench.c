@@ -18,8 +18,10 @@
 #include "program/clock.h"
 #include "program/interrupt.h"
 #include "tools/common/cli.h"
+#include "tools/connection/shard_discovery.h"
 #include "tools/shell/status/status.h"
 
+#include "base/fixed_text.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/prng.h"
@@ -212,12 +214,14 @@ static int run_phase(struct bench *bench, struct phase phase)
     return bench->result.failed > 0 ? bench->result.failure : 0;
 }
 
-/* Gets the leader's counters. Returns false if there is no leader. */
-static bool get_leader(struct bench *bench, struct kvapp_member *ret_leader)
+/* Gets the counters of a shard's leader. Returns false if there is no leader. */
+static bool get_leader(struct bench *bench, uint32_t shard, struct kvapp_member *ret_leader)
 {
+    struct kvapp_client *client = bench->clients[0];
     struct kvapp_member members[MEMBERS_MAX] = {0};
     size_t count = 0;
-    if (kvapp_status(bench->clients[0], STATUS_WAIT_MS, members, &count) != 0) {
+    if ((bench->result.shards > 0 && kvapp_shard_client(client, shard, &client) != 0) ||
+        kvapp_status(client, STATUS_WAIT_MS, members, &count) != 0) {
         return false;
     }
     uint64_t leader = status_leader(members, count);
@@ -255,23 +259,30 @@ static int prepare(struct bench *bench, bool talks)
 static int measure(struct bench *bench)
 {
     struct bench_result *result = &bench->result;
-    struct kvapp_member before = {0};
-    struct kvapp_member after = {0};
-    bool known = get_leader(bench, &before);
+    struct kvapp_member before[SHARDS_MAX] = {0};
+    if (shard_discover(bench->clients[0]).presence == SHARDS_PRESENT) {
+        (void)kvapp_shard_count(bench->clients[0], &result->shards);
+    }
+    const uint32_t leaders = result->shards == 0 ? 1 : result->shards;
+    bool known = true;
+    for (uint32_t i = 0; known && i < leaders; i++) {
+        known = get_leader(bench, i, &before[i]);
+    }
     struct phase run = {.name = "run",
                         .operation = bench->plan.operation,
                         .measured = true,
                         .total = bench->plan.requests};
     int err = run_phase(bench, run);
-    known = known && get_leader(bench, &after);
-    if (known && before.id == after.id && before.term == after.term &&
-        before.uptime_ms <= after.uptime_ms) {
-        result->has_log = true;
+    for (uint32_t i = 0; known && i < leaders; i++) {
+        struct kvapp_member after = {0};
+        known = get_leader(bench, i, &after) && before[i].id == after.id &&
+                before[i].term == after.term && before[i].uptime_ms <= after.uptime_ms;
         result->leader = after.id;
-        result->log_writes = after.log_writes - before.log_writes;
-        result->log_syncs = after.log_syncs - before.log_syncs;
-        result->log_entries = after.log_entries - before.log_entries;
+        result->log_writes += after.log_writes - before[i].log_writes;
+        result->log_syncs += after.log_syncs - before[i].log_syncs;
+        result->log_entries += after.log_entries - before[i].log_entries;
     }
+    result->has_log = known;
     return err;
 }
 
@@ -281,6 +292,10 @@ static int make_clients(struct bench *bench, const struct options *options)
 {
     if (!cli_connection_init(&bench->connection, options)) {
         return KV_ERR_INVALID;
+    }
+    if (bench->connection.options.has_shard) {
+        return EXPLAINED(KV_ERR_INVALID, bench->connection.reason, sizeof bench->connection.reason,
+                         "bench spreads its keys over all shards: omit --shard");
     }
     struct kvapp_client_options client_options = bench->connection.options;
     bench->clients = memory_new(bench->plan.clients, sizeof(struct kvapp_client *));

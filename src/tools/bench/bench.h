@@ -29,6 +29,7 @@ struct bench_result {
     char complaint[160];         /* describes the first wrong reply */
     bool has_log;                /* the leader did not change, so the counters below are valid */
     uint64_t leader;
+    uint32_t shards;     /* 0: none. Otherwise the counters are the sums of all leaders. */
     uint64_t log_writes; /* what the leader has written to its log during the run */
     uint64_t log_syncs;
     uint64_t log_entries;

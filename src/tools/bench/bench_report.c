@@ -40,7 +40,11 @@ static void print_text(FILE *out, const struct bench_plan *plan, const struct be
                   (double)histogram_percentile(latencies, 500) / 1e6,
                   (double)histogram_percentile(latencies, 990) / 1e6,
                   (double)histogram_percentile(latencies, 999) / 1e6, (double)latencies->max / 1e6);
-    if (result->has_log) {
+    if (result->has_log && result->shards > 0) {
+        (void)fprintf(out, "  leaders  of %u shards: %.0f fsyncs/s, %.1f log entries per fsync\n",
+                      result->shards, per_second(result, result->log_syncs),
+                      entries_per_sync(result));
+    } else if (result->has_log) {
         (void)fprintf(out, "  leader   %llu: %.0f fsyncs/s, %.1f log entries per fsync\n",
                       (unsigned long long)result->leader, per_second(result, result->log_syncs),
                       entries_per_sync(result));
@@ -99,8 +103,12 @@ static void print_json(struct output *output, const struct bench_plan *plan,
     if (result->wrong > 0) {
         output_set(object, "complaint", json_string(result->complaint));
     }
-    if (result->has_log) {
+    if (result->shards > 0) {
+        output_set_number(object, "shards", result->shards);
+    } else if (result->has_log) {
         output_set_number(object, "leader", result->leader);
+    }
+    if (result->has_log) {
         set_real(object, "log_writes_per_second", per_second(result, result->log_writes));
         set_real(object, "log_syncs_per_second", per_second(result, result->log_syncs));
         set_real(object, "log_entries_per_second", per_second(result, result->log_entries));

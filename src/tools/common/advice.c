@@ -69,6 +69,19 @@ static const char *connection_advice(const char *detail)
            "addresses: " OFFSET_ADVICE;
 }
 
+/* The phrases about shards are those of src/shards. */
+static bool may_be_forced(const char *detail)
+{
+    static const char *const phrases[] = {"a cluster of its own", "shard assemble`", "--shard",
+                                          "as shard ", "belongs to shard "};
+    for (size_t i = 0; i < sizeof phrases / sizeof phrases[0]; i++) {
+        if (strstr(detail, phrases[i]) != NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
 const char *advice_for(int status, const char *detail, bool in_shell)
 {
     /* TLS with a bucket fails in the same words, and has other cures. */
@@ -102,7 +115,7 @@ const char *advice_for(int status, const char *detail, bool in_shell)
     case KV_ERR_OUTCOME_UNKNOWN:
         return "read the key to find out";
     case KV_ERR_REFUSED:
-        return strstr(detail, "a cluster of its own") != NULL ? NULL : "use --force to override";
+        return may_be_forced(detail) ? "use --force to override" : NULL;
     case KV_ERR_SESSION_UNKNOWN:
         return "read the key to find out whether the write was applied, then try again";
     case KV_ERR_FOREIGN:

@@ -35,9 +35,14 @@ static bool lists_default_address(const char *cluster)
 {
     char error[OPTIONS_ERROR_SIZE];
     struct address_list members;
-    return address_list_parse(cluster, &members, error, sizeof error) == 0 &&
-           (address_list_find_address(&members, default_address) != NULL ||
-            address_list_find_address(&members, "localhost:8080") != NULL);
+    for (size_t shard = 0; shard < address_list_count_shards(cluster); shard++) {
+        if (address_list_parse_shard(cluster, shard, &members, error, sizeof error) == 0 &&
+            (address_list_find_address(&members, default_address) != NULL ||
+             address_list_find_address(&members, "localhost:8080") != NULL)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool cluster_is_implicit(const struct options *options)

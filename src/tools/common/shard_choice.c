@@ -1,30 +1,95 @@
 #include "tools/common/shard_choice.h"
 
+#include "base/fixed_text.h"
 #include "client/client.h"
+#include "config/config_file.h"
+#include "config/options.h"
+#include "tools/common/cli.h"
+#include "tools/connection/shard_discovery.h"
 
 #include <stdlib.h>
 
-bool shard_choice_find_members(const struct kvapp_client_options *options,
-                               char ret_list[SHARD_LIST_SIZE])
+/* In a server's file, the option says what that server is, and not what a client should see. */
+static bool is_chosen(const struct options *given)
 {
-    struct kvapp_client_options any = *options;
+    const bool is_of_server =
+        given->values[OPTION_SHARD].source == OPTION_FROM_FILE && !given->file->is_for_client;
+    const bool covers_all =
+        given->subcommand->owner == OWNER_CLIENT || given->subcommand->owner == OWNER_BENCH;
+    return options_given(given, OPTION_SHARD) && !(is_of_server && covers_all);
+}
+
+static bool use_row(struct cli_connection *connection, const struct shard_directory *directory,
+                    unsigned responder)
+{
+    struct kvapp_client_options *options = &connection->options;
+    if (options->shard >= directory->count) {
+        return EXPLAINED(false, connection->reason, sizeof connection->reason,
+                         "there is no shard %u: the cluster has the shards 0 to %zu",
+                         options->shard, directory->count - 1);
+    }
+    if (options->shard != responder) {
+        const struct shard_row *row = &directory->rows[options->shard];
+        struct buf list = {0};
+        shard_row_put_cluster(row, &list);
+        text_copy(connection->address, sizeof connection->address,
+                  slice_of_string((const char *)list.data));
+        buf_done(&list);
+        options->cluster = connection->address;
+        options->client_port_offset = row->client_port_offset;
+    }
+    return true;
+}
+
+/* Requests about members name no shard, so this one checks that the servers are the right ones. */
+static bool check_unassembled(struct cli_connection *connection)
+{
     struct kvapp_client *client = NULL;
     struct shard_report report = {0};
-    any.has_shard = false;
-    if (!options->has_shard || address_list_count_shards(options->cluster) > 1 ||
-        kvapp_client_new(&any, &client) != 0) {
-        return false;
-    }
-    (void)client_shard_report(client, false, &report);
-    kvapp_client_free(client);
-    const bool is_other = report.directory != NULL && report.number != options->shard &&
-                          options->shard < report.directory->count;
+    const bool is_other = kvapp_client_new(&connection->options, &client) == 0 &&
+                          client_shard_report(client, false, &report) == KV_ERR_REFUSED &&
+                          strstr(kvapp_client_error(client), "the request is for shard") != NULL;
     if (is_other) {
-        struct buf list = {0};
-        shard_row_put_cluster(&report.directory->rows[options->shard], &list);
-        text_copy(ret_list, SHARD_LIST_SIZE, slice_of_string((const char *)list.data));
-        buf_done(&list);
+        (void)snprintf(connection->reason, sizeof connection->reason,
+                       "%.400s, which is not assembled: list all shards, as in --cluster "
+                       "A,B,C/D,E,F",
+                       kvapp_client_error(client));
     }
     free(report.directory);
-    return is_other;
+    kvapp_client_free(client);
+    return !is_other;
+}
+
+bool shard_choice_apply(struct cli_connection *connection)
+{
+    struct kvapp_client_options *options = &connection->options;
+    const struct kvapp_client_options any = *options;
+    struct kvapp_client *client = NULL;
+    options->has_shard = is_chosen(connection->given);
+    options->shard = (uint32_t)options_number(connection->given, OPTION_SHARD);
+    if (!options->has_shard || address_list_count_shards(options->cluster) > 1 ||
+        kvapp_client_new(&any, &client) != 0) {
+        return true;
+    }
+    struct shard_discovery found = shard_discover(client);
+    struct shard_report report = {0};
+    /* Slow servers must not be taken for the chosen shard, so they get the whole timeout. */
+    if (found.presence == SHARDS_UNKNOWN && found.has_timed_out) {
+        (void)client_shard_report(client, false, &report);
+    }
+    const struct shard_directory *directory =
+        report.directory != NULL ? report.directory : shard_known_directory(client);
+    bool is_valid = true;
+    if (directory != NULL) {
+        is_valid = use_row(connection, directory,
+                           report.directory != NULL ? report.number : found.responder);
+    } else if (found.presence == SHARDS_UNASSEMBLED) {
+        is_valid = check_unassembled(connection);
+    } else if (found.presence == SHARDS_NONE) {
+        is_valid = EXPLAINED(false, connection->reason, sizeof connection->reason,
+                             "this cluster has no shards: omit --shard");
+    }
+    free(report.directory);
+    kvapp_client_free(client);
+    return is_valid;
 }

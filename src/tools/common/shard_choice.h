@@ -7,12 +7,14 @@
 
 enum { SHARD_LIST_SIZE = MEMBERS_MAX * (ADDRESS_SIZE_MAX + 24) };
 
+struct cli_connection;
+
 /*
- * If the options choose a shard, but list only one, that may be any shard of the cluster. Asks it
- * for the members of the chosen one, and writes them as --cluster takes them. Returns false if the
- * list needs no change, or if the servers cannot tell: the first request will then say why.
+ * Applies --shard to the connection's options. If they list only one shard, that may be any shard
+ * of the cluster, so this asks it for the members of the chosen one. Returns false, with a message
+ * in `reason`, if the servers say that the chosen shard does not exist, or do not know where it is.
+ * If no server replies, the first request will say why.
  */
-bool shard_choice_find_members(const struct kvapp_client_options *options,
-                               char ret_list[SHARD_LIST_SIZE]);
+bool shard_choice_apply(struct cli_connection *connection);
 
 #endif

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "tools/connection/grpc_channel.h"
 #include "tools/connection/link.h"
+#include "tools/connection/shard_discovery.h"
 
 #include <stdlib.h>
 
@@ -50,6 +51,9 @@ static int explain(const struct grpc_channel *grpc, bool is_write)
     if (strstr(grpc->client.error, "follows a source") != NULL) {
         client_explain(link_client(&grpc->channel), "%s", client_read_only_remedy);
         return KV_ERR_READ_ONLY;
+    }
+    if (strstr(grpc->client.error, "are in shard 0") != NULL) {
+        return KV_ERR_WRONG_SHARD;
     }
     if (strstr(grpc->client.error, "authentication failed") != NULL ||
         strstr(grpc->client.error, "user name is empty") != NULL) {
@@ -110,9 +114,25 @@ static int greet(struct channel *channel)
     return status == KV_ERR_LOGIN ? link_fail_login(channel) : status;
 }
 
+/* Returns true if a server has refused the request unexecuted, and the channel now leads to shard
+ * 0. Asking beforehand would fail the login of etcd's own users at every cluster. */
+static bool moves_to_first_shard(struct channel *channel, int status)
+{
+    struct kvapp_client *client = link_client(channel);
+    if (status != KV_ERR_WRONG_SHARD || client->addressed != 0 ||
+        shard_discover(client).presence != SHARDS_PRESENT ||
+        kvapp_shard_client(client, 0, &client) != 0) {
+        return false;
+    }
+    channel->context = client;
+    return true;
+}
+
 int grpc_link_open(struct grpc_link *link)
 {
-    return link_open(&link->grpc.channel, "", greet);
+    struct channel *channel = &link->grpc.channel;
+    const int status = link_open(channel, "", greet);
+    return moves_to_first_shard(channel, status) ? link_open(channel, "", greet) : status;
 }
 
 bool grpc_link_accepts_login(struct grpc_link *link)
@@ -138,8 +158,9 @@ int grpc_link_call(struct grpc_link *link, const char *method, bool is_write, st
     struct grpc_channel *grpc = &link->grpc;
     const bool has_old_token = grpc->token.size > 0;
     int status = call_once(grpc, method, is_write, request);
-    if (status == KV_ERR_LOGIN && has_old_token) {
-        status = call_once(grpc, method, is_write, request); /* The token has expired. */
+    const bool has_expired = status == KV_ERR_LOGIN && has_old_token;
+    if (has_expired || moves_to_first_shard(&grpc->channel, status)) {
+        status = call_once(grpc, method, is_write, request);
     }
     *ret_response = status == 0 ? grpc->response : slice_of(NULL, 0);
     return status;

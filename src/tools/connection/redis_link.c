@@ -5,7 +5,9 @@
 #include "tools/connection/link.h"
 #include "tools/connection/links.h"
 #include "tools/connection/redis_result.h"
+#include "tools/connection/request_owner.h"
 #include "tools/connection/resp_channel.h"
+#include "tools/connection/shard_discovery.h"
 #include "tools/connection/transaction.h"
 
 #include <stdio.h>
@@ -18,6 +20,8 @@ struct redis_link {
     char server[ADDRESS_SIZE_MAX]; /* the only address to use; empty: any server's */
     uint8_t database;              /* that the connection has selected */
     struct buf result;
+    bool has_no_shards;
+    struct redis_link *shards[SHARDS_MAX]; /* NULL until first use */
 };
 
 struct redis_link *redis_link_new(struct kvapp_client *client, const char *member, uint32_t wait_ms)
@@ -33,13 +37,21 @@ struct redis_link *redis_link_new(struct kvapp_client *client, const char *membe
     return redis;
 }
 
-void redis_link_free(struct redis_link *redis)
+static void free_one(struct redis_link *redis)
 {
     if (redis != NULL) {
         channel_close(&redis->channel);
         buf_done(&redis->result);
         free(redis);
     }
+}
+
+void redis_link_free(struct redis_link *redis)
+{
+    for (size_t i = 0; redis != NULL && i < SHARDS_MAX; i++) {
+        free_one(redis->shards[i]);
+    }
+    free_one(redis);
 }
 
 static bool is_same_address(const struct io_address *a, const struct io_address *b)
@@ -207,6 +219,47 @@ int redis_link_call(struct redis_link *redis, uint8_t database, const struct sli
     return finish(redis, status != 0 ? status : execute(redis, false, words, count), ret_reply);
 }
 
+/* ---- choosing the shard ---- */
+
+/* The owners in a cluster of one shard. They show whether a request depends on its shard at all. */
+static const uint8_t single_shard[SLOTS + 1];
+
+/* Returns the owners of the slots, or NULL if the client's own servers get all requests. */
+static const uint8_t *find_owners(struct redis_link *redis)
+{
+    struct kvapp_client *client = link_client(&redis->channel);
+    if (client->addressed != 0 || redis->has_no_shards) {
+        return NULL;
+    }
+    if (!shard_directory_is_confirmed(client)) {
+        redis->has_no_shards = shard_discover(client).presence == SHARDS_NONE;
+    }
+    const struct shard_directory *directory = shard_known_directory(client);
+    return directory == NULL ? NULL : directory->owners;
+}
+
+/* Replaces *redis by its link to the owner, as request_owner.h returns it. */
+static int choose_shard(struct redis_link **redis, int owner)
+{
+    struct kvapp_client *client = link_client(&(*redis)->channel);
+    if (owner == SHARD_EACH || owner == SHARD_SEVERAL) {
+        client_explain(client, "%s",
+                       owner == SHARD_EACH
+                           ? "a script without keys would see only one of the shards: declare a "
+                             "key, or choose the shard with --shard"
+                           : "the keys belong to different shards: give them the same hash tag, as "
+                             "in {user1}:name and {user1}:mail");
+        return KV_ERR_WRONG_SHARD;
+    }
+    struct redis_link **of_shard = &(*redis)->shards[owner];
+    const int status = kvapp_shard_client(client, (uint32_t)owner, &client);
+    if (status == 0) {
+        *of_shard = *of_shard != NULL ? *of_shard : redis_link_new(client, NULL, 0);
+        *redis = *of_shard;
+    }
+    return status;
+}
+
 /* ---- choosing the server ---- */
 
 /*
@@ -252,7 +305,11 @@ static int open_target(struct redis_link *redis, enum redis_target target, uint8
 int redis_link_call_at(struct redis_link *redis, enum redis_target target, uint8_t database,
                        const struct slice *words, size_t count, struct kvapp_reply *ret_reply)
 {
-    int status = open_target(redis, target, database);
+    const struct queued_command command = {database, words, count};
+    const uint8_t *owners =
+        request_owner(command, single_shard) == SHARD_ANY ? NULL : find_owners(redis);
+    int status = owners == NULL ? 0 : choose_shard(&redis, request_owner(command, owners));
+    status = status != 0 ? status : open_target(redis, target, database);
     if (status == 0) {
         status = execute(redis, target == REDIS_TO_LEADER, words, count);
     }
@@ -323,7 +380,10 @@ int redis_link_transact(struct redis_link *redis, const struct transaction *tran
 {
     const struct slice exec = slice_of_string("EXEC");
     uint8_t database = transaction->database;
-    int status = open_target(redis, REDIS_TO_LEADER, database);
+    const uint8_t *owners =
+        transaction_owner(transaction, single_shard) == SHARD_ANY ? NULL : find_owners(redis);
+    int status = owners == NULL ? 0 : choose_shard(&redis, transaction_owner(transaction, owners));
+    status = status != 0 ? status : open_target(redis, REDIS_TO_LEADER, database);
     status = status != 0 ? status : send_fences(redis, transaction);
     status = status != 0 ? status : try_databases(redis, transaction);
     status = status != 0 ? status : send_queue(redis, transaction, &database);

@@ -12,6 +12,7 @@
 #include "tools/shell/commands.h"
 #include "tools/shell/keyspace/keyspace.h"
 #include "tools/shell/output_result.h"
+#include "tools/shell/shards/scope.h"
 #include "tools/shell/shell.h"
 #include "tools/shell/steps.h"
 
@@ -153,8 +154,6 @@ bool cli_connection_init(struct cli_connection *connection, const struct options
         .client_port_offset = (uint32_t)options_number(options, OPTION_CLIENT_PORT_OFFSET),
         .reads = (enum kvapp_reads)options_number(options, OPTION_READS),
         .portable_io = options_number(options, OPTION_IO) == OPTION_IO_PORTABLE,
-        .has_shard = options_given(options, OPTION_SHARD),
-        .shard = (uint32_t)options_number(options, OPTION_SHARD),
         .user = options_string(options, OPTION_USER),
         .password = connection->password[0] == '\0' ? NULL : connection->password,
         .reason = connection->reason,
@@ -166,10 +165,7 @@ bool cli_connection_init(struct cli_connection *connection, const struct options
         connection->options.tls_cert = options_string(options, OPTION_TLS_CERT);
         connection->options.tls_key = options_string(options, OPTION_TLS_KEY);
     }
-    if (shard_choice_find_members(&connection->options, connection->address)) {
-        connection->options.cluster = connection->address;
-    }
-    return true;
+    return shard_choice_apply(connection);
 }
 
 /* Whether standard output is a pipe whose reader has ended, as `head` does. */
@@ -381,6 +377,7 @@ static void replace_client(struct cli *cli, struct kvapp_client *client)
 {
     keyspace_close_links(cli);
     kvapp_client_free(cli->client);
+    cli->shards.found.has_leader = false;
     use_client(cli, client);
 }
 
@@ -436,7 +433,8 @@ enum exit_status cli_run_auth(struct cli *cli, const struct cli_call *call)
         return exit_status;
     }
     struct kvapp_peers peers;
-    const int err = kvapp_members(cli->client, &peers);
+    struct kvapp_client *serving = scope_serving_client(cli);
+    const int err = kvapp_members(serving != NULL ? serving : cli->client, &peers);
     if (err != 0 && !(err == KV_ERR_LOGIN && grpc_link_accepts_login(keyspace_etcd_link(cli)))) {
         return cli_show_error(cli, err);
     }

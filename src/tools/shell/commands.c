@@ -101,6 +101,7 @@ bool cli_parse_number(struct cli *cli, enum option_type type, const char *what, 
 bool cli_get_status(struct cli *cli, struct kvapp_member *members, size_t *ret_count)
 {
     uint32_t wait_ms = cli->timeout_ms < STATUS_WAIT_MS ? cli->timeout_ms : STATUS_WAIT_MS;
+    wait_ms -= cli->shards.waited_ms * 3 / 4; /* That wait was no longer than this one. */
     size_t count = 0;
     if (kvapp_status(cli->client, wait_ms, members, &count) != 0) {
         return false;
@@ -360,7 +361,9 @@ static const struct cli_command own_commands[] = {
         .arguments = "[--once]",
         .help = "Show the hottest keys, the busiest clients, and what fills the memory",
         .details =
-            "On a terminal, the report refreshes every second, until Ctrl-C.\n"
+            "On a terminal, the report refreshes every second, until Ctrl-C. With shards, that "
+            "needs "
+            "--shard.\n"
             "A single report waits up to --timeout for the memory scan to finish.\n"
             "The user needs permission to read all keys and to run INFO. Databases other than 0 "
             "need +select. etcd's keys need +kv.etcd, and after `etcdctl auth enable` also +sync.",
@@ -479,8 +482,12 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "shard",
-        .arguments = "assemble",
-        .help = "assemble: give new or restored shards their hash slots",
+        .arguments = "list|assemble",
+        .help = "Show the shards, or give new or restored shards their hash slots",
+        .details = "    shard list       each shard's slots, keys, memory, leader and members\n"
+                   "    shard assemble   starts service; --cluster must list every shard\n"
+                   "status, health, config, upgrade and similar commands cover all shards. With "
+                   "--shard N, any command applies to that shard only.",
         .arguments_min = 1,
         .arguments_max = 1,
         .has_subcommands = true,

@@ -8,6 +8,7 @@
 #include "config/options.h"
 #include "tools/common/cli.h"
 #include "tools/connection/links.h"
+#include "tools/connection/shard_discovery.h"
 #include "tools/connection/transaction.h"
 #include "tools/shell/output.h"
 
@@ -22,6 +23,14 @@ struct cli_multi {
     bool has_failed_watch;
 };
 
+/* What the shell knows about the shards: shards/scope.h. */
+struct cli_shards {
+    struct shard_discovery found;
+    struct redis_link *links[SHARDS_MAX]; /* NULL until first use */
+    uint32_t waited_ms;                   /* before this command, for servers that are silent */
+    bool is_one_of_all;                   /* The command is running on each shard in turn. */
+};
+
 /* The state that all commands share. */
 struct cli {
     struct kvapp_client *client;
@@ -33,6 +42,7 @@ struct cli {
     unsigned notes_used;      /* of the limit in redis/notes.c */
     unsigned warnings_used;   /* of the same limit */
     struct cli_multi multi;
+    struct cli_shards shards;
     bool is_script;        /* The lines come from a file or a pipe. */
     bool is_multi_ahead;   /* During `watch`: a later line of the input begins a transaction. */
     bool has_failed_login; /* Commands are refused until `auth` succeeds. */

@@ -9,6 +9,7 @@
 #include "config/config_file.h"
 #include "tools/common/text_table.h"
 #include "tools/shell/output_result.h"
+#include "tools/shell/shards/scope.h"
 
 #include "base/glob.h"
 #include "base/memory.h"
@@ -377,22 +378,22 @@ static enum exit_status run_change(struct cli *cli, const struct cli_call *call,
 
 /* Sends the oldest call that changes the setting, as CONFIG SET does, so that it needs no higher
  * feature level than necessary. */
-static int change_setting(struct cli *cli, size_t id, const char *value)
+static int change_setting(struct cli *cli, size_t id, const char *value,
+                          struct kvapp_reply *ret_reply)
 {
     const char *name = cluster_setting_name(id);
     const struct kvapp_word last = {value, strlen(value)};
-    struct kvapp_reply reply;
     if (name == setting_password_name) {
         const struct kvapp_word words[] = {KVAPP_WORD("acl"), KVAPP_WORD("setuser"),
                                            KVAPP_WORD("default"), KVAPP_WORD("resetpass"), last};
-        return kvapp_call(cli->client, words, 5, &reply);
+        return kvapp_call(cli->client, words, 5, ret_reply);
     }
     if (name == setting_notify_name) {
         const struct kvapp_word words[] = {KVAPP_WORD("kv.notify"), last};
-        return kvapp_call(cli->client, words, 2, &reply);
+        return kvapp_call(cli->client, words, 2, ret_reply);
     }
     const struct kvapp_word words[] = {KVAPP_WORD("kv.config"), {name, strlen(name)}, last};
-    return kvapp_call(cli->client, words, 3, &reply);
+    return kvapp_call(cli->client, words, 3, ret_reply);
 }
 
 static enum exit_status run_change_setting(struct cli *cli, const struct cli_call *call,
@@ -418,9 +419,12 @@ static enum exit_status run_change_setting(struct cli *cli, const struct cli_cal
     if (!cluster_setting_parse(id, value, text, problem)) {
         return output_usage(&cli->output, "Error: %s: %s", option->name, problem);
     }
-    const int status = change_setting(cli, id, text);
+    struct kvapp_reply reply = {0};
+    const int status = change_setting(cli, id, text, &reply);
     if (status != 0) {
-        return cli_show_error(cli, status);
+        const enum exit_status exit_status = cli_show_error(cli, status);
+        (void)scope_change_is_spreading(cli, &reply);
+        return exit_status;
     }
     if (cli->output.json) {
         output_json(&cli->output, json_pack("{s:b, s:I, s:[]}", "ok", 1, "servers",

@@ -10,6 +10,7 @@
 #include "tools/shell/commands_revoke.h"
 #include "tools/shell/commands_users.h"
 #include "tools/shell/example_program.h"
+#include "tools/shell/shards/scope.h"
 #include "tools/shell/trust_calls.h"
 
 #include <stdlib.h>
@@ -19,6 +20,9 @@ struct login {
     const char *user;
     char password[CLUSTER_PASSWORD_SIZE];
     struct address_list servers; /* their client ports; the first one is connected */
+    struct address_list etcd_servers;
+    size_t shard_count; /* 0: no shards */
+    bool is_spreading;  /* Some shards do not have the change yet. */
     bool has_tls;
     bool needs_certificate;
     bool takes_certificates;               /* A certificate logs a user in without a password. */
@@ -100,6 +104,45 @@ static int find_servers(struct cli *cli, struct login *login)
     return status;
 }
 
+/* Returns the `index`th data member of a shard, or NULL. */
+static const struct shard_member *data_member(const struct shard_row *row, size_t index)
+{
+    for (size_t i = 0; i < row->member_count; i++) {
+        if (!row->members[i].is_witness && index-- == 0) {
+            return &row->members[i];
+        }
+    }
+    return NULL;
+}
+
+static void add_server(struct address_list *list, const struct shard_row *row, size_t index)
+{
+    const struct shard_member *member = data_member(row, index);
+    if (member != NULL && list->count < MEMBERS_MAX) {
+        (void)address_add_port(member->address, row->client_port_offset,
+                               list->at[list->count++].address);
+    }
+}
+
+/* A cluster client starts from any server, so it gets some of each shard. etcd is in shard 0. */
+static void find_shards(struct cli *cli, struct login *login)
+{
+    login->etcd_servers = login->servers;
+    (void)scope_discover(cli);
+    if (!shard_directory_is_confirmed(cli->client)) {
+        return;
+    }
+    const struct shard_directory *directory = shard_known_directory(cli->client);
+    login->shard_count = directory->count;
+    login->servers.count = login->etcd_servers.count = 0;
+    for (size_t index = 0; index < MEMBERS_MAX; index++) {
+        add_server(&login->etcd_servers, &directory->rows[0], index);
+        for (size_t shard = 0; shard < directory->count; shard++) {
+            add_server(&login->servers, &directory->rows[shard], index);
+        }
+    }
+}
+
 /* Finds the CA certificate, and issues the user's certificate if the servers require one. */
 static enum exit_status find_certificates(struct cli *cli, struct login *login)
 {
@@ -160,7 +203,7 @@ static void print_commands(FILE *out, const struct login *login)
     char host[ADDRESS_SIZE_MAX];
     const char *first = login->servers.at[0].address;
     address_host(first, host);
-    (void)fputs("    redis-cli -h", out);
+    (void)fputs(login->shard_count > 0 ? "    redis-cli -c -h" : "    redis-cli -h", out);
     shell_quote_print(out, host);
     (void)fprintf(out, " -p %s --user %s --pass %s%s", strrchr(first, ':') + 1, login->user,
                   login->password, login->has_tls ? " --tls" : "");
@@ -170,9 +213,9 @@ static void print_commands(FILE *out, const struct login *login)
         return;
     }
     struct buf endpoints = {0};
-    for (size_t i = 0; i < login->servers.count; i++) {
+    for (size_t i = 0; i < login->etcd_servers.count; i++) {
         buf_print(&endpoints, "%s%s://%s", i == 0 ? "" : ",", login->has_tls ? "https" : "http",
-                  login->servers.at[i].address);
+                  login->etcd_servers.at[i].address);
     }
     buf_put_u8(&endpoints, 0);
     (void)fputs("\n    etcdctl --endpoints", out);
@@ -185,6 +228,11 @@ static void print_commands(FILE *out, const struct login *login)
 
 static void print_needs(FILE *out, const struct login *login)
 {
+    if (login->shard_count > 0) {
+        (void)fputs("\nThe cluster has shards, so the application needs a Redis Cluster client, "
+                    "and the user the permission +cluster.\n",
+                    out);
+    }
     if (login->embedding_file != NULL) {
         (void)fputs("\nThe application needs the CA certificate, but not the rest of your file:\n\n"
                     "    openssl x509 -out ca.pem -in",
@@ -242,6 +290,7 @@ static void put_example(const struct login *login, struct buf *out)
     const struct example_login example = {
         .user = login->user,
         .servers = &login->servers,
+        .has_shards = login->shard_count > 0,
         .has_tls = login->has_tls,
         .authority = login->authority,
         .certificate = pair.certificate,
@@ -286,6 +335,9 @@ static enum exit_status print_login(struct cli *cli, struct login *login, const 
         json_t *object = json_pack("{s:b, s:s, s:s, s:o, s:o}", "ok", 1, "user", login->user,
                                    "password", login->password, "url",
                                    output_json_text((const char *)url.data), "servers", servers);
+        if (login->shard_count > 0) {
+            output_set_number(object, "shards", login->shard_count);
+        }
         set_path(object, "ca", login->embedding_file != NULL ? "" : login->authority);
         set_path(object, "cert", login->certificate.certificate);
         set_path(object, "key", login->certificate.key);
@@ -312,7 +364,7 @@ static enum exit_status print_login(struct cli *cli, struct login *login, const 
 /* ---- the change ---- */
 
 /* Runs ACL SETUSER with `first`, the password, and more rules. */
-static enum exit_status set_user(struct cli *cli, const struct login *login, const char *first,
+static enum exit_status set_user(struct cli *cli, struct login *login, const char *first,
                                  const struct slice *rules, size_t count)
 {
     enum { FIXED = 5 };
@@ -329,6 +381,10 @@ static enum exit_status set_user(struct cli *cli, const struct login *login, con
     struct kvapp_reply reply = {0};
     reply.status = kvapp_call(cli->client, words, FIXED + count, &reply);
     free(words);
+    if (scope_change_is_spreading(cli, &reply)) {
+        login->is_spreading = true;
+        return EXIT_DONE; /* The password is in effect, so the user must get it. */
+    }
     return reply.status == 0 ? EXIT_DONE
                              : cli_show_failure(cli, "server", slice_of(NULL, 0), &reply);
 }
@@ -359,8 +415,7 @@ static enum exit_status add_user(struct cli *cli, const struct cli_call *call, s
 }
 
 /* Both passwords are valid while the file changes, so an interruption cannot lock its owner out. */
-static enum exit_status replace_own_password(struct cli *cli, const struct login *login,
-                                             const char *path)
+static enum exit_status replace_own_password(struct cli *cli, struct login *login, const char *path)
 {
     char error[OPTIONS_ERROR_SIZE];
     const struct config_change change = {.option = &config_password,
@@ -455,5 +510,7 @@ enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call
     if (status != 0) {
         return cli_show_error(cli, status);
     }
-    return adds ? add_user(cli, call, &login) : replace_password(cli, &login, disconnects);
+    find_shards(cli, &login);
+    exit_status = adds ? add_user(cli, call, &login) : replace_password(cli, &login, disconnects);
+    return login.is_spreading ? EXIT_NO_ANSWER : exit_status;
 }

@@ -7,6 +7,7 @@
 #include "tools/shell/flush_prompt.h"
 #include "tools/shell/keyspace/keyspace.h"
 #include "tools/shell/redis/notes.h"
+#include "tools/shell/shards/scope.h"
 #include "tools/shell/steps.h"
 
 #include <ctype.h>
@@ -53,7 +54,7 @@ static enum exit_status run_subcommand(struct cli *cli, const struct cli_call *c
 {
     char name[16] = "";
     if (call->count == 0 || call->arguments[0].size >= sizeof name) {
-        return call->command->run(cli, call);
+        return scope_run(cli, call);
     }
     struct slice *arguments = memory_new(call->count, sizeof *arguments);
     memcpy(arguments, call->arguments, call->count * sizeof arguments[0]);
@@ -63,7 +64,7 @@ static enum exit_status run_subcommand(struct cli *cli, const struct cli_call *c
     arguments[0] = slice_of(name, arguments[0].size);
     struct cli_call lowered = *call;
     lowered.arguments = arguments;
-    const enum exit_status exit_status = call->command->run(cli, &lowered);
+    const enum exit_status exit_status = scope_run(cli, &lowered);
     free(arguments);
     return exit_status;
 }
@@ -98,8 +99,7 @@ static enum exit_status run_checked(struct cli *cli, const struct cli_call *call
         return exit_status;
     }
     uint64_t start_ns = clock_now_ns();
-    exit_status =
-        call->command->has_subcommands ? run_subcommand(cli, call) : call->command->run(cli, call);
+    exit_status = call->command->has_subcommands ? run_subcommand(cli, call) : scope_run(cli, call);
     if (exit_status == EXIT_DONE) {
         notes_after_success(cli, call);
     } else if (exit_status == EXIT_USAGE) {

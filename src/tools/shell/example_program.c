@@ -1,8 +1,8 @@
 /*
- * Each line of a template begins with a condition and a bar:
+ * Each line of a template begins with its conditions and a bar:
  *
- *     space  always          A  with a CA file
- *     T      with TLS        C  with a client certificate
+ *     space  always          A  with a CA file               S  with shards: a cluster client
+ *     T      with TLS        C  with a client certificate    N  no shards: a Sentinel client
  *
  * $user, $ca, $cert and $key become string literals, and $servers the elements of a list.
  */
@@ -29,13 +29,16 @@ static const char python[] =
     " |    socket_connect_timeout=1,\n"
     " |)\n"
     " |servers = [$servers]\n"
-    " |sentinel = redis.Sentinel(servers, sentinel_kwargs=options, **options)\n"
-    " |client = sentinel.master_for(\"mymaster\")\n"
+    "N|sentinel = redis.Sentinel(servers, sentinel_kwargs=options, **options)\n"
+    "N|client = sentinel.master_for(\"mymaster\")\n"
+    "S|nodes = [redis.cluster.ClusterNode(host, port) for host, port in servers]\n"
+    "S|client = redis.RedisCluster(startup_nodes=nodes, **options)\n"
     " |\n"
     " |while True:\n"
     " |    try:\n"
     " |        print(client.incr(\"counter\"))\n"
-    " |    except redis.RedisError as error:\n"
+    "N|    except redis.RedisError as error:\n"
+    "S|    except (redis.RedisError, redis.exceptions.RedisClusterException) as error:\n"
     " |        print(error)\n"
     " |    time.sleep(1)\n";
 
@@ -50,11 +53,17 @@ static const char node[] =
     "C|    cert: fs.readFileSync($cert),\n"
     "C|    key: fs.readFileSync($key),\n"
     "T|};\n"
-    " |const client = new Redis({\n"
-    " |    name: 'mymaster',\n"
-    " |    sentinels: [$servers],\n"
-    " |    username, password, sentinelUsername: username, sentinelPassword: password,\n"
-    "T|    tls, sentinelTLS: tls, enableTLSForSentinelMode: true,\n"
+    "N|const client = new Redis({\n"
+    "N|    name: 'mymaster',\n"
+    "N|    sentinels: [$servers],\n"
+    "N|    username, password, sentinelUsername: username, sentinelPassword: password,\n"
+    "NT|    tls, sentinelTLS: tls, enableTLSForSentinelMode: true,\n"
+    "S|const client = new Redis.Cluster([$servers], {\n"
+    "S|    redisOptions: {\n"
+    "S|        username, password,\n"
+    "ST|        tls,\n"
+    "S|    },\n"
+    "ST|    dnsLookup: (host, done) => done(null, host), // keeps the name for TLS\n"
     " |});\n"
     " |client.on('error', (error) => console.log(error.message));\n"
     " |\n"
@@ -88,14 +97,20 @@ static const char go[] =
     "C|    }\n"
     "C|    config.Certificates = []tls.Certificate{certificate}\n"
     " |    user, password := $user, os.Getenv(\"REDIS_PASSWORD\")\n"
-    " |    client := redis.NewFailoverClient(&redis.FailoverOptions{\n"
-    " |        MasterName:       \"mymaster\",\n"
-    " |        SentinelAddrs:    []string{$servers},\n"
-    " |        Username:         user,\n"
-    " |        Password:         password,\n"
-    " |        SentinelUsername: user,\n"
-    " |        SentinelPassword: password,\n"
-    "T|        TLSConfig:        config,\n"
+    "N|    client := redis.NewFailoverClient(&redis.FailoverOptions{\n"
+    "N|        MasterName:       \"mymaster\",\n"
+    "N|        SentinelAddrs:    []string{$servers},\n"
+    "N|        Username:         user,\n"
+    "N|        Password:         password,\n"
+    "N|        SentinelUsername: user,\n"
+    "N|        SentinelPassword: password,\n"
+    "NT|        TLSConfig:        config,\n"
+    "S|    client := redis.NewClusterClient(&redis.ClusterOptions{\n"
+    "S|        Addrs:    []string{$servers},\n"
+    "S|        Username: user,\n"
+    "S|        Password: password,\n"
+    "ST|\n"
+    "ST|        TLSConfig: config,\n"
     " |    })\n"
     " |\n"
     " |    for range time.Tick(time.Second) {\n"
@@ -110,25 +125,38 @@ static const char go[] =
 
 static const char java[] =
     " |import io.lettuce.core.*;\n"
+    "S|import io.lettuce.core.cluster.*;\n"
     "T|import java.io.File;\n"
+    "S|import java.util.ArrayList;\n"
     " |import java.util.List;\n"
     " |\n"
     " |public class Main {\n"
     " |    public static void main(String[] arguments) throws InterruptedException {\n"
     " |        var user = $user;\n"
     " |        var password = System.getenv(\"REDIS_PASSWORD\");\n"
-    " |        var uri = RedisURI.builder().withSentinelMasterId(\"mymaster\");\n"
+    "N|        var uri = RedisURI.builder().withSentinelMasterId(\"mymaster\");\n"
+    "S|        var uris = new ArrayList<RedisURI>();\n"
     " |        for (var server : List.of($servers)) {\n"
-    " |            var sentinel = RedisURI.builder(RedisURI.create(\"redis://\" + server));\n"
-    " |            uri.withSentinel(sentinel.withAuthentication(user, password).build());\n"
+    "N|            var sentinel = RedisURI.builder(RedisURI.create(\"redis://\" + server));\n"
+    "N|            uri.withSentinel(sentinel.withAuthentication(user, password).build());\n"
+    "S|            var uri = RedisURI.builder(RedisURI.create(\"redis://\" + server));\n"
+    "ST|            uri.withSsl(true);\n"
+    "S|            uris.add(uri.withAuthentication(user, password).build());\n"
     " |        }\n"
-    " |        uri.withAuthentication(user, password);\n"
-    "T|        uri.withSsl(true);\n"
+    "N|        uri.withAuthentication(user, password);\n"
+    "NT|        uri.withSsl(true);\n"
     "T|        var tls = SslOptions.builder();\n"
     "A|        tls.trustManager(new File($ca));\n"
     "C|        tls.keyManager(new File($cert), new File($key), null);\n"
-    " |        var lettuce = RedisClient.create(uri.build());\n"
-    "T|        lettuce.setOptions(ClientOptions.builder().sslOptions(tls.build()).build());\n"
+    "N|        var lettuce = RedisClient.create(uri.build());\n"
+    "NT|        lettuce.setOptions(ClientOptions.builder().sslOptions(tls.build()).build());\n"
+    "S|        var refresh = ClusterTopologyRefreshOptions.builder().enablePeriodicRefresh();\n"
+    "S|        refresh.enableAllAdaptiveRefreshTriggers();\n"
+    "S|        var options = ClusterClientOptions.builder();\n"
+    "S|        options.topologyRefreshOptions(refresh.build());\n"
+    "ST|        options.sslOptions(tls.build());\n"
+    "S|        var lettuce = RedisClusterClient.create(uris);\n"
+    "S|        lettuce.setOptions(options.build());\n"
     " |        var client = lettuce.connect().sync();\n"
     " |\n"
     " |        while (true) {\n"
@@ -222,15 +250,25 @@ static void put_line(const struct language *language, const struct example_login
     buf_put_u8(out, '\n');
 }
 
+static bool all_hold(struct slice conditions, const struct example_login *login)
+{
+    bool hold = true;
+    for (size_t i = 0; i < conditions.size; i++) {
+        const uint8_t condition = conditions.data[i];
+        hold &= condition == ' ' || (condition == 'T' && login->has_tls) ||
+                (condition == 'A' && login->authority[0] != '\0') ||
+                (condition == 'C' && login->certificate[0] != '\0') ||
+                condition == (login->has_shards ? 'S' : 'N');
+    }
+    return hold;
+}
+
 void example_program_put(enum example_language language, const struct example_login *login,
                          struct buf *out)
 {
     for (struct slice rest = slice_of_string(languages[language].template); rest.size > 0;) {
         struct slice line = text_split(&rest, '\n');
-        const uint8_t condition = text_split(&line, '|').data[0];
-        if (condition == ' ' || (condition == 'T' && login->has_tls) ||
-            (condition == 'A' && login->authority[0] != '\0') ||
-            (condition == 'C' && login->certificate[0] != '\0')) {
+        if (all_hold(text_split(&line, '|'), login)) {
             put_line(&languages[language], login, line, out);
         }
     }

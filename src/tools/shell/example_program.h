@@ -15,6 +15,7 @@ enum example_language { EXAMPLE_PYTHON, EXAMPLE_NODE, EXAMPLE_GO, EXAMPLE_JAVA }
 struct example_login {
     const char *user;
     const struct address_list *servers; /* with their client ports */
+    bool has_shards;
     bool has_tls;
     const char *authority;   /* a path; "": the system's CAs */
     const char *certificate; /* a path; "": none */

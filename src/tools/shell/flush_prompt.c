@@ -25,8 +25,12 @@ enum exit_status flush_prompt_confirm(struct cli *cli, const struct cli_command 
     if (!is_all) {
         (void)snprintf(databases, sizeof databases, "database %u", cli->keyspace);
     }
+    char shard[32] = "";
+    if (cli->connection->options.has_shard) {
+        (void)snprintf(shard, sizeof shard, "shard %u of ", cli->connection->options.shard);
+    }
     (void)fflush(cli->output.out);
-    (void)fprintf(stderr, "Delete every key in %s of the cluster %s? [y/N] ", databases,
+    (void)fprintf(stderr, "Delete every key in %s of %sthe cluster %s? [y/N] ", databases, shard,
                   cli->connection->options.cluster);
     char text[ANSWER_SIZE];
     if (!interrupt_read_line(STDIN_FILENO, text, sizeof text)) {

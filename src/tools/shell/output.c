@@ -31,6 +31,7 @@ enum exit_status output_exit_status(int status)
     case KV_ERR_KEY_EMPTY:
     case KV_ERR_KEY_TOO_LARGE:
     case KV_ERR_VALUE_TOO_LARGE:
+    case KV_ERR_WRONG_SHARD:
         return EXIT_USAGE;
     default:
         return EXIT_NO_ANSWER;
@@ -42,7 +43,7 @@ enum exit_status output_exit_status(int status)
 static bool has_detail(int status)
 {
     return output_exit_status(status) == EXIT_NO_ANSWER || status == KV_ERR_INVALID ||
-           status == KV_ERR_REFUSED || status == KV_ERR_WRONG_TYPE;
+           status == KV_ERR_REFUSED || status == KV_ERR_WRONG_TYPE || status == KV_ERR_WRONG_SHARD;
 }
 
 /* ---- text ---- */
@@ -81,6 +82,7 @@ static bool states_cause(int status, const char *detail)
     case KV_ERR_CONNECTION:
     case KV_ERR_FULL:
     case KV_ERR_FORBIDDEN:
+    case KV_ERR_WRONG_SHARD:
         return true;
     default:
         return strstr(detail, kvapp_err_sentence(status)) != NULL;

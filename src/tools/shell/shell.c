@@ -17,6 +17,7 @@
 #include "tools/shell/line.h"
 #include "tools/shell/redis/multi.h"
 #include "tools/shell/redis/notes.h"
+#include "tools/shell/shards/scope.h"
 #include "tools/shell/status/status.h"
 
 #include "base/limits.h"
@@ -82,8 +83,9 @@ static bool connect_cluster(struct shell *shell, bool on_terminal)
     for (bool first = true;; first = false) {
         struct kvapp_member members[MEMBERS_MAX] = {0};
         size_t count = 0;
-        any = cli_get_status(cli, members, &count);
-        if (any && status_leader(members, count) != 0) {
+        const bool has_shard = scope_serving_client(cli) != NULL;
+        any = has_shard || cli_get_status(cli, members, &count);
+        if (has_shard || (any && status_leader(members, count) != 0)) {
             say_connected(shell);
             return true;
         }

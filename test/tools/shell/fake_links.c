@@ -1,6 +1,8 @@
 /* The fake client has no servers, so its links reach none. test/e2e/test_keyspaces.py has real
  * ones. */
+#include "client/client.h"
 #include "tools/connection/links.h"
+#include "tools/connection/shard_discovery.h"
 #include "tools/connection/transaction.h"
 
 #pragma GCC diagnostic ignored "-Wunused-parameter"
@@ -119,6 +121,69 @@ int etcd_keys_delete_range(struct grpc_link *link, const struct kvapp_range *ran
                            struct kvapp_reply *ret_reply)
 {
     return fail(ret_reply);
+}
+
+/* ---- The fake cluster has no shards. ---- */
+
+uint32_t shard_discovery_wait_ms(const struct kvapp_client *client)
+{
+    return 0;
+}
+
+struct shard_discovery shard_discover(struct kvapp_client *client)
+{
+    return (struct shard_discovery){.presence = SHARDS_NONE};
+}
+
+const struct shard_directory *shard_known_directory(const struct kvapp_client *client)
+{
+    return NULL;
+}
+
+bool shard_directory_is_confirmed(const struct kvapp_client *client)
+{
+    return false;
+}
+
+int shard_of_doubtful_write(const struct kvapp_client *client, uint64_t session)
+{
+    return -1;
+}
+
+int kvapp_shard_count(struct kvapp_client *client, uint32_t *ret_count)
+{
+    *ret_count = 0;
+    return 0;
+}
+
+int kvapp_shard_client(struct kvapp_client *client, uint32_t shard,
+                       struct kvapp_client **ret_client)
+{
+    return KV_ERR_INVALID;
+}
+
+int client_shard_report(struct kvapp_client *client, bool is_for_assembly,
+                        struct shard_report *ret_report)
+{
+    *ret_report = (struct shard_report){0};
+    return 0;
+}
+
+int client_shard_directory(struct kvapp_client *client,
+                           const struct shard_directory **ret_directory)
+{
+    *ret_directory = NULL;
+    return 0;
+}
+
+int client_new_for_server(struct kvapp_client *client, const char *address,
+                          struct kvapp_client **ret_client)
+{
+    return KV_ERR_CONNECTION;
+}
+
+void client_explain(struct kvapp_client *client, const char *format, ...)
+{
 }
 
 // NOLINTEND(misc-unused-parameters)

@@ -13,6 +13,9 @@ static bool is_wanted(struct cli *cli)
     if (cli->connection == NULL || cli->output.json || cli->output.quiet) {
         return false;
     }
+    if (shard_known_directory(cli->client) != NULL) {
+        return false; /* A note must not wait for another shard, which may be down. */
+    }
     const struct kvapp_client_options *options = &cli->connection->options;
     const bool has_login =
         options->user != NULL || options->password != NULL || options->tls_cert != NULL;

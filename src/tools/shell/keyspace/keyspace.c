@@ -94,6 +94,10 @@ void keyspace_close_links(struct cli *cli)
     grpc_link_free(cli->etcd);
     cli->redis = NULL;
     cli->etcd = NULL;
+    for (size_t i = 0; i < SHARDS_MAX; i++) {
+        redis_link_free(cli->shards.links[i]);
+        cli->shards.links[i] = NULL;
+    }
 }
 
 /* ---- keys ---- */

@@ -12,6 +12,7 @@
 #include "program/interrupt.h"
 #include "tools/shell/redis/multi.h"
 #include "tools/shell/redis/notes.h"
+#include "tools/shell/shards/scope.h"
 
 #include "base/number.h"
 
@@ -411,6 +412,9 @@ enum exit_status commands_watch_run(struct cli *cli, const struct cli_call *call
     }
     if (call->count > 1) {
         return cli_show_usage(cli, call->command);
+    }
+    if (scope_require_shard(cli, "the change stream") != EXIT_DONE) {
+        return EXIT_USAGE;
     }
     if (may_be_redis && (call->has_capitals || notes_are_watched(cli))) {
         (call->has_capitals ? notes_warn : notes_print)(

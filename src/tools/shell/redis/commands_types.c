@@ -6,6 +6,7 @@
 #include "tools/shell/output_result.h"
 #include "tools/shell/redis/commands_redis.h"
 #include "tools/shell/redis/notes.h"
+#include "tools/shell/shards/scope.h"
 
 #include "base/assert.h"
 #include "base/limits.h"
@@ -107,7 +108,11 @@ enum exit_status commands_types_run(struct cli *cli, const struct cli_call *call
     reply.status = call_any(cli, call, &reply);
     if (reply.status != 0) {
         reply.count = 0; /* An error would report the count of a batch as deleted keys. */
-        return cli_show_failure(cli, command->group, first, &reply);
+        const enum exit_status exit_status = cli_show_failure(cli, command->group, first, &reply);
+        if (strcmp(command->name, "acl") == 0) {
+            (void)scope_change_is_spreading(cli, &reply);
+        }
+        return exit_status;
     }
     const enum exit_status exit_status = output_result(&cli->output, &reply, explain_null(call));
     output_age(&cli->output, &reply);

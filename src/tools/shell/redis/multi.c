@@ -3,6 +3,7 @@
 #include "tools/shell/keyspace/keyspace.h"
 #include "tools/shell/output_result.h"
 #include "tools/shell/redis/notes.h"
+#include "tools/shell/shards/scope.h"
 
 #include "base/number.h"
 #include "state/commands/call.h"
@@ -185,7 +186,9 @@ enum exit_status multi_queue(struct cli *cli, const struct cli_command *command,
         (count - 1 < command->arguments_min || count - 1 > command->arguments_max)) {
         return cli_show_usage(cli, command);
     }
-    const enum exit_status exit_status = cli_admit(cli, command);
+    const struct cli_call call = {.command = command, .arguments = words + 1, .count = count - 1};
+    enum exit_status exit_status = scope_admit_queued(cli, &call);
+    exit_status = exit_status != EXIT_DONE ? exit_status : cli_admit(cli, command);
     if (exit_status != EXIT_DONE) {
         return exit_status;
     }

@@ -162,7 +162,8 @@ const char *notes_redis_cli(struct kvapp_client *client, char text[REDIS_CLI_TEX
         return "redis-cli"; /* A server has redirected the client to a malformed address. */
     }
     const int bracket = address[0] == '['; /* redis-cli takes IPv6 addresses without brackets. */
-    (void)snprintf(text, REDIS_CLI_TEXT_SIZE, "redis-cli -h %.*s -p %s",
+    (void)snprintf(text, REDIS_CLI_TEXT_SIZE, "redis-cli%s -h %.*s -p %s",
+                   shard_known_directory(client) != NULL ? " -c" : "",
                    (int)(colon - address) - 2 * bracket, address + bracket, colon + 1);
     return text;
 }

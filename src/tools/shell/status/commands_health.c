@@ -1,5 +1,6 @@
 #include "tools/shell/status/commands_health.h"
 
+#include "client/shards.h"
 #include "program/clock.h"
 #include "tools/common/advice.h"
 #include "tools/common/cli.h"
@@ -11,6 +12,7 @@
 #include "base/number.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #define BLOCKED "writes_blocked"
 #define OTHER_CLUSTER "other_cluster"
@@ -254,7 +256,12 @@ json_t *commands_health_json(const struct cluster_health *health)
 static int try_read(struct cli *cli)
 {
     struct kvapp_reply reply = {0};
-    const int status = kvapp_get(cli->client, "health", strlen("health"), &reply);
+    int status = kvapp_get(cli->client, "health", strlen("health"), &reply);
+    if (status == KV_ERR_WRONG_SHARD) { /* Every shard can read its directory. */
+        struct shard_report report = {0};
+        status = client_shard_report(cli->client, true, &report);
+        free(report.directory);
+    }
     return status == KV_ERR_NOT_FOUND || status == KV_ERR_FORBIDDEN ? 0 : status;
 }
 
@@ -272,25 +279,28 @@ static void ask_for_overview(struct cli *cli, const struct kvapp_member *members
 }
 
 /* `failure` says why a read has failed, or is "". */
-static void print_verdict(FILE *out, const struct cluster_health *health, const char *failure,
-                          const struct overview *overview)
+static void print_verdict(const struct cli *cli, const struct cluster_health *health,
+                          const char *failure, const struct overview *overview)
 {
+    FILE *out = cli->output.out;
+    const char *whole = cli->shards.is_one_of_all ? "shard" : "cluster";
     if (advice_is_leader_out_of_reach(failure)) {
-        (void)fprintf(out, "The cluster has a leader, but does not serve this client (%s); %s\n",
+        (void)fprintf(out, "The %s has a leader, but does not serve this client (%s); %s\n", whole,
                       failure, advice_for(KV_ERR_TIMEOUT, failure, false));
     } else if (health->serves_reads && health->serves_writes && has_other_cluster(health)) {
         (void)fputs("The servers belong to different clusters\n", out);
     } else if (health->serves_writes && overview->numbers[OVERVIEW_LINKS] > 0) {
         (void)fprintf(out,
-                      "OK, the cluster follows %s, so its %s keys are read-only until the "
+                      "OK, the %s follows %s, so its %s keys are read-only until the "
                       "cut-over\n",
-                      overview->source, strcmp(overview->followed, "etcd") == 0 ? "etcd" : "Redis");
+                      whole, overview->source,
+                      strcmp(overview->followed, "etcd") == 0 ? "etcd" : "Redis");
     } else if (health->serves_reads && health->serves_writes) {
-        (void)fputs("OK, the cluster serves reads and writes\n", out);
+        (void)fprintf(out, "OK, the %s serves reads and writes\n", whole);
     } else if (health->serves_reads) {
-        (void)fputs("The cluster serves reads, but refuses writes\n", out);
+        (void)fprintf(out, "The %s serves reads, but refuses writes\n", whole);
     } else {
-        (void)fputs("The cluster serves neither reads nor writes\n", out);
+        (void)fprintf(out, "The %s serves neither reads nor writes\n", whole);
     }
 }
 
@@ -369,7 +379,7 @@ enum exit_status commands_health_run(struct cli *cli, const struct cli_call *cal
                       migration_json(&overview), "archive", overview_archive_json(&overview),
                       "members", members_json(&servers, &health)));
     } else {
-        print_verdict(cli->output.out, &health, failure, &overview);
+        print_verdict(cli, &health, failure, &overview);
         commands_health_print(cli->output.out, &health);
         print_backup(cli->output.out, &health);
         overview_print_archive(cli->output.out, &overview);
@@ -433,5 +443,7 @@ enum exit_status commands_health_quarantine(struct cli *cli, const struct cli_ca
         return cli_show_error(cli, status);
     }
     print_void(cli, status, &plan, done.text, is_dry);
+    /* Usually only one of the shards holds an entry. */
+    cli->output.has_missed = cli->shards.is_one_of_all && status == KV_ERR_NOT_FOUND;
     return output_exit_status(status);
 }

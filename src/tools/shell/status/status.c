@@ -4,6 +4,7 @@
 #include "tools/common/cli.h"
 #include "tools/common/text_table.h"
 #include "tools/shell/redis/notes.h"
+#include "tools/shell/shards/scope.h"
 #include "tools/shell/status/commands_health.h"
 #include "tools/shell/status/overview.h"
 
@@ -236,7 +237,8 @@ static void show_old_address(struct cli *cli, const struct kvapp_member *members
         return;
     }
     FILE *out = cli->output.complaints;
-    (void)fprintf(out, "%s is no longer a member. Update --cluster to: ", old->address);
+    (void)fprintf(out, "%s is no longer a member. Update %s--cluster to: ", old->address,
+                  scope_is_chosen(cli) ? "this shard's list in " : "");
     for (size_t i = 0; i < peers.count; i++) {
         (void)fprintf(out, "%s%llu=%s", i == 0 ? "" : ",", (unsigned long long)peers.at[i].id,
                       peers.at[i].address);

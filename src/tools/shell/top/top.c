@@ -173,7 +173,7 @@ static enum exit_status report_once(struct cli *cli, struct kvapp_activity_view 
 enum exit_status top_run(struct cli *cli, const struct cli_call *call)
 {
     const bool is_once = options_number(call->options, OPTION_ONCE) != 0 || cli->output.json ||
-                         isatty(fileno(cli->output.out)) == 0;
+                         isatty(fileno(cli->output.out)) == 0 || cli->shards.is_one_of_all;
     struct kvapp_activity_view *view = kvapp_activity_new(cli->client);
     struct top_report report = {0};
     /* The servers begin to count, and start a new memory scan, with the first look. */

@@ -1,0 +1,16 @@
+/*
+ * Which shard a Redis request belongs to. A link chooses the shard before it sends a request, and
+ * does not follow MOVED: a script can return that error after it has written.
+ */
+#ifndef TOOLS_CONNECTION_REQUEST_OWNER_H
+#define TOOLS_CONNECTION_REQUEST_OWNER_H
+
+#include "state/commands/shards/scope.h"
+#include "tools/connection/transaction.h"
+
+/* Both return a shard's number, SHARD_ANY, SHARD_SEVERAL, or SHARD_EACH for a script that declares
+ * no keys. `owners` is that of the directory. */
+int request_owner(struct queued_command command, const uint8_t *owners);
+int transaction_owner(const struct transaction *transaction, const uint8_t *owners);
+
+#endif
