@@ -29,6 +29,7 @@ front_lib = static_library(
     'web/http_cluster.c',
     'web/http_host.c',
     'web/http_pages.c',
+    'web/http_shards.c',
     'web/http_status.c',
     'web/panels.c',
     'web/sessions.c',
@@ -222,8 +223,9 @@ front_etcd = declare_dependency(link_with: front_etcd_lib, include_directories: 
 front_statistics_lib = static_library(
     'front_statistics',
     'statistics/series.c',
+    'statistics/shard_rows.c',
     'statistics/table.c',
     include_directories: inc,
-    dependencies: [base, front, front_redis, front_etcd, node, kv, store, io],
+    dependencies: [base, front, front_redis, front_etcd, shards, node, kv, store, io],
 )
 front_statistics = declare_dependency(link_with: front_statistics_lib, include_directories: inc)

@@ -14,6 +14,7 @@
 
 struct admin_request;
 struct kvapp_node;
+struct health;
 struct loans;
 struct peers;
 
@@ -79,6 +80,8 @@ struct node_callbacks {
     struct client_totals (*measure_clients)(const struct kvapp_node *node);
     /* False after a start, until the server has the current users and so can admit any client. */
     bool (*admits_clients)(const struct kvapp_node *node);
+    /* Adds the findings about shards. Returns false if this server's shard serves no keys. */
+    bool (*check_shards)(const struct kvapp_node *node, struct health *health);
 };
 
 #endif

@@ -14,6 +14,7 @@ server_lib = static_library(
     'readiness.c',
     'recovery.c',
     'server.c',
+    'shard_health.c',
     'turn.c',
     include_directories: inc,
     dependencies: [

@@ -8,6 +8,7 @@
 #include "node/health/health.h"
 #include "node/node.h"
 #include "server/server.h"
+#include "shards/shards.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -36,6 +37,9 @@ static enum readiness_state find_state(struct kvapp_node *node)
     if (level_awaited_founder(node) != NULL) {
         return READINESS_FOUNDING;
     }
+    if (node->front->shards->obstacle != NULL) {
+        return READINESS_NO_SHARD;
+    }
     struct health health;
     view_health(node, HEALTH_PUBLIC, &health);
     return health.takes_clients ? READINESS_READY : READINESS_UNHEALTHY;
@@ -51,7 +55,8 @@ static void log_wait(struct kvapp_node *node, enum readiness_state state)
         [READINESS_UNHEALTHY] = "run `kvapp client health` for the cause",
     };
     if (state != READINESS_FOUNDING) {
-        TRACE(&node->trace, TRACE_INFO, "not ready yet: %s", reasons[state]);
+        TRACE(&node->trace, TRACE_INFO, "not ready yet: %s",
+              state == READINESS_NO_SHARD ? node->front->shards->obstacle : reasons[state]);
         return;
     }
     const struct raft_member *absent = level_awaited_founder(node);
@@ -140,7 +145,8 @@ static void log_commands(struct kvapp_node *node)
     char port[PORT_TEXT_SIZE_MAX];
     if (address_split(connectable(node->config.client_address).text, host, port)) {
         buf_clear(&line);
-        buf_print(&line, "or with: redis-cli -h %s -p %s", host, port);
+        buf_print(&line, "or with: redis-cli%s -h %s -p %s",
+                  node->front->shards->is_sharded ? " -c" : "", host, port);
         put_access(node, &of_redis, &line);
         TRACE(&node->trace, TRACE_INFO, "%.*s", (int)line.size, (const char *)line.data);
     }

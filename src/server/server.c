@@ -20,6 +20,7 @@
 #include "node/search/linker.h"
 #include "peers/peers.h"
 #include "server/options.h"
+#include "server/shard_health.h"
 #include "shards/shards.h"
 #include "state/commands/check.h"
 
@@ -213,6 +214,7 @@ static const struct node_callbacks callbacks = {
     .stage_duties = etcd_duties_stage,
     .measure_clients = measure_clients,
     .admits_clients = login_has_current_users,
+    .check_shards = shard_health_check,
 };
 
 static void init_node(struct kvapp_node *node, const struct node_config *config,
@@ -270,6 +272,15 @@ static void accept_link(struct kvapp_node *node, struct io_stream *stream, struc
     shards_accept(node->front->shards, stream, hello);
 }
 
+static void put_console_url(const struct kvapp_node *node, char ret_url[SHARD_URL_SIZE])
+{
+    if (node->config.proxy_host[0] != '\0' && node->front->http_address[0] != '\0') {
+        (void)snprintf(ret_url, SHARD_URL_SIZE, "%s", node->options.http_url);
+    } else {
+        (void)http_cluster_url(node->front, ret_url, SHARD_URL_SIZE);
+    }
+}
+
 static struct shards *make_shards(struct kvapp_node *node)
 {
     node->peers->on_link = accept_link;
@@ -279,6 +290,7 @@ static struct shards *make_shards(struct kvapp_node *node)
                                             .options = &node->options,
                                             .trace = &node->trace,
                                             .tls = &node->tls,
+                                            .put_console_url = put_console_url,
                                             .on_publication = pubsub_shards_receive,
                                             .on_link_closed = pubsub_shards_forget});
 }

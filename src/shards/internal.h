@@ -56,6 +56,12 @@ struct user_copy {
     uint64_t version_before; /* the complete version when that page was submitted */
 };
 
+/* Since when a shard has had the same version of the users, although a newer one exists. */
+struct users_lag {
+    uint64_t version;
+    uint64_t since_ms; /* 0: it has the newest one, or is unreachable */
+};
+
 struct shard_server {
     struct shards shared;
     struct shards_host host;
@@ -82,6 +88,7 @@ struct shard_server {
     uint64_t look_ms;           /* as it also does at this time. */
     struct shard_status status; /* the last one that was sent */
     uint64_t status_ms;
+    struct users_lag users_lags[SHARDS_MAX];
 
     struct user_copy copy;
     struct caller changes_caller;
@@ -162,6 +169,13 @@ void status_tell(struct link *link);
 int status_take(struct link *link, struct slice payload);
 /* Returns the newest version of the users that a shard is known to have. */
 uint64_t status_users_version(const struct shard_server *server, unsigned shard);
+
+/* ---- overview.c ---- */
+
+/* Fills the fields of a status that come from this server's health, and its console. */
+void overview_describe_own(const struct shard_server *server, struct shard_status *status);
+/* Notes which shards lack the newest users. */
+void overview_step(struct shard_server *server);
 
 /* ---- user_copy.c ---- */
 

@@ -5,6 +5,7 @@ shards_lib = static_library(
     'directory.c',
     'link.c',
     'links.c',
+    'overview.c',
     'shards.c',
     'status.c',
     'user_copy.c',

@@ -41,6 +41,7 @@ static void look(struct shard_server *server)
         directory_step(server);
         user_copy_step(server);
         status_step(server);
+        overview_step(server);
     }
 }
 

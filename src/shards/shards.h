@@ -22,6 +22,8 @@ struct shards_host {
     const struct kvapp_node_options *options;
     const struct trace *trace;
     const struct node_tls *tls;
+    /* Writes where browsers find this server's console, or "". */
+    void (*put_console_url)(const struct kvapp_node *node, char ret_url[SHARD_URL_SIZE]);
     /* Takes a published message that has arrived on the link with this number. Returns as a
      * frame_reader_fn does. */
     int (*on_publication)(struct kvapp_node *node, uint64_t link, struct slice payload);

@@ -38,7 +38,8 @@ static struct shard_status own_status(const struct shard_server *server)
 
 void status_tell(struct link *link)
 {
-    const struct shard_status status = own_status(link->server);
+    struct shard_status status = own_status(link->server);
+    overview_describe_own(link->server, &status);
     shard_status_encode(&status, link_begin_message(link));
     link_end_message(link);
 }
@@ -53,9 +54,10 @@ static bool is_news(const struct shard_status *a, const struct shard_status *b)
 
 void status_step(struct shard_server *server)
 {
-    const struct shard_status status = own_status(server);
+    struct shard_status status = own_status(server);
     const uint64_t now_ms = shard_now_ms(server);
     if (now_ms >= server->status_ms || is_news(&status, &server->status)) {
+        overview_describe_own(server, &status);
         server->status = status;
         server->status_ms = now_ms + shard_heartbeat_ms(server);
         EACH_LINK (server, link) {

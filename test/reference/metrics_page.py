@@ -13,8 +13,9 @@ import markdown
 import resp
 from certificates import Authority
 from cluster import HOST, Cluster, Environment, Server
+from shards import Shards
 
-TABLE = pathlib.Path(__file__).resolve().parents[2] / "src/front/statistics/table.c"
+TABLES = pathlib.Path(__file__).resolve().parents[2] / "src/front/statistics"
 # The page lists the values of these labels. Those of other labels depend on the cluster.
 ENUMERATED_LABELS = ("event", "of", "phase", "problem", "protocol", "result")
 
@@ -44,6 +45,9 @@ NOTES = {
     "kvapp_key_hits_total":
         "Hits and misses are counted by the server that executes the command. Reads in scripts are "
         "not counted.",
+    "kvapp_shard_up":
+        "The label `of_shard` names the shard that a series describes. The scrape configuration "
+        "adds `shard`, which is that of the server.",
     "grpc_server_started_total":
         "Subtract the handled calls to get the open ones, such as watch streams.",
     "etcd_server_proposals_committed_total": "One entry may contain many writes.",
@@ -108,18 +112,27 @@ def missing_from(metrics: dict[str, Metric], wanted: set[str]) -> list[str]:
 
 def names_in_source() -> set[str]:
     """The metrics of the table's rows, in which a type follows the name."""
-    names = re.findall(r'"(\w+)",\s+[A-Z]+,', TABLE.read_text(encoding="utf-8"))
-    assert names, "%s has no rows" % TABLE
+    source = "".join(path.read_text(encoding="utf-8") for path in TABLES.glob("*.c"))
+    names = re.findall(r'"(\w+)",\s+[A-Z]+,', source)
+    assert names, "%s has no rows" % TABLES
     return set(names)
+
+
+def add_metrics_of_shards(metrics: dict[str, Metric], server: Server) -> None:
+    of_shard = parse(fetch(server.http_address, "/metrics"))
+    metrics.update({name: metric for name, metric in of_shard.items()
+                    if name.startswith("kvapp_shard") or name == "kvapp_problem"})
 
 
 def all_metrics(env: Environment, cluster: Cluster) -> dict[str, Metric]:
     wanted = names_in_source() | set(NOTES)
+    shards = Shards(env, 2, arguments=["--memory-max", "1G"]).start()
     deadline = time.monotonic() + 20
     while True:
         leader = cluster.wait_leader()
         use_features(env, cluster, leader)
         metrics = parse(fetch(leader.http_address, "/metrics"))
+        add_metrics_of_shards(metrics, shards.servers[0])
         missing = missing_from(metrics, wanted)
         if not missing:
             return metrics

@@ -29,7 +29,8 @@ FOR_FRONTS = ["node/interface/%s.h" % name
               for name in ("submit", "view", "health", "observe", "snapshot_reader", "script_host",
                            "migration", "log_reader", "indexes")] + [
     "node/requests/request.h", "node/config.h", "node/latency_monitor.h", "node/tls.h",
-    "node/memory/account.h", "peers/messages.h", "peers/reports.h", "shards/shards.h"]
+    "node/memory/account.h", "peers/messages.h", "peers/reports.h", "shards/shards.h",
+    "shards/overview.h"]
 FOR_TOOLS = [
     "client", "command", "config", "history", "node", "program", "protocol", "server",
     "server/configuration", "state/access", "state/commands", "state/etcd", "state/machine",
@@ -80,7 +81,7 @@ ARROWS = {
         "command", "io", "node", "protocol", "state/commands", "storage", "state/scripts/script.h"],
     "shards": [
         "command", "io", "protocol", "state/commands", "node/interface/submit.h",
-        "node/interface/view.h", "node/config.h", "node/tls.h"],
+        "node/interface/view.h", "node/interface/health.h", "node/config.h", "node/tls.h"],
     "front/web/pages": [],
     "front": FOR_FRONTS + [
         "command", "front/web/pages", "io", "protocol", "state/access", "state/commands",

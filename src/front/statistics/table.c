@@ -20,10 +20,12 @@
 #include "front/redis/members.h"
 #include "front/redis/replication/replica.h"
 #include "front/statistics/series.h"
+#include "front/statistics/shard_rows.h"
 #include "io/process.h"
 #include "node/interface/indexes.h"
 #include "node/interface/migration.h"
 #include "peers/reports.h"
+#include "shards/shards.h"
 #include "state/etcd/keyspace.h"
 
 #include <limits.h>
@@ -525,6 +527,7 @@ static void cluster_rows(struct front *front, struct renderer *renderer)
         {"cluster_enabled", .value = members_mode(front) != KVAPP_REDIS_STANDALONE},
     };
     RENDER(renderer, rows);
+    shard_statistics_rows(front, renderer);
 }
 
 /* ---- health ---- */
@@ -587,6 +590,9 @@ static void health_rows(struct front *front, struct renderer *renderer)
     RENDER(renderer, rows);
     for (size_t i = 0; i < HEALTH_PROBLEM_COUNT; i++) {
         const char *problem = health_problem_name((enum health_problem)i);
+        if (health_problem_is_of_shards((enum health_problem)i) && !front->shards->is_sharded) {
+            continue;
+        }
         (void)snprintf(field, sizeof field, "problem_%s", problem);
         const struct statistic row[] = {
             {field, "kvapp_problem", GAUGE,

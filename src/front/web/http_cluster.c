@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "front/front.h"
 #include "front/statistics.h"
+#include "front/web/http_shards.h"
 #include "front/web/http_status.h"
 #include "front/web/panels.h"
 #include "io/process.h"
@@ -14,16 +15,25 @@
 
 /* ---- this server ---- */
 
+bool http_cluster_url(const struct front *front, char *ret_url, size_t size)
+{
+    if (front->http_address[0] == '\0' || front->config->is_witness) {
+        ret_url[0] = '\0';
+        return false;
+    }
+    (void)snprintf(ret_url, size, "http%s://%s/", front->tls->mode == KVAPP_TLS_REQUIRE ? "s" : "",
+                   front->http_address);
+    return true;
+}
+
 static void put_http(const struct front *front, struct buf *out)
 {
     char url[sizeof front->http_address + 16];
-    if (front->http_address[0] == '\0' || front->config->is_witness) {
+    if (http_cluster_url(front, url, sizeof url)) {
+        json_put_text(out, "http", url);
+    } else {
         json_put_null(out, "http");
-        return;
     }
-    (void)snprintf(url, sizeof url, "http%s://%s/",
-                   front->tls->mode == KVAPP_TLS_REQUIRE ? "s" : "", front->http_address);
-    json_put_text(out, "http", url);
 }
 
 static void put_witness(bool is_witness, struct buf *out)
@@ -196,5 +206,6 @@ void http_cluster_write(struct front *front, struct buf *out)
     }
     buf_put_u8(out, ']');
     panels_put_migration(front, out);
+    http_shards_put_overview(front, out);
     buf_print(out, "}\n");
 }

@@ -2,6 +2,9 @@
 #ifndef FRONT_WEB_HTTP_CLUSTER_H
 #define FRONT_WEB_HTTP_CLUSTER_H
 
+#include <stdbool.h>
+#include <stddef.h>
+
 struct buf;
 struct front;
 
@@ -11,5 +14,8 @@ void http_cluster_write(struct front *front, struct buf *out);
 
 /* Appends this server's element of `members`: what /status says, and more. */
 void http_cluster_write_own(struct front *front, struct buf *out);
+
+/* Writes the URL of this server's own HTTP port. Returns false, and writes "", if it has none. */
+bool http_cluster_url(const struct front *front, char *ret_url, size_t size);
 
 #endif

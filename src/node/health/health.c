@@ -481,8 +481,10 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
     struct health *health = ret_health;
     *health = (struct health){0};
     measure(node, health);
+    bool shard_serves = false;
     if (node->shared.state == NODE_SERVING) {
         check_serving(node, health);
+        shard_serves = node->shared.callbacks->check_shards(node, health);
     } else if (node->shared.state == NODE_STARTING) {
         health_add(health, HEALTH_STARTING, node->config.id,
                    node->lacks_data ? "node %" PRIu64
@@ -502,12 +504,12 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
         check_protections(node, health);
     }
     const bool leads = node->core.role == RAFT_LEADER;
-    health->serves_reads = node->shared.state == NODE_SERVING && !node->config.is_witness &&
-                           (reaches_leader(node) || MUTATION(ready_without_leader)) &&
-                           !health->has[HEALTH_NO_MEMBER] && !health->has[HEALTH_HELD] &&
-                           !health->has[HEALTH_DIVERGED] && !health->has[HEALTH_STARTING] &&
-                           !state_machine_lacks_memory(&node->machine) &&
-                           !catch_up_awaits_snapshot(node);
+    health->serves_reads =
+        node->shared.state == NODE_SERVING && !node->config.is_witness && shard_serves &&
+        (reaches_leader(node) || MUTATION(ready_without_leader)) &&
+        !health->has[HEALTH_NO_MEMBER] && !health->has[HEALTH_HELD] &&
+        !health->has[HEALTH_DIVERGED] && !health->has[HEALTH_STARTING] &&
+        !state_machine_lacks_memory(&node->machine) && !catch_up_awaits_snapshot(node);
     health->takes_clients = health->serves_reads && !other_cluster_refuses_writes(node);
     health->serves_writes = health->takes_clients && !health->has[HEALTH_MEMORY_FULL] &&
                             !(MUTATION(unready_for_minority) && health->has[HEALTH_MEMBER_AWAY]) &&

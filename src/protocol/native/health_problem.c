@@ -44,6 +44,10 @@ static const char *const names[HEALTH_PROBLEM_COUNT] = {
     [HEALTH_WITNESS_DAMAGED] = "witness_damaged",
     [HEALTH_WITNESS_DISK] = "witness_disk_low",
     [HEALTH_WITNESS_LEVEL] = "witness_level",
+    [HEALTH_SHARD_NOT_SERVING] = "shard_not_serving",
+    [HEALTH_SHARD_UNAVAILABLE] = "shard_unavailable",
+    [HEALTH_SHARD_USERS] = "shard_users_behind",
+    [HEALTH_SHARD_PROBLEM] = "shard_problem",
 };
 
 const char *health_problem_name(enum health_problem problem)

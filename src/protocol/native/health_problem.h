@@ -1,6 +1,9 @@
-/* The problems that a server reports, by name, in admin responses, INFO and metrics. */
+/* The problems that a server reports, by name, in admin responses, INFO and metrics. Shards
+ * exchange their numbers, so add new ones at the end. */
 #ifndef PROTOCOL_NATIVE_HEALTH_PROBLEM_H
 #define PROTOCOL_NATIVE_HEALTH_PROBLEM_H
+
+#include <stdbool.h>
 
 enum health_problem {
     HEALTH_STARTING,      /* The server is still loading its data. */
@@ -48,8 +51,18 @@ enum health_problem {
     HEALTH_WITNESS_DAMAGED, /* witness: its newest snapshot or its log is damaged */
     HEALTH_WITNESS_DISK,    /* witness: the next snapshot does not fit on its disk */
     HEALTH_WITNESS_LEVEL,   /* witness: the cluster's feature level is too low for it */
+    /* only in clusters with shards */
+    HEALTH_SHARD_NOT_SERVING, /* This shard is not assembled, was replaced, or lacks the users. */
+    HEALTH_SHARD_UNAVAILABLE, /* Another shard does not serve its keys. */
+    HEALTH_SHARD_USERS,       /* A shard lacks a change of the users or settings. */
+    HEALTH_SHARD_PROBLEM,     /* Another shard serves, but reports problems. */
     HEALTH_PROBLEM_COUNT,
 };
+
+static inline bool health_problem_is_of_shards(enum health_problem problem)
+{
+    return problem >= HEALTH_SHARD_NOT_SERVING && problem <= HEALTH_SHARD_PROBLEM;
+}
 
 /* Returns a machine-readable name, such as "disk_full". */
 const char *health_problem_name(enum health_problem problem);

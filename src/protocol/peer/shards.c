@@ -1,5 +1,6 @@
 #include "protocol/peer/shards.h"
 
+#include "base/fixed_text.h"
 #include "protocol/native/message.h"
 
 static void shard_hello_fields(struct codec *codec, struct shard_hello *hello)
@@ -19,7 +20,7 @@ static void shard_status_fields(struct codec *codec, struct shard_status *status
     codec_u64(codec, &status->leader);
     codec_u64(codec, &status->commit_index);
     codec_u64(codec, &status->users_version);
-    codec_flags(codec, &status->is_serving, &status->offers_users, NULL);
+    codec_flags(codec, &status->is_serving, &status->offers_users, &status->serves_writes);
     codec_count(codec, &status->reachable_count, MEMBERS_MAX);
     for (size_t i = 0; i < status->reachable_count; i++) {
         codec_u64(codec, &status->reachable[i]);
@@ -27,6 +28,15 @@ static void shard_status_fields(struct codec *codec, struct shard_status *status
     codec_u64(codec, &status->key_count);
     codec_u64(codec, &status->memory);
     codec_u64(codec, &status->memory_max);
+    codec_u64(codec, &status->problems);
+    struct slice console =
+        codec->out != NULL ? slice_of_string(status->console) : (struct slice){0};
+    codec_sized(codec, &console);
+    codec_require(codec, console.size < sizeof status->console &&
+                             (console.size == 0 || memchr(console.data, 0, console.size) == NULL));
+    if (codec->out == NULL) {
+        text_copy(status->console, sizeof status->console, console);
+    }
 }
 
 DEFINE_MESSAGE(shard_status, FRAME_SHARD_STATUS)

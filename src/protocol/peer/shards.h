@@ -15,6 +15,8 @@ struct shard_hello {
     struct slice refusal; /* why the sender closes the link; empty: it does not */
 };
 
+enum { SHARD_URL_SIZE = 320 };
+
 /* How a member sees its own shard. It is sent on each change, and as a heartbeat. */
 struct shard_status {
     uint64_t from; /* the id of the member */
@@ -27,8 +29,11 @@ struct shard_status {
     size_t reachable_count;
     uint64_t reachable[MEMBERS_MAX]; /* ids of members */
     uint64_t key_count;
-    uint64_t memory;     /* bytes of the data */
-    uint64_t memory_max; /* of the member */
+    uint64_t memory;              /* bytes of the data */
+    uint64_t memory_max;          /* of the member */
+    bool serves_writes;           /* as in the member's health */
+    uint64_t problems;            /* of its health: bit N is number N of enum health_problem */
+    char console[SHARD_URL_SIZE]; /* the URL of its web console; empty: it has none */
 };
 
 /* The encoding of command/shard_directory.h. */

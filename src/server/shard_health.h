@@ -1,0 +1,16 @@
+/*
+ * The health problems of a sharded cluster. The node knows nothing of shards, so it calls this.
+ * Another shard's problem is reported here too, but never makes this server unready.
+ */
+#ifndef SERVER_SHARD_HEALTH_H
+#define SERVER_SHARD_HEALTH_H
+
+#include <stdbool.h>
+
+struct health;
+struct kvapp_node;
+
+/* The callback `check_shards` of node/callbacks.h. */
+bool shard_health_check(const struct kvapp_node *node, struct health *health);
+
+#endif
