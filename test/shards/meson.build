@@ -1,5 +1,6 @@
 # Sharded clusters of real servers.
 foreach file : [
+    'test_console.py',
     'test_health.py',
     'test_routing.py',
     'test_shell.py',

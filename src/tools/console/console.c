@@ -25,13 +25,19 @@ enum {
 
 static const char name[] = "console";
 
+/* The cluster, or one of its shards. */
+struct target {
+    struct upstreams upstreams;
+    struct discovery discovery;
+};
+
 struct console {
     const struct options *options;
     struct cli_connection connection;
     struct kvapp_client *client; /* owns the event loop and the TLS settings */
     struct wires wires;
-    struct upstreams upstreams;
-    struct discovery discovery;
+    struct target *targets[SHARDS_MAX + 1]; /* The first one serves the paths without a shard. */
+    size_t target_count;
     struct routes routes;
     struct relays relays;
     struct io_listener *listener;
@@ -60,10 +66,24 @@ static bool is_interrupted(void *context)
     return interrupt_pending();
 }
 
-/* Returns whether a member is available. */
+static struct target *add_target(struct console *console, struct kvapp_client *client)
+{
+    struct target *target = memory_new(1, sizeof *target);
+    target->upstreams.wires = &console->wires;
+    target->upstreams.tls = console->client->access->tls;
+    target->upstreams.timeout_us = client->timeout_us;
+    target->discovery = (struct discovery){.client = client, .upstreams = &target->upstreams};
+    for (size_t i = 0; i < client->members.count; i++) {
+        upstreams_configure(&target->upstreams, client->endpoints[i].connection.address);
+    }
+    console->targets[console->target_count++] = target;
+    return target;
+}
+
+/* Returns whether a member of the first target is available. */
 static bool await_probes(struct console *console)
 {
-    struct upstreams *upstreams = &console->upstreams;
+    struct upstreams *upstreams = console->routes.upstreams;
     upstreams_step(upstreams);
     while (upstreams_choose(upstreams, 0) == NULL && upstreams_are_pending(upstreams, 0) &&
            !interrupt_pending()) {
@@ -73,17 +93,34 @@ static bool await_probes(struct console *console)
     return upstreams_choose(upstreams, 0) != NULL;
 }
 
+/* Asks the shards of --cluster in turn, since any one is enough to start. Returns the result of the
+ * last attempt, and its client. */
+static int list_members(struct console *console, struct kvapp_client **ret_client,
+                        struct kvapp_peers *ret_peers)
+{
+    const struct kvapp_client_options *options = &console->connection.options;
+    const size_t count = options->has_shard ? 1 : address_list_count_shards(options->cluster);
+    *ret_client = console->client;
+    int err = kvapp_members(console->client, ret_peers);
+    for (uint32_t shard = 1;
+         shard < count && err != 0 && err != KV_ERR_LOGIN && !interrupt_pending(); shard++) {
+        err = kvapp_shard_client(console->client, shard, ret_client);
+        err = err != 0 ? err : kvapp_members(*ret_client, ret_peers);
+    }
+    return err;
+}
+
 /* The native request checks TLS and the login, with the same messages as in `kvapp client`. */
 static int reach_cluster(struct console *console)
 {
-    struct kvapp_client *client = console->client;
+    struct kvapp_client *client = NULL;
     struct kvapp_peers peers;
-    const int err = kvapp_members(client, &peers);
+    const int err = list_members(console, &client, &peers);
     char detail[sizeof client->error];
-    text_copy(detail, sizeof detail, slice_of_string(kvapp_client_error(client)));
-    for (size_t i = 0; i < client->members.count; i++) {
-        upstreams_configure(&console->upstreams, client->endpoints[i].connection.address);
-    }
+    text_copy(detail, sizeof detail, slice_of_string(kvapp_client_error(console->client)));
+    struct target *target = add_target(console, client);
+    console->routes.upstreams = &target->upstreams;
+    relays_init(&console->relays, &console->routes);
     if (err != 0) {
         /* A server that accepts no more clients still serves the console. */
         const bool may_be_full = err == KV_ERR_CONNECTION && advice_for(0, detail, false) == NULL;
@@ -97,15 +134,43 @@ static int reach_cluster(struct console *console)
     }
     /* The configured servers come first, because the first response identifies the cluster. */
     (void)await_probes(console);
-    discovery_take(&console->discovery, &peers);
+    discovery_take(&target->discovery, &peers);
     if (await_probes(console) || interrupt_pending()) {
         return EXIT_DONE;
     }
     struct buf sentence = {0};
-    upstreams_explain(&console->upstreams, 0, &sentence);
+    upstreams_explain(&target->upstreams, 0, &sentence);
     (void)tool_error(name, EXIT_NO_ANSWER, "%.*s", SHOWN(sentence));
     buf_done(&sentence);
     return EXIT_NO_ANSWER;
+}
+
+/* A shard that is down now is used as soon as it is up. */
+static void add_other_shards(struct console *console)
+{
+    struct routes *routes = &console->routes;
+    uint32_t count = 0;
+    if (routes->upstreams->shard < SHARDS_MAX) {
+        routes->shards[routes->upstreams->shard] = routes->upstreams;
+    }
+    if (kvapp_shard_count(console->client, &count) != 0) {
+        (void)fprintf(stderr, "Note: only shard %u is available: %s\n", routes->upstreams->shard,
+                      kvapp_client_error(console->client));
+    }
+    routes->shard_count = count;
+    for (uint32_t shard = 0; shard < count; shard++) {
+        struct kvapp_client *client = NULL;
+        if (routes->shards[shard] != NULL) {
+            continue;
+        }
+        if (kvapp_shard_client(console->client, shard, &client) != 0) {
+            (void)fprintf(stderr, "Note: %s\n", kvapp_client_error(console->client));
+            continue;
+        }
+        routes->shards[shard] = &add_target(console, client)->upstreams;
+        routes->shards[shard]->is_shard = true;
+        routes->shards[shard]->shard = shard;
+    }
 }
 
 static int listen_on(struct console *console, uint64_t port)
@@ -176,8 +241,10 @@ static void serve(struct console *console)
     }
     while (!interrupt_pending()) {
         run_turn(console);
-        discovery_step(&console->discovery);
-        upstreams_step(&console->upstreams);
+        for (size_t i = 0; i < console->target_count; i++) {
+            discovery_step(&console->targets[i]->discovery);
+            upstreams_step(&console->targets[i]->upstreams);
+        }
         relays_step(&console->relays);
         if (desktop_poll(&console->desktop)) {
             print_link(console, link);
@@ -194,7 +261,9 @@ static void stop(struct console *console)
     }
     relays_done(&console->relays);
     client_fail_all(console->client, KV_ERR_STOPPED);
-    upstreams_done(&console->upstreams);
+    for (size_t i = 0; i < console->target_count; i++) {
+        upstreams_done(&console->targets[i]->upstreams);
+    }
     while (console->wires.count > 0) {
         run_turn(console);
     }
@@ -205,16 +274,13 @@ static int run(struct console *console)
 {
     struct kvapp_client *client = console->client;
     console->wires.io = client->loop->io;
-    console->upstreams.wires = &console->wires;
-    console->upstreams.tls = client->access->tls;
-    console->upstreams.timeout_us = client->timeout_us;
-    console->discovery = (struct discovery){.client = client, .upstreams = &console->upstreams};
-    console->routes.upstreams = &console->upstreams;
     put_authorization(client->access, &console->routes.authorization);
-    relays_init(&console->relays, &console->routes);
     interrupt_hold_all();
     kvapp_client_interrupt_when(client, is_interrupted, NULL);
     int exit_status = reach_cluster(console);
+    if (exit_status == EXIT_DONE && console->routes.upstreams->is_shard) {
+        add_other_shards(console);
+    }
     if (exit_status == EXIT_DONE && !interrupt_pending()) {
         exit_status = start_listening(console);
     }
@@ -252,6 +318,9 @@ int console_main(const struct options *options)
         exit_status = tool_error(name, EXIT_USAGE, "%s", connection->reason);
     }
     kvapp_client_free(console->client);
+    for (size_t i = 0; i < console->target_count; i++) {
+        free(console->targets[i]);
+    }
     free(console);
     return exit_status;
 }

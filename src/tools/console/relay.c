@@ -127,7 +127,7 @@ static bool has_moved(const struct relay *relay, const struct upstream *chosen)
 static void retry_after_failure(struct relay *relay, const char *error)
 {
     if (!relay->reuses_tunnel) {
-        upstreams_report_failure(relay->routes->upstreams, relay->tunnel.wire->address, error);
+        upstreams_report_failure(relay->forward.upstreams, relay->tunnel.wire->address, error);
     }
     tunnel_close(&relay->tunnel);
     relay->phase = RELAY_CONNECTING;
@@ -135,7 +135,7 @@ static void retry_after_failure(struct relay *relay, const char *error)
 
 static void open_tunnel(struct relay *relay)
 {
-    struct upstreams *upstreams = relay->routes->upstreams;
+    struct upstreams *upstreams = relay->forward.upstreams;
     const struct upstream *chosen = upstreams_choose(upstreams, relay->forward.member);
     if (chosen == NULL && upstreams_are_pending(upstreams, relay->forward.member)) {
         return;
@@ -156,7 +156,7 @@ static void open_tunnel(struct relay *relay)
 
 static void step_connecting(struct relay *relay)
 {
-    struct upstreams *upstreams = relay->routes->upstreams;
+    struct upstreams *upstreams = relay->forward.upstreams;
     struct tunnel *tunnel = &relay->tunnel;
     char error[TUNNEL_ERROR_SIZE];
     if (tunnel->state != TUNNEL_CLOSED) {
@@ -180,7 +180,7 @@ static void step_connecting(struct relay *relay)
 
 static bool is_member_lost(const struct relay *relay)
 {
-    struct upstreams *upstreams = relay->routes->upstreams;
+    struct upstreams *upstreams = relay->forward.upstreams;
     const struct wire *wire = relay->tunnel.wire;
     return wire_idle_us(wire) >= upstreams->timeout_us &&
            upstreams_is_lost(upstreams, wire->address);
@@ -207,7 +207,7 @@ static void step_waiting(struct relay *relay)
     } else if (wire_has_ended(wire)) {
         retry_after_failure(relay, wire->error);
     } else if (has_moved(relay,
-                         upstreams_choose(relay->routes->upstreams, relay->forward.member))) {
+                         upstreams_choose(relay->forward.upstreams, relay->forward.member))) {
         relay->phase = RELAY_CONNECTING;
     }
 }

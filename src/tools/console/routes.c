@@ -58,8 +58,8 @@ static void put_file(const struct page_file *file, const struct http_server *ser
     buf_done(&body);
 }
 
-static void put_members(struct upstreams *upstreams, const struct http_server *server,
-                        struct buf *out)
+static void put_members(const struct routes *routes, struct upstreams *upstreams,
+                        const struct http_server *server, struct buf *out)
 {
     struct buf body = {0};
     buf_put_u8(&body, '{');
@@ -71,38 +71,55 @@ static void put_members(struct upstreams *upstreams, const struct http_server *s
             buf_print(&body, "%" PRIu64, one->id);
         }
     }
-    buf_print(&body, "]}\n");
+    buf_put_u8(&body, ']');
+    if (routes->shard_count > 0) {
+        json_put_number(&body, "shard", upstreams->shard);
+        json_put_number(&body, "shard_count", routes->shard_count);
+    }
+    buf_print(&body, "}\n");
     put_head(200, out);
     http_put_body(server, "application/json", buf_slice(&body), out);
     buf_done(&body);
 }
 
 /* Without the slash, a browser would look for the files of the page one level up. */
-static void put_redirection(uint64_t member, const struct http_server *server, struct buf *out)
+static void put_redirection(struct slice path, const struct http_server *server, struct buf *out)
 {
     put_head(307, out);
-    buf_print(out, "Location: /node/%" PRIu64 "/\r\n", member);
+    buf_print(out, "Location: %.*s/\r\n", SHOWN(path));
     http_put_body(server, plain, slice_of(NULL, 0), out);
 }
 
 /* ---- requests ---- */
 
-/* Removes "/node/ID" from the path, and returns the id. Returns 0 if the path names no member. */
-static uint64_t take_member(struct slice *path)
+/* Removes a prefix such as "/node/" from the path if a number of at least `min` follows it, and
+ * that number. Returns whether it did. */
+static bool take_number(struct slice *path, const char *name, uint64_t min, uint64_t *ret_number)
 {
-    const struct slice prefix = slice_of_string("/node/");
+    const struct slice prefix = slice_of_string(name);
     if (!slice_has_prefix(*path, prefix)) {
-        return 0;
+        return false;
     }
     const uint8_t *digits = path->data + prefix.size;
     const uint8_t *slash = memchr(digits, '/', path->size - prefix.size);
     const uint8_t *end = slash == NULL ? slice_end(*path) : slash;
-    uint64_t id = 0;
-    if (!number_parse_digits(slice_of(digits, (size_t)(end - digits)), &id) || id == 0) {
-        return 0;
+    uint64_t number = 0;
+    if (!number_parse_digits(slice_of(digits, (size_t)(end - digits)), &number) || number < min) {
+        return false;
     }
     *path = slice_of(end, (size_t)(slice_end(*path) - end));
-    return id;
+    *ret_number = number;
+    return true;
+}
+
+/* Removes "/shard/N" from the path, and returns the servers for the request, or NULL. */
+static struct upstreams *take_shard(const struct routes *routes, struct slice *path)
+{
+    uint64_t shard = 0;
+    if (!routes->upstreams->is_shard || !take_number(path, "/shard/", 0, &shard)) {
+        return routes->upstreams;
+    }
+    return shard < SHARDS_MAX ? routes->shards[shard] : NULL;
 }
 
 static const struct page_file *find_file(struct slice path)
@@ -147,7 +164,9 @@ bool routes_take(struct routes *routes, const struct http_request *request,
                  struct forward *ret_forward)
 {
     struct slice path = request->path;
-    const uint64_t member = take_member(&path);
+    struct upstreams *upstreams = take_shard(routes, &path);
+    uint64_t member = 0;
+    (void)take_number(&path, "/node/", 1, &member);
     const bool is_read = request->method == HTTP_GET || request->method == HTTP_HEAD;
     const bool is_for_proxy = is_read && slice_is_word(path, "/proxy");
     struct http_refusal refusal;
@@ -159,16 +178,22 @@ bool routes_take(struct routes *routes, const struct http_request *request,
         gate_redeem(&routes->gate, request, sender);
     }
     const struct page_file *file = is_read ? find_file(path) : NULL;
-    if (path.size == 0) {
-        put_redirection(member, server, out);
+    if (upstreams == NULL) {
+        routes_put_refusal(server, 404,
+                           slice_of_string("kvapp console knows no servers of this shard: see its "
+                                           "output, and restart it once the shard is assembled"),
+                           out);
+    } else if (path.size == 0) {
+        put_redirection(request->path, server, out);
     } else if (file != NULL) {
         put_file(file, server, out);
     } else if (!gate_admits(&routes->gate, request, &refusal) ||
                !is_forwardable(request, &refusal)) {
         routes_put_refusal(server, refusal.status, slice_of_string(refusal.sentence), out);
     } else if (is_for_proxy) {
-        put_members(routes->upstreams, server, out);
+        put_members(routes, upstreams, server, out);
     } else {
+        ret_forward->upstreams = upstreams;
         ret_forward->member = member;
         buf_clear(&ret_forward->head);
         build_head(routes, request, path, server->is_last, &ret_forward->head);

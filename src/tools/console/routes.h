@@ -5,7 +5,9 @@
  *     /proxy               redeems the token, and lists the available members
  *     all other paths      forwarded, with the proxy's login
  *
- * Each path also exists below /node/ID, where requests are forwarded only to that member.
+ * Each path also exists below /node/ID, where requests are forwarded only to that member. With
+ * shards, all of these also exist below /shard/N. Without that prefix, they use the first shard
+ * that was available at startup.
  */
 #ifndef TOOLS_CONSOLE_ROUTES_H
 #define TOOLS_CONSOLE_ROUTES_H
@@ -16,12 +18,15 @@
 
 struct routes {
     struct gate gate;
-    struct upstreams *upstreams;
+    struct upstreams *upstreams; /* for paths that name no shard */
+    size_t shard_count;
+    struct upstreams *shards[SHARDS_MAX]; /* NULL: its addresses could not be resolved */
     struct buf authorization; /* the header with its line end; empty: there is no user name */
 };
 
 /* A request for a member. */
 struct forward {
+    struct upstreams *upstreams;
     uint64_t member; /* its id; 0: any */
     struct buf head;
 };

@@ -126,12 +126,18 @@ static const char *take_identity(struct upstreams *upstreams, struct upstream *s
     json_t *session = json_loadb((const char *)server->body.data, server->body.size, 0, NULL);
     const uint64_t id = (uint64_t)json_integer_value(json_object_get(session, "id"));
     const char *cluster = json_string_value(json_object_get(session, "cluster"));
+    const json_t *shard = json_object_get(session, "shard");
     const char *error = NULL;
     if (id == 0 || cluster == NULL || cluster[strspn(cluster, "0")] == '\0') {
         error = "the server has not joined a cluster yet";
     } else if (upstreams->cluster[0] != '\0' && strcmp(cluster, upstreams->cluster) != 0) {
         error = "the server belongs to another cluster; to use that one, restart kvapp console";
+    } else if (upstreams->is_shard &&
+               (shard == NULL || json_integer_value(shard) != upstreams->shard)) {
+        error = "the server does not belong to this shard";
     } else {
+        upstreams->is_shard = shard != NULL;
+        upstreams->shard = (unsigned)json_integer_value(shard);
         text_copy(upstreams->cluster, sizeof upstreams->cluster, slice_of_string(cluster));
         server->id = id;
     }
@@ -269,7 +275,10 @@ void upstreams_explain(const struct upstreams *upstreams, uint64_t id, struct bu
                       server->error[0] == '\0' ? "it has not responded yet" : server->error);
         }
     }
-    if (id == 0) {
+    if (id == 0 && upstreams->is_shard) {
+        buf_print(out, "no member of shard %u is available (%.*s)", upstreams->shard,
+                  SHOWN(causes));
+    } else if (id == 0) {
         buf_print(out, "no member is available (%.*s)", SHOWN(causes));
     } else if (causes.size == 0) {
         buf_print(out, "the cluster has no node %" PRIu64, id);

@@ -1,5 +1,6 @@
 /*
- * The servers that the proxy knows, their health, and the choice among them.
+ * The servers of one cluster or shard that the proxy knows, their health, and the choice among
+ * them.
  *
  * A request may legitimately wait for a long time, as MONITOR does, so its own silence does not
  * reveal a frozen server. Instead, each server has a probe: a tunnel that first verifies the
@@ -46,6 +47,8 @@ struct upstreams {
     struct upstream servers[UPSTREAMS_MAX];
     struct upstream *current; /* serves the requests that name no member; may be NULL */
     char cluster[32];         /* the id of the cluster; "": no server has reported it yet */
+    bool is_shard; /* The owner may set it in advance. Otherwise the servers report it. */
+    unsigned shard;
 };
 
 /* A member in the cluster's membership. */

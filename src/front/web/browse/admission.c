@@ -1,6 +1,7 @@
 #include "front/web/browse/admission.h"
 
 #include "base/fixed_text.h"
+#include "base/number.h"
 #include "base/protobuf.h"
 #include "base/secret.h"
 #include "front/front.h"
@@ -10,6 +11,7 @@
 #include "front/web/sessions.h"
 #include "io/address.h"
 #include "protocol/http/http_request.h"
+#include "shards/shards.h"
 
 #define OPTION_REMEDY                                                                              \
     "Use `kvapp console` instead, or set --http-browse anywhere to trust everyone who can reach "  \
@@ -81,12 +83,31 @@ static const char *why_password_is_not_enough(const struct front *front)
            "reach it: " TICKET_REMEDY OPTION_REMEDY;
 }
 
+/* A page names the shard that it shows. A load balancer in front of several shards would otherwise
+ * mix their keys in one listing. */
+static bool is_for_this_shard(const struct shards *shards, const struct http_request *request)
+{
+    struct buf text = {0};
+    uint64_t number = 0;
+    const bool matches =
+        !shards->is_sharded || !http_query_find(request->browse_login, "shard", &text) ||
+        (number_parse_digits(buf_slice(&text), &number) && number == shards->number);
+    buf_done(&text);
+    return matches;
+}
+
 bool admission_check(const struct client_connection *connection, const struct http_request *request,
                      struct http_refusal *ret_refusal)
 {
     const struct front *front = connection->front;
     if (front->options->http_browse == KVAPP_BROWSE_OFF) {
         return http_refuse(403, "the key browser is disabled by --http-browse off", ret_refusal);
+    }
+    if (!is_for_this_shard(front->shards, request)) {
+        return http_refuse(421,
+                           "this request has reached another shard than the page shows: "
+                           "give each shard its own address in the proxy, or use `kvapp console`",
+                           ret_refusal);
     }
     const enum ticket_state ticket = ticket_of(connection, request);
     if (is_trusted_as_client(connection) || ticket == TICKET_VALID) {

@@ -28,6 +28,7 @@
 #include "front/web/pages/pages.h"
 #include "node/interface/indexes.h"
 #include "protocol/http/http_request.h"
+#include "shards/shards.h"
 #include "state/machine/memory_scan.h"
 
 #include <stdlib.h>
@@ -295,6 +296,23 @@ static bool may_enter(struct query *query)
     return true;
 }
 
+/* Whether this shard has what the route reads. If not, fails the query. */
+static bool is_in_shard(const struct route *route, struct query *query)
+{
+    const struct shards *shards = query->viewer.connection->front->shards;
+    if (!shards->is_sharded || route->needs_no_leader) {
+        return true;
+    }
+    if (shards->obstacle != NULL) {
+        reply_fail(query, 503, shards->obstacle);
+    } else if (route->reads_indexes) {
+        reply_fail(query, 400, "search does not work with shards");
+    } else if (shards->number != 0 && (query->viewer.is_etcd || query->viewer.database != 0)) {
+        reply_fail(query, 421, "this keyspace belongs to shard 0");
+    }
+    return query->status == 200;
+}
+
 static enum route_step step(struct browse *browse, const struct http_request *request)
 {
     struct front *front = browse->connection->front;
@@ -330,7 +348,8 @@ static enum route_step step(struct browse *browse, const struct http_request *re
     }
     route_function *run =
         query->viewer.is_etcd ? browse->route->for_etcd : browse->route->for_redis;
-    const enum route_step next = may_enter(query) ? run(query) : ROUTE_DONE;
+    const enum route_step next =
+        is_in_shard(browse->route, query) && may_enter(query) ? run(query) : ROUTE_DONE;
     if (next != ROUTE_AGAIN) {
         return next == ROUTE_CALL ? submit_call(browse) : ROUTE_DONE;
     }

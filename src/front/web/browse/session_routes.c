@@ -15,6 +15,7 @@
 #include "front/users/login_native.h"
 #include "front/web/browse/admission.h"
 #include "front/web/http_pages.h"
+#include "front/web/http_shards.h"
 #include "front/web/sessions.h"
 #include "protocol/http/http_request.h"
 
@@ -228,6 +229,9 @@ static void put_session(const struct client_connection *connection, struct conso
         json_put_text(out, "etcd_user", session->etcd.name);
     }
     json_put_bool(out, "has_ticket", session != NULL && session->has_ticket);
+    http_shards_put_session(
+        front, !login_is_missing(connection) || console_session_account(front, session) != NULL,
+        out);
     buf_print(out, "}\n");
 }
 

@@ -11,12 +11,15 @@
 #include "base/hash.h"
 #include "base/json.h"
 #include "base/number.h"
+#include "front/front.h"
 #include "front/web/browse/reply.h"
 #include "front/web/browse/scan.h"
+#include "shards/shards.h"
 #include "state/values/field_expiry.h"
 #include "state/values/value_kind.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 static enum value_type type_of(const struct item *item)
 {
@@ -44,6 +47,23 @@ void values_put_facts(struct query *query, const struct item *item)
     }
 }
 
+static void explain_missing(struct query *query, struct slice key)
+{
+    const struct front *front = query->viewer.connection->front;
+    const struct shards *shards = front->shards;
+    const struct slice stream = slice_of_string(view_setting(front->node, SETTING_CHANGES_STREAM));
+    const bool has_slot = shards->directory != NULL && query->viewer.database == 0 &&
+                          (stream.size == 0 || !slice_equal(key, stream));
+    const unsigned owner = has_slot ? shards->directory->owners[key_slot(key)] : shards->number;
+    if (owner == shards->number) {
+        reply_fail(query, 404, "this key does not exist");
+        return;
+    }
+    char sentence[64];
+    (void)snprintf(sentence, sizeof sentence, "this key belongs to shard %u", owner);
+    reply_fail(query, 421, sentence);
+}
+
 const struct item *values_find(struct query *query, struct item *room)
 {
     const struct viewer *viewer = &query->viewer;
@@ -59,7 +79,7 @@ const struct item *values_find(struct query *query, struct item *room)
         const char *command = value_kind(may_read_some ? type_of(item) : TYPE_STRING)->read_command;
         return reply_needs(query, command, key) ? item : NULL;
     }
-    reply_fail(query, 404, "this key does not exist");
+    explain_missing(query, key);
     return NULL;
 }
 

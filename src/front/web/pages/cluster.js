@@ -6,11 +6,13 @@ import { drawVerdict, leaderOf, problemsOf, verdictOf } from './cluster_health.j
 import { linkTo, showMembers } from './cluster_members.js';
 import { drawPanels } from './cluster_panels.js';
 import { addSample, pastElections, setHistory } from './cluster_samples.js';
+import { showShards } from './cluster_shards.js';
 import {
     becomeVisible, element, fetchJson, formatAge, formatBytes, formatCount, formatMicroseconds,
     isProxied, most, sentenceOf, show, sleep, total,
 } from './common.js';
 import { admission, offerLogin } from './login.js';
+import { inOwnShard } from './shards.js';
 
 const PERIOD_MS = 500;
 const HISTORY_PERIOD_MS = 60 * 1000;
@@ -85,7 +87,7 @@ function showTotals({ members, backup, archive }, problems) {
     const largest = (name) => most(members, (member) => member[name]);
     const clients = total(members, (member) => member.clients);
     show(place('totals'),
-        drawTotal('Keys', formatCount(largest('keys') + largest('etcd_keys')),
+        drawTotal(`Keys${inOwnShard()}`, formatCount(largest('keys') + largest('etcd_keys')),
             `${formatBytes(largest('state_bytes'))} in memory`),
         drawTotal('Clients', formatCount(clients), 'across all members'),
         drawTotal('Elections', formatCount(largest('leader_changes')), 'since the servers started'),
@@ -112,8 +114,9 @@ function showAnswer(answer) {
     const problems = problemsOf(answer.members);
     last = { ...answer, time: now };
     place('cluster').classList.remove('outdated');
-    show(place('source'), `the cluster as seen by node ${answer.id}`);
+    show(place('source'), `the cluster as seen by node ${answer.id}${inOwnShard()}`);
     showVerdict(verdictOf(answer), problems);
+    showShards(place('shards'), answer);
     showMembers(place('members'), answer, problems);
     showTotals(answer, problems);
     showElections(leaderOf(answer.members), now);

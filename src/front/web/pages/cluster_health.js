@@ -36,7 +36,8 @@ export function problemsOf(members) {
         // All members report a quarantined request, but only the one that crashed can name it.
         // One member can differ from the others in several protections.
         const subject = kind === 'protections_differ' ? problem.message : problem.member;
-        const key = kind === 'quarantine' ? kind : `${subject} ${kind}`;
+        // All members also report the same problems of shards.
+        const key = /^(quarantine$|shard_)/.test(kind) ? kind : `${subject} ${kind}`;
         const isVague = found.get(key)?.message.startsWith('a request has crashed');
         if (!found.has(key) || isVague || problem.problem === 'memory_full') {
             found.set(key, problem);
@@ -52,8 +53,7 @@ function workingVoters({ members, voters }, problems) {
         voters.includes(id) && reachable && !isDisabled(id));
 }
 
-// Returns {colour, title, detail}. The colour is a class of common.css.
-export function verdictOf(answer) {
+function verdictOfMembers(answer) {
     const leader = leaderOf(answer.members);
     const problems = problemsOf(answer.members);
     const voters = answer.voters.length;
@@ -93,8 +93,31 @@ export function verdictOf(answer) {
     return { colour: 'good', title: 'OK, the cluster serves reads and writes', detail };
 }
 
+// The members are those of one shard. The verdict is about the worst of all shards.
+function verdictOfShards({ shard: own, shards }, verdict) {
+    const ofOwn = (text) => text.replace('The cluster', `Shard ${own}`)
+        .replace('the cluster', `shard ${own}`).replace(/^It /, `Shard ${own} `);
+    const failing = [...shards.keys()].filter((at) => at !== own && shards[at].state !== 'ok');
+    if (verdict.colour === 'bad') {
+        return { ...verdict, title: ofOwn(verdict.title) };
+    }
+    if (failing.length > 0) {
+        const lacksOnlyWrites = failing.every((at) => shards[at].state === 'read_only');
+        const title = `The keys of ${failing.length === 1 ? 'shard' : 'shards'} ` +
+            `${failing.join(', ')} are ${lacksOnlyWrites ? 'read-only' : 'unavailable'}`;
+        return { colour: 'bad', title, detail: 'The other shards serve reads and writes.' };
+    }
+    return { ...verdict, detail: ofOwn(verdict.detail) };
+}
+
+// Returns {colour, title, detail}. The colour is a class of common.css.
+export function verdictOf(answer) {
+    const verdict = verdictOfMembers(answer);
+    return answer.shard === undefined ? verdict : verdictOfShards(answer, verdict);
+}
+
 function drawProblem({ member, problem, message }) {
-    const isNamed = member === undefined || problem.startsWith('migration') ||
+    const isNamed = member === undefined || /^(migration|shard)_/.test(problem) ||
         new RegExp(`node ${member}(?!\\d)`).test(message);
     return element('li', {}, element('strong', {}, problem), ': ',
         isNamed ? '' : `node ${member}: `, message);

@@ -1,25 +1,21 @@
 // A card for each member: its role, and how far it is behind. A click shows its details.
 import {
-    element, formatAge, formatAmount, formatBytes, formatCount, isProxied, show,
+    element, formatAge, formatAmount, formatBytes, formatCount, isProxied, proxiedShardPath,
+    reachableUrl, show,
 } from './common.js';
 
 const COLOURS = {
     leader: 'accent', follower: 'good', witness: 'good', learner: 'second', away: 'bad',
 };
 
-// Returns a link to the page of a member; null if this browser cannot reach it: some servers show
-// their page only on their own machine, and then another one may have the same address here.
+// Returns a link to the page of a member; null if this browser cannot reach it.
 export function linkTo(member, text) {
     if (isProxied()) {
-        return member.witness ? null : element('a', { href: `/node/${member.id}/` }, text);
+        const href = `${proxiedShardPath()}/node/${member.id}/`;
+        return member.witness ? null : element('a', { href }, text);
     }
-    const isLocal = (url) => /^(localhost|127\.[\d.]+|\[::1\])$/.test(url.hostname);
-    if (!/^https?:\/\//.test(member.http || '')) {
-        return null;
-    }
-    const url = new URL(member.http);
-    const isElsewhere = isLocal(url) && (!isLocal(location) || url.host === location.host);
-    return isElsewhere ? null : element('a', { href: url.href }, text);
+    const href = reachableUrl(member.http);
+    return href === null ? null : element('a', { href }, text);
 }
 
 function roleOf(member) {

@@ -5,11 +5,12 @@ import { run, stream } from './commands_api.js';
 import { drawReply, newBudget } from './commands_replies.js';
 import { drawCommand, drawCut, drawNotice } from './commands_views.js';
 import {
-    Refusal, element, fetchJson, formatAmount, formatCount, sentenceOf, show,
+    Refusal, element, fetchJson, formatAmount, formatCount, sentenceOf, shards, show,
 } from './common.js';
 import { confirmAction } from './dialog.js';
 import { drawMonitorLine } from './monitor_lines.js';
 import { ReplyError, Scalar } from './resp.js';
+import { explainMoved, inOwnShard } from './shards.js';
 
 const STREAMS = ['monitor', 'psubscribe', 'ssubscribe', 'subscribe'];
 const REPLIES_MAX = 100; // of a transaction
@@ -67,7 +68,7 @@ async function confirmDangerous(table, commands) {
         element('br', {}), table.find(words).summary);
     const others = commands.length - CONFIRMED_SHOWN_MAX;
     return confirmAction({
-        title: `Run ${formatAmount(commands.length, 'dangerous command')}${server}?`,
+        title: `Run ${formatAmount(commands.length, 'dangerous command')}${server}${inOwnShard()}?`,
         content: [
             commands.slice(0, CONFIRMED_SHOWN_MAX).map(drawOne),
             others > 0 ? element('p', {}, `And ${formatCount(others)} more.`) : null,
@@ -75,7 +76,9 @@ async function confirmDangerous(table, commands) {
                 ? element('p', {}, 'KEYS visits every key, which can delay other clients. ',
                     'SCAN works in small steps.')
                 : element('p', {}, element('b', {}, 'The console cannot undo this. '),
-                    'Changes to keys and users apply to the whole cluster.'),
+                    shards.own === undefined
+                        ? 'Changes to keys and users apply to the whole cluster.'
+                        : 'Changes to keys apply only to this shard, and changes to users to all.'),
         ],
         action: 'Run',
         isDangerous: true,
@@ -112,7 +115,9 @@ export class Session {
     async dispatch(words, place, signal) {
         const name = this.nameOf(words);
         const finish = (reply) => {
-            show(place, drawReply(reply, name, this.db));
+            const isMoved = reply instanceof ReplyError && reply.message.startsWith('MOVED ');
+            show(place, drawReply(reply, name, this.db), isMoved
+                ? drawNotice('plain', sentenceOf({ message: explainMoved(reply.message) })) : null);
             return !(reply instanceof ReplyError);
         };
         if (DECLINED.has(name) || (this.transaction && STREAMS.includes(name))) {

@@ -102,6 +102,24 @@ export async function becomeVisible() {
 // Whether `kvapp console` serves this page (src/tools/console).
 export const isProxied = () => document.querySelector('meta[name="kvapp-proxy"]') !== null;
 
+// Returns the URL of another server's console, or null if this browser cannot reach it: some
+// servers show their page only on their own machine, and another may have the same address here.
+export function reachableUrl(http) {
+    const isLocal = (url) => /^(localhost|127\.[\d.]+|\[::1\])$/.test(url.hostname);
+    if (!/^https?:\/\//.test(http || '')) {
+        return null;
+    }
+    const url = new URL(http);
+    return isLocal(url) && (!isLocal(location) || url.host === location.host) ? null : url.href;
+}
+
+// The part of the path that names a shard in `kvapp console`, or ''.
+export const proxiedShardPath = () => /^\/shard\/\d+/.exec(location.pathname)?.[0] ?? '';
+
+// What the page knows about shards. login.js sets it once; `own` stays undefined without shards.
+// An element of `all` has `http` and `ranges` if the user may see them.
+export const shards = { own: undefined, all: [] };
+
 // `kvapp console` has one session for all members. Another proxy may serve several clusters under
 // one origin.
 const sessionKey = () =>
@@ -139,7 +157,7 @@ function replaceProxyPage({ status }) {
 // The address of the page may contain a password, with which fetch fails, so the URL is made
 // without it.
 export function fetchResponse(name, { login, ...options } = {}) {
-    const fields = Object.entries({ session: sessionId(), ...login })
+    const fields = Object.entries({ session: sessionId(), shard: shards.own, ...login })
         .filter(([, value]) => value !== undefined);
     return fetch(new URL(name, location.origin + location.pathname), {
         ...options,

@@ -4,6 +4,7 @@ import { Refusal } from './common.js';
 import { KINDS } from './edit_slots.js';
 import { decodeUtf8 } from './keys_bytes.js';
 import { ReplyError } from './resp.js';
+import { explainMoved } from './shards.js';
 
 const TRANSIENT = /^(TRYAGAIN|CLUSTERDOWN|LOADING|BUSY) /;
 const MISMATCH = /^(WRONGTYPE|NOGROUP)|doesn't exist|wrong type/i;
@@ -17,7 +18,7 @@ export function throwError(replies) {
     if (error !== undefined) {
         const { message } = error;
         const status = message.startsWith('UNKNOWN ') ? 0 : TRANSIENT.test(message) ? 503 : 400;
-        throw new Refusal(status, decodeUtf8(message));
+        throw new Refusal(status, explainMoved(decodeUtf8(message)));
     }
 }
 

@@ -15,6 +15,7 @@ import { listPane, showInPane, switchPanes, valuePane } from './keys_panes.js';
 import { keyState } from './keys_rows.js';
 import { drawHeading, drawHelp, drawValue } from './keys_value.js';
 import { firstSession } from './login.js';
+import { linkToShard } from './shards.js';
 
 const PERIOD_MS = 2000;
 const TYPING_MS = 300;
@@ -45,7 +46,7 @@ async function repeat(load, onRefusal, signal) {
             if (!signal.aborted) {
                 onRefusal(error);
             }
-            goesOn = ![400, 401, 403].includes(error.status);
+            goesOn = ![400, 401, 403, 421].includes(error.status);
         }
         await sleep(PERIOD_MS);
     }
@@ -67,7 +68,9 @@ function keepRunning(name, identity, load, onRefusal) {
 }
 
 function drawRefusal(refusal) {
-    return element('p', { role: 'alert', class: 'refusal warning' }, sentenceOf(refusal));
+    const owner = /belongs to shard (\d+)$/.exec(refusal.message)?.[1];
+    return element('p', { role: 'alert', class: 'refusal warning' }, sentenceOf(refusal),
+        owner === undefined ? null : [' ', linkToShard(Number(owner), 'Open it there')]);
 }
 
 // ---- the parts of the page ----

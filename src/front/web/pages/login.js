@@ -6,8 +6,10 @@
 // `kvapp console` logs in by itself, and admits the browser by the token in its link. The form then
 // only adds an etcd user.
 import {
-    Refusal, element, fetchJson, isProxied, sentenceOf, sessionId, setSessionId, show,
+    Refusal, element, fetchJson, isProxied, proxiedShardPath, sentenceOf, sessionId, setSessionId,
+    show,
 } from './common.js';
+import { startShards } from './shards.js';
 
 export const UNDO_DATABASE = 'kvapp-undo'; // of edit_history.js, which has values of keys
 const TICKET_TIMEOUT_MS = 3000;
@@ -74,7 +76,8 @@ function showLockout(title, sentence) {
 
 const isLoggedIn = (session) => Boolean(session.user || session.etcd_user || session.has_ticket);
 
-// Returns {user, etcd_user, has_ticket, may_edit, cluster}, or null if the server does not respond.
+// Returns {user, etcd_user, has_ticket, may_edit, cluster, shard, shards}, or null if the server
+// does not respond.
 async function loadSession() {
     const session = await fetchJson('session').catch((refusal) => {
         if (isProxied() && refusal.status === 403 && form.hidden) {
@@ -97,7 +100,8 @@ export async function sendToEveryServer(path, login) {
     const { id, members } = await fetchJson(path, { login });
     if (isProxied()) {
         const others = (await fetchJson('proxy')).members.filter((member) => member !== id);
-        await Promise.allSettled(others.map((one) => fetchJson(`/node/${one}/${path}`, { login })));
+        await Promise.allSettled(others.map((one) =>
+            fetchJson(`${proxiedShardPath()}/node/${one}/${path}`, { login })));
         return;
     }
     const done = new Set([id]);
@@ -211,7 +215,10 @@ let firstId = sessionId();
 export const admission = redeemToken().catch(({ message }) => showLockout('No session', message));
 
 // A promise of the session with which the page was opened, as loadSession returns it.
-export const firstSession = admission.then(loadSession);
+export const firstSession = admission.then(loadSession).then(async (session) => {
+    await startShards(session);
+    return session;
+});
 
 // Another tab, or a later page in the history, has logged in or out.
 for (const name of ['storage', 'pageshow']) {

@@ -2,7 +2,7 @@ page_files = custom_target(
     'page_files',
     input: [
         'activity.js', 'chart.js', 'cluster.css', 'cluster.html', 'cluster.js', 'cluster_health.js',
-        'cluster_members.js', 'cluster_panels.js', 'cluster_samples.js',
+        'cluster_members.js', 'cluster_panels.js', 'cluster_samples.js', 'cluster_shards.js',
         'activity.css', 'activity.html', 'activity_clients.js', 'activity_monitor.js',
         'activity_page.js', 'activity_slowlog.js', 'activity_tools.js', 'monitor_lines.js',
         'commands.css', 'commands.html', 'commands.js', 'commands_help.js', 'commands_history.js',
@@ -21,7 +21,7 @@ page_files = custom_target(
         'keys_kubernetes.js', 'keys_notation.js', 'keys_parse.js', 'keys_php.js', 'keys_pickle.js',
         'keys_python.js', 'keys_xxhash.js', 'keys_zstd.js', 'keys_zstd_block.js',
         'keys_zstd_entropy.js',
-        'login.js',
+        'login.js', 'shards.js',
         'memory.css', 'memory.html', 'memory.js', 'memory_scan.js', 'memory_treemap.js',
         'memory_views.js',
         'search.css', 'search.html', 'search.js', 'search_views.js',

@@ -76,7 +76,8 @@ async function poll(state, signal) {
         } else if (!hasSearched) {
             ['outcome', 'results', 'pager'].forEach((id) => show(place(id)));
         }
-        if ([401, 403].includes((index ? index.refusal : refusal)?.status)) {
+        if ([401, 403].includes((index ? index.refusal : refusal)?.status) ||
+            refusal?.status === 400) {
             return;
         }
         await sleep(POLL_MS);
