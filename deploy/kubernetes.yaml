@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: e0f47de2d6e0d0f1c5cd6f67b96404038a2194e1dcaa65c2181e4a1ebae4b6ec
+# Checksum of the chart: 229f270ed0b174cc6df0552b5eb5caf9fd97733c92e7c9655069adbc181cc96d
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -17,7 +17,6 @@ spec:
       app.kubernetes.io/name: kvapp
       app.kubernetes.io/instance: "kvapp"
       app.kubernetes.io/component: server
-
 ---
 # Source: kvapp/templates/services.yaml
 # Gives each server a DNS name even before it is ready: servers need each other to become ready.
@@ -69,7 +68,6 @@ spec:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
   type: ClusterIP
-
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: apps/v1

@@ -26,3 +26,7 @@ scrape_configs:
           - 127.0.0.13:10080
         labels:
           cluster: main
+      # With shards, list each shard's servers separately, and add its number:
+      #     shard: "0"
+      # - targets: [127.0.0.21:10080, 127.0.0.22:10080, 127.0.0.23:10080]
+      #   labels: {cluster: main, shard: "1"}

@@ -4,6 +4,10 @@
 # After `kubectl scale`, Helm 4 needs --force-conflicts to change it.
 replicas: 3
 
+# Divides the keys among 2 to 16 shards, each with its own `replicas`, witness and volumes.
+# Applications then need a Redis Cluster client. Read "Shards" first: this cannot be changed later.
+shards: 0
+
 # One more server, which votes and stores the log but holds no keys in memory. Use it with
 # `replicas: 2`. Read "Witness" first. It has the servers' volume size, TLS secret, disruption
 # budget, anti-affinity and network policy. The client service and Prometheus do not use it.

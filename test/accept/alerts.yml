@@ -575,3 +575,39 @@ tests:
             value: 1
           - labels: '{alertname="KvappWitnessRestarts", cluster="ill"}'
             value: 1
+
+  # Shard 1 of `main` has no leader, and shard 2 is not assembled. `plain` lacks the label `shard`.
+  - interval: 30s
+    input_series:
+      - series: kvapp_raft_has_leader{cluster="main", shard="0"}
+        values: 1x20
+      - series: kvapp_raft_has_leader{cluster="main", shard="1"}
+        values: 0x20
+      - series: kvapp_problem{cluster="main", shard="2", problem="shard_not_serving"}
+        values: 1x20
+      - series: kvapp_problem{cluster="main", shard="0", problem="shard_users_behind"}
+        values: 1x20
+      - series: kvapp_shard_up{cluster="main", shard="0", of_shard="2"}
+        values: 0x20
+      - series: kvapp_shard_number{cluster="main", shard="0"}
+        values: 0x20
+      - series: kvapp_shard_number{cluster="main", shard="1"}
+        values: 1x20
+      - series: kvapp_shard_number{cluster="plain", instance="a"}
+        values: 0x20
+      - series: kvapp_shard_number{cluster="plain", instance="b"}
+        values: 1x20
+    promql_expr_test:
+      - expr: count by (alertname, cluster, shard) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - labels: '{alertname="KvappNoLeader", cluster="main", shard="1"}'
+            value: 1
+          - labels: '{alertname="KvappShardNotServing", cluster="main", shard="2"}'
+            value: 1
+          - labels: '{alertname="KvappShardUnreachable", cluster="main", shard="0"}'
+            value: 1
+          - labels: '{alertname="KvappShardUsersBehind", cluster="main"}'
+            value: 1
+          - labels: '{alertname="KvappShardLabelMissing", cluster="plain"}'
+            value: 1

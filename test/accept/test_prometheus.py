@@ -13,6 +13,7 @@ import re
 import subprocess
 import sys
 import time
+import types
 import urllib.parse
 import urllib.request
 
@@ -22,6 +23,7 @@ sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 import native
 import resp
 from cluster import HOST, die_with_parent
+from shards import Shards
 from small_disk import fill, make_room, small_disks
 from tap import case, expect, expect_equal, run, wait_until
 
@@ -35,9 +37,7 @@ global: {scrape_interval: 1s, scrape_timeout: 900ms, evaluation_interval: 1s}
 rule_files: [rules.yml]
 scrape_configs:
   - job_name: kvapp
-    static_configs:
-      - targets: [%s]
-        labels: {cluster: main}
+    static_configs: %s
 """
 
 
@@ -66,16 +66,19 @@ def impatient_rules():
 
 
 class Prometheus:
-    """A Prometheus of its own for one cluster."""
+    """A Prometheus of its own for one cluster, or for all shards of one."""
 
-    def __init__(self, env, cluster):
+    def __init__(self, env, *clusters):
+        groups = [{"targets": [server.http_address for server in cluster.servers],
+                   "labels": {"cluster": "main", "shard": str(number) if clusters[1:] else ""}}
+                  for number, cluster in enumerate(clusters)]
         folder = os.path.join(env.folder, "prometheus")
         os.mkdir(folder)
         with open(os.path.join(folder, "rules.yml"), "w", encoding="utf-8") as file:
             file.write(impatient_rules())
         path = os.path.join(folder, "prometheus.yml")
         with open(path, "w", encoding="utf-8") as file:
-            file.write(CONFIGURATION % ", ".join(server.http_address for server in cluster.servers))
+            file.write(CONFIGURATION % json.dumps(groups))
         self.address = "%s:%d" % (HOST, env.ports.take())
         with open(os.path.join(folder, "log"), "wb") as log:
             self.process = subprocess.Popen(
@@ -145,21 +148,51 @@ def promtool_finds_nothing_wrong_with_the_metrics_of_any_server(env):
         expect_equal(promtool("check", "metrics", page=page), "", "what promtool says")
 
 
+def dashboard_queries() -> list[tuple[str, str]]:
+    """The title of the panel and the expression of each query, with every variable set to All."""
+    with open(DASHBOARD, encoding="utf-8") as file:
+        panels = json.load(file)["panels"]
+    return [(panel["title"], re.sub(r"\$(namespace|cluster|shard|instance)", ".*",
+                                    target["expr"].replace("$__rate_interval", "5s")))
+            for panel in panels for target in panel.get("targets", [])]
+
+
+@case(timeout=120)
+def the_dashboard_adds_up_shards_and_alerts_name_the_one_that_is_down(env):
+    def values(title):
+        query = next(query for name, query in dashboard_queries() if name == title)
+        return sorted(series["value"][1] for series in prometheus.query(query))
+
+    shards = Shards(env, 2).start()
+    for key in (shards.key_of(0), shards.key_of(1), shards.key_of(1, "other")):
+        shards.ask_owner("SET", key, "value")
+    prometheus = Prometheus(env, *shards.clusters)
+    try:
+        both = types.SimpleNamespace(running=shards.servers)
+        wait_until(lambda: prometheus.has_scraped(both), PATIENCE, "a scrape of every server")
+        wait_until(lambda: values("Keys by shard") == ["1", "2"], PATIENCE, "the keys")
+        expect_equal((values("Keys"), values("Shards that serve")), (["3"], ["1", "1"]))
+        for _, query in dashboard_queries():
+            prometheus.query(query)  # It fails if the series of two shards collide.
+        promtool("check", "metrics", page=read_page(shards.servers[0].http_address, "/metrics"))
+        shards.servers[1].kill()
+        prometheus.wait_firing("KvappNoLeader", "KvappServerDown", "KvappShardUnreachable")
+        expect_equal([series["metric"]["shard"]
+                      for series in prometheus.query('ALERTS{alertname="KvappNoLeader"}')], ["1"])
+    finally:
+        prometheus.stop()
+
+
 @case(timeout=60)
 def the_dashboard_shows_a_healthy_cluster_and_no_alert_fires(env):
     cluster = env.cluster(arguments=["--memory-max", "1G"])
     env.client(cluster, "--keyspace", "etcd", "put", "key", "value")
     load = env.writers(cluster, count=2, rate=100)
-    with open(DASHBOARD, encoding="utf-8") as file:
-        panels = json.load(file)["panels"]
-    queries = [target["expr"] for panel in panels for target in panel.get("targets", [])]
+    queries = [query for _, query in dashboard_queries() if "kvapp_shard_" not in query]
     with watched(env, cluster) as prometheus:
         # One request that fails, for the graph of these.
         resp.ask(cluster.servers[0].client_address, "INCR", "w0-000001")
         for query in queries:
-            for name, value in [("$namespace", ".*"), ("$cluster", ".*"), ("$instance", ".*"),
-                                ("$__rate_interval", "5s")]:
-                query = query.replace(name, value)
             wait_until(lambda query=query: prometheus.query(query), 10, query)
         # Longer than the shortened time after which alerts fire.
         time.sleep(5)

@@ -15,10 +15,11 @@ sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
 import resp
 from certificates import Authority
+from shards import Shards
 from tap import case, expect, expect_equal, run
 
 # These are Prometheus's own.
-SCRAPE_LABELS = {"job", "namespace", "cluster", "instance"}
+SCRAPE_LABELS = {"job", "namespace", "cluster", "shard", "instance"}
 
 
 def text_of(*path):
@@ -66,7 +67,8 @@ def servers_print_every_series_that_alerts_and_dashboard_use(env):
         connection.pipeline([("SET", "planet", "earth"), ("INCR", "planet"), ("GET", "planet")])
         connection.pipeline([("KV.BACKUP", "DONE", "folder", "3600000", "program", "0", "vault")])
     env.client(cluster, "--keyspace", "etcd", "put", "planet", "earth")
-    printed = [series for server in cluster.servers[:2] for series in series_on(server)]
+    servers = cluster.servers[:2] + Shards(env, 2).start().servers
+    printed = [series for server in servers for series in series_on(server)]
     known = {label for _, labels in printed for label in labels} | SCRAPE_LABELS
     missing = []
     asked = 0

@@ -3,7 +3,8 @@
 #
 # The job that scrapes the servers is called `kvapp`. A job with another name, such as `etcd`, is
 # recognized once Prometheus has reached one of its servers, and until a day after that. The label
-# `cluster` tells clusters apart, together with `namespace` in Kubernetes.
+# `cluster` tells clusters apart, together with `namespace` in Kubernetes. The targets of a sharded
+# cluster also need the label `shard`. An alert with that label concerns only that shard.
 # None of these alerts fires during a rolling restart.
 
 groups:
@@ -13,10 +14,10 @@ groups:
         # A server that does not respond counts as having no leader, so that this alert also
         # fires when all servers are down.
         expr: |-
-          max by (job, namespace, cluster) (
+          max by (job, namespace, cluster, shard) (
             kvapp_raft_has_leader
               or up{job="kvapp"} * 0
-              or up * 0 and on (job, namespace, cluster) last_over_time(kvapp_build_info[1d])
+              or up * 0 and on (job, namespace, cluster, shard) last_over_time(kvapp_build_info[1d])
           ) == 0
         # An election takes less than a second. Two missed scrapes are no reason to wake somebody.
         for: 1m
@@ -34,9 +35,9 @@ groups:
         # Pods that cannot start have no address, so Prometheus has no targets and no `up` for them.
         # This alert resolves after a day, since the cluster may have been removed on purpose.
         expr: |-
-          group by (job, namespace, cluster) (
+          group by (job, namespace, cluster, shard) (
             last_over_time(up{job="kvapp"}[1d]) or last_over_time(kvapp_build_info[1d])
-          ) unless group by (job, namespace, cluster) (up)
+          ) unless group by (job, namespace, cluster, shard) (up)
         for: 2m
         labels:
           severity: critical
@@ -46,6 +47,59 @@ groups:
             In Kubernetes, `kubectl describe pod` shows why the pods do not start. If the cluster
             was removed or renamed on purpose, silence this alert for a day.
           runbook: docs/TROUBLESHOOTING.md#no-leader
+
+      - alert: KvappShardNotServing
+        expr: |-
+          min by (job, namespace, cluster, shard) (kvapp_problem{problem="shard_not_serving"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Shard {{ $labels.shard }} of cluster {{ $labels.cluster }} serves no keys
+          description: >-
+            It has a leader, but is new, restored or replaced. `kvapp client health` shows the fix,
+            which is usually `kvapp client shard assemble`.
+          runbook: docs/reference/problems.md#shards
+
+      - alert: KvappShardUnreachable
+        # The other shards report this, so it fires even if Prometheus does not scrape that shard.
+        expr: max by (job, namespace, cluster, shard, of_shard) (kvapp_shard_up) == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Shard {{ $labels.shard }} cannot reach shard {{ $labels.of_shard }}
+          description: >-
+            In cluster {{ $labels.cluster }}, changes of users and published messages do not reach
+            all shards. Start the servers, or fix the network between the shards' peer ports.
+          runbook: docs/reference/problems.md#shards
+
+      - alert: KvappShardUsersBehind
+        expr: max by (job, namespace, cluster) (kvapp_problem{problem="shard_users_behind"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A shard of cluster {{ $labels.cluster }} has outdated users and settings
+          description: >-
+            Deleted users and old passwords still work there. `kvapp client health` names the shard,
+            and shows why it cannot write.
+          runbook: docs/reference/problems.md#shards
+
+      - alert: KvappShardLabelMissing
+        # Without the label, one shard's leader would hide that another shard has none.
+        expr: |-
+          max by (job, namespace, cluster, shard) (kvapp_shard_number)
+            != min by (job, namespace, cluster, shard) (kvapp_shard_number)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Prometheus cannot tell the shards of cluster {{ $labels.cluster }} apart
+          description: >-
+            Other alerts may not fire, and the dashboard's totals are wrong. Give each target the
+            label `shard`, with the number of its shard.
+          runbook: docs/MONITORING.md#metrics
 
       - alert: KvappDiskFull
         expr: kvapp_problem{problem="disk_full"} == 1
@@ -63,8 +117,9 @@ groups:
 
       - alert: KvappWritesBlocked
         expr: |-
-          max by (job, namespace, cluster) (kvapp_problem{problem="writes_blocked"}) == 1
-            unless max by (job, namespace, cluster) (kvapp_problem{problem="memory_full"}) == 1
+          max by (job, namespace, cluster, shard) (kvapp_problem{problem="writes_blocked"}) == 1
+            unless max by (job, namespace, cluster, shard) (
+              kvapp_problem{problem="memory_full"}) == 1
         for: 1m
         labels:
           severity: critical
@@ -76,7 +131,7 @@ groups:
           runbook: docs/TROUBLESHOOTING.md#writes-are-blocked
 
       - alert: KvappMemoryFull
-        expr: max by (job, namespace, cluster) (kvapp_problem{problem="memory_full"}) == 1
+        expr: max by (job, namespace, cluster, shard) (kvapp_problem{problem="memory_full"}) == 1
         for: 1m
         labels:
           severity: critical
@@ -89,7 +144,7 @@ groups:
 
       - alert: KvappServerHeld
         # A cluster that can void the entry automatically does so within seconds.
-        expr: max by (job, namespace, cluster) (kvapp_problem{problem="held"}) == 1
+        expr: max by (job, namespace, cluster, shard) (kvapp_problem{problem="held"}) == 1
         for: 1m
         labels:
           severity: critical
@@ -101,7 +156,7 @@ groups:
           runbook: docs/RECOVERY.md#a-request-crashes-servers
 
       - alert: KvappStatesDiverged
-        expr: max by (job, namespace, cluster) (kvapp_problem{problem="diverged"}) == 1
+        expr: max by (job, namespace, cluster, shard) (kvapp_problem{problem="diverged"}) == 1
         for: 1m
         labels:
           severity: critical
@@ -113,7 +168,7 @@ groups:
           runbook: docs/RECOVERY.md#diverged-states-with-a-witness
 
       - alert: KvappRequestQuarantined
-        expr: max by (job, namespace, cluster) (kvapp_problem{problem="quarantine"}) == 1
+        expr: max by (job, namespace, cluster, shard) (kvapp_problem{problem="quarantine"}) == 1
         for: 1m
         labels:
           severity: warning
@@ -127,8 +182,9 @@ groups:
       - alert: KvappMemoryLow
         # Followers still report this when the leader already refuses writes.
         expr: |-
-          max by (job, namespace, cluster) (kvapp_problem{problem="memory_low"}) == 1
-            unless max by (job, namespace, cluster) (kvapp_problem{problem="memory_full"}) == 1
+          max by (job, namespace, cluster, shard) (kvapp_problem{problem="memory_low"}) == 1
+            unless max by (job, namespace, cluster, shard) (
+              kvapp_problem{problem="memory_full"}) == 1
         # Key expiry may resolve this.
         for: 10m
         labels:
@@ -143,7 +199,7 @@ groups:
       - alert: KvappServerDown
         expr: |-
           up{job="kvapp"} == 0
-            or up == 0 and on (job, namespace, cluster) last_over_time(kvapp_build_info[1d])
+            or up == 0 and on (job, namespace, cluster, shard) last_over_time(kvapp_build_info[1d])
         # A restart takes seconds, a reboot a few minutes.
         for: 5m
         labels:
@@ -159,8 +215,8 @@ groups:
       - alert: KvappMemberAway
         # More members are disconnected from the leader than KvappServerDown reports.
         expr: |-
-          sum by (job, namespace, cluster) (kvapp_member_connected == bool 0)
-            > sum by (job, namespace, cluster) (up == bool 0)
+          sum by (job, namespace, cluster, shard) (kvapp_member_connected == bool 0)
+            > sum by (job, namespace, cluster, shard) (up == bool 0)
         # A restarted server rejoins once it has loaded its keys.
         for: 10m
         labels:
@@ -174,7 +230,7 @@ groups:
           runbook: docs/TROUBLESHOOTING.md#a-server-is-down
 
       - alert: KvappMemberBehind
-        expr: max by (job, namespace, cluster) (kvapp_problem{problem="member_behind"}) == 1
+        expr: max by (job, namespace, cluster, shard) (kvapp_problem{problem="member_behind"}) == 1
         # A new or restarted server first catches up. At the usual --snapshot-rate it receives
         # 38 GB in ten minutes.
         for: 10m
@@ -189,7 +245,7 @@ groups:
 
       - alert: KvappMemberTooSmall
         expr: |-
-          max by (job, namespace, cluster, problem) (
+          max by (job, namespace, cluster, shard, problem) (
             kvapp_problem{problem=~"too_small|early_eviction"}) == 1
         for: 10m
         labels:
@@ -203,7 +259,7 @@ groups:
 
       - alert: KvappNoRedundancy
         # Only clusters with a witness report this problem and the next one.
-        expr: max by (job, namespace, cluster) (kvapp_problem{problem="no_redundancy"}) == 1
+        expr: max by (job, namespace, cluster, shard) (kvapp_problem{problem="no_redundancy"}) == 1
         # It may last through a whole rolling restart.
         for: 30m
         labels:
@@ -216,7 +272,7 @@ groups:
           runbook: docs/MONITORING.md#witnesses
 
       - alert: KvappSlowFailover
-        expr: max by (job, namespace, cluster) (kvapp_problem{problem="slow_failover"}) == 1
+        expr: max by (job, namespace, cluster, shard) (kvapp_problem{problem="slow_failover"}) == 1
         for: 10m
         labels:
           severity: warning
@@ -230,7 +286,7 @@ groups:
       - alert: KvappWitnessProblem
         # Prometheus does not scrape a witness. Every data member exports its metrics.
         expr: |-
-          max by (job, namespace, cluster, member, problem) (kvapp_witness_problem{
+          max by (job, namespace, cluster, shard, member, problem) (kvapp_witness_problem{
             problem=~"witness_(damaged|disk_low|level)|disk_full|certificate|too_small"}) == 1
         for: 5m
         labels:
@@ -244,7 +300,7 @@ groups:
 
       - alert: KvappWitnessRestarts
         expr: |-
-          max by (job, namespace, cluster, member) (
+          max by (job, namespace, cluster, shard, member) (
             changes(kvapp_witness_start_time_seconds[15m])) > 3
         labels:
           severity: warning
@@ -260,7 +316,7 @@ groups:
         expr: |-
           changes(process_start_time_seconds{job="kvapp"}[15m]) > 3
             or changes(process_start_time_seconds[15m]) > 3
-              and on (job, namespace, cluster) last_over_time(kvapp_build_info[1d])
+              and on (job, namespace, cluster, shard) last_over_time(kvapp_build_info[1d])
         labels:
           severity: warning
         annotations:
@@ -272,7 +328,9 @@ groups:
 
       - alert: KvappLeaderChanges
         # A rolling restart of five servers changes the leader at most five times.
-        expr: max by (job, namespace, cluster) (increase(kvapp_raft_leader_changes_total[15m])) > 6
+        expr: |-
+          max by (job, namespace, cluster, shard) (
+            increase(kvapp_raft_leader_changes_total[15m])) > 6
         labels:
           severity: warning
         annotations:
@@ -286,7 +344,7 @@ groups:
         # Only the leader measures its disk. An SSD needs a few milliseconds for a sync, and a hard
         # disk up to 30.
         expr: |-
-          histogram_quantile(0.99, sum by (job, namespace, cluster, instance, le) (
+          histogram_quantile(0.99, sum by (job, namespace, cluster, shard, instance, le) (
             rate(kvapp_write_phase_duration_seconds_bucket{phase="disk"}[5m]))) > 0.1
         for: 10m
         labels:
@@ -304,9 +362,10 @@ groups:
         # request in twenty fails for ten minutes, something is broken on either side. With few
         # clients one mistake is a large share, so there must also be an error every ten seconds.
         expr: |-
-          (sum by (job, namespace, cluster) (
+          (sum by (job, namespace, cluster, shard) (
             rate(kvapp_request_duration_seconds_count{result="error"}[5m])) > 0.1)
-          / sum by (job, namespace, cluster) (rate(kvapp_request_duration_seconds_count[5m])) > 0.05
+          / sum by (job, namespace, cluster, shard) (
+            rate(kvapp_request_duration_seconds_count[5m])) > 0.05
         for: 10m
         labels:
           severity: warning
@@ -358,7 +417,8 @@ groups:
       - alert: KvappProtectionsDiffer
         # Every server reports the same differences. They are normal while an operator changes an
         # option on one server after the other.
-        expr: max by (job, namespace, cluster) (kvapp_problem{problem="protections_differ"}) == 1
+        expr: |-
+          max by (job, namespace, cluster, shard) (kvapp_problem{problem="protections_differ"}) == 1
         for: 30m
         labels:
           severity: warning
@@ -371,7 +431,8 @@ groups:
           runbook: docs/MONITORING.md#members-with-different-protections
 
       - alert: KvappProtectionsLost
-        expr: max by (job, namespace, cluster) (kvapp_problem{problem="protections_lost"}) == 1
+        expr: |-
+          max by (job, namespace, cluster, shard) (kvapp_problem{problem="protections_lost"}) == 1
         for: 5m
         labels:
           severity: warning
@@ -386,9 +447,9 @@ groups:
         # The leader reports the problem after two intervals of `backup --every`, even if there has
         # never been a good backup. Backups from cron have no interval, and get two days.
         expr: |-
-          max by (job, namespace, cluster) (kvapp_problem{problem="backup_overdue"}) == 1
-            or min by (job, namespace, cluster) (kvapp_backup_age_seconds) > 2 * 86400
-              unless max by (job, namespace, cluster) (kvapp_backup_interval_seconds)
+          max by (job, namespace, cluster, shard) (kvapp_problem{problem="backup_overdue"}) == 1
+            or min by (job, namespace, cluster, shard) (kvapp_backup_age_seconds) > 2 * 86400
+              unless max by (job, namespace, cluster, shard) (kvapp_backup_interval_seconds)
         for: 1m
         labels:
           severity: warning
@@ -402,7 +463,8 @@ groups:
       - alert: KvappArchiveOverdue
         # The leader reports either problem after three minutes and two `--log-every` intervals.
         expr: |-
-          max by (job, namespace, cluster) (kvapp_problem{problem=~"archive_overdue|archive_gap"})
+          max by (job, namespace, cluster, shard) (
+            kvapp_problem{problem=~"archive_overdue|archive_gap"})
             == 1
         for: 1m
         labels:
@@ -415,7 +477,8 @@ groups:
           runbook: docs/MONITORING.md#log-archive
 
       - alert: KvappArchiveDamaged
-        expr: max by (job, namespace, cluster) (kvapp_problem{problem="archive_damaged"}) == 1
+        expr: |-
+          max by (job, namespace, cluster, shard) (kvapp_problem{problem="archive_damaged"}) == 1
         for: 1m
         labels:
           severity: warning
@@ -443,7 +506,8 @@ groups:
           runbook: docs/SECURITY.md#certificates
 
       - alert: KvappClientCertificateEnds
-        expr: max by (job, namespace, cluster) (kvapp_problem{problem="client_certificate"}) == 1
+        expr: |-
+          max by (job, namespace, cluster, shard) (kvapp_problem{problem="client_certificate"}) == 1
         for: 10m
         labels:
           severity: warning
@@ -456,11 +520,13 @@ groups:
       - alert: KvappCacheThrashing
         # A cold cache also misses, but does not evict.
         expr: |-
-          sum by (job, namespace, cluster) (rate(kvapp_key_misses_total[15m]))
-            / sum by (job, namespace, cluster) (
+          sum by (job, namespace, cluster, shard) (rate(kvapp_key_misses_total[15m]))
+            / sum by (job, namespace, cluster, shard) (
               rate(kvapp_key_hits_total[15m]) + rate(kvapp_key_misses_total[15m])) > 0.5
-            and sum by (job, namespace, cluster) (increase(kvapp_key_misses_total[15m])) >= 1000
-            and max by (job, namespace, cluster) (increase(kvapp_evicted_keys_total[15m])) >= 1000
+            and sum by (job, namespace, cluster, shard) (
+              increase(kvapp_key_misses_total[15m])) >= 1000
+            and max by (job, namespace, cluster, shard) (
+              increase(kvapp_evicted_keys_total[15m])) >= 1000
         for: 30m
         labels:
           severity: warning
@@ -471,7 +537,7 @@ groups:
           runbook: docs/TROUBLESHOOTING.md#a-low-cache-hit-rate
 
       - alert: KvappMigrationBroken
-        expr: max by (job, namespace, cluster) (kvapp_migration_broken_links) > 0
+        expr: max by (job, namespace, cluster, shard) (kvapp_migration_broken_links) > 0
         for: 1m
         labels:
           severity: warning
@@ -485,7 +551,7 @@ groups:
 
       - alert: KvappCutOverUnfinished
         expr: |-
-          min by (job, namespace, cluster) (kvapp_migration_fenced_seconds) > 30
+          min by (job, namespace, cluster, shard) (kvapp_migration_fenced_seconds) > 30
         for: 1m
         labels:
           severity: critical
@@ -499,8 +565,8 @@ groups:
       - alert: KvappMigrationSilent
         # A lagging member has outdated reports, so use the minimum.
         expr: |-
-          min by (job, namespace, cluster) (kvapp_migration_silence_seconds) > 30
-            unless max by (job, namespace, cluster) (kvapp_migration_broken_links) > 0
+          min by (job, namespace, cluster, shard) (kvapp_migration_silence_seconds) > 30
+            unless max by (job, namespace, cluster, shard) (kvapp_migration_broken_links) > 0
         for: 2m
         labels:
           severity: warning
@@ -537,7 +603,7 @@ groups:
           runbook: docs/SEARCH.md#monitoring
 
       - alert: KvappIndexInvalidKeys
-        expr: max by (job, namespace, cluster) (kvapp_search_invalid_keys) > 0
+        expr: max by (job, namespace, cluster, shard) (kvapp_search_invalid_keys) > 0
         for: 15m
         labels:
           severity: warning

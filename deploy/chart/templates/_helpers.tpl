@@ -53,9 +53,12 @@ app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
 {{- with last . }}
 app.kubernetes.io/component: {{ . }}
 {{- end }}
+{{- with (first .).Shard }}
+kvapp/shard: {{ quote . }}
+{{- end }}
 {{- end }}
 
-{{- /* The label selector for all servers, including the witness */ -}}
+{{- /* The label selector for all servers, or those of one shard, including the witness */ -}}
 {{- define "kvapp.members" -}}
 matchLabels:
 {{- if (.Values.witness).enabled }}

@@ -8,6 +8,9 @@
 {{- $options := dict }}
 {{- range $key, $value := .Values.options }}
 {{- $name := lower $key | replace "_" "-" }}
+{{- if eq $name "shard" }}
+{{- fail (print "options." $key ": this would apply to all servers; use shards") }}
+{{- end }}
 {{- if not (has $name $known) }}
 {{- fail (print "options." $key ": unknown option; see `kvapp server --help`") }}
 {{- end }}
@@ -35,7 +38,7 @@
 {{- /* The names of the files in tls.secret */ -}}
 {{- define "kvapp.tlsFiles" -}}
 {{- $tls := .Values.tls }}
-{{- $first := print (include "kvapp.name" .) "-0" }}
+{{- $first := include "kvapp.firstPod" . }}
 {{- $certificate := $tls.certificate | default "tls.crt" }}
 {{- $key := $tls.key | default "tls.key" -}}
 authority: {{ $tls.authority | default "ca.crt" | quote }}
@@ -50,18 +53,27 @@ key: {{ quote $key }}
 {{- end }}
 {{- end }}
 
-{{- /* What servers and clients must know: all servers, and how to connect to them */ -}}
-{{- define "kvapp.commonOptions" -}}
+{{- /* The addresses of the cluster's servers, or of one shard's */ -}}
+{{- define "kvapp.addresses" -}}
 {{- $servers := list }}
 {{- range until (int .Values.replicas) }}
-{{- $host := printf "%s-%d.%s" (include "kvapp.name" $) . (include "kvapp.domain" $) }}
+{{- $host := printf "%s-%d.%s" (include "kvapp.dataName" $) . (include "kvapp.domain" $) }}
 {{- $servers = append $servers (print $host ":8080") }}
 {{- end }}
 {{- if (.Values.witness).enabled }}
 {{- $host := printf "%s-0.%s" (include "kvapp.witnessName" .) (include "kvapp.domain" .) }}
 {{- $servers = append $servers (print $host ":8080") }}
+{{- end }}
+{{- join ",\n" $servers }}
+{{- end }}
+
+{{- /* What servers and clients must know: all servers, and how to connect to them */ -}}
+{{- define "kvapp.commonOptions" -}}
+{{- $lists := list }}
+{{- range include "kvapp.shards" . | fromJsonArray }}
+{{- $lists = append $lists (include "kvapp.addresses" (set (omit $ "Shard") "Shard" .)) }}
 {{- end -}}
-cluster: {{ join ",\n" $servers | quote }}
+cluster: {{ join "/\n" $lists | quote }}
 {{- if (.Values.tls).secret }}
 tls: {{ .Values.tls.mode | default "require" | quote }}
 tls-ca: /tls/{{ (include "kvapp.tlsFiles" . | fromYaml).authority }}
@@ -93,12 +105,13 @@ tls-key: /tls/{{ $files.clientKey }}
 {{- set $options "http-names" (compact $names | join ",") | toYaml }}
 {{- end }}
 
-{{- /* All DNS names that resolve to a server: its pod's, and both services' */ -}}
+{{- /* All DNS names that resolve to a server: its pod's, and its services' */ -}}
 {{- define "kvapp.httpNames" -}}
 {{- $name := include "kvapp.name" . }}
 {{- $domain := .Values.clusterDomain | default "cluster.local" | trimAll "." }}
 {{- $names := list "$(POD_NAME)" }}
-{{- range $host := list (print "$(POD_NAME)." $name "-members") (print $name "-members") $name }}
+{{- $hosts := list (print "$(POD_NAME)." $name "-members") (print $name "-members") $name }}
+{{- range $host := append $hosts (include "kvapp.dataName" .) | uniq }}
 {{- $names = append $names $host }}
 {{- range list "" ".svc" (print ".svc." $domain) }}
 {{- $names = append $names (print $host ".$(NAMESPACE)" .) }}
@@ -127,6 +140,12 @@ tls-cert: /tls/{{ $files.certificate }}
 tls-key: /tls/{{ $files.key }}
 {{- end }}
 {{- if (.Values.ingress).enabled }}
-http-url: http{{ if .Values.ingress.tlsSecret }}s{{ end }}://{{ .Values.ingress.host }}/
+{{- $scheme := empty .Values.ingress.tlsSecret | ternary "http" "https" }}
+http-url: {{ $scheme }}://{{ .Values.ingress.host }}{{ include "kvapp.pagePath" . }}
 {{- end }}
+{{- end }}
+
+{{- /* The path of the console at the ingress */ -}}
+{{- define "kvapp.pagePath" -}}
+/{{ if int .Shard }}shard/{{ .Shard }}/{{ end }}
 {{- end }}

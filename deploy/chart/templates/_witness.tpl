@@ -5,7 +5,7 @@ Therefore the witness is updated only when its pod is deleted, which witness_res
 */ -}}
 
 {{- define "kvapp.witnessName" -}}
-{{ include "kvapp.shorten" (list (print (include "kvapp.name" .) "-witness") 52) }}
+{{ include "kvapp.shorten" (list (print (include "kvapp.dataName" .) "-witness") 52) }}
 {{- end }}
 
 {{- /* The values as they apply to the witness's pod */ -}}
@@ -33,7 +33,7 @@ quorum. CHECKSUM is that of the data members' new pod. A ready pod is a voter.
 {{- $namespace := $root.Release.Namespace }}
 {{- $name := include "kvapp.witnessName" $root }}
 {{- $witness := lookup "apps/v1" "StatefulSet" $namespace $name }}
-{{- $data := lookup "apps/v1" "StatefulSet" $namespace (include "kvapp.name" $root) }}
+{{- $data := lookup "apps/v1" "StatefulSet" $namespace (include "kvapp.dataName" $root) }}
 {{- $problem := "" }}
 {{- if and $isEnabled (has $replicas (list 1 9)) }}
 {{- $problem = "witness.enabled needs 2 to 8 replicas" }}

@@ -3,11 +3,18 @@
 {{- $host := required "ingress.enabled needs ingress.host" $ingress.host }}
 {{- $scheme := include "kvapp.scheme" . }}
 {{- $backend := dict "nginx.ingress.kubernetes.io/backend-protocol" (upper $scheme) }}
-{{- $annotations := include "kvapp.texts" (list $backend $ingress.annotations) | fromYaml -}}
+{{- $annotations := include "kvapp.texts" (list $backend $ingress.annotations) | fromYaml }}
+{{- $roots := list }}
+{{- range include "kvapp.shards" . | fromJsonArray }}
+{{- $roots = append $roots (set (omit $ "Shard") "Shard" .) }}
+{{- end }}
+{{- /* A page shows one shard, so each has its own service and path. */}}
+{{- range $roots -}}
 # The page is needed most when no server is ready. A load balancer for clients does not expose it.
 apiVersion: v1
 kind: Service
-{{ include "kvapp.metadata" (dict "root" . "suffix" "-page" "component" "page") }}
+{{ include "kvapp.metadata" (dict "root" . "name" (print (include "kvapp.dataName" .) "-page")
+     "component" "page") }}
 spec:
   publishNotReadyAddresses: true
   sessionAffinity: ClientIP
@@ -15,6 +22,7 @@ spec:
   ports:
     - {name: {{ $scheme }}, port: 10080, targetPort: http, appProtocol: {{ $scheme }}}
 ---
+{{ end -}}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 {{ include "kvapp.metadata" (dict "root" . "suffix" "" "annotations" $annotations) }}
@@ -30,8 +38,10 @@ spec:
     - host: {{ quote $host }}
       http:
         paths:
-          - path: /
+          {{- range $roots }}
+          - path: {{ include "kvapp.pagePath" . }}
             pathType: Prefix
             backend:
-              service: {name: {{ include "kvapp.name" . }}-page, port: {number: 10080}}
+              service: {name: {{ include "kvapp.dataName" . }}-page, port: {number: 10080}}
+          {{- end }}
 {{- end }}

@@ -12,7 +12,7 @@ tlsConfig:
   {{- if contains "$(POD_NAME)" $files.certificate }}
   serverName: {{ $name }}.{{ .Release.Namespace }}.svc
   {{- else }}
-  serverName: {{ $name }}-0.{{ $name }}-members.{{ .Release.Namespace }}.svc
+  serverName: {{ include "kvapp.firstPod" . }}.{{ $name }}-members.{{ .Release.Namespace }}.svc
   {{- end }}
   {{- if $files.clientKey }}
   cert: {secret: {name: {{ $secret }}, key: {{ quote $files.clientCertificate }}}}
@@ -32,6 +32,11 @@ tlsConfig:
 {{- end }}
 {{- $cluster := dict "action" "replace" "targetLabel" "cluster" "replacement" $name }}
 {{- $_ := set $endpoint "relabelings" (prepend ($endpoint.relabelings | default list) $cluster) }}
+{{- if int .Values.shards }}
+{{- $shard := dict "action" "replace" "targetLabel" "shard"
+      "sourceLabels" (list "__meta_kubernetes_pod_label_kvapp_shard") }}
+{{- $_ := set $endpoint "relabelings" (append $endpoint.relabelings $shard) }}
+{{- end }}
 {{- if (.Values.witness).enabled }}
 {{- /* The data members export the witness's metrics. */}}
 {{- $drop := dict "action" "drop" "regex" "witness"

@@ -1,7 +1,7 @@
 {{- define "kvapp.probe" -}}
 {{- if .isSecure -}}
 {{- /* Kubernetes' own probes cannot present a certificate, and servers may ask for one. */ -}}
-exec: {command: [kvapp, server, --probe, {{ .page }}]}
+exec: {command: [kvapp, server, --probe, {{ .page }}{{ .shard }}]}
 {{- else -}}
 httpGet: {path: /health/{{ .page }}, port: http}
 {{- end }}
@@ -11,6 +11,10 @@ httpGet: {path: /health/{{ .page }}, port: http}
 {{- define "kvapp.server" -}}
 {{- $values := .Values }}
 {{- $isSecure := eq (include "kvapp.scheme" .) "https" }}
+{{- /* As a variable, this would also limit `kubectl exec ... kvapp client` to one shard. */}}
+{{- $shard := empty .Shard | ternary "" (print ", --shard, " (quote .Shard)) }}
+{{- $probe := dict "isSecure" $isSecure "shard" $shard }}
+{{- $etcd := get (include "kvapp.options" . | fromYaml) "etcd-port" | int }}
 {{- $selector := include "kvapp.members" . | fromYaml }}
 {{- $preStop := hasKey $values "preStopSeconds" | ternary $values.preStopSeconds 5 | int }}
 {{- $grace := $values.terminationGracePeriodSeconds | default 30 | int }}
@@ -18,20 +22,23 @@ httpGet: {path: /health/{{ .page }}, port: http}
 {{- fail "terminationGracePeriodSeconds must be at least preStopSeconds plus 10 for shutdown" }}
 {{- end -}}
 container:
-  args: [server]
+  args: [server{{ $shard }}]
   ports:
     - {name: members, containerPort: 8080}
     - {name: client, containerPort: 9080}
     - {name: http, containerPort: 10080}
+    {{- if and $etcd (eq (toString .Shard) "0") }}
+    - {name: etcd, containerPort: {{ $etcd }}}
+    {{- end }}
   # A server whose peers are down is still alive: a restart would not bring them back.
   livenessProbe:
-    {{- include "kvapp.probe" (dict "page" "live" "isSecure" $isSecure) | nindent 4 }}
+    {{- include "kvapp.probe" (set $probe "page" "live") | nindent 4 }}
     periodSeconds: 10
     timeoutSeconds: 5
     failureThreshold: 6
   # A ready server votes and has all data. So an update or a drain may stop the next one.
   readinessProbe:
-    {{- include "kvapp.probe" (dict "page" "voter" "isSecure" $isSecure) | nindent 4 }}
+    {{- include "kvapp.probe" (set $probe "page" "voter") | nindent 4 }}
     periodSeconds: 2
     timeoutSeconds: 4
     failureThreshold: 3
@@ -85,7 +92,7 @@ volumeMounts:
 {{- define "kvapp.statefulSet" -}}
 {{- $root := first . }}
 {{- $isWitness := eq (last .) "witness" }}
-{{- $name := include ($isWitness | ternary "kvapp.witnessName" "kvapp.name") $root }}
+{{- $name := include ($isWitness | ternary "kvapp.witnessName" "kvapp.dataName") $root }}
 {{- $replicas := required "replicas is missing" $root.Values.replicas }}
 {{- $storage := $root.Values.storage | default dict }}
 {{- $options := include "kvapp.serverOptions" $root | fromYaml }}
@@ -154,16 +161,23 @@ spec:
         {{- include "kvapp.claim" $storage | nindent 8 }}
 {{- end }}
 
-{{- include "kvapp.statefulSet" (list . "server") }}
-{{- if (.Values.witness).enabled }}
+{{- include "kvapp.checkShards" . }}
+{{- range $index, $shard := include "kvapp.shards" . | fromJsonArray }}
+{{- $root := set (omit $ "Shard") "Shard" $shard }}
+{{- if $index }}
 ---
-{{ include "kvapp.statefulSet" (list . "witness") }}
+{{ end }}
+{{- include "kvapp.statefulSet" (list $root "server") }}
+{{- if ($.Values.witness).enabled }}
+---
+{{ include "kvapp.statefulSet" (list $root "witness") }}
 {{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-{{ include "kvapp.metadata" (dict "root" . "suffix" "") }}
+{{ include "kvapp.metadata" (dict "root" $root "name" (include "kvapp.dataName" $root)) }}
 spec:
   maxUnavailable: 1
   selector:
-    {{- include "kvapp.members" . | nindent 4 }}
+    {{- include "kvapp.members" $root | nindent 4 }}
+{{- end }}

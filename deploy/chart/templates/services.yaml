@@ -7,12 +7,15 @@ selector:
   {{- include "kvapp.selector" . | nindent 2 }}
 {{- end }}
 
-{{- $service := .Values.service | default dict -}}
+{{- $service := .Values.service | default dict }}
+{{- $count := int .Values.shards }}
+{{- $annotations := eq $count 0 | ternary dict (dict "kvapp/shards" $count) -}}
 
 # Gives each server a DNS name even before it is ready: servers need each other to become ready.
 apiVersion: v1
 kind: Service
-{{ include "kvapp.metadata" (dict "root" . "suffix" "-members" "component" "members") }}
+{{ include "kvapp.metadata" (dict "root" . "suffix" "-members" "component" "members"
+     "annotations" $annotations) }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -39,7 +42,23 @@ spec:
         (dict "name" "redis" "port" 6379 "targetPort" "client" "appProtocol" "tcp")
         (dict "name" "client" "port" 9080 "targetPort" "client" "appProtocol" "tcp")) }}
   {{- with get (include "kvapp.options" . | fromYaml) "etcd-port" | int }}
+  {{- /* Only the pods of shard 0 name this port, so only they get its connections. */}}
+  {{- $target := eq $count 0 | ternary . "etcd" }}
   {{- $_ := set $spec "ports" (append $spec.ports
-        (dict "name" "etcd" "port" . "targetPort" . "appProtocol" "tcp")) }}
+        (dict "name" "etcd" "port" . "targetPort" $target "appProtocol" "tcp")) }}
   {{- end }}
   {{- mergeOverwrite $spec ($service.spec | default dict) | toYaml | nindent 2 }}
+{{- range include "kvapp.shards" . | fromJsonArray | compact }}
+{{- $root := set (omit $ "Shard") "Shard" . }}
+---
+# For clients that need one shard, such as those of databases 1 to 15, which are in shard 0.
+apiVersion: v1
+kind: Service
+{{ include "kvapp.metadata" (dict "root" $root "name" (include "kvapp.dataName" $root)
+     "component" "clients") }}
+spec:
+  {{- include "kvapp.service" (list $root "server") | nindent 2 }}
+  ports:
+    - {name: redis, port: 6379, targetPort: client, appProtocol: tcp}
+    - {name: client, port: 9080, targetPort: client, appProtocol: tcp}
+{{- end }}

@@ -2,10 +2,11 @@
 Restarts an outdated witness once the data members are updated and ready: see _witness.tpl. The Job
 is not a hook, so it also runs after `helm template`, and `helm upgrade` does not wait for it.
 */ -}}
+{{- define "kvapp.witnessRestart" -}}
 {{- $restart := (.Values.witness).restart | default dict }}
 {{- $isEnabled := hasKey $restart "enabled" | ternary $restart.enabled true }}
 {{- if and (.Values.witness).enabled $isEnabled (int .Values.replicas) }}
-{{- $data := include "kvapp.name" . }}
+{{- $data := include "kvapp.dataName" . }}
 {{- $pod := print (include "kvapp.witnessName" .) "-0" }}
 {{- $name := include "kvapp.shorten" (list (print $data "-restart") 52) }}
 {{- $witness := include "kvapp.statefulSet" (list . "witness") | fromYaml }}
@@ -71,4 +72,12 @@ spec:
     {{- $metadata | nindent 4 }}
     spec:
       {{- toYaml $spec | nindent 6 }}
+{{- end }}
+{{- end }}
+
+{{- range $index, $shard := include "kvapp.shards" . | fromJsonArray }}
+{{- if $index }}
+---
+{{ end }}
+{{- include "kvapp.witnessRestart" (set (omit $ "Shard") "Shard" $shard) }}
 {{- end }}
