@@ -208,6 +208,7 @@ tools_lib = static_library(
     'transfer/import_indexes.c',
     'transfer/import_keys.c',
     'transfer/import_lz4.c',
+    'transfer/import_shards.c',
     'transfer/missing_types.c',
     'undo/affected_keys.c',
     'undo/etcd_operations.c',

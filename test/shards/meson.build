@@ -4,6 +4,7 @@ foreach file : [
     'test_health.py',
     'test_routing.py',
     'test_shell.py',
+    'test_transfer.py',
     'test_users.py',
 ]
     test(

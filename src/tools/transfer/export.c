@@ -7,15 +7,21 @@
  *     cluster ──► backup in a temporary file ──► state ──► RDB file
  *     --backup FILE ─────────────────────────────► ▲
  *
+ * With shards, the first state shows which others exist. Their backups are all fetched before
+ * writing begins, and then loaded one at a time, so memory is needed for only one shard.
+ *
  * Ctrl-C interrupts any step, and leaves an existing file unchanged. SIGINT is blocked only while
  * there is something to clean up. At other times it kills the process immediately, even during a
  * wait for a disk or a pipe.
  */
 #include "tools/transfer/transfer.h"
 
+#include "base/address_list.h"
+#include "base/fixed_text.h"
 #include "io/io.h"
 #include "program/destination.h"
 #include "program/interrupt.h"
+#include "state/commands/shards/records.h"
 #include "state/etcd/keyspace.h"
 #include "state/machine/kv.h"
 #include "state/rdb/format.h"
@@ -38,8 +44,21 @@ struct export
 {
     const struct options *options;
     struct destination destination;
+    struct cli_connection connection;
     struct kv *kv;
+    struct shard_directory *directory; /* NULL unless all shards are exported */
+    struct other_shard {
+        unsigned number;
+        struct spool backup;
+    } others[SHARDS_MAX];
+    size_t other_count;
     struct progress progress;
+    /* For the report: */
+    struct export_counts counts;
+    uint64_t etcd_keys;
+    uint64_t type_keys[VALUE_TYPES];
+    bool has_indexes;
+    bool has_change_streams; /* which are left out */
     char sentence[SENTENCE_SIZE];
 };
 
@@ -85,6 +104,25 @@ static bool load(struct export *export, const char *path)
     return is_loaded;
 }
 
+/* Replaces the state by that of the next shard. Returns false with a sentence. */
+static bool load_other(struct export *export, const struct other_shard *other)
+{
+    kv_free(export->kv);
+    export->kv = NULL;
+    if (!load(export, other->backup.path)) {
+        return false;
+    }
+    const struct map *map = kv_map(export->kv);
+    struct shard_directory *directory = shard_directory_decode(shard_stored_directory(map));
+    const bool is_right = directory != NULL && map->shard.number == other->number &&
+                          shard_directory_is_related(directory, export->directory);
+    free(directory);
+    return is_right || EXPLAINED(false, export->sentence, SENTENCE_SIZE,
+                                 "the servers of shard %u have the data of another shard or "
+                                 "cluster; check --cluster",
+                                 other->number);
+}
+
 /* A backup that the cluster sends. */
 struct fetching {
     struct kvapp_backup backup;
@@ -123,16 +161,29 @@ static bool is_interrupted(void *context)
     return interrupt_pending();
 }
 
-/* Fetches a backup into the file, which has no name. Returns the exit status. */
-static int fetch(struct export *export, int file)
+/* Fetches a backup into the file, which has no name. `other` is NULL for the cluster that the
+ * options name. Returns the exit status. */
+static int fetch(struct export *export, const struct other_shard *other, int file)
 {
-    struct cli_connection connection;
+    struct kvapp_client_options options = export->connection.options;
     struct kvapp_client *client;
-    if (!cli_connection_init(&connection, export->options)) {
-        return tool_error("export", EXIT_USAGE, "%s", connection.reason);
+    struct buf members = {0};
+    char place[16] = "";
+    if (other != NULL) {
+        const struct shard_row *row = &export->directory->rows[other->number];
+        (void)snprintf(place, sizeof place, "shard %u: ", other->number);
+        options.has_shard = true;
+        options.shard = other->number;
+        if (address_list_count_shards(options.cluster) != export->directory->count) {
+            shard_row_put_cluster(row, &members);
+            options.cluster = (const char *)members.data;
+            options.client_port_offset = row->client_port_offset;
+        }
     }
-    if (kvapp_client_new(&connection.options, &client) != 0) {
-        return tool_error("export", EXIT_NO_ANSWER, "%s", connection.reason);
+    const int err = kvapp_client_new(&options, &client);
+    buf_done(&members);
+    if (err != 0) {
+        return tool_error("export", EXIT_NO_ANSWER, "%s%s", place, export->connection.reason);
     }
     kvapp_client_interrupt_when(client, is_interrupted, NULL);
     struct fetching fetching = {
@@ -146,19 +197,47 @@ static int fetch(struct export *export, int file)
     if (status != 0) {
         const char *reason =
             fetching.error != 0 ? strerror(fetching.error) : kvapp_client_error(client);
-        exit_status = tool_error("export", EXIT_NO_ANSWER, "%s: %s", kvapp_err_sentence(status),
-                                 interrupt_pending() ? "interrupted" : reason);
+        exit_status =
+            tool_error("export", EXIT_NO_ANSWER, "%s%s: %s", place, kvapp_err_sentence(status),
+                       interrupt_pending() ? "interrupted" : reason);
     }
     kvapp_client_free(client);
+    return exit_status;
+}
+
+static int fetch_other_shards(struct export *export)
+{
+    const struct map *map = kv_map(export->kv);
+    int exit_status = EXIT_DONE;
+    export->directory = shard_directory_decode(shard_stored_directory(map));
+    CHECK(export->directory != NULL); /* Loading has validated it. */
+    interrupt_hold();
+    for (unsigned i = 0; i < export->directory->count && exit_status == EXIT_DONE; i++) {
+        struct other_shard *other = &export->others[export->other_count];
+        if (i == map->shard.number) {
+            continue;
+        }
+        if (!spool_open(&other->backup, export->sentence, SENTENCE_SIZE)) {
+            exit_status = tool_error("export", EXIT_FAILED, "%s", export->sentence);
+            break;
+        }
+        other->number = i;
+        export->other_count++;
+        exit_status = fetch(export, other, other->backup.file);
+    }
+    interrupt_release();
     return exit_status;
 }
 
 static int load_from_cluster(struct export *export)
 {
     struct spool spool;
+    if (!cli_connection_init(&export->connection, export->options)) {
+        return tool_error("export", EXIT_USAGE, "%s", export->connection.reason);
+    }
     interrupt_hold();
     const bool is_open = spool_open(&spool, export->sentence, SENTENCE_SIZE);
-    int exit_status = is_open ? fetch(export, spool.file)
+    int exit_status = is_open ? fetch(export, NULL, spool.file)
                               : tool_error("export", EXIT_FAILED, "%s", export->sentence);
     interrupt_release();
     if (exit_status == EXIT_DONE && !load(export, spool.path)) {
@@ -167,7 +246,21 @@ static int load_from_cluster(struct export *export)
     if (is_open) {
         spool_close(&spool);
     }
-    return exit_status;
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
+    }
+    const struct kvapp_client_options *options = &export->connection.options;
+    const struct shard_state *shard = &kv_map(export->kv)->shard;
+    if (!options->has_shard && shard->is_set) {
+        return fetch_other_shards(export);
+    }
+    const bool is_expected = options->has_shard ? shard->is_set && shard->number == options->shard
+                                                : address_list_count_shards(options->cluster) == 1;
+    return is_expected ? EXIT_DONE
+                       : tool_error("export", EXIT_FAILED,
+                                    "the servers do not have the data of shard %" PRIu32
+                                    "; check --cluster, and that the shards are assembled",
+                                    options->shard);
 }
 
 static int load_from_file(struct export *export, const char *word)
@@ -181,6 +274,11 @@ static int load_from_file(struct export *export, const char *word)
         if (!load(export, file.path)) {
             backup_file_name_it(&file, export->sentence, SENTENCE_SIZE);
             exit_status = tool_error("export", EXIT_USAGE, "%s", export->sentence);
+        } else if (kv_map(export->kv)->shard.is_set) {
+            (void)fprintf(
+                stderr,
+                "Warning: this is a backup of shard %u, so the file gets only that shard's keys\n",
+                kv_map(export->kv)->shard.number);
         }
         backup_file_close(&file);
     }
@@ -200,24 +298,44 @@ static bool goes_on(void *context, const struct export_counts *counts)
     return !interrupt_pending();
 }
 
-static bool write_keys(struct export *export, int file, const char *name,
-                       struct export_counts *ret_counts)
+static bool add_state(struct export *export, struct export_file *file, const char *name,
+                      bool is_last)
+{
+    const struct map *map = kv_map(export->kv);
+    const bool is_written = export_file_add(file, export->kv, is_last);
+    const int number = errno;
+    progress_end(&export->progress);
+    export->etcd_keys += etcd_sizes(map).keys;
+    export->has_indexes |= catalog_next(map, &(struct catalog_entry){0});
+    export->has_change_streams |= file->has_shards && changes_name(map).size > 0;
+    for (unsigned type = LATER_TYPE_FIRST; type < VALUE_TYPES; type++) {
+        export->type_keys[type] += kv_later_type_count(export->kv, type);
+    }
+    return is_written || EXPLAINED(false, export->sentence, SENTENCE_SIZE, "%s: %s", name,
+                                   interrupt_pending() ? "interrupted" : strerror(number));
+}
+
+static bool write_keys(struct export *export, int descriptor, const char *name)
 {
     /* in the order of the choices of --target */
     static const unsigned versions[] = {RDB_VERSION_USUAL, RDB_VERSION_FIELDS, RDB_VERSION_VALKEY};
-    const unsigned version = versions[options_number(export->options, OPTION_TARGET)];
-    const bool is_written = export_write(export->kv, version, file, goes_on, export, ret_counts);
-    const int number = errno;
-    progress_end(&export->progress);
-    if (!is_written) {
-        (void)snprintf(export->sentence, SENTENCE_SIZE, "%s: %s", name,
-                       interrupt_pending() ? "interrupted" : strerror(number));
+    struct export_file file = {.file = descriptor,
+                               .version = versions[options_number(export->options, OPTION_TARGET)],
+                               .goes_on = goes_on,
+                               .context = export,
+                               .has_shards = export->directory != NULL};
+    bool is_written = add_state(export, &file, name, export->other_count == 0);
+    for (size_t i = 0; i < export->other_count && is_written; i++) {
+        is_written = load_other(export, &export->others[i]) &&
+                     add_state(export, &file, name, i + 1 == export->other_count);
     }
+    export->counts = file.counts;
+    export_file_done(&file);
     return is_written;
 }
 
 /* Writes a regular file, which gets its name when it is complete. */
-static bool write_file(struct export *export, struct export_counts *ret_counts)
+static bool write_file(struct export *export)
 {
     struct unfinished_file unfinished;
     char *error = export->sentence;
@@ -225,41 +343,54 @@ static bool write_file(struct export *export, struct export_counts *ret_counts)
         return false;
     }
     unfinished.interrupted = interrupt_pending;
-    const bool is_finished = write_keys(export, unfinished.file, unfinished.path, ret_counts) &&
+    const bool is_finished = write_keys(export, unfinished.file, unfinished.path) &&
                              unfinished_file_finish(&unfinished, NULL, error, SENTENCE_SIZE);
     unfinished_file_done(&unfinished);
     return is_finished;
 }
 
-static void report_losses(FILE *out, const char *prefix, const struct export_counts *counts,
-                          uint64_t etcd_keys)
+static void report_losses(FILE *out, const char *prefix, const struct export *export)
 {
+    const struct export_counts *counts = &export->counts;
     if (counts->expiring_hashes > 0) {
         (void)fprintf(out,
                       "%s%" PRIu64 " hashes lose their field TTLs, which Redis 7.0 does not "
                       "support; --target redis-7.4 or valkey-9.0 keeps them\n",
                       prefix, counts->expiring_hashes);
     }
-    if (etcd_keys > 0) {
+    if (export->etcd_keys > 0) {
         (void)fprintf(out,
                       "%s%" PRIu64 " etcd keys are left out, because an RDB file cannot contain "
                       "them; use a backup or `etcdctl make-mirror` to copy them\n",
-                      prefix, etcd_keys);
+                      prefix, export->etcd_keys);
+    }
+    if (counts->other_libraries > 0) {
+        (void)fprintf(out,
+                      "%s%" PRIu64 " function libraries are left out, because another shard has "
+                      "different code under the same name; export those shards with --shard\n",
+                      prefix, counts->other_libraries);
+    }
+    if (export->has_change_streams) {
+        (void)fprintf(out,
+                      "%sThe shards' change streams are left out, because they have the same key; "
+                      "--shard includes one\n",
+                      prefix);
     }
 }
 
-static void report(const struct export *export, const struct export_counts *counts,
-                   uint64_t etcd_keys, const uint64_t type_keys[VALUE_TYPES], bool has_indexes)
+static void report(const struct export *export)
 {
+    const struct export_counts *counts = &export->counts;
+    const uint64_t *type_keys = export->type_keys;
     /* Standard output may be the file. */
     FILE *out = export->destination.stream == STDOUT_FILENO ? stderr : stdout;
     if (options_number(export->options, OPTION_QUIET) != 0) {
-        report_losses(stderr, "Warning: ", counts, etcd_keys);
+        report_losses(stderr, "Warning: ", export);
         return;
     }
     (void)fprintf(out, "Exported: %" PRIu64 " keys, %" PRIu64 " bytes\n", counts->keys,
                   counts->bytes);
-    report_losses(out, "  ", counts, etcd_keys);
+    report_losses(out, "  ", export);
     for (unsigned type = LATER_TYPE_FIRST; type < VALUE_TYPES; type++) {
         if (type_keys[type] > 0 && value_kinds[type]->module != NULL) {
             (void)fprintf(out,
@@ -268,7 +399,7 @@ static void report(const struct export *export, const struct export_counts *coun
                           type_keys[type], value_type_name(type), value_kinds[type]->module_name);
         }
     }
-    if (has_indexes) {
+    if (export->has_indexes) {
         (void)fputs("  The search indexes are included for kvapp import; Redis ignores them\n",
                     out);
     }
@@ -282,27 +413,25 @@ static int run(struct export *export)
     if (exit_status != EXIT_DONE) {
         return exit_status;
     }
-    struct export_counts counts = {0};
     const int stream = export->destination.stream;
-    bool is_written;
     if (stream < 0) {
         interrupt_hold(); /* until export_main ends */
-        is_written = write_file(export, &counts);
-    } else {
-        is_written = write_keys(export, stream, "the output", &counts);
     }
-    const uint64_t etcd_keys = etcd_sizes(kv_map(export->kv)).keys;
-    const bool has_indexes = catalog_next(kv_map(export->kv), &(struct catalog_entry){0});
-    uint64_t type_keys[VALUE_TYPES] = {0};
-    for (unsigned type = LATER_TYPE_FIRST; type < VALUE_TYPES; type++) {
-        type_keys[type] = kv_later_type_count(export->kv, type);
-    }
-    kv_free(export->kv);
-    if (!is_written) {
+    if (!(stream < 0 ? write_file(export) : write_keys(export, stream, "the output"))) {
         return tool_error("export", EXIT_FAILED, "%s", export->sentence);
     }
-    report(export, &counts, etcd_keys, type_keys, has_indexes);
+    report(export);
     return EXIT_DONE;
+}
+
+static void export_done(struct export *export)
+{
+    kv_free(export->kv);
+    for (size_t i = 0; i < export->other_count; i++) {
+        spool_close(&export->others[i].backup);
+    }
+    free(export->directory);
+    destination_done(&export->destination);
 }
 
 int export_main(const struct options *options)
@@ -322,7 +451,7 @@ int export_main(const struct options *options)
     int exit_status;
     if (destination_find(&export.destination, name, &how, export.sentence, SENTENCE_SIZE)) {
         exit_status = run(&export);
-        destination_done(&export.destination);
+        export_done(&export);
     } else {
         exit_status = tool_error("export", EXIT_USAGE, "%s", export.sentence);
     }

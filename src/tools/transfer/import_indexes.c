@@ -1,6 +1,7 @@
 #include "tools/transfer/import_indexes.h"
 
 #include "command/reply_value.h"
+#include "tools/transfer/import_shards.h"
 
 #include <stdio.h>
 
@@ -83,8 +84,9 @@ static enum import_result import_synonyms(struct import_keys *keys, struct slice
     return import_call(keys, "ft._synreplace", arguments, &reply);
 }
 
-enum import_result import_index(struct import_keys *keys, const struct index_command *command)
+static enum import_result define(struct import_keys *keys, const void *context)
 {
+    const struct index_command *command = context;
     const struct slice arguments = without_verb(command);
     if (index_command_is_alias(command)) {
         return create(keys, keys->replaces ? "ft.aliasupdate" : "ft.aliasadd", arguments);
@@ -100,4 +102,10 @@ enum import_result import_index(struct import_keys *keys, const struct index_com
     }
     const enum import_result result = create(keys, "ft.create", arguments);
     return result == IMPORT_EXISTS && keys->replaces ? replace(keys, arguments) : result;
+}
+
+/* A shard refuses the index, and gives the reason. */
+enum import_result import_index(struct import_keys *keys, const struct index_command *command)
+{
+    return import_in_each_shard(keys, define, command);
 }

@@ -1,12 +1,12 @@
 #include "tools/transfer/import_keys.h"
 
-#include "base/amounts.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "program/clock.h"
 #include "program/interrupt.h"
 #include "state/commands/call.h"
 #include "state/rdb/module.h"
+#include "tools/transfer/import_shards.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -26,9 +26,8 @@ static const uint64_t LAST_ANSWERS_NS = 1000 * 1000 * 1000;
  * an election. */
 static const uint64_t GRACE_NS = 3ULL * 1000 * 1000 * 1000;
 
-/* A large value is assembled in a temporary key with this suffix. The key expires unless it is
- * renewed: it outlasts one request that takes its whole timeout, and a margin. */
-static const char unfinished[] = ":kvapp-import";
+/* The temporary key of a large value expires unless it is renewed: it outlasts one request that
+ * takes its whole timeout, and a margin. */
 enum { UNFINISHED_MARGIN_MS = 5000 };
 enum { UPLOADED_BYTES_PER_MS = 1024 }; /* at least; the key is not renewed during an upload */
 static const uint64_t RENEW_NS = 1000ULL * 1000 * 1000;
@@ -75,7 +74,7 @@ bool import_fail(struct import_keys *keys, const char *format, ...)
     return false;
 }
 
-static bool fail_request(struct import_keys *keys, int status)
+bool import_fail_request(struct import_keys *keys, int status)
 {
     keys->answers_missing =
         keys->answers_missing || status == KV_ERR_OUTCOME_UNKNOWN || status == KV_ERR_RESULT_GONE;
@@ -95,7 +94,7 @@ static enum import_result result_of(struct import_keys *keys, const struct kvapp
     struct reader reader = reader_of(slice_of(reply->data, reply->size));
     struct reply_value value;
     if (reply->status != 0) {
-        (void)fail_request(keys, reply->status);
+        (void)import_fail_request(keys, reply->status);
     } else if (!reply_value_next(&reader, &value)) {
         (void)import_fail(keys, "the server sent an invalid reply");
     } else if (value.kind != VALUE_ERROR) {
@@ -276,13 +275,10 @@ static bool begin_large(struct importing *importing)
         const int status = call(keys, &stat, &reply);
         importing->result = status == 0 ? IMPORT_EXISTS : IMPORT_DONE;
         if (status != 0 && status != KV_ERR_NOT_FOUND) {
-            return fail_request(keys, status);
+            return import_fail_request(keys, status);
         }
     }
-    const size_t room = SHORT_KEY_SIZE_MAX - (sizeof unfinished - 1);
-    buf_append(&importing->unfinished, key->name.data, least(key->name.size, room));
-    buf_append_slice(&importing->unfinished, slice_of_string(unfinished));
-    return true;
+    return import_name_unfinished(keys, key, &importing->unfinished);
 }
 
 /* Replaces the first words of a call by those for the other key. */
@@ -394,7 +390,7 @@ static bool end_large(struct importing *importing)
     const int status = call(keys, &both, &reply);
     buf_done(&commands);
     if (status != 0 && status != KV_ERR_CONDITION) {
-        return fail_request(keys, status);
+        return import_fail_request(keys, status);
     }
     importing->has_parts = status != 0 || reply.count != (is_guarded ? 3 : 2);
     if (importing->has_parts) {
@@ -415,7 +411,7 @@ static void discard_parts(struct importing *importing)
     if (status != 0 && status != KV_ERR_NOT_FOUND) {
         buf_append_slice(&keys->left_behind, remove.key);
         keys->left_in = remove.database;
-        (void)fail_request(keys, status);
+        (void)import_fail_request(keys, status);
     }
 }
 
@@ -437,7 +433,7 @@ static bool put_large_string(struct importing *importing, struct slice value)
     struct kvapp_reply reply;
     const int status = call(keys, &put, &reply);
     importing->result = status == KV_ERR_CONDITION ? IMPORT_EXISTS : IMPORT_DONE;
-    return status == 0 || status == KV_ERR_CONDITION || fail_request(keys, status);
+    return status == 0 || status == KV_ERR_CONDITION || import_fail_request(keys, status);
 }
 
 /* Returns the value of a string that was read, and nothing for another type. */
@@ -557,20 +553,25 @@ enum import_result import_call(struct import_keys *keys, const char *name, struc
     return result_of(keys, ret_reply);
 }
 
-enum import_result import_function(struct import_keys *keys, struct slice library)
+static enum import_result load_library(struct import_keys *keys, const void *library)
 {
     struct buf arguments = {0};
     buf_put_sized(&arguments, slice_of_string("LOAD"));
     if (keys->replaces) {
         buf_put_sized(&arguments, slice_of_string("REPLACE"));
     }
-    buf_put_sized(&arguments, library);
+    buf_put_sized(&arguments, *(const struct slice *)library);
     struct kvapp_reply reply;
     const enum import_result result =
         import_call(keys, "function|load", buf_slice(&arguments), &reply);
     buf_done(&arguments);
     const bool exists = result == IMPORT_REFUSED && strstr(keys->refusal, "ERR Library '") != NULL;
     return exists ? IMPORT_EXISTS : result;
+}
+
+enum import_result import_function(struct import_keys *keys, struct slice library)
+{
+    return import_in_each_shard(keys, load_library, &library);
 }
 
 bool import_finish(struct import_keys *keys)

@@ -50,6 +50,9 @@ struct import_keys {
     /* Called several times per second while waiting for the cluster. */
     void (*waiting)(struct import_keys *keys);
 
+    bool has_shard_count;
+    uint32_t shard_count; /* 0: The cluster has no shards. */
+
     /* Requests in flight. */
     struct import_slot *free; /* unused slots */
     size_t in_flight;
@@ -77,8 +80,8 @@ void import_renew(struct import_keys *keys);
 bool import_leave_out(struct import_keys *keys, struct rdb_input *input, const struct rdb_key *key,
                       enum import_result result, const char *detail);
 
-/* Loads a function library. An existing library is replaced only with keys->replaces. After
- * IMPORT_REFUSED, keys->refusal says why. */
+/* Loads a function library into every shard. An existing library is replaced only with
+ * keys->replaces. After IMPORT_REFUSED, keys->refusal says why. */
 enum import_result import_function(struct import_keys *keys, struct slice library);
 
 /* Sends a call whose arguments are sized words, and waits for its reply, whose data is valid until
@@ -102,6 +105,9 @@ uint64_t import_wall_ms(void);
 /* Records the first error, and returns false. */
 bool import_fail(struct import_keys *keys, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+/* The same for the status of a request. */
+bool import_fail_request(struct import_keys *keys, int status);
 
 void import_keys_done(struct import_keys *keys);
 

@@ -57,8 +57,11 @@ static void put_functions(struct dump_file *file)
     struct slice record;
     while (library_next(file->map, buf_slice(&after), &name, &record)) {
         struct reader reader = reader_of(record);
-        buf_put_u8(&file->out, RDB_FUNCTION);
-        rdb_put_string(&file->out, reader_sized(&reader));
+        const struct slice code = reader_sized(&reader);
+        if (file->takes_library == NULL || file->takes_library(file, name, code)) {
+            buf_put_u8(&file->out, RDB_FUNCTION);
+            rdb_put_string(&file->out, code);
+        }
         buf_clear(&after);
         buf_append_slice(&after, name);
     }
@@ -166,7 +169,9 @@ static bool put_database(struct dump_file *file, unsigned number)
 bool dump_file_write(struct dump_file *file)
 {
     const uint64_t databases = file->omits_keys ? 0 : least(file->map->database_count, DATABASES);
-    put_header(file);
+    if (file->bytes == 0) {
+        put_header(file);
+    }
     bool is_written = file->omits_keys || put_indexes(file);
     if (!file->omits_functions) {
         put_functions(file);
@@ -174,9 +179,11 @@ bool dump_file_write(struct dump_file *file)
     for (unsigned i = 0; i < databases && is_written; i++) {
         is_written = put_database(file, i);
     }
-    buf_put_u8(&file->out, RDB_END);
-    is_written = is_written && flush(file);
-    buf_put_u64(&file->out, file->checksum);
+    if (!file->has_more_maps) {
+        buf_put_u8(&file->out, RDB_END);
+        is_written = is_written && flush(file);
+        buf_put_u64(&file->out, file->checksum);
+    }
     is_written = is_written && flush(file);
     buf_done(&file->out);
     return is_written;

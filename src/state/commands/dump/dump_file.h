@@ -4,7 +4,7 @@
 
 #include "state/values/map.h"
 
-/* The caller sets the fields up to `admits`, and zeroes the others. */
+/* The caller sets the fields up to `takes_library`, and zeroes the others. */
 struct dump_file {
     const struct map *map;
     unsigned version;   /* RDB_VERSION_USUAL, _FIELDS or _VALKEY */
@@ -13,12 +13,15 @@ struct dump_file {
     bool omits_functions;
     bool omits_change_stream;
     bool keeps_expired; /* The file also gets keys and fields that are stored, but have expired. */
+    bool has_more_maps; /* The caller will write another map into the file, with this struct. */
     /* Takes the next bytes of the file. Returns false to stop. */
     bool (*write)(struct dump_file *file, struct slice chunk);
     /* Returns whether there is memory to serialize a large collection of this weight, which is done
      * in one buffer. False stops the dump. If NULL, memory is assumed to suffice, also for
      * compressing strings. */
     bool (*admits)(struct dump_file *file, uint64_t weight);
+    /* Returns whether the file gets this library. NULL: all */
+    bool (*takes_library)(struct dump_file *file, struct slice name, struct slice code);
 
     uint64_t keys;
     uint64_t bytes;
