@@ -2,6 +2,7 @@
 foreach file : [
     'test_console.py',
     'test_health.py',
+    'test_migration.py',
     'test_routing.py',
     'test_shell.py',
     'test_transfer.py',

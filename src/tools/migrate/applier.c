@@ -45,6 +45,9 @@ bool applier_fail(struct applier *applier, const char *format, ...)
     if (applier->end == LINK_RUNS) {
         struct buf text = {0};
         va_list arguments;
+        if (applier->target->shard_count > 0) {
+            buf_print(&text, "%s: ", target_name(applier->target).text);
+        }
         va_start(arguments, format);
         buf_vprint(&text, format, arguments);
         va_end(arguments);
@@ -52,6 +55,15 @@ bool applier_fail(struct applier *applier, const char *format, ...)
         buf_done(&text);
     }
     return applier_end(applier, LINK_FAILED);
+}
+
+bool applier_check_shard(struct applier *applier, const struct response *error)
+{
+    return !target_is_wrong_shard(applier->target, error) ||
+           applier_fail(applier,
+                        "its primary has sent a key of another shard (%.*s), so that slot has "
+                        "moved. " MOVED_SLOT_REMEDY,
+                        SHOWN(error->text));
 }
 
 static bool runs(struct applier *applier)
@@ -165,7 +177,7 @@ static bool recover(struct applier *applier)
     struct channel *channel = &applier->target->channel;
     struct source_link stored = *applier->link;
     if (runs(applier) && channel->error[0] != '\0') {
-        migrate_say("Reconnecting to the cluster (%s)", channel->error);
+        migrate_say("Reconnecting to %s (%s)", target_name(applier->target).text, channel->error);
     }
     channel_close(channel);
     channel->timeout_ms = applier->timeout_ms;
@@ -314,6 +326,9 @@ static bool handle_reply(struct applier *applier, const struct response *reply)
         return applier->reply_count < flight_at(applier, 0)->count || handle_exec(applier, *reply);
     }
     const struct response error = cause_of(*reply);
+    if (!applier_check_shard(applier, &error)) {
+        return false;
+    }
     if (error_is_transient(&error) || response_is_error(&error, "READONLY") ||
         has_lost_upload(&error)) {
         return retry(applier, &error);

@@ -95,6 +95,13 @@ bool applier_poll(struct applier *applier);
 /* Waits until all submitted transactions are committed. */
 bool applier_drain(struct applier *applier);
 
+#define MOVED_SLOT_REMEDY                                                                          \
+    "Move it back and start again with --replace, or migrate into new shards after `kvapp client " \
+    "shard assemble --like`."
+
+/* Ends the link if the error says that the source has sent a key of another shard. */
+bool applier_check_shard(struct applier *applier, const struct response *error);
+
 /* Both set `end` and return false. */
 bool applier_end(struct applier *applier, enum link_end end);
 bool applier_fail(struct applier *applier, const char *format, ...)

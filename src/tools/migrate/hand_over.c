@@ -5,18 +5,45 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#define RECORD_RECEIPT "cut-over" /* It belongs to no link. */
+
 enum { RETRY_MS = 100 };
+
+/* ---- receipts ---- */
+
+static bool store_receipt(struct target *shard, const char *intent)
+{
+    struct response reply;
+    return target_demand(shard, WORDS("KV.FOLLOW", "RECORD", "", RECORD_RECEIPT, intent), &reply);
+}
+
+bool hand_over_clear_receipt(struct target *shard)
+{
+    return store_receipt(shard, "");
+}
+
+bool hand_over_find_receipt(struct target *shard, bool *ret_has_receipt)
+{
+    struct response records;
+    if (!target_demand(shard, WORDS("KV.FOLLOWING", ""), &records)) {
+        return false;
+    }
+    *ret_has_receipt = response_field(records, RECORD_RECEIPT).text.size > 0;
+    return true;
+}
 
 /* ---- the intent ---- */
 
 bool hand_over_record_intent(struct hand_over *hand_over)
 {
-    struct migration *migration = hand_over->migration;
-    const uint64_t now_ms = io_wall_ms(migration->io);
+    const uint64_t now_ms = io_wall_ms(hand_over->migration->io);
     bool is_recorded = false;
-    if (!target_record(&migration->target, hand_over->link->name, LINK_RECORD_FENCED, now_ms,
-                       &is_recorded)) {
-        return migrate_fail_at_target(migration);
+    for (size_t i = 0; i < hand_over->part_count; i++) {
+        const struct hand_over_part *part = &hand_over->parts[i];
+        if (!target_record(part->target, part->link->name, LINK_RECORD_FENCED, now_ms,
+                           &is_recorded)) {
+            return migrate_fail_at(part->target);
+        }
     }
     if (is_recorded) {
         (void)snprintf(hand_over->intent, sizeof hand_over->intent, "%" PRIu64, now_ms);
@@ -24,26 +51,43 @@ bool hand_over_record_intent(struct hand_over *hand_over)
     return true;
 }
 
-static bool withdraw(struct hand_over *hand_over)
+static bool withdraw(const struct hand_over *hand_over, const struct hand_over_part *part)
 {
-    return target_record(&hand_over->migration->target, hand_over->link->name, LINK_RECORD_FENCED,
-                         0, &(bool){false});
+    return target_record(part->target, part->link->name, LINK_RECORD_FENCED, 0, &(bool){false}) &&
+           (!hand_over->covers_shards || hand_over_clear_receipt(part->target));
 }
 
 /* Does not wait for a cluster that is down, since the source's clients are waiting, too. */
 bool hand_over_withdraw_intent(struct hand_over *hand_over)
 {
-    struct target *target = &hand_over->migration->target;
+    bool has_links = true;
     interrupt_forget();
-    return !target_connect(target) || withdraw(hand_over) || !target->lacks_link;
+    for (size_t i = 0; i < hand_over->part_count && has_links; i++) {
+        const struct hand_over_part *part = &hand_over->parts[i];
+        has_links =
+            !target_connect(part->target) || withdraw(hand_over, part) || !part->target->lacks_link;
+    }
+    return has_links;
 }
 
 /* ---- the cut-over ---- */
 
+static bool fail_after_commit(const struct hand_over *hand_over)
+{
+    interrupt_forget();
+    return migrate_fail("the cut-over is incomplete. Some shards may accept writes already, so %s "
+                        "stays fenced. Make sure that kvapp migrate is running, and repeat "
+                        "--cut-over",
+                        hand_over->name);
+}
+
 bool hand_over_abandon(struct hand_over *hand_over)
 {
-    if (!hand_over_withdraw_intent(hand_over)) {
-        return migrate_fail("another command has removed the link, so the cluster accepts writes");
+    if (hand_over->is_committed || !hand_over_withdraw_intent(hand_over)) {
+        return hand_over->covers_shards
+                   ? fail_after_commit(hand_over)
+                   : migrate_fail(
+                         "another command has removed the link, so the cluster accepts writes");
     }
     interrupt_forget();
     const bool is_open = hand_over->steps->lift(hand_over->source);
@@ -56,13 +100,13 @@ bool hand_over_abandon(struct hand_over *hand_over)
 }
 
 /* Below feature level 9. One request removes all links, unless another migration has one. */
-static bool stop_links(struct hand_over *hand_over)
+static bool stop_links(const struct hand_over *hand_over, const struct hand_over_part *part)
 {
-    struct target *target = &hand_over->migration->target;
+    struct target *target = part->target;
     struct source_link *links;
     struct response reply;
     size_t count;
-    const bool is_etcd = hand_over->link->keyspace == FOLLOWED_ETCD;
+    const bool is_etcd = part->link->keyspace == FOLLOWED_ETCD;
     if (!target_list(target, !is_etcd, &links, &count)) {
         return false;
     }
@@ -81,26 +125,48 @@ static bool stop_links(struct hand_over *hand_over)
     return is_stopped;
 }
 
-static bool remove_links(struct hand_over *hand_over)
+/* Returns whether the outcome is known. */
+static bool remove_part(const struct hand_over *hand_over, const struct hand_over_part *part,
+                        bool *ret_is_removed)
 {
-    struct target *target = &hand_over->migration->target;
-    struct source_link link = *hand_over->link;
+    struct target *target = part->target;
+    struct source_link link = *part->link;
     struct response reply;
     const char *const *finish = WORDS("KV.FOLLOW", "FINISH", link.name, hand_over->intent,
                                       hand_over->includes_etcd ? "ALL" : NULL);
     interrupt_forget();
-    const bool is_known = (hand_over->intent[0] != '\0' ? target_demand(target, finish, &reply)
-                                                        : stop_links(hand_over)) &&
+    const bool is_known = (!hand_over->covers_shards || store_receipt(target, hand_over->intent)) &&
+                          (hand_over->intent[0] != '\0' ? target_demand(target, finish, &reply)
+                                                        : stop_links(hand_over, part)) &&
                           target_find(target, &link);
     interrupt_forget();
     if (!is_known) {
-        return migrate_fail("the cluster: %s\nIt has all data and may already accept writes, so %s "
+        return migrate_fail("%s: %s\nIt has all data and may already accept writes, so %s "
                             "still refuses them. Repeat --cut-over",
-                            target->channel.error, hand_over->name);
+                            target_name(target).text, target->channel.error, hand_over->name);
     }
-    return link.epoch == 0 ||
-           migrate_fail("a new copy has begun, or another cut-over or a rollback has taken over") ||
-           hand_over_abandon(hand_over);
+    *ret_is_removed = link.epoch == 0;
+    if (link.epoch != 0) {
+        (void)migrate_fail(
+            "a new copy has begun, or another cut-over or a rollback has taken over");
+    }
+    return true;
+}
+
+/* One shard's failure does not keep the others from accepting writes. */
+static bool remove_links(struct hand_over *hand_over)
+{
+    bool is_complete = true;
+    for (size_t i = 0; i < hand_over->part_count; i++) {
+        bool is_removed = false;
+        if (remove_part(hand_over, &hand_over->parts[i], &is_removed) && !is_removed &&
+            !hand_over->is_committed) {
+            return hand_over_abandon(hand_over);
+        }
+        hand_over->is_committed = true;
+        is_complete = is_complete && is_removed;
+    }
+    return is_complete || (hand_over->covers_shards && fail_after_commit(hand_over));
 }
 
 bool hand_over_run(struct hand_over *hand_over)
@@ -117,20 +183,27 @@ bool hand_over_run(struct hand_over *hand_over)
 
 /* ---- the forced rollback ---- */
 
-/* Makes the cluster refuse writes. Prints nothing. */
-static bool fence_cluster(struct hand_over *hand_over, bool *ret_has_diverged)
+/* Makes the part refuse writes. Prints nothing. */
+static bool fence_part(const struct hand_over *hand_over, const struct hand_over_part *part,
+                       bool *ret_has_diverged)
 {
-    struct target *target = &hand_over->migration->target;
-    struct source_link *link = hand_over->link;
+    struct target *target = part->target;
+    struct source_link *link = part->link;
     struct source_link of_etcd = {
         .name = ETCD_LINK, .keyspace = FOLLOWED_ETCD, .source = FENCE_SOURCE};
     struct response reply;
     if (!target_find(target, link)) {
         return false;
     }
+    if (target->shard_count > 0 && link->keyspace == FOLLOWED_REDIS && !hand_over->covers_shards) {
+        target->channel.is_refused = true;
+        return channel_fail(&target->channel,
+                            "a forced rollback must work while shards are down, so list them all "
+                            "in --cluster, as in A,B,C/D,E,F");
+    }
     /* The cluster still follows, so it has no writes of its own, unless a cut-over races us. */
     if (link->epoch != 0 && link->position[0] != '\0') {
-        if (withdraw(hand_over)) {
+        if (withdraw(hand_over, part)) {
             *ret_has_diverged = false;
             return true;
         }
@@ -145,18 +218,41 @@ static bool fence_cluster(struct hand_over *hand_over, bool *ret_has_diverged)
            !target_note(target, &of_etcd, LINK_PHASE_DIVERGED, 0, &reply))))) {
         return false;
     }
-    return migration_start_link(hand_over->migration, link, true) &&
+    return migration_start_link(hand_over->migration, target, link, true) &&
            target_note(target, link, LINK_PHASE_DIVERGED, 0, &reply);
+}
+
+struct fencing {
+    bool is_fenced[SHARDS_MAX];
+    bool has_diverged;           /* Some part may have accepted writes. */
+    const struct target *failed; /* NULL: All parts are fenced. */
+};
+
+/* Tries the parts that are not fenced yet. Returns whether all are. */
+static bool fence_cluster(const struct hand_over *hand_over, struct fencing *fencing)
+{
+    fencing->failed = NULL;
+    for (size_t i = 0; i < hand_over->part_count; i++) {
+        const struct hand_over_part *part = &hand_over->parts[i];
+        bool has_diverged = !fencing->is_fenced[i];
+        fencing->is_fenced[i] = fencing->is_fenced[i] || fence_part(hand_over, part, &has_diverged);
+        fencing->has_diverged |= has_diverged;
+        if (!fencing->is_fenced[i] &&
+            (fencing->failed == NULL || part->target->channel.is_refused)) {
+            fencing->failed = part->target;
+        }
+    }
+    return fencing->failed == NULL;
 }
 
 bool hand_over_force_back(struct hand_over *hand_over)
 {
     struct migration *migration = hand_over->migration;
-    const struct channel *channel = &migration->target.channel;
-    bool has_diverged = true;
-    bool is_fenced = fence_cluster(hand_over, &has_diverged);
-    if (!is_fenced && (channel->is_refused || interrupt_pending())) {
-        return migrate_fail_at_target(migration);
+    struct fencing fencing = {0};
+    bool is_fenced = fence_cluster(hand_over, &fencing);
+    const bool has_diverged = fencing.has_diverged;
+    if (!is_fenced && (fencing.failed->channel.is_refused || interrupt_pending())) {
+        return migrate_fail_at(fencing.failed);
     }
     if ((has_diverged && !hand_over->steps->say_what_is_lost(hand_over->source, is_fenced)) ||
         !hand_over->steps->reopen(hand_over->source, has_diverged)) {
@@ -165,13 +261,15 @@ bool hand_over_force_back(struct hand_over *hand_over)
     migrate_say("The source accepts writes. Point your applications at %s now.",
                 migration->url.address);
     if (!is_fenced) {
-        migrate_say("The cluster is unavailable, and accepts writes when it returns. Keep this "
-                    "command running to block them.");
+        migrate_say("%s is unavailable, and accepts writes when it returns. Keep this command "
+                    "running to block them.",
+                    hand_over->covers_shards ? "A shard" : "The cluster");
     }
-    while (!is_fenced && !channel->is_refused && channel_sleep(migration->io, RETRY_MS)) {
-        is_fenced = fence_cluster(hand_over, &has_diverged);
+    while (!is_fenced && !fencing.failed->channel.is_refused &&
+           channel_sleep(migration->io, RETRY_MS)) {
+        is_fenced = fence_cluster(hand_over, &fencing);
     }
     migrate_say(is_fenced ? "The cluster refuses writes, and keeps its data."
                           : "The cluster may still accept writes. Run --roll-back --force again.");
-    return is_fenced || migrate_fail_at_target(migration);
+    return is_fenced || migrate_fail_at(fencing.failed);
 }

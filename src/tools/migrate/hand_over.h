@@ -8,6 +8,11 @@
  * At most one side accepts writes. The intent to fence is recorded with the link before the source
  * is touched, and withdrawn before the source is reopened. The links can be removed only while that
  * intent is recorded, so a delayed request from a killed cut-over cannot undo a rollback.
+ *
+ * With shards, all primaries are fenced and drained first. Then the shards remove their links one
+ * by one, and each stores a *receipt* before that. From the first removal on, no fence is lifted,
+ * and a repeated cut-over finishes the shards that still have a link. The receipt distinguishes a
+ * shard that is done from one that has lost its link in another way.
  */
 #ifndef TOOLS_MIGRATE_HAND_OVER_H
 #define TOOLS_MIGRATE_HAND_OVER_H
@@ -32,14 +37,23 @@ struct hand_over_steps {
     bool (*reopen)(void *source, bool has_diverged);
 };
 
+/* The cluster, or one of its shards. */
+struct hand_over_part {
+    struct target *target;
+    struct source_link *link; /* The other links of its keyspace are removed with it. */
+};
+
 struct hand_over {
     const struct hand_over_steps *steps;
     void *source;
     const char *name; /* of the source, for messages */
     struct migration *migration;
-    struct source_link *link; /* The other links of its keyspace are removed with it. */
-    bool includes_etcd;       /* The etcd link of a standby site is removed, too. */
-    char intent[24];          /* empty: none is recorded, as below feature level 9 */
+    struct hand_over_part parts[SHARDS_MAX];
+    size_t part_count;
+    bool covers_shards; /* The parts are shards: all, or those that are not cut over yet. */
+    bool is_committed;  /* Some shard may accept writes already. */
+    bool includes_etcd; /* The etcd link of a standby site is removed, too. */
+    char intent[24];    /* empty: none is recorded, as below feature level 9 */
 };
 
 /* Makes the cluster accept writes instead of the source. After a failure, prints which side accepts
@@ -56,5 +70,9 @@ bool hand_over_abandon(struct hand_over *hand_over);
 /* Makes the source accept writes instead of the cluster, from any phase. If the cluster is down,
  * reopens the source first, and then waits for the cluster. */
 bool hand_over_force_back(struct hand_over *hand_over);
+
+/* Both leave their error in the shard's channel. A new link must clear the receipt first. */
+bool hand_over_find_receipt(struct target *shard, bool *ret_has_receipt);
+bool hand_over_clear_receipt(struct target *shard);
 
 #endif

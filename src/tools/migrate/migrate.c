@@ -1,5 +1,6 @@
 #include "tools/migrate/migrate.h"
 
+#include "base/memory.h"
 #include "program/interrupt.h"
 #include "tools/common/exit_status.h"
 #include "tools/migrate/etcd/etcd.h"
@@ -37,9 +38,14 @@ bool migrate_fail(const char *format, ...)
     return false;
 }
 
+bool migrate_fail_at(const struct target *target)
+{
+    return migrate_fail("%s: %s", target_name(target).text, target->channel.error);
+}
+
 bool migrate_fail_at_target(const struct migration *migration)
 {
-    return migrate_fail("the cluster: %s", migration->target.channel.error);
+    return migrate_fail_at(&migration->target);
 }
 
 /* ---- options ---- */
@@ -59,6 +65,9 @@ static bool read_mode(struct migration *migration)
         }
         migration->mode = mode;
     }
+    if (options_given(migration->options, OPTION_SHARD)) {
+        return migrate_fail("a migration covers all shards, so omit --shard");
+    }
     migration->replaces = options_number(migration->options, OPTION_REPLACE_KEYS) != 0;
     if (migration->replaces && migration->mode > MIGRATE_CHECK) {
         return migrate_fail("--replace only applies to the start of a migration");
@@ -74,47 +83,13 @@ static bool read_mode(struct migration *migration)
 static bool read_source(struct migration *migration)
 {
     const struct options *options = migration->options;
-    struct source_url *url = &migration->url;
+    char error[512];
     if (options->argument_count != 1) {
         return migrate_fail("specify one source, such as redis://old:6379");
     }
-    const char *problem = source_url_parse((const char *)options->arguments[0].data, url);
-    if (problem != NULL) {
-        return migrate_fail("%s", problem);
-    }
-    const char *user = options_string(options, OPTION_SOURCE_USER);
-    const char *password = getenv("KVAPP_SOURCE_PASSWORD");
-    const char *path = options_string(options, OPTION_SOURCE_PASSWORD_FILE);
-    char error[512];
-    if (url->user[0] == '\0' && user != NULL) {
-        (void)snprintf(url->user, sizeof url->user, "%s", user);
-    }
-    if (url->password[0] == '\0' && password != NULL) {
-        /* Released versions use it verbatim, so a line break only gets a warning. */
-        (void)snprintf(url->password, sizeof url->password, "%s", password);
-    }
-    if (path != NULL &&
-        !password_read_file("source-password-file", path, url->password, error, sizeof error)) {
-        return migrate_fail("%s", error);
-    }
-    password_warn("the source's login", url->password);
-    return true;
-}
-
-static bool read_source_tls(struct migration *migration)
-{
-    const struct io_tls_options files = {
-        .certificate = options_string(migration->options, OPTION_SOURCE_TLS_CERT),
-        .key = options_string(migration->options, OPTION_SOURCE_TLS_KEY),
-        .authorities = options_string(migration->options, OPTION_SOURCE_TLS_CA),
-    };
-    char reason[512];
-    if (!migration->url.uses_tls) {
-        return (files.certificate == NULL && files.authorities == NULL) ||
-               migrate_fail("the --source-tls options need a rediss:// or etcds:// URL");
-    }
-    return io_tls_new(migration->io, &files, reason, sizeof reason, &migration->source_tls) == 0 ||
-           migrate_fail("%s", reason);
+    return source_url_read(options, (const char *)options->arguments[0].data, &migration->url,
+                           error, sizeof error) ||
+           migrate_fail("%s", error);
 }
 
 /* ---- running ---- */
@@ -126,6 +101,7 @@ bool migration_open(struct migration *migration)
     migration->io = NULL;
     migration->source_tls = NULL;
     migration->target = (struct target){0};
+    migration->other_shards = NULL;
     if (io_new(is_portable ? IO_BACKEND_PORTABLE : IO_BACKEND_AUTO, reason, sizeof reason,
                &migration->io) != 0) {
         return migrate_fail("%s", reason);
@@ -133,20 +109,40 @@ bool migration_open(struct migration *migration)
     if (!target_init(&migration->target, migration->io, &migration->connection)) {
         return migrate_fail_at_target(migration);
     }
-    return read_source_tls(migration);
+    return source_url_open_tls(migration->options, &migration->url, migration->io, reason,
+                               sizeof reason, &migration->source_tls) ||
+           migrate_fail("%s", reason);
+}
+
+bool migration_open_shards(struct migration *migration)
+{
+    migration->other_shards = memory_new(SHARDS_MAX - 1, sizeof *migration->other_shards);
+    for (unsigned shard = 1; shard < migration->target.shard_count; shard++) {
+        struct target *target = migration_target(migration, shard);
+        if (!target_init(target, migration->io, &migration->connection) ||
+            !target_choose_shard(target, shard, migration->target.directory)) {
+            return migrate_fail_at(target);
+        }
+    }
+    return true;
 }
 
 void migration_close(struct migration *migration)
 {
+    for (size_t i = 0; migration->other_shards != NULL && i < SHARDS_MAX - 1; i++) {
+        target_done(&migration->other_shards[i]);
+    }
+    free(migration->other_shards);
     target_done(&migration->target);
     io_tls_free(migration->source_tls);
     io_free(migration->io);
 }
 
-bool migration_start_link(struct migration *migration, struct source_link *link, bool resets)
+bool migration_start_link(const struct migration *migration, struct target *target,
+                          struct source_link *link, bool resets)
 {
     text_copy(link->source, sizeof link->source, slice_of_string(migration->url.shown));
-    return target_start(&migration->target, link, resets);
+    return target_start(target, link, resets);
 }
 
 static bool run(struct migration *migration)

@@ -21,8 +21,9 @@ struct migration {
     struct source_url url; /* with the login, wherever it came from */
     struct cli_connection connection;
     struct io *io;
-    struct io_tls *source_tls; /* NULL: plain TCP */
-    struct target target;
+    struct io_tls *source_tls;   /* NULL: plain TCP */
+    struct target target;        /* with shards: shard 0, or that of a follower's thread */
+    struct target *other_shards; /* from shard 1, after migration_open_shards */
 };
 
 /* Returns the exit status. SIGINT, SIGTERM and SIGHUP are held: see program/interrupt.h. */
@@ -33,8 +34,17 @@ int migrate_main(const struct options *options);
 bool migration_open(struct migration *migration);
 void migration_close(struct migration *migration);
 
+/* Adds a target for each further shard, without connecting. Prints why it fails. */
+bool migration_open_shards(struct migration *migration);
+
+static inline struct target *migration_target(struct migration *migration, size_t shard)
+{
+    return shard == 0 ? &migration->target : &migration->other_shards[shard - 1];
+}
+
 /* As target_start, with the migration's URL as the link's source. */
-bool migration_start_link(struct migration *migration, struct source_link *link, bool resets);
+bool migration_start_link(const struct migration *migration, struct target *target,
+                          struct source_link *link, bool resets);
 
 /* Prints a line of progress or a result to standard output. */
 void migrate_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -42,7 +52,8 @@ void migrate_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Prints an error, unless Ctrl-C has caused it. Returns false. */
 bool migrate_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* The same for the error of the target. */
+/* The same for the error of a target, and for that of migration->target. */
+bool migrate_fail_at(const struct target *target);
 bool migrate_fail_at_target(const struct migration *migration);
 
 #endif

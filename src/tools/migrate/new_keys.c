@@ -16,8 +16,9 @@ void new_keys_warn(struct new_keys *keys, const char *command, struct slice erro
 }
 
 /* Closes the channel if it fails. */
-static bool look_up_batch(struct new_keys *keys, struct channel *channel)
+static bool look_up_batch(struct new_keys *keys, struct applier *applier)
 {
+    struct channel *channel = &applier->target->channel;
     struct response reply;
     if (!channel_call(channel, WORDS("SELECT", decimal(keys->database).text), &reply)) {
         return false;
@@ -31,7 +32,8 @@ static bool look_up_batch(struct new_keys *keys, struct channel *channel)
         }
     }
     if (error_is_transient(&reply)) {
-        return channel_fail(channel, "%.*s", SHOWN(reply.text));
+        return applier_check_shard(applier, &reply) &&
+               channel_fail(channel, "%.*s", SHOWN(reply.text));
     }
     if (reply.type == ':') {
         keys->count += minus(keys->batch_count, (uint64_t)reply.number);
@@ -43,8 +45,7 @@ static bool look_up_batch(struct new_keys *keys, struct channel *channel)
 
 bool new_keys_flush(struct new_keys *keys, struct applier *applier)
 {
-    while (keys->batch_count > 0 && applier_drain(applier) &&
-           !look_up_batch(keys, &applier->target->channel)) {
+    while (keys->batch_count > 0 && applier_drain(applier) && !look_up_batch(keys, applier)) {
         (void)applier_poll(applier); /* Blocks until the cluster is back. */
     }
     buf_clear(&keys->batch);

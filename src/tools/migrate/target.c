@@ -3,9 +3,35 @@
 #include "base/amounts.h"
 #include "base/number.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 enum { RETRY_MS = 50 };
+
+static bool lists_shards(const struct target *target)
+{
+    return address_list_count_shards(target->options->cluster) > 1;
+}
+
+/* `text` has peer addresses, as --cluster does. */
+static bool set_servers(struct target *target, const char *text, uint32_t client_port_offset)
+{
+    struct channel *channel = &target->channel;
+    if (address_list_parse_shard(text, target->shard, &target->servers, channel->error,
+                                 sizeof channel->error) != 0) {
+        return false;
+    }
+    for (size_t i = 0; i < target->servers.count; i++) {
+        char *address = target->servers.at[i].address;
+        char peer[ADDRESS_SIZE_MAX];
+        memcpy(peer, address, sizeof peer);
+        if (address_add_port(peer, client_port_offset, address) != 0) {
+            memcpy(channel->address, peer, sizeof peer);
+            return channel_fail(channel, "the client port is above 65535");
+        }
+    }
+    return true;
+}
 
 bool target_init(struct target *target, struct io *io, const struct cli_connection *connection)
 {
@@ -16,21 +42,15 @@ bool target_init(struct target *target, struct io *io, const struct cli_connecti
     *target = (struct target){.channel = {.io = io,
                                           .user = options->user,
                                           .password = options->password,
-                                          .timeout_ms = options->timeout_ms}};
-    if (address_list_parse(options->cluster, &target->servers, channel->error,
-                           sizeof channel->error) != 0 ||
+                                          .timeout_ms = options->timeout_ms},
+                              .options = options};
+    if (!set_servers(target, options->cluster, options->client_port_offset) ||
         (options->tls &&
          io_tls_new(io, &files, channel->error, sizeof channel->error, &target->tls) != 0)) {
         return false;
     }
     channel->tls = target->tls;
-    for (size_t i = 0; i < target->servers.count; i++) {
-        char *address = target->servers.at[i].address;
-        memcpy(channel->address, address, ADDRESS_SIZE_MAX);
-        if (address_add_port(channel->address, options->client_port_offset, address) != 0) {
-            return channel_fail(channel, "the client port is above 65535");
-        }
-    }
+    target->shard_count = lists_shards(target) ? address_list_count_shards(options->cluster) : 0;
     return true;
 }
 
@@ -38,32 +58,152 @@ void target_done(struct target *target)
 {
     channel_close(&target->channel);
     io_tls_free(target->tls);
+    free(target->directory);
+}
+
+/* ---- shards ---- */
+
+bool target_choose_shard(struct target *target, unsigned shard,
+                         const struct shard_directory *directory)
+{
+    target->shard = shard;
+    if (lists_shards(target)) {
+        return set_servers(target, target->options->cluster, target->options->client_port_offset);
+    }
+    struct buf members = {0};
+    shard_row_put_cluster(&directory->rows[shard], &members);
+    target->shard_count = directory->count;
+    const bool is_set =
+        set_servers(target, (const char *)members.data, directory->rows[shard].client_port_offset);
+    buf_done(&members);
+    return is_set;
+}
+
+struct target_name target_name(const struct target *target)
+{
+    struct target_name name = {"the cluster"};
+    if (target->shard_count > 0) {
+        (void)snprintf(name.text, sizeof name.text, "shard %u", target->shard);
+    }
+    return name;
+}
+
+/* A follower of the right shard may also reply MOVED, to its leader. */
+bool target_is_wrong_shard(const struct target *target, const struct response *reply)
+{
+    struct slice words = reply->text;
+    uint64_t slot = 0;
+    (void)text_split(&words, ' ');
+    return target->directory != NULL && response_is_error(reply, "MOVED") &&
+           number_parse_digits(text_split(&words, ' '), &slot) && slot < SLOTS &&
+           target->directory->owners[slot] != target->shard;
+}
+
+static bool fail_report(struct channel *channel, const struct response *error)
+{
+    static const char remedy[] = "shard assemble";
+    const bool is_unassembled =
+        memmem(error->text.data, error->text.size, remedy, strlen(remedy)) != NULL;
+    channel->is_refused = is_unassembled || !error_is_transient(error);
+    return channel_fail(channel, "%.*s%s", SHOWN(error->text),
+                        is_unassembled ? ". For a migration from a Redis Cluster, add --like and "
+                                         "its URL to that command"
+                                       : "");
+}
+
+/* Takes the reply to KV.SHARDS, and checks that the server belongs to the target's shard. */
+static bool check_shard(struct target *target, struct response report)
+{
+    struct channel *channel = &target->channel;
+    if (report.type == '-') {
+        return fail_report(channel, &report);
+    }
+    const int64_t number = response_next(&report).number;
+    const bool is_first_contact = target->shard_count == 0;
+    for (int i = 0; i < 3; i++) {
+        (void)response_next(&report);
+    }
+    if (target->directory == NULL) {
+        target->directory = shard_directory_decode(response_next(&report).text);
+    }
+    const struct shard_directory *directory = target->directory;
+    if (directory == NULL || report.type != '*') {
+        channel->is_refused = true;
+        return channel_fail(channel, "it is not a shard; check --cluster");
+    }
+    if (is_first_contact && !target_choose_shard(target, 0, directory)) {
+        return false;
+    }
+    if (target->shard_count != directory->count) {
+        channel->is_refused = true;
+        return channel_fail(channel, "its cluster has %zu shards; list them all in --cluster",
+                            directory->count);
+    }
+    if (number != target->shard) {
+        channel->is_refused = !is_first_contact;
+        return channel_fail(channel, "it belongs to shard %" PRId64 "; check --cluster", number);
+    }
+    return true;
 }
 
 /* ---- connecting ---- */
 
-/* Any server works, but the leader saves a network hop. */
-static bool move_to_leader(struct target *target)
+static bool find_shard_leader(struct target *target, struct response report,
+                              char ret_leader[ADDRESS_SIZE_MAX])
+{
+    struct response info;
+    if (!check_shard(target, report) ||
+        !channel_call(&target->channel, WORDS("INFO", "replication"), &info)) {
+        return false;
+    }
+    address_join(info_field(info.text, "master_host"),
+                 (int64_t)response_info_number(info.text, "master_port"), ret_leader);
+    return true;
+}
+
+/* Shards refuse SENTINEL, so a cluster without shards needs no further request. */
+static bool find_leader(struct target *target, char ret_leader[ADDRESS_SIZE_MAX])
 {
     struct channel *channel = &target->channel;
     struct response reply;
-    char leader[ADDRESS_SIZE_MAX];
     if (!channel_call(channel, WORDS("SENTINEL", "get-master-addr-by-name", "mymaster"), &reply)) {
         return false;
     }
-    const struct slice host = response_next(&reply).text;
-    const struct slice port = response_next(&reply).text;
-    (void)snprintf(leader, sizeof leader, "%.*s:%.*s", SHOWN(host), SHOWN(port));
-    return strcmp(leader, channel->address) == 0 ||
-           address_list_find_address(&target->servers, leader) == NULL ||
-           channel_open(channel, leader);
+    const bool is_forbidden = response_is_error(&reply, "NOPERM");
+    if (target->shard_count == 0 &&
+        (reply.type != '-' || response_is_error(&reply, "CLUSTERDOWN"))) {
+        const struct slice host = response_next(&reply).text;
+        const struct slice port = response_next(&reply).text;
+        (void)snprintf(ret_leader, ADDRESS_SIZE_MAX, "%.*s:%.*s", SHOWN(host), SHOWN(port));
+        return true;
+    }
+    if (!channel_call(channel, WORDS("KV.SHARDS"), &reply)) {
+        return false;
+    }
+    const bool is_plain = (reply.type != '*' && reply.type != '-') ||
+                          response_is_error(&reply, "ERR unknown command") ||
+                          (is_forbidden && response_is_error(&reply, "NOPERM"));
+    return (is_plain && target->shard_count == 0) || find_shard_leader(target, reply, ret_leader);
 }
 
-bool target_connect(struct target *target)
+/* Any server works, but the leader saves a network hop. */
+static bool open_server(struct target *target, const char *address)
+{
+    struct channel *channel = &target->channel;
+    struct response reply;
+    char leader[ADDRESS_SIZE_MAX] = "";
+    return channel_open(channel, address) && find_leader(target, leader) &&
+           (strcmp(leader, channel->address) == 0 ||
+            address_list_find_address(&target->servers, leader) == NULL ||
+            channel_open(channel, leader)) &&
+           (target->shard_count == 0 || channel_demand(channel, WORDS("KV.SPANSLOTS"), &reply));
+}
+
+static bool try_servers(struct target *target)
 {
     for (size_t i = 0; i < target->servers.count; i++) {
-        const char *address = target->servers.at[target->next++ % target->servers.count].address;
-        if (channel_open(&target->channel, address) && move_to_leader(target)) {
+        if (open_server(target,
+                        target->servers.at[target->next++ % target->servers.count].address)) {
             return true;
         }
         if (target->channel.is_refused) {
@@ -71,6 +211,14 @@ bool target_connect(struct target *target)
         }
     }
     return false;
+}
+
+bool target_connect(struct target *target)
+{
+    const size_t shard_count = target->shard_count;
+    /* The first server may only have revealed the servers of the right shard. */
+    return try_servers(target) || (target->shard_count != shard_count &&
+                                   !target->channel.is_refused && try_servers(target));
 }
 
 bool target_call(struct target *target, const char *const *words, struct response *ret_reply)

@@ -2,12 +2,16 @@
  * The cluster that receives the data: a channel to one of its servers, preferably the leader, and
  * the KV.FOLLOW commands (state/commands/admin/follow.h). Functions that return false leave the
  * reason in `channel.error`.
+ *
+ * With shards, a target is one shard, at first shard 0. Every connection checks that it has reached
+ * that shard. If --cluster lists only one, its directory provides the servers of the others.
  */
 #ifndef TOOLS_MIGRATE_TARGET_H
 #define TOOLS_MIGRATE_TARGET_H
 
 #include "base/address_list.h"
 #include "base/fixed_text.h"
+#include "command/shard_directory.h"
 #include "state/commands/admin/follow.h"
 #include "state/values/links.h"
 #include "tools/common/cli.h"
@@ -19,11 +23,30 @@ struct target {
     size_t next;                 /* the server to try first */
     struct io_tls *tls;
     bool lacks_link; /* The last target_demand failed with NOLINK. */
+    const struct kvapp_client_options *options;
+    unsigned shard;
+    /* 0: The cluster has no shards, or --cluster lists only one and no server has replied yet. */
+    size_t shard_count;
+    struct shard_directory *directory; /* from the first connection to a shard; never changes */
 };
 
 /* Does not connect yet. `connection` must outlive the target. */
 bool target_init(struct target *target, struct io *io, const struct cli_connection *connection);
 void target_done(struct target *target);
+
+/* Makes a new target that of another shard. `directory` may be NULL if --cluster lists them all. */
+bool target_choose_shard(struct target *target, unsigned shard,
+                         const struct shard_directory *directory);
+
+struct target_name {
+    char text[24];
+};
+
+/* Returns "the cluster" or "shard N", for messages. */
+struct target_name target_name(const struct target *target);
+
+/* Whether the reply says that a key belongs to another shard. */
+bool target_is_wrong_shard(const struct target *target, const struct response *reply);
 
 /* Connects to the next server that responds. Tries each server once. */
 bool target_connect(struct target *target);

@@ -1,5 +1,7 @@
 #include "tools/migrate/url.h"
 
+#include "base/fixed_text.h"
+
 #include <ctype.h>
 #include <stdlib.h>
 
@@ -106,4 +108,55 @@ const char *source_url_parse(const char *text, struct source_url *ret_url)
     show(scheme, &url);
     *ret_url = url;
     return NULL;
+}
+
+bool source_url_read(const struct options *options, const char *text, struct source_url *url,
+                     char *error, size_t error_size)
+{
+    const char *problem = source_url_parse(text, url);
+    if (problem != NULL) {
+        return EXPLAINED(false, error, error_size, "%s", problem);
+    }
+    const char *user = options_string(options, OPTION_SOURCE_USER);
+    const char *password = getenv("KVAPP_SOURCE_PASSWORD");
+    const char *path = options_string(options, OPTION_SOURCE_PASSWORD_FILE);
+    if (url->user[0] == '\0' && user != NULL) {
+        (void)snprintf(url->user, sizeof url->user, "%s", user);
+    }
+    if (url->password[0] == '\0' && password != NULL) {
+        /* Released versions use it verbatim, so a line break only gets a warning. */
+        (void)snprintf(url->password, sizeof url->password, "%s", password);
+    }
+    if (path != NULL &&
+        !password_read_file("source-password-file", path, url->password, error, error_size)) {
+        return false;
+    }
+    password_warn("the source's login", url->password);
+    return true;
+}
+
+bool source_url_open_tls(const struct options *options, const struct source_url *url, struct io *io,
+                         char *error, size_t error_size, struct io_tls **ret_tls)
+{
+    const struct io_tls_options files = {
+        .certificate = options_string(options, OPTION_SOURCE_TLS_CERT),
+        .key = options_string(options, OPTION_SOURCE_TLS_KEY),
+        .authorities = options_string(options, OPTION_SOURCE_TLS_CA),
+    };
+    if (!url->uses_tls) {
+        return (files.certificate == NULL && files.authorities == NULL) ||
+               EXPLAINED(false, error, error_size,
+                         "the --source-tls options need a rediss:// or etcds:// URL");
+    }
+    return io_tls_new(io, &files, error, error_size, ret_tls) == 0;
+}
+
+struct channel source_url_channel(const struct source_url *url, struct io *io,
+                                  const struct io_tls *tls, uint32_t timeout_ms)
+{
+    return (struct channel){.io = io,
+                            .tls = tls,
+                            .user = url->user,
+                            .password = url->password,
+                            .timeout_ms = timeout_ms};
 }

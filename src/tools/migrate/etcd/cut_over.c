@@ -108,7 +108,8 @@ static struct hand_over hand_over_of(struct etcd_follower *follower)
                               .source = follower,
                               .name = "etcd",
                               .migration = follower->migration,
-                              .link = &follower->link};
+                              .parts = {{&follower->migration->target, &follower->link}},
+                              .part_count = 1};
 }
 
 /* ---- the modes ---- */

@@ -224,7 +224,7 @@ bool etcd_follower_start(struct etcd_follower *follower)
     struct migration *migration = follower->migration;
     struct source_link *link = &follower->link;
     const bool is_new = link->epoch == 0;
-    if (!migration_start_link(migration, link, migration->replaces)) {
+    if (!migration_start_link(migration, &migration->target, link, migration->replaces)) {
         return etcd_follower_lose_target(follower);
     }
     /* Clients could still write until the link was created. */

@@ -33,7 +33,8 @@ struct check {
     uint64_t type_counts[VALUE_TYPES];
     uint32_t sampled_types; /* type_bit */
     struct missing_types missing;
-    struct memory_estimate memory;
+    struct memory_estimate memory; /* of the keys for one target */
+    uint64_t memory_size;          /* of those for all targets so far */
 };
 
 /* ---- keys ---- */
@@ -121,6 +122,10 @@ static bool check_key(struct check *check, struct slice key, struct buf *noted)
     }
     (void)number_parse_digits(slice_of_string(check->scan.database), &database);
     const char *problem = type == NULL ? unknown : source_key_problem(key, database);
+    if (problem == NULL && database != 0 &&
+        source_target(check->source, check->shard)->shard != 0) {
+        problem = "only shard 0 has databases 1 to 15";
+    }
     check->key_count++;
     if (problem != NULL) {
         report_key(check, key, problem);
@@ -322,25 +327,26 @@ static bool check_settings(struct check *check)
     return true;
 }
 
-static bool check_memory(struct check *check)
+static bool check_memory(struct check *check, struct target *target)
 {
-    struct migration *migration = check->source->migration;
     struct target_abilities abilities;
     struct response info;
-    if (!target_read_abilities(&migration->target, &abilities) ||
-        !target_demand(&migration->target, WORDS("INFO", "memory"), &info)) {
-        return migrate_fail_at_target(migration);
+    if (!target_read_abilities(target, &abilities) ||
+        !target_demand(target, WORDS("INFO", "memory"), &info)) {
+        return migrate_fail_at(target);
     }
     /* The migration replaces the keys that the cluster has now. */
     const uint64_t room =
         abilities.free_memory + response_info_number(info.text, "used_memory_keys");
     const uint64_t needed = memory_estimate_bytes(&check->memory);
+    check->memory_size += needed;
     if (needed > room - room / TIGHT_PARTS) {
         check->problem_count += needed > room;
         migrate_say(
-            "%s: the keys need about %" PRIu64 " MiB of memory, and the cluster has %" PRIu64
+            "%s: the keys need about %" PRIu64 " MiB of memory, and %s has %" PRIu64
             " MiB for them. It evicts nothing during a migration, so raise its memory limit.",
-            needed > room ? "Problem" : "Warning", needed / MIB, room / MIB);
+            needed > room ? "Problem" : "Warning", needed / MIB, target_name(target).text,
+            room / MIB);
     }
     return true;
 }
@@ -364,17 +370,21 @@ static bool check_types(struct check *check)
     return true;
 }
 
-static bool check_cluster(struct check *check)
+/* `shard` is the first primary of a target. */
+static bool check_empty(struct check *check, const struct shard *shard)
 {
-    struct migration *migration = check->source->migration;
+    const struct source *source = check->source;
+    struct target *target = source_target(source, shard);
+    const bool is_new =
+        source->is_paired ? shard->link.epoch == 0 && !shard->is_cut_over : source->link_count == 0;
     bool is_empty = true;
-    if (!migration->replaces && check->source->link_count == 0 &&
-        !source_cluster_is_empty(check->source, &is_empty)) {
+    if (!source->migration->replaces && is_new && !source_target_is_empty(target, &is_empty)) {
         return false;
     }
     if (!is_empty) {
         check->problem_count++;
-        migrate_say("Problem: the cluster is not empty; --replace deletes its data");
+        migrate_say("Problem: %s is not empty; --replace deletes its data",
+                    target_name(target).text);
     }
     return true;
 }
@@ -391,21 +401,52 @@ static bool check_rollback(struct source *source)
     return true;
 }
 
+static bool check_primary(struct check *check, struct shard *shard)
+{
+    struct source *source = check->source;
+    check->shard = shard;
+    check->scan = (struct scan){.channel = &shard->channel, .on_page = on_page};
+    check->problem_count += source->uses_scan && !mirror_is_possible(source);
+    return (source->uses_scan || check_psync(check)) && check_settings(check) &&
+           check_commands(check) && scan_all(&check->scan) && check_recopying(check);
+}
+
+/* Checks these primaries, and the one target that gets their keys. */
+static bool check_target(struct check *check, struct shard *shards, size_t count)
+{
+    struct source *source = check->source;
+    struct response info;
+    if (!shard_demand(shards, WORDS("INFO", "memory"), &info)) {
+        return false;
+    }
+    const uint64_t memory = response_info_number(info.text, "used_memory");
+    if (!shard_demand(shards, WORDS("INFO", "keyspace"), &info)) {
+        return false;
+    }
+    /* The shards of a Redis Cluster have similar sizes. */
+    memory_estimate_init(&check->memory, count * key_count_in_info(info.text), count * memory);
+    bool is_checked = true;
+    for (size_t i = 0; i < count && is_checked; i++) {
+        is_checked = check_primary(check, &shards[i]);
+    }
+    const bool is_last = shards + count == source->shards + source->count;
+    is_checked = is_checked && (!is_last || check_types(check)) &&
+                 check_memory(check, source_target(source, shards)) && check_empty(check, shards);
+    memory_estimate_done(&check->memory);
+    return is_checked;
+}
+
 static bool check_all(struct check *check)
 {
     struct source *source = check->source;
-    for (size_t i = 0; i < source->count; i++) {
-        check->shard = &source->shards[i];
-        check->scan = (struct scan){.channel = &check->shard->channel, .on_page = on_page};
-        check->problem_count += source->uses_scan && !mirror_is_possible(source);
-        if ((!source->uses_scan && !check_psync(check)) || !check_settings(check) ||
-            !check_commands(check) || !scan_all(&check->scan) || !check_recopying(check)) {
+    const size_t step = source->count / source_target_count(source);
+    for (size_t i = 0; i < source->count; i += step) {
+        if (!check_target(check, &source->shards[i], step)) {
             return false;
         }
     }
-    if (!check_types(check) || !check_memory(check) || !check_cluster(check) ||
-        !source_compare_settings(source) || !source_check_users(source) ||
-        !source_check_indexes(source)) {
+    if (!source_compare_settings(source) || !source_check_users(source) ||
+        !source_check_indexes(source, &check->problem_count)) {
         return false;
     }
     check->problem_count += !site_check(source);
@@ -414,7 +455,7 @@ static bool check_all(struct check *check)
     }
     migrate_say("Checked %" PRIu64 " keys (%" PRIu64 " MiB): %" PRIu64
                 " cannot be migrated, %" PRIu64 " other problem%s.",
-                check->key_count, memory_estimate_bytes(&check->memory) / MIB, check->bad_key_count,
+                check->key_count, check->memory_size / MIB, check->bad_key_count,
                 check->problem_count, check->problem_count == 1 ? "" : "s");
     return check->bad_key_count + check->problem_count == 0;
 }
@@ -422,19 +463,5 @@ static bool check_all(struct check *check)
 bool source_check(struct source *source)
 {
     struct check check = {.source = source};
-    struct response info;
-    if (!source_check_no_cycle(source) ||
-        !shard_demand(&source->shards[0], WORDS("INFO", "memory"), &info)) {
-        return false;
-    }
-    const uint64_t memory = response_info_number(info.text, "used_memory");
-    if (!shard_demand(&source->shards[0], WORDS("INFO", "keyspace"), &info)) {
-        return false;
-    }
-    /* The shards of a Redis Cluster have similar sizes. */
-    memory_estimate_init(&check.memory, source->count * key_count_in_info(info.text),
-                         source->count * memory);
-    const bool has_passed = check_all(&check);
-    memory_estimate_done(&check.memory);
-    return has_passed;
+    return source_check_no_cycle(source) && check_all(&check);
 }

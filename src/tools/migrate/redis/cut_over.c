@@ -13,6 +13,7 @@
 #include "tools/migrate/redis/mirror.h"
 #include "tools/migrate/redis/missed_keys.h"
 #include "tools/migrate/redis/one_way.h"
+#include "tools/migrate/redis/pairs.h"
 #include "tools/migrate/redis/position.h"
 #include "tools/migrate/redis/site.h"
 #include "tools/migrate/redis/stand_in.h"
@@ -28,7 +29,15 @@ static bool await_complete_copy(struct source *source)
         bool is_complete = true;
         for (size_t i = 0; i < source->count; i++) {
             const struct source_link *link = &source->shards[i].link;
-            if (link->epoch == 0 || source->link_count != source->count) {
+            if (source->shards[i].is_cut_over) {
+                continue;
+            }
+            if (link->epoch == 0 && source->is_paired) {
+                return migrate_fail("shard %zu does not follow %s, so it may lack writes; run "
+                                    "`kvapp migrate %s` again",
+                                    i, source->shards[i].address, source->migration->url.shown);
+            }
+            if (link->epoch == 0 || source->link_count != source_linked_count(source)) {
                 return migrate_fail("the cluster follows a source with different shards");
             }
             if (!follow_check_link(link)) {
@@ -69,7 +78,7 @@ static bool check_links(struct source *source)
     for (size_t i = 0; i < source->count; i++) {
         struct shard *shard = &source->shards[i];
         if ((mirror_token(shard->link.position) != NULL && !check_mirror(source)) ||
-            !shard_await_cluster(source, shard)) {
+            !(shard->is_cut_over || shard_await_cluster(source, shard))) {
             return false;
         }
     }
@@ -78,10 +87,12 @@ static bool check_links(struct source *source)
 
 static void announce(struct source *source, const char *old_state)
 {
-    const struct address_list *servers = &source->migration->target.servers;
     struct buf addresses = {0};
-    for (size_t i = 0; i < servers->count; i++) {
-        buf_print(&addresses, "%s%s", i == 0 ? "" : ",", servers->at[i].address);
+    for (size_t shard = 0; shard < source_target_count(source); shard++) {
+        const struct address_list *servers = &migration_target(source->migration, shard)->servers;
+        for (size_t i = 0; i < servers->count; i++) {
+            buf_print(&addresses, "%s%s", addresses.size == 0 ? "" : ",", servers->at[i].address);
+        }
     }
     migrate_say("The cluster accepts writes. %s\nPoint your applications at %.*s now.", old_state,
                 SHOWN(addresses));
@@ -96,7 +107,7 @@ static bool fence(void *context)
     struct source *source = context;
     bool is_done = true;
     for (size_t i = 0; i < source->count && is_done; i++) {
-        is_done = fence_raise(source, &source->shards[i]);
+        is_done = source->shards[i].is_cut_over || fence_raise(source, &source->shards[i]);
     }
     return is_done;
 }
@@ -106,7 +117,7 @@ static bool drain(void *context)
     struct source *source = context;
     bool is_done = true;
     for (size_t i = 0; i < source->count && is_done; i++) {
-        is_done = shard_await_all(source, &source->shards[i]);
+        is_done = source->shards[i].is_cut_over || shard_await_all(source, &source->shards[i]);
     }
     const bool is_mirrored = mirror_token(source->shards[0].link.position) != NULL;
     return is_done && (!is_mirrored || missed_keys_check_rest(source)) && site_drain(source);
@@ -118,9 +129,9 @@ static bool prove(void *context)
     /* A shard may have begun a new copy since it was drained. */
     bool is_done = source_load_links(source) && await_complete_copy(source);
     for (size_t i = 0; i < source->count && is_done; i++) {
-        is_done = fence_prove(&source->shards[i]);
+        is_done = source->shards[i].is_cut_over || fence_prove(&source->shards[i]);
     }
-    return is_done;
+    return is_done && (!source->is_paired || pairs_check_slots(source));
 }
 
 static bool lift(void *context)
@@ -137,12 +148,21 @@ struct hand_over source_hand_over(struct source *source)
 {
     static const struct hand_over_steps steps = {
         fence, drain, prove, lift, source_say_what_is_lost, source_reopen};
-    return (struct hand_over){.steps = &steps,
-                              .source = source,
-                              .name = "the source",
-                              .migration = source->migration,
-                              .link = &source->shards[0].link,
-                              .includes_etcd = source->moves_etcd};
+    struct hand_over hand_over = {.steps = &steps,
+                                  .source = source,
+                                  .name = "the source",
+                                  .migration = source->migration,
+                                  .covers_shards = source->is_paired,
+                                  .is_committed = source->cut_over_count > 0,
+                                  .includes_etcd = source->moves_etcd};
+    for (size_t i = 0; i < source_target_count(source); i++) {
+        struct shard *shard = &source->shards[i];
+        if (!shard->is_cut_over) {
+            hand_over.parts[hand_over.part_count++] =
+                (struct hand_over_part){source_target(source, shard), &shard->link};
+        }
+    }
+    return hand_over;
 }
 
 /* ---- one way ---- */
@@ -157,7 +177,8 @@ static void announce_one_way(struct source *source)
 {
     enum fence weakest = FENCE_BY_LINK;
     for (size_t i = 0; i < source->count; i++) {
-        weakest = source->shards[i].fence < weakest ? source->shards[i].fence : weakest;
+        const struct shard *shard = &source->shards[i];
+        weakest = shard->fence < weakest && !shard->is_cut_over ? shard->fence : weakest;
     }
     announce(source, weakest == FENCE_BY_LINK
                          ? "The source's writes are blocked until a --roll-back --force. It gets "
@@ -426,7 +447,8 @@ bool source_cut_over(struct source *source)
         return migrate_fail("the cut-over was not started, and the source still accepts writes. "
                             "Fix its login, or add --one-way.");
     }
-    if (!source_cut_over_users(source) || !source_copy_settings(source)) {
+    if (source->cut_over_count == 0 &&
+        (!source_cut_over_users(source) || !source_copy_settings(source))) {
         return false;
     }
     source->has_way_back = way != WAY_BACK_NO_ROLLBACK;

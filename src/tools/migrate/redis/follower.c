@@ -53,6 +53,10 @@ bool follower_poll(struct follower *follower)
     if (!applier_poll(applier)) {
         return false;
     }
+    /* The old primary may hang, and keep its connection open. */
+    if (follower->primary != NULL && atomic_load(&follower->primary->has_changed)) {
+        (void)channel_fail(&feed->channel, "it is no longer the primary");
+    }
     const uint64_t committed = position_parse(applier->committed).offset;
     if (applier_is_in(applier, LINK_PHASE_COPYING)) {
         applier->lag = feed->written - feed->read;
@@ -151,6 +155,10 @@ static enum source_offer connect_source(struct link_follower *base)
     struct feed *feed = &follower->feed;
     if (follower->source->is_kvapp && follower->has_connected) {
         choose_next_server(follower);
+    }
+    if (follower->primary != NULL) {
+        current_primary_take(follower->primary, follower->address);
+        base->name = follower->address;
     }
     follower->has_connected = true;
     channel_close(&follower->dumps); /* The address may lead to another server now. */

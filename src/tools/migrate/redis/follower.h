@@ -11,6 +11,7 @@
 #define TOOLS_MIGRATE_REDIS_FOLLOWER_H
 
 #include "tools/migrate/follow.h"
+#include "tools/migrate/redis/current_primary.h"
 #include "tools/migrate/redis/dirty_keys.h"
 #include "tools/migrate/redis/feed.h"
 #include "tools/migrate/redis/source.h"
@@ -26,6 +27,8 @@ struct follower {
     const struct shard *shard;
     const struct source *source; /* Other threads share it. */
     const struct migration *migration;
+    struct current_primary *primary; /* NULL unless the cluster has shards */
+    char address[ADDRESS_SIZE_MAX];  /* taken from `primary` */
     bool has_connected;
     size_t declined_count; /* full syncs that were declined since the last connection */
     struct feed feed;

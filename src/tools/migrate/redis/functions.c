@@ -15,7 +15,7 @@ static struct slice code_of(struct response libraries, struct slice name)
 
 /* Reports the libraries that `other` lacks, and with `if_changed`, those that differ there. */
 static uint64_t report(struct response libraries, struct response other, const char *if_absent,
-                       const char *if_changed)
+                       const char *if_changed, const char *place)
 {
     uint64_t count = 0;
     while (libraries.text.size > 0) {
@@ -24,19 +24,20 @@ static uint64_t report(struct response libraries, struct response other, const c
         const struct slice code = code_of(other, name);
         const char *problem = code.size == 0 ? if_absent : if_changed;
         if (problem != NULL && !slice_equal(code, response_field(library, "library_code").text)) {
-            migrate_say("The library %.*s: %s", SHOWN(name), problem);
+            migrate_say("The library %.*s%s: %s", SHOWN(name), place, problem);
             count++;
         }
     }
     return count;
 }
 
-bool source_compare_functions(struct source *source, uint64_t *ret_different_count)
+static bool compare(struct source *source, struct shard *shard, uint64_t *different_count)
 {
+    struct target *target = source_target(source, shard);
     struct response theirs;
     struct response ours;
-    *ret_different_count = 0;
-    if (!shard_call(&source->shards[0], WORDS("FUNCTION", "LIST", "WITHCODE"), &theirs)) {
+    char place[32] = "";
+    if (!shard_call(shard, WORDS("FUNCTION", "LIST", "WITHCODE"), &theirs)) {
         return false;
     }
     if (theirs.type != '*') {
@@ -46,10 +47,23 @@ bool source_compare_functions(struct source *source, uint64_t *ret_different_cou
         return true;
     }
     /* `theirs` stays valid, because nothing else arrives on the shard's channel. */
-    if (!target_demand(&source->migration->target, WORDS("FUNCTION", "LIST", "WITHCODE"), &ours)) {
-        return migrate_fail_at_target(source->migration);
+    if (!target_demand(target, WORDS("FUNCTION", "LIST", "WITHCODE"), &ours)) {
+        return migrate_fail_at(target);
     }
-    *ret_different_count = report(theirs, ours, "missing in the cluster", "the code differs") +
-                           report(ours, theirs, "only in the cluster", NULL);
+    if (source->is_paired) {
+        (void)snprintf(place, sizeof place, " of %s", target_name(target).text);
+    }
+    *different_count += report(theirs, ours, "missing in the cluster", "the code differs", place) +
+                        report(ours, theirs, "only in the cluster", NULL, place);
     return true;
+}
+
+bool source_compare_functions(struct source *source, uint64_t *ret_different_count)
+{
+    bool is_compared = true;
+    *ret_different_count = 0;
+    for (size_t i = 0; i < source_target_count(source) && is_compared; i++) {
+        is_compared = compare(source, &source->shards[i], ret_different_count);
+    }
+    return is_compared;
 }

@@ -137,12 +137,19 @@ static void both_done(struct both_sides *sides)
 
 /* ---- comparing ---- */
 
-bool source_check_indexes(struct source *source)
+bool source_check_indexes(struct source *source, uint64_t *problem_count)
 {
     struct both_sides sides = {0};
     const bool is_listed = migration_find_search(source->migration) && list_both(source, &sides);
     struct slice rest = buf_slice(&sides.source.list);
     for (struct index_command command; is_listed && index_list_next(&rest, &command);) {
+        if (source->is_paired) {
+            ++*problem_count;
+            migrate_say("Problem: the %s %.*s cannot be migrated, because search does not work "
+                        "with shards. Drop it at the source, or use a cluster without shards.",
+                        index_command_noun(&command), SHOWN(command.name));
+            continue;
+        }
         struct search_error error = {0};
         const unsigned level = index_command_level(&command);
         if (source->migration->level < level) {

@@ -1,11 +1,13 @@
 /* Starts or resumes a migration: creates the links, and runs one follower per primary, each in its
- * own thread. If one shard of a Redis Cluster fails over or needs a full sync, all start again. */
+ * own thread. If one shard of a Redis Cluster fails over or needs a full sync, all start again,
+ * unless the cluster has shards, too (pair_followers.h). */
 #include "tools/migrate/redis/follower.h"
 
 #include "base/memory.h"
 #include "tools/migrate/redis/cycle.h"
 #include "tools/migrate/redis/indexes.h"
 #include "tools/migrate/redis/mirror.h"
+#include "tools/migrate/redis/pair_followers.h"
 #include "tools/migrate/redis/site.h"
 #include "tools/migrate/redis/user_records.h"
 
@@ -14,13 +16,14 @@
 
 /* ---- safety checks ---- */
 
-static bool check_empty(struct source *source)
+static bool check_empty(struct target *target)
 {
     bool is_empty = false;
-    return source_cluster_is_empty(source, &is_empty) &&
+    return source_target_is_empty(target, &is_empty) &&
            (is_empty ||
-            migrate_fail(
-                "the cluster is not empty; --replace deletes all its Redis keys and functions"));
+            migrate_fail("%s is not empty; --replace deletes all %s Redis keys and "
+                         "functions",
+                         target_name(target).text, target->shard_count > 0 ? "shards'" : "its"));
 }
 
 static bool has_id(const char *position, struct slice id)
@@ -62,20 +65,37 @@ static bool check_resumable(struct source *source)
     return true;
 }
 
+/* An interrupted start or cut-over leaves some shards without a link. */
+static bool check_pairs(struct source *source)
+{
+    for (size_t i = 0; i < source->count; i++) {
+        struct shard *shard = &source->shards[i];
+        if (shard->link.epoch != 0
+                ? !follow_check_link(&shard->link) || !check_history(source, shard)
+                : !shard->is_cut_over && !check_empty(source_target(source, shard))) {
+            return false;
+        }
+    }
+    return source_linked_count(source) == source->link_count ||
+           migrate_fail("the cluster follows another source; start again with --replace");
+}
+
 static bool may_start(struct source *source)
 {
     if ((source->uses_scan && !mirror_is_possible(source)) || !source_check_no_cycle(source)) {
         return false;
     }
     return source->migration->replaces ||
-           (source->link_count == 0 ? check_empty(source) : check_resumable(source));
+           (source->is_paired         ? check_pairs(source)
+            : source->link_count == 0 ? check_empty(&source->migration->target)
+                                      : check_resumable(source));
 }
 
 /* ---- links ---- */
 
-static bool stop_other_links(struct source *source)
+/* Keeps only the links of these primaries. */
+static bool stop_other_links(struct target *target, const struct shard *shards, size_t shard_count)
 {
-    struct target *target = &source->migration->target;
     struct source_link *links;
     size_t count;
     if (!target_list(target, false, &links, &count)) {
@@ -84,8 +104,8 @@ static bool stop_other_links(struct source *source)
     bool is_stopped = true;
     for (size_t i = 0; i < count && is_stopped; i++) {
         bool is_used = false;
-        for (size_t j = 0; j < source->count; j++) {
-            is_used = is_used || strcmp(source->shards[j].link.name, links[i].name) == 0;
+        for (size_t j = 0; j < shard_count; j++) {
+            is_used = is_used || strcmp(shards[j].link.name, links[i].name) == 0;
         }
         is_stopped = is_used || target_stop(target, links[i].name);
     }
@@ -97,11 +117,37 @@ static bool start_links(struct source *source, bool resets)
 {
     struct migration *migration = source->migration;
     for (size_t i = 0; i < source->count; i++) {
-        if (!migration_start_link(migration, &source->shards[i].link, resets)) {
+        if (!migration_start_link(migration, &migration->target, &source->shards[i].link, resets)) {
             return migrate_fail_at_target(migration);
         }
     }
-    return stop_other_links(source) || migrate_fail_at_target(migration);
+    return stop_other_links(&migration->target, source->shards, source->count) ||
+           migrate_fail_at_target(migration);
+}
+
+/* Old receipts go first, or an interrupted start would look like an unfinished cut-over. */
+static bool start_pair_links(struct source *source)
+{
+    struct migration *migration = source->migration;
+    for (size_t i = 0; i < source->count; i++) {
+        struct shard *shard = &source->shards[i];
+        struct target *target = source_target(source, shard);
+        shard->may_replace = migration->replaces || shard->link.epoch == 0;
+        if (shard->may_replace && !shard->is_cut_over && !hand_over_clear_receipt(target)) {
+            return migrate_fail_at(target);
+        }
+    }
+    for (size_t i = 0; i < source->count; i++) {
+        struct shard *shard = &source->shards[i];
+        struct target *target = source_target(source, shard);
+        if (shard->is_cut_over) {
+            migrate_say("Shard %zu is already cut over. Repeat --cut-over for the others.", i);
+        } else if (!migration_start_link(migration, target, &shard->link, migration->replaces) ||
+                   !stop_other_links(target, shard, 1)) {
+            return migrate_fail_at(target);
+        }
+    }
+    return true;
 }
 
 static bool can_resume(const struct source *source)
@@ -232,21 +278,25 @@ bool source_follow(struct source *source)
     }
     const bool may_replace = migration->replaces || source->link_count == 0;
     struct site_follower *site = NULL;
-    if (!may_start(source) || !start_links(source, migration->replaces)) {
+    if (!may_start(source) || !(source->is_paired ? start_pair_links(source)
+                                                  : start_links(source, migration->replaces))) {
         return false;
     }
-    if (!baseline_hand_to_link(migration, source->shards[0].link.name)) {
+    const bool has_final_users = source->cut_over_count > 0;
+    if (!has_final_users && !baseline_hand_to_link(migration, source->shards[0].link.name)) {
         return migrate_fail_at_target(migration);
     }
     if (!site_follow(source, &site)) {
         return false;
     }
     enum link_end end = LINK_FAILED;
-    if (source_copy_users(source, false) && (!source->is_kvapp || source_copy_settings(source))) {
+    if (has_final_users ||
+        (source_copy_users(source, false) && (!source->is_kvapp || source_copy_settings(source)))) {
         migrate_say("Following %s. The cluster serves reads, and refuses other writes.",
                     migration->url.shown);
-        end = source->uses_scan ? mirror_run(source, may_replace)
-                                : follow_primaries(source, may_replace);
+        end = source->uses_scan   ? mirror_run(source, may_replace)
+              : source->is_paired ? pair_followers_run(source)
+                                  : follow_primaries(source, may_replace);
     }
     const bool has_etcd_keys = site_stop_following(site);
     if (end == LINK_REMOVED) {

@@ -12,6 +12,7 @@
 #include "tools/migrate/applier.h"
 #include "tools/migrate/redis/fence.h"
 #include "tools/migrate/redis/indexes.h"
+#include "tools/migrate/redis/pairs.h"
 #include "tools/migrate/redis/position.h"
 #include "tools/migrate/redis/rollback_users.h"
 #include "tools/migrate/redis/site.h"
@@ -289,6 +290,30 @@ static void conclude_forced(struct source *source)
     }
 }
 
+/* The slots are not compared, because the source may have changed since the cut-over. */
+static bool force_shards(struct source *source)
+{
+    struct migration *migration = source->migration;
+    struct source_link links[SHARDS_MAX];
+    if (!pairs_check_source(source) || !migration_open_shards(migration)) {
+        return false;
+    }
+    struct hand_over hand_over = source_hand_over(source);
+    hand_over.covers_shards = true;
+    for (size_t i = 1; i < migration->target.shard_count; i++) {
+        links[i] = i < source->count
+                       ? source->shards[i].link
+                       : (struct source_link){.name = REDIS_LINK, .keyspace = FOLLOWED_REDIS};
+        hand_over.parts[hand_over.part_count++] =
+            (struct hand_over_part){migration_target(migration, i), &links[i]};
+    }
+    if (!hand_over_force_back(&hand_over)) {
+        return false;
+    }
+    conclude_forced(source);
+    return true;
+}
+
 /* A kvapp source without a fence has either been reopened, or has returned after a failure. Then
  * the cluster's etcd keyspace is assumed to be its copy. */
 static bool force(struct source *source)
@@ -323,11 +348,16 @@ bool source_roll_back(struct source *source)
     struct shard *shard = &source->shards[0];
     struct response reply;
     if (options_number(migration->options, OPTION_FORCE) != 0) {
-        return force(source);
+        return migration->target.shard_count > 0 ? force_shards(source) : force(source);
     }
     if (!source_load_links(source)) {
         return migrate_fail("nothing was rolled back. If the cluster is down, add --force, which "
                             "may lose its most recent writes.");
+    }
+    if (migration->target.shard_count > 0) {
+        return migrate_fail("a rollback without loss does not work with shards, because a Redis "
+                            "Cluster cannot replicate from kvapp. --force reopens the source "
+                            "without the writes since the cut-over; `kvapp export` keeps them.");
     }
     if (!check_modules(source) || !check_replica(source) || !check_no_errors(shard)) {
         return false;
@@ -337,7 +367,7 @@ bool source_roll_back(struct source *source)
         return migrate_fail("the rollback was not started. Fix that and run it again, or add "
                             "--force to roll back regardless.");
     }
-    if (!migration_start_link(migration, &shard->link, true)) {
+    if (!migration_start_link(migration, &migration->target, &shard->link, true)) {
         (void)migrate_fail_at_target(migration);
         return give_up(source);
     }

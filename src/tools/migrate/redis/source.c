@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "tools/migrate/redis/mirror.h"
+#include "tools/migrate/redis/pairs.h"
 #include "tools/migrate/redis/position.h"
 
 #include <stdlib.h>
@@ -10,11 +11,7 @@ enum { POLL_MS = 5, REPLICA_TIMEOUT_MS = 2000 };
 
 struct channel source_channel(const struct migration *migration, uint32_t timeout_ms)
 {
-    return (struct channel){.io = migration->io,
-                            .tls = migration->source_tls,
-                            .user = migration->url.user,
-                            .password = migration->url.password,
-                            .timeout_ms = timeout_ms};
+    return source_url_channel(&migration->url, migration->io, migration->source_tls, timeout_ms);
 }
 
 const char *source_key_problem(struct slice name, uint64_t database)
@@ -114,8 +111,8 @@ bool shard_await_cluster(struct source *source, struct shard *shard)
     }
     const uint64_t until_us = io_clock_us(migration->io) + shard->channel.timeout_ms * 1000ULL;
     do {
-        if (!target_find(&migration->target, &shard->link)) {
-            return migrate_fail_at_target(migration);
+        if (!target_find(source_target(source, shard), &shard->link)) {
+            return migrate_fail_at(source_target(source, shard));
         }
         if (shard->link.epoch == 0) {
             return migrate_fail("the cluster no longer follows %s", shard->address);
@@ -165,18 +162,17 @@ bool shard_find_sentinels(struct shard *shard, bool *ret_has_sentinels)
     return true;
 }
 
-bool source_cluster_is_empty(struct source *source, bool *ret_is_empty)
+bool source_target_is_empty(struct target *target, bool *ret_is_empty)
 {
-    struct target *target = &source->migration->target;
     struct response functions;
     uint64_t key_count = 0;
     if (!target_count_keys(target, false, &key_count) ||
         !target_demand(target, WORDS("FUNCTION", "LIST"), &functions)) {
-        return migrate_fail_at_target(source->migration);
+        return migrate_fail_at(target);
     }
     struct response indexes;
     if (!target_call(target, WORDS("KV.INDEXES"), &indexes)) {
-        return migrate_fail_at_target(source->migration);
+        return migrate_fail_at(target);
     }
     *ret_is_empty =
         key_count == 0 && functions.number == 0 && (indexes.type != '*' || indexes.number == 0);
@@ -263,59 +259,22 @@ static void free_shards(struct source *source)
     free(source->shards);
 }
 
-static int compare_shards(const void *a, const void *b)
-{
-    return strcmp(((const struct shard *)a)->link.name, ((const struct shard *)b)->link.name);
-}
-
-/* Reads one range of CLUSTER SLOTS. A link is named after the lowest slot of its shard, which a
- * failover does not change. */
-static struct shard shard_of_range(const struct source *source, const struct shard *asked,
-                                   struct response range)
-{
-    char own_host[ADDRESS_SIZE_MAX];
-    char address[ADDRESS_SIZE_MAX];
-    char name[32];
-    const char *own_port;
-    (void)snprintf(name, sizeof name, "redis-slot-%05" PRId64, response_next(&range).number);
-    (void)response_next(&range);
-    struct response primary = response_next(&range);
-    struct slice host = response_next(&primary).text;
-    address_host_and_port(asked->address, own_host, &own_port);
-    host = host.size > 0 ? host : slice_of_string(own_host);
-    address_join(host, response_next(&primary).number, address);
-    return shard_of(source->migration, address, name);
-}
-
+/* A link is named after the lowest slot of its primary, which a failover does not change. */
 static bool discover(struct source *source, struct shard *asked)
 {
-    struct response ranges;
-    if (!reach(asked) || !channel_demand(&asked->channel, WORDS("CLUSTER", "SLOTS"), &ranges)) {
+    struct slot_map *map = reach(asked) ? slot_map_read(&asked->channel) : NULL;
+    if (map == NULL) {
         return false;
     }
-    if (ranges.type != '*' || ranges.number < 1) {
-        return channel_fail(&asked->channel, "no slots are assigned");
-    }
-    struct shard *shards = memory_new(1, sizeof *shards);
-    size_t count = 0;
-    size_t capacity = 1;
-    while (ranges.text.size > 0) {
-        const struct shard shard = shard_of_range(source, asked, response_next(&ranges));
-        size_t i = 0;
-        while (i < count && strcmp(shards[i].address, shard.address) != 0) {
-            i++;
-        }
-        if (i == count) {
-            shards = memory_make_room(shards, count, &capacity, sizeof *shards);
-            shards[count++] = shard;
-        } else if (compare_shards(&shard, &shards[i]) < 0) {
-            shards[i] = shard;
-        }
-    }
-    qsort(shards, count, sizeof *shards, compare_shards);
     free_shards(source);
-    source->shards = shards;
-    source->count = count;
+    source->shards = memory_new(map->count, sizeof *source->shards);
+    source->count = map->count;
+    for (size_t i = 0; i < map->count; i++) {
+        char name[32];
+        (void)snprintf(name, sizeof name, "redis-slot-%05u", map->primaries[i].first_slot);
+        source->shards[i] = shard_of(source->migration, map->primaries[i].address, name);
+    }
+    slot_map_free(map);
     return true;
 }
 
@@ -329,23 +288,66 @@ bool source_rediscover(struct source *source)
     return false;
 }
 
-bool source_load_links(struct source *source)
+size_t source_linked_count(const struct source *source)
 {
-    struct source_link *links;
-    if (!target_list(&source->migration->target, false, &links, &source->link_count)) {
-        return migrate_fail_at_target(source->migration);
-    }
+    size_t count = 0;
     for (size_t i = 0; i < source->count; i++) {
-        struct source_link *link = &source->shards[i].link;
+        count += source->shards[i].link.epoch != 0;
+    }
+    return count;
+}
+
+/* Loads the links of these primaries, which have the same target. */
+static bool load_links(struct source *source, struct shard *shards, size_t count)
+{
+    struct target *target = source_target(source, shards);
+    struct source_link *links;
+    size_t link_count;
+    if (!target_list(target, false, &links, &link_count)) {
+        return migrate_fail_at(target);
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct source_link *link = &shards[i].link;
         link->epoch = 0;
-        for (size_t j = 0; j < source->link_count; j++) {
+        for (size_t j = 0; j < link_count; j++) {
             if (strcmp(links[j].name, link->name) == 0) {
                 *link = links[j];
             }
         }
     }
+    source->link_count += link_count;
     free(links);
     return true;
+}
+
+/* When all links are gone, the receipts are those of a finished migration. */
+static bool find_cut_over_shards(struct source *source)
+{
+    source->cut_over_count = 0;
+    for (size_t i = 0; i < source->count; i++) {
+        struct shard *shard = &source->shards[i];
+        shard->is_cut_over = false;
+        if (source->link_count > 0 && shard->link.epoch == 0 && !source->migration->replaces &&
+            !hand_over_find_receipt(source_target(source, shard), &shard->is_cut_over)) {
+            return migrate_fail_at(source_target(source, shard));
+        }
+        source->cut_over_count += shard->is_cut_over;
+    }
+    return true;
+}
+
+bool source_load_links(struct source *source)
+{
+    const size_t old_count = source->link_count;
+    const size_t step = source->count / source_target_count(source);
+    source->link_count = 0;
+    for (size_t i = 0; i < source->count; i += step) {
+        if (!load_links(source, &source->shards[i], step)) {
+            source->link_count = old_count;
+            return false;
+        }
+    }
+    return !source->is_paired || find_cut_over_shards(source);
 }
 
 /* Uses the first of the URL's servers that responds. */
@@ -382,7 +384,12 @@ static bool open_source(struct source *source)
         return shard_fail(&source->shards[0]);
     }
     /* A rollback may be needed because the cluster is down. */
-    return source->migration->mode == MIGRATE_ROLL_BACK || source_load_links(source);
+    if (source->migration->mode == MIGRATE_ROLL_BACK) {
+        return true;
+    }
+    /* The first request also reveals whether the cluster has shards. */
+    return source_load_links(source) && (source->migration->target.shard_count == 0 ||
+                                         (pairs_open(source) && source_load_links(source)));
 }
 
 typedef bool (*mode_fn)(struct source *source);

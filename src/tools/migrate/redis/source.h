@@ -21,12 +21,16 @@ struct shard {
     enum fence fence;
     bool is_fenced_in_file;   /* by fence_raise_for_restart */
     char run_id[RUN_ID_SIZE]; /* the primary's run_id when it was fenced */
+    /* With shards: */
+    bool is_cut_over; /* An unfinished cut-over has already removed this link. */
+    bool may_replace; /* Its shard has no keys that must be kept. */
 };
 
 struct source {
     struct migration *migration;
     bool is_cluster;        /* a Redis Cluster */
     bool is_kvapp;          /* another kvapp cluster, which counts as one primary */
+    bool is_paired;         /* The cluster has a shard for each primary: pairs.h */
     bool moves_etcd;        /* The cut-over includes the etcd keyspace of that cluster: site.h */
     bool uses_scan;         /* --scan */
     uint64_t major_version; /* of Redis, or the one that the source claims to be */
@@ -34,7 +38,8 @@ struct source {
     bool ignores_zero_scores; /* in FT.SUGADD, as Redis before 8.10 does */
     struct shard *shards;     /* ordered by their first slot */
     size_t count;
-    size_t link_count; /* of all Redis links, including those that match no shard */
+    size_t link_count;     /* of all Redis links, including those that match no shard */
+    size_t cut_over_count; /* of the shards that are cut over */
 
     /* What the steps of a cut-over or a rollback have found: */
     bool has_way_back;   /* Nothing is known to prevent a rollback: one_way.h */
@@ -50,6 +55,21 @@ struct channel source_channel(const struct migration *migration, uint32_t timeou
 
 /* Returns a primary without a connection, whose link has this name. */
 struct shard shard_of(const struct migration *migration, const char *address, const char *name);
+
+/* Returns the cluster, or its shard that gets this primary's keys. */
+static inline struct target *source_target(const struct source *source, const struct shard *shard)
+{
+    return migration_target(source->migration,
+                            source->is_paired ? (size_t)(shard - source->shards) : 0);
+}
+
+static inline size_t source_target_count(const struct source *source)
+{
+    return source->is_paired ? source->count : 1;
+}
+
+/* Counts the primaries that have a link. If source->link_count is higher, others are foreign. */
+size_t source_linked_count(const struct source *source);
 
 /* Refreshes the list of primaries of a Redis Cluster. Prints nothing. */
 bool source_rediscover(struct source *source);
@@ -71,8 +91,8 @@ static inline bool source_is_reliable_replica(const struct source *source)
 /* Reloads the shards' links from the cluster. */
 bool source_load_links(struct source *source);
 
-/* Whether the cluster has no functions, indexes or Redis keys, except for its change stream. */
-bool source_cluster_is_empty(struct source *source, bool *ret_is_empty);
+/* Whether the target has no functions, indexes or Redis keys, except for its change stream. */
+bool source_target_is_empty(struct target *target, bool *ret_is_empty);
 
 /* Sends a command to a primary. shard_demand also fails after an error reply. */
 bool shard_call(struct shard *shard, const char *const *words, struct response *ret_reply);

@@ -60,6 +60,11 @@ static bool filter_flush(struct follower *follower, struct response arguments)
 static bool refuse_resharding(struct follower *follower, struct response arguments)
 {
     (void)arguments;
+    if (follower->source->is_paired) {
+        return applier_fail(&follower->base.applier,
+                            "the Redis Cluster is moving a slot to %s. " MOVED_SLOT_REMEDY,
+                            follower->base.name);
+    }
     return applier_fail(&follower->base.applier,
                         "the Redis Cluster is moving slots; start again with "
                         "--replace when it has finished");

@@ -78,9 +78,9 @@ static bool select_database(struct verification *verification, struct channel *c
 
 static bool read_states(struct verification *verification, enum reading reading)
 {
-    struct channel *channel = reading == AT_CLUSTER
-                                  ? &verification->source->migration->target.channel
-                                  : &verification->shard->channel;
+    struct channel *channel =
+        reading == AT_CLUSTER ? &source_target(verification->source, verification->shard)->channel
+                              : &verification->shard->channel;
     const uint64_t now_ms = io_wall_ms(channel->io);
     bool is_read = select_database(verification, channel);
     for (size_t i = 0; i < verification->suspect_count; i++) {
@@ -235,8 +235,9 @@ static bool verify_shard(struct verification *verification)
     if (!scan_side(verification, verification->source->is_kvapp)) {
         return false;
     }
-    verification->scan = (struct scan){.channel = &verification->source->migration->target.channel,
-                                       .on_page = on_cluster_page};
+    verification->scan =
+        (struct scan){.channel = &source_target(verification->source, shard)->channel,
+                      .on_page = on_cluster_page};
     return scan_side(verification, true);
 }
 

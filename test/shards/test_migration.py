@@ -1,0 +1,320 @@
+"""`kvapp migrate` and `shard assemble --like` from a real Redis Cluster into a sharded cluster."""
+
+import itertools
+import os
+import signal
+import sys
+from collections.abc import Sequence
+from typing import Any
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, "../lib"), os.path.join(HERE, "../front/etcd")]
+
+import resp
+from cluster import HOST, Environment
+from migrating import PATIENCE_S, Migrate, Redis, contents, redis_cluster, wait_committed
+from mock_source import MockSource
+from shards import Shards, slot_of
+from sources import (CLIENT_PORT_OFFSET, LIBRARY, EtcdCluster, Load, RedisCluster, Relay,
+                     redis_sets)
+from tap import case, expect, expect_equal, run, wait_until
+
+
+def key_in(slots: Sequence[int], prefix: str = "key") -> str:
+    names = (f"{prefix}{index}" for index in itertools.count())
+    return next(name for name in names if slot_of(name) in slots)
+
+
+# One key for each primary of `redis_cluster`, whose first one has two ranges.
+KEYS = key_in(range(9000, 16384)), key_in(range(4001, 8000))
+
+
+def shards_like(env: Environment, url: str, size: int = 1) -> Shards:
+    shards = Shards(env, 2, size).start(assemble=False)
+    shards.succeed("shard", "assemble", "--like", url)
+    return shards
+
+
+def migrate(env: Environment, shards: Shards, *words: str) -> Migrate:
+    return Migrate(env, shards.clusters[0], *words, "--cluster", shards.text)
+
+
+def fill(primaries: Sequence[Redis], prefix: str) -> None:
+    """Each primary refuses the keys of the other."""
+    for primary in primaries:
+        with resp.Connection(primary.address) as connection:
+            connection.pipeline([request for index in range(100) for request in (
+                ("SET", f"{prefix}:string:{index}", index, "EX", 100_000),
+                ("RPUSH", f"{prefix}:list:{index}", "a", index))])
+
+
+def expect_same(primaries: Sequence[Redis], shards: Shards) -> None:
+    for number, primary in enumerate(primaries):
+        wait_committed(primary, shards.clusters[number])
+        expect_equal(contents(shards.await_leader(number).client_address, 1),
+                     contents(primary.address, 1), f"the keys of shard {number}")
+
+
+def writable(primaries: Sequence[Redis], shards: Shards) -> list[str]:
+    """Returns which sides of each pair accept a write."""
+    return [("redis" if primary.ask("DEL", key) in (0, 1) else "") +
+            ("kvapp" if shards.ask(number, "DEL", key) in (0, 1) else "")
+            for number, (primary, key) in enumerate(zip(primaries, KEYS))]
+
+
+def expect_refusal(shards: Shards, url: str, text: str) -> None:
+    done = shards.run("shard", "assemble", "--like", url)
+    expect(done.returncode != 0 and text.encode() in done.stderr, "no refusal", text, done)
+
+
+@case(timeout=120)
+def keys_functions_and_users_arrive_and_no_write_is_lost_at_the_cut_over(env: Environment) -> None:
+    primaries = redis_cluster(env)
+    url, shards = primaries[1].url, shards_like(env, primaries[1].url)
+    fill(primaries, "old")
+    for primary in primaries:
+        primary.send(("FUNCTION", "LOAD", LIBRARY), ("CONFIG", "SET", "maxmemory-policy",
+                     "volatile-ttl"), ("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all"))
+    migrate(env, shards, url, "--check").expect_exit(0, "Checked 200 keys")
+    # One address is enough, even that of another shard than 0.
+    follower = Migrate(env, shards.clusters[1], url).wait_for("caught up", 2)
+    fill(primaries, "new")
+    expect_same(primaries, shards)
+    expect_equal(writable(primaries, shards), ["redis", "redis"])
+    migrate(env, shards, url, "--verify").expect_exit(0, "Compared 400 keys: 0 differ")
+    load = Load(env, lambda key: any(redis_sets(one.address, key) for one in primaries))
+    load.advance()
+    Migrate(env, shards.clusters[1], url, "--cut-over").expect_exit(0, "accepts writes")
+    follower.expect_exit(0, "no longer follows the source")
+    load.stop_quietly()
+    expect_equal(writable(primaries, shards), ["kvapp", "kvapp"])
+    expect_equal(load.acknowledged - {*shards.ask(0, "KEYS", "*"), *shards.ask(1, "KEYS", "*")},
+                 set(), "lost writes")
+    for number in 0, 1:
+        with shards.connect(number) as connection:
+            expect_equal(connection.pipeline([("AUTH", "app", "secret"), ("FCALL", "seven", 0),
+                                              ("CONFIG", "GET", "maxmemory-policy")]),
+                         [b"OK", 7, [b"maxmemory-policy", b"volatile-ttl"]])
+    shards.ask(1, "SET", KEYS[1], "later")
+    shards.ask(1, "FUNCTION", "FLUSH")
+    migrate(env, shards, url, "--verify").expect_exit(
+        1, f'"{KEYS[1]}" in database 0: only in the cluster', "shop of shard 1: missing")
+
+
+@case(timeout=120)
+def assemble_refuses_a_source_whose_slots_it_cannot_take(env: Environment) -> None:
+    first, second = redis_cluster(env)
+    shards = Shards(env, 2).start(assemble=False)
+    migrate(env, shards, first.url, "--check").expect_exit(1, "shard assemble", "--like")
+    expect_refusal(shards, Redis(env).url, "not a node of a Redis Cluster")
+    expect_refusal(shards, "old:6379", "must start with redis://")
+    expect_refusal(Shards(env, 3).start(assemble=False), first.url,
+                   "has 2 primaries, but the cluster has 3 shards")
+    second.send(("CLUSTER", "SETSLOT", 7, "IMPORTING", first.ask("CLUSTER", "MYID")))
+    expect_refusal(shards, first.url, "slot 7 is moving")
+    second.send(("CLUSTER", "SETSLOT", 7, "STABLE"))
+    first.send(("CLUSTER", "DELSLOTS", 9))
+    expect_refusal(shards, first.url, "slot 9 has no primary")
+    first.send(("CLUSTER", "ADDSLOTS", 9))
+    for primary in first, second:
+        primary.send(("CONFIG", "SET", "requirepass", "secret"))
+    expect_refusal(shards, first.url, "NOAUTH")
+    path = os.path.join(env.folder, "password")
+    with open(path, "w", encoding="ascii") as file:
+        file.write("secret\n")
+    shards.succeed("shard", "assemble", "--like", first.url, "--source-password-file", path)
+    expect_equal([slots[:2] for slots in shards.ask(0, "CLUSTER", "SLOTS")],
+                 [[0, 4000], [4001, 8999], [9000, 16383]])
+
+
+@case(timeout=120)
+def other_slots_and_other_sources_are_refused(env: Environment) -> None:
+    primaries, shards, plain = redis_cluster(env), Shards(env, 2).start(), Redis(env)
+    site = "redis://" + env.cluster(size=1).servers[0].client_address
+    for mode in [], ["--check"]:
+        migrate(env, shards, primaries[0].url, *mode).expect_exit(1, "slot 4001", "assemble --like")
+        migrate(env, shards, plain.url, *mode).expect_exit(1, "only follow a Redis Cluster")
+    migrate(env, shards, site).expect_exit(1, "standby site does not work with shards")
+    migrate(env, shards, plain.url, "--roll-back", "--force").expect_exit(1, "a Redis Cluster")
+    migrate(env, shards, plain.url, "--shard", "1").expect_exit(2, "omit --shard")
+    swapped = "/".join(cluster.text for cluster in reversed(shards.clusters))
+    Migrate(env, shards.clusters[0], primaries[0].url, "--cluster", swapped).expect_exit(
+        1, "belongs to shard 1")
+    expect_equal([shards.ask(number, "KV.FOLLOWING") for number in (0, 1)], [[], []], "the links")
+
+
+@case(timeout=120)
+def check_names_search_indexes_and_a_shard_that_is_not_empty(env: Environment) -> None:
+    primaries = redis_cluster(env)
+    shards = shards_like(env, primaries[0].url)
+
+    def reply_to(words: list[bytes]) -> bytes | None:
+        """Adds a search module to the first primary."""
+        if words[0] == b"FT._LIST":
+            return resp.encode("books")
+        if words[0] == b"FT.INFO":
+            return (b"*6\r\n+index_name\r\n+books\r\n+index_definition\r\n"
+                    + resp.encode("key_type", "HASH") + b"+attributes\r\n*1\r\n"
+                    + resp.encode("identifier", "a", "attribute", "a", "type", "TAG"))
+        with resp.Connection(primaries[0].address) as connection:
+            reply: bytes = connection.ask_raw(*words)
+        return reply.replace(b":%d\r\n" % primaries[0].port, b":%s\r\n" % port)
+
+    mock = MockSource(env, reply_to)
+    port = mock.url.rsplit(":", 1)[1].encode()
+    migrate(env, shards, mock.url, "--check").expect_exit(
+        1, "Problem: the index books", "search does not work with shards")
+    shards.ask(1, "SET", KEYS[1], "precious")
+    for mode in ["--check"], []:
+        migrate(env, shards, primaries[0].url, *mode).expect_exit(1, "shard 1 is not empty")
+    expect_equal(shards.ask(0, "KV.FOLLOWING"), [], "the links of shard 0")
+    migrate(env, shards, primaries[0].url, "--replace").wait_for("caught up", 2)
+    expect_same(primaries, shards)
+
+
+@case(timeout=120)
+def it_resumes_and_a_flush_or_a_full_sync_affects_only_one_shard(env: Environment) -> None:
+    primaries = redis_cluster(env)
+    shards = shards_like(env, primaries[0].url, size=3)
+    fill(primaries, "first")
+    follower = migrate(env, shards, primaries[0].url).wait_for("caught up", 2)
+    follower.process.send_signal(signal.SIGINT)
+    follower.expect_exit(-signal.SIGINT, "Interrupted")
+    fill(primaries, "second")
+    follower = migrate(env, shards, primaries[1].url).wait_for("resuming", 2)
+    shards.await_leader(1).kill()
+    fill(primaries, "third")
+    expect_same(primaries, shards)
+    primaries[1].send(("DEBUG", "CHANGE-REPL-ID"), ("CLIENT", "KILL", "TYPE", "replica"))
+    follower.wait_for(": copied ")
+    primaries[0].send(("FLUSHALL",))
+    expect_same(primaries, shards)
+    expect_equal([primary.info("sync_full") for primary in primaries], ["1", "2"], "full syncs")
+
+
+@case(timeout=120)
+def it_follows_the_successor_of_a_primary_that_hangs(env: Environment) -> None:
+    source = RedisCluster(env, has_spare=True)
+    old, other, spare = (one.server for one in source.servers)
+    shards = shards_like(env, old.url)
+    follower = migrate(env, shards, old.url).wait_for("caught up", 2)
+    fill([old, other], "before")
+    wait_until(lambda: source.servers[2].has_all_of(source.servers[0]), PATIENCE_S, "the replica")
+    old.process.send_signal(signal.SIGSTOP)
+    spare.send(("CLUSTER", "FAILOVER", "TAKEOVER"))
+    follower.wait_for(f"{spare.address}: resuming")
+    fill([spare, other], "after")
+    expect_same([spare, other], shards)
+    migrate(env, shards, spare.url, "--cut-over").expect_exit(0)
+    follower.expect_exit(0)
+
+
+@case(timeout=120)
+def it_stops_when_a_slot_moves(env: Environment) -> None:
+    first, second = primaries = redis_cluster(env)
+    shards, slot = shards_like(env, first.url), slot_of(KEYS[0])
+    ids = [primary.ask("CLUSTER", "MYID") for primary in primaries]
+    first.send(("SET", KEYS[0], 1))
+    follower = migrate(env, shards, first.url).wait_for("caught up", 2)
+    second.send(("CLUSTER", "SETSLOT", slot, "IMPORTING", ids[0]))
+    migrate(env, shards, first.url, "--cut-over").expect_exit(1, f"slot {slot} is moving")
+    second.send(("ASKING",), ("SET", KEYS[0], 2))
+    follower.expect_exit(1, "shard 1: its primary has sent a key of another shard")
+    second.send(("ASKING",), ("DEL", KEYS[0]), ("CLUSTER", "SETSLOT", slot, "STABLE"))
+    follower = migrate(env, shards, first.url, "--replace").wait_for("caught up", 2)
+    for primary in second, first:
+        primary.send(("CLUSTER", "SETSLOT", 7, "NODE", ids[1]))
+    follower.expect_exit(1, "slot 7 has moved")
+    migrate(env, shards, first.url, "--cut-over").expect_exit(1, "slot 7")
+    expect_equal(writable(primaries, shards), ["redis", "redis"])
+
+
+def kill_cut_over(env: Environment, shards: Shards, url: str) -> None:
+    """Kills a cut-over after it has finished shard 0, and before shard 1 gets its FINISH."""
+    def on_request(data: bytes) -> None:
+        if b"FINISH" in data:
+            cut_over.stop_quietly()
+            raise OSError
+
+    relay = Relay(env, shards.servers[1].client_address, on_request)
+    listed = f"{shards.clusters[0].text}/{HOST}:{relay.port - CLIENT_PORT_OFFSET}"
+    cut_over = Migrate(env, shards.clusters[0], url, "--cut-over", "--cluster", listed)
+    cut_over.expect_exit(-signal.SIGKILL)
+
+
+@case(timeout=120)
+def an_interrupted_cut_over_reopens_no_primary_and_can_be_finished(env: Environment) -> None:
+    primaries = redis_cluster(env)
+    url, shards = primaries[0].url, shards_like(env, primaries[0].url)
+    fill(primaries, "old")
+    follower = migrate(env, shards, url).wait_for("caught up", 2)
+    kill_cut_over(env, shards, url)
+    expect_equal(writable(primaries, shards), ["kvapp", ""])
+    follower.stop_quietly()
+    primaries[1].send(("DEBUG", "CHANGE-REPL-ID"))
+    migrate(env, shards, url, "--cut-over", "--timeout", "3s").expect_exit(1, "not caught up")
+    expect_equal(writable(primaries, shards), ["kvapp", ""])
+    shards.ask(0, "SET", KEYS[0], "precious")
+    follower = migrate(env, shards, url).wait_for("Shard 0 is already cut over")
+    follower.wait_for("caught up")
+    migrate(env, shards, url, "--cut-over").expect_exit(0)
+    follower.expect_exit(0)
+    expect_equal(shards.ask(0, "GET", KEYS[0]), b"precious")
+    expect_equal(writable(primaries, shards), ["kvapp", "kvapp"])
+    migrate(env, shards, url, "--verify").expect_exit(0, "Compared 200 keys")
+
+
+@case(timeout=120)
+def a_cut_over_is_abandoned_for_all_shards_and_needs_every_link(env: Environment) -> None:
+    primaries = redis_cluster(env)
+    url, shards = primaries[0].url, shards_like(env, primaries[0].url)
+    migrate(env, shards, url).wait_for("caught up", 2)
+    primaries[1].send(("ACL", "SETUSER", "default", "-config|set", "-client|pause"))
+    migrate(env, shards, url, "--cut-over").expect_exit(1, "abandoned")
+    expect_equal(writable(primaries, shards), ["redis", "redis"])
+    primaries[1].send(("ACL", "SETUSER", "default", "+@all"))
+    shards.ask(1, "KV.FOLLOW", "STOP")
+    migrate(env, shards, url, "--cut-over").expect_exit(1, "shard 1 does not follow")
+    expect_equal(writable(primaries, shards)[0], "redis")
+
+
+@case(timeout=120)
+def only_a_forced_rollback_works_and_it_fences_every_shard(env: Environment) -> None:
+    primaries = redis_cluster(env)
+    url, shards = primaries[0].url, shards_like(env, primaries[0].url)
+    migrate(env, shards, url).wait_for("caught up", 2)
+    migrate(env, shards, url, "--cut-over").expect_exit(0)
+    migrate(env, shards, url, "--roll-back").expect_exit(1, "does not work with shards")
+    Migrate(env, shards.clusters[1], url, "--roll-back", "--force").expect_exit(1, "list them all")
+    expect_equal(writable(primaries, shards), ["kvapp", "kvapp"])
+    shards.servers[1].kill()
+    rollback = migrate(env, shards, url, "--roll-back", "--force", "--timeout", "3s")
+    rollback.wait_for("A shard is unavailable")
+    shards.servers[1].start()
+    rollback.expect_exit(0, "The cluster refuses writes")
+    expect_equal(writable(primaries, shards), ["redis", "redis"])
+    migrate(env, shards, url).expect_exit(1, "--replace")
+    migrate(env, shards, url, "--replace").wait_for("caught up", 2)
+    migrate(env, shards, url, "--cut-over").expect_exit(0)
+    expect_equal(writable(primaries, shards), ["kvapp", "kvapp"])
+
+
+@case(timeout=120)
+def etcd_migrates_into_shard_0(env: Environment) -> None:
+    source: Any = EtcdCluster(env, has_spare=False)
+    shards, keys = Shards(env, 2).start(), source.fill(20, 10)
+    source.add_features()
+    address = shards.servers[0].client_address
+    migrate(env, shards, source.url(), "--check").expect_exit(0)
+    follower = Migrate(env, shards.clusters[1], source.url())
+    wait_until(lambda: keys <= source.keys_at(address), PATIENCE_S, "the copy")
+    expect_equal(shards.ask_owner("SET", "a", 1), b"OK", "a write of a Redis key")
+    migrate(env, shards, source.url(), "--verify").expect_exit(0)
+    migrate(env, shards, source.url(), "--cut-over").expect_exit(0)
+    follower.expect_exit(0)
+    source.expect_features(address)
+    expect(source.put_at(address, b"new") and not source.put(b"old"), "only kvapp accepts writes")
+
+
+if __name__ == "__main__":
+    run()
