@@ -50,6 +50,19 @@ def a_foreign_key_is_redirected_to_its_shard_without_an_effect(env: Environment)
 
 
 @case()
+def a_transaction_that_began_before_the_assembly_stays_atomic(env: Environment) -> None:
+    shards = Shards(env, 2).start(assemble=False)
+    key = shards.key_of(0)
+    with shards.connect(0) as connection:
+        expect_equal(connection.ask("MULTI"), b"OK")
+        expect_error(connection.ask("SET", key, "first"), b"CLUSTERDOWN")
+        shards.succeed("shard", "assemble")
+        expect_equal(connection.ask("SET", key, "second"), b"QUEUED")
+        expect_error(connection.ask("EXEC"), b"EXECABORT")
+        expect_equal(connection.ask("GET", key), None)
+
+
+@case()
 def nothing_is_served_before_the_shards_are_assembled(env: Environment) -> None:
     shards = Shards(env, 2).start(assemble=False)
     for words in (("SET", "k", "v"), ("DBSIZE",), ("CLUSTER", "SLOTS"), ("ACL", "SETUSER", "u")):

@@ -81,9 +81,13 @@ static enum redis_taken check_keys(const struct handler_call *call)
 
 /* ---- all requests ---- */
 
-/* Whether the request must not be served by a shard with an obstacle. */
+/* Whether the request must not be served by a shard with an obstacle. If MULTI were refused and the
+ * obstacle ended, the rest of a pipelined transaction would run as single commands. */
 static bool needs_shard(const struct command_row *row)
 {
+    if (redis_id(row) == REDIS_MULTI || redis_id(row) == REDIS_DISCARD) {
+        return false;
+    }
     return redis_needs_store(row) || (row->flags & ROW_PUBSUB) != 0 ||
            redis_id(row) == REDIS_KV_FENCE || strcmp(row->group, "transactions") == 0 ||
            strcmp(row->group, "cluster") == 0;
