@@ -165,6 +165,13 @@ static void session_unknown(struct endpoint *endpoint, struct pending_request *p
     requests_requeue(&client->requests, pending);
 }
 
+/* Whether an error says nothing about earlier attempts. Of the refusals, that is the one of a shard
+ * that does not serve, which does not look at the session: src/shards/admission.c. */
+static bool is_about_this_attempt(const struct reply *reply)
+{
+    return reply->status != KV_ERR_REFUSED || reply->count == UINT64_MAX;
+}
+
 /* Handles a reply after which the request may be sent again, and returns true. Returns false if the
  * reply is final. */
 static bool retry_later(struct endpoint *endpoint, struct pending_request *pending,
@@ -201,7 +208,9 @@ static bool retry_later(struct endpoint *endpoint, struct pending_request *pendi
         break;
     case KV_ERR_SEQUENCE_STALE:
     case KV_ERR_FULL:
-        if (!pending->maybe_applied) {
+    case KV_ERR_WRONG_SHARD:
+    case KV_ERR_REFUSED:
+        if (!pending->maybe_applied || !is_about_this_attempt(&response->reply)) {
             return false;
         }
         /* The server may have applied the write when it was sent before. */
@@ -270,12 +279,12 @@ static int on_response(struct endpoint *endpoint, struct slice payload)
     if (pending == NULL || pending->sent_to != endpoint) {
         return 0; /* the request has timed out */
     }
+    bool has_moved = false;
     if (response.reply.status == KV_ERR_WRONG_SHARD) {
-        if (!client_follow_shard(client, pending, &response.reply)) {
-            response.reply.data = slice_of(NULL, 0);
-            finish_with(endpoint, pending, &response);
-        }
-    } else if (!retry_later(endpoint, pending, &response)) {
+        has_moved = client_follow_shard(client, pending, &response.reply);
+        response.reply.data = slice_of(NULL, 0);
+    }
+    if (!has_moved && !retry_later(endpoint, pending, &response)) {
         if (response.reply.status == KV_ERR_STOPPED || response.reply.status == KV_ERR_TIMEOUT) {
             response.reply.status = KV_ERR_OUTCOME_UNKNOWN;
         }

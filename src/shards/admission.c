@@ -1,7 +1,8 @@
 /*
  * Decides whether a native request belongs to this shard. A refusal has the directory as its data,
  * so the client library learns where all keys belong from its first mistake. `count` is then the
- * number of the right shard, if there is one, and `revision` that of this shard.
+ * number of the right shard, and `revision` that of this shard. If there is no right shard, or this
+ * one is not assembled, `count` is UINT64_MAX.
  */
 #include "shards/internal.h"
 
@@ -50,10 +51,16 @@ static bool admit_unassembled(const struct shards *shards, const struct command 
     const bool asks_for_directory = command->operation == OPERATION_READ_CALL &&
                                     command->number == SHARDS_NUMBER &&
                                     command->arguments.size == 0;
-    return (!asks_for_directory &&
-            command_shard(command, owners, slice_of(NULL, 0)) == SHARD_ANY) ||
-           refuse(refusal, shards->is_obstacle_brief ? KV_ERR_BUSY : KV_ERR_REFUSED, "%s",
-                  shards->obstacle);
+    if (!asks_for_directory && command_shard(command, owners, slice_of(NULL, 0)) == SHARD_ANY) {
+        return true;
+    }
+    if (shards->is_obstacle_brief) { /* After KV_ERR_NO_LEADER, a client tries another member. */
+        return refuse(refusal,
+                      view_is_leader(server_of(shards)->host.node) ? KV_ERR_BUSY : KV_ERR_NO_LEADER,
+                      "%s", shards->obstacle);
+    }
+    refusal->result.reply.count = UINT64_MAX;
+    return refuse(refusal, KV_ERR_REFUSED, "%s", shards->obstacle);
 }
 
 bool shards_admit(const struct shards *shards, const struct command *command, unsigned addressed,

@@ -42,6 +42,11 @@ static void judge(struct shard_server *server)
                      "this server has the data of shard %u, but was started with --shard %" PRIu32
                      ": correct its options",
                      number, options->shard);
+    } else if (row == NULL && !view_lag(server->host.node).is_caught_up) {
+        /* A member that is new or has been down may only lack the entry that assembled its shard.
+         */
+        set_obstacle(server, true, "this server has not caught up with a leader of shard %u",
+                     number);
     } else if (row == NULL) {
         set_obstacle(server, false, "shard %u %s, and serves no keys until you " ASSEMBLE, number,
                      server->records_digest == 0 ? "is new" : "was restored or recovered");

@@ -11,6 +11,7 @@ import resp
 from cluster import Environment
 from shards import SLOTS, Shards, slot_of
 from tap import case, expect, expect_equal, run, wait_until
+from workstation import start_and_wait
 
 
 def expect_error(reply: object, beginning: bytes, part: bytes = b"") -> None:
@@ -60,6 +61,20 @@ def a_transaction_that_began_before_the_assembly_stays_atomic(env: Environment) 
         expect_equal(connection.ask("SET", key, "second"), b"QUEUED")
         expect_error(connection.ask("EXEC"), b"EXECABORT")
         expect_equal(connection.ask("GET", key), None)
+
+
+@case()
+def a_member_that_missed_the_assembly_does_not_ask_for_another(env: Environment) -> None:
+    shards = Shards(env, 2, 3).start(assemble=False)
+    late, *others = shards.clusters[0].servers
+    late.kill()
+    shards.await_leader(0)
+    shards.succeed("shard", "assemble")
+    for server in others:
+        server.kill()
+    start_and_wait(late)
+    expect_error(resp.ask(late.client_address, "GET", shards.key_of(0)), b"CLUSTERDOWN",
+                 b"not caught up")
 
 
 @case()
