@@ -54,15 +54,12 @@ static bool take_candidate(const struct shard_candidate *candidate, size_t numbe
     return true;
 }
 
-/* Returns the newest version of the users that some shard can send. */
+/* Returns the newest version of the users that some shard has completely. */
 static uint64_t newest_users(const struct shard_candidate *candidates, size_t count)
 {
     uint64_t newest = 0;
     for (size_t i = 0; i < count; i++) {
-        const struct shard_report *report = &candidates[i].report;
-        if (report->users_complete == report->users_newest) {
-            newest = larger(newest, report->users_complete);
-        }
+        newest = larger(newest, candidates[i].report.users_complete);
     }
     return newest;
 }

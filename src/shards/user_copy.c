@@ -4,7 +4,8 @@
  * The state rejects a page that is late or repeated.
  *
  * Usually the source is shard 0. But a restored shard 0 first copies from the others, so that a
- * restore does not bring back a deleted user.
+ * restore does not bring back a deleted user. It also accepts a source whose own copy was
+ * interrupted, since that may be the only one. Some of its items are then newer than its version.
  */
 #include "shards/internal.h"
 
@@ -26,7 +27,8 @@ int user_copy_take_request(struct link *link, struct slice payload)
     const struct map *map = view_map(link->server->host.node);
     const struct users_version version =
         map == NULL ? (struct users_version){0} : shard_users_version(map);
-    const bool has_page = version.complete != 0 && version.complete == version.newest;
+    const bool has_page =
+        version.complete != 0 && (version.complete == version.newest || link->shard == 0);
     struct buf bytes = {0};
     if (has_page) {
         shared_items_put_page(map, request.after, &bytes);
@@ -92,8 +94,8 @@ static struct link *find_source(const struct shard_server *server)
     struct link *source = NULL;
     EACH_LINK (server, link) {
         const uint64_t version = link->status.users_version;
-        if (link->has_status && link->status.offers_users && version > server->users.complete &&
-            version >= server->users.newest &&
+        if (link->has_status && (link->status.offers_users || server->shared.number == 0) &&
+            version > server->users.complete && version >= server->users.newest &&
             (source == NULL || version > source->status.users_version)) {
             source = link;
         }

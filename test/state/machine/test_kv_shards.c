@@ -339,6 +339,28 @@ static void change_something(struct cluster *cluster)
     }
 }
 
+static void an_emptied_first_shard_takes_the_users_of_an_interrupted_copy(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_assembled(1);
+    struct page page = {0};
+    for (unsigned step = 0; step < 60; step++) {
+        change_something(cluster);
+    }
+    copy_users(cluster, 0);
+    const uint64_t version = shard_users_version(map_of(cluster, 1)).complete;
+    (void)run(&cluster->shards[0], SETUSER, "setuser last");
+    fetch(cluster, 0, &page);
+    assert_int_equal(deliver(cluster, 1, &page).integer, 1);
+    assert_int_equal(shard_users_version(map_of(cluster, 1)).complete, version);
+    restore(cluster, 0, driver_new(10, 10));
+    assemble(cluster);
+    assert_int_equal(cluster->plan.directory.rows[0].users_min, version);
+    assert_false(map_of(cluster, 0)->shard.is_ready);
+    page_done(&page);
+    cluster_free(cluster);
+}
+
 static void assert_same_items(const struct cluster *cluster)
 {
     struct stored_user users[COUNT] = {0};
@@ -420,6 +442,7 @@ int main(void)
         cmocka_unit_test(an_interrupted_assembly_continues_and_a_second_one_fails),
         cmocka_unit_test(a_backup_of_another_shard_or_cluster_is_refused),
         cmocka_unit_test(restored_shards_get_the_newest_users_of_their_backups),
+        cmocka_unit_test(an_emptied_first_shard_takes_the_users_of_an_interrupted_copy),
         cmocka_unit_test(equal_versions_mean_equal_users_whatever_pages_are_late_or_repeated),
         cmocka_unit_test(no_damaged_page_or_directory_harms_the_state),
     };
