@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
+#include "base/mutation.h"
 
 #define REFUSE(plan, ...) EXPLAINED(false, (plan)->error, sizeof(plan)->error, __VA_ARGS__)
 
@@ -83,6 +84,9 @@ static void replace_row(const struct shard_candidate *candidates, size_t number,
     row->users_min = number == 0 ? newest_users(candidates, count)
                                  : larger(candidates[0].report.users_complete,
                                           users_version_of_epoch(plan->directory.rows[0].epoch));
+    if (MUTATION(serve_without_users)) {
+        row->users_min = 0;
+    }
 }
 
 static bool plan_shard(const struct shard_candidate *candidates, size_t number, bool is_running,

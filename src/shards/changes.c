@@ -13,6 +13,7 @@
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
+#include "base/mutation.h"
 #include "state/commands/check.h"
 #include "state/commands/shards/scope.h"
 
@@ -235,7 +236,7 @@ static void await_shards(struct shard_server *server, struct change *change, boo
 {
     struct buf numbers = {0};
     const size_t count = list_missing(server, change, &numbers);
-    if (count == 0) {
+    if (count == 0 || MUTATION(ack_users_early)) {
         finish(server, change);
     } else if (is_late) {
         char sentence[SHARD_SENTENCE_SIZE];

@@ -6,6 +6,7 @@
 #include "shards/internal.h"
 
 #include "base/fixed_text.h"
+#include "base/mutation.h"
 #include "state/commands/call.h"
 
 #include <inttypes.h>
@@ -50,7 +51,7 @@ static void judge(struct shard_server *server)
     } else if (row == NULL) {
         set_obstacle(server, false, "shard %u %s, and serves no keys until you " ASSEMBLE, number,
                      server->records_digest == 0 ? "is new" : "was restored or recovered");
-    } else if (row->identity != server->identity) {
+    } else if (row->identity != server->identity && !MUTATION(serve_when_replaced)) {
         set_obstacle(server, false,
                      "another cluster has replaced this one as shard %u: stop these servers",
                      number);

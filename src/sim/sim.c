@@ -23,6 +23,7 @@
 #include "sim/memory/pressure.h"
 #include "sim/scenarios/crash_faults.h"
 #include "sim/scenarios/migration_client.h"
+#include "sim/shards/sharded.h"
 
 #include <stdio.h>
 
@@ -209,6 +210,10 @@ void simulation_end(struct simulation *simulation)
 
 void simulation_run(const struct simulation_options *options, struct simulation_result *ret_result)
 {
+    if (options->shards != 0) {
+        sharded_simulate(options, ret_result);
+        return;
+    }
     struct simulation_options chosen = *options;
     pressure_choose(&chosen);
     *ret_result = (struct simulation_result){.has_pressure = chosen.has_pressure};

@@ -188,7 +188,18 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(WITNESS_SENT, "a snapshot that a witness sent")                                              \
     X(WITNESS_REFUSED, "a Redis client refused by a witness")                                      \
     X(TO_WITNESS, "a data member restarted as a witness")                                          \
-    X(FROM_WITNESS, "a witness restarted as a data member")
+    X(FROM_WITNESS, "a witness restarted as a data member")                                        \
+    X(SHARD_MOVED, "a Redis client redirected to another shard")                                   \
+    X(SHARD_FOREIGN, "a script stopped at the key of another shard")                               \
+    X(SHARD_LEARNED, "a client that learned the shards from a refusal")                            \
+    X(SHARD_USERS, "a change of users that all shards acknowledged")                               \
+    X(SHARD_USERS_UNKNOWN, "such a change that a shard did not confirm in time")                   \
+    X(SHARD_PAGES, "users that a shard copied in several pages")                                   \
+    X(SHARD_MESSAGE, "a message received at another shard")                                        \
+    X(SHARD_REPLANNED, "an interrupted assembly of the shards that was planned again")             \
+    X(SHARD_EMPTIED, "a shard that lost all its disks")                                            \
+    X(SHARD_REPLACED, "a running shard replaced by other servers")                                 \
+    X(SHARD_OUTAGE, "shards that served while another one was down")
 
 enum reached_branch {
 #define REACHED_ENUM(name, words) REACHED_##name,
@@ -201,6 +212,8 @@ const char *reached_words(enum reached_branch branch);
 
 /* ---- a run ---- */
 
+enum { SIMULATED_SHARDS_MAX = 4 };
+
 struct simulation;
 
 /* An observer that follows a run and may change it between turns (src/sim/viewer). */
@@ -212,6 +225,7 @@ struct simulation_watcher {
 struct simulation_options {
     uint64_t seed;
     uint32_t servers;     /* 1, 3 or 5; 0: the seed decides */
+    uint32_t shards;      /* 2 to SIMULATED_SHARDS_MAX (src/sim/shards); 0: no shards */
     uint32_t duration_s;  /* simulated seconds with faults; recovery takes additional time */
     uint32_t faults;      /* kinds that the seed may choose: a set of 1 << enum simulation_fault */
     bool beyond;          /* damage any number of disks; then the cluster need not recover */

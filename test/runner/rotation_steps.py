@@ -86,6 +86,7 @@ def steps(seed: int = 1) -> list[Step]:
         Step("simulator", "sim " + seeds, [], alone=True),
         Step("simulator_tiny", "sim --tiny " + seeds, [], alone=True),
         Step("simulator_witnesses", "sim --witnesses " + seeds, [], alone=True),
+        Step("simulator_shards", "sim --shards %d %s" % (2 + seed % 3, seeds), [], alone=True),
         *in_parts("analysis", 6, "check", analyzed, alone=True),
         *in_parts("mutations", 4, "mutations", tests, alone=False),
         Step("coverage", "coverage", ["test/raft/*", "test/storage/*"]),

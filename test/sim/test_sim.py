@@ -22,6 +22,8 @@ BEYOND_SEEDS = "1..200"
 PRESSURE_SEEDS = "1..6"
 WITNESS_SEEDS = "1..40"
 WITNESS_BRANCH_SEEDS = "1..200"
+FIXED_SHARD_SEEDS = "1..4"
+SHARD_BRANCH_SEEDS = "1..100"
 CRASHED = (("2", "2", "none"), ("5", "3", "power"))
 FRESH_SECONDS = 5
 
@@ -51,10 +53,11 @@ def read_header() -> str:
 def expect_fixed_seeds(binary: str) -> None:
     expect_well(binary, "--seeds", FIXED_SEEDS)
     expect_well(binary, "--seeds", FIXED_WITNESS_SEEDS, "--witnesses")
+    expect_well(binary, "--seeds", FIXED_SHARD_SEEDS, "--shards", "3")
 
 
-def expect_same_run(env: Environment, seed: int) -> None:
-    lines = [expect_well(binary, "--seed", str(seed))
+def expect_same_run(env: Environment, seed: int, *options: str) -> None:
+    lines = [expect_well(binary, "--seed", str(seed), *options)
              for binary in (env.binary, env.binary, release_of(env))]
     if len(set(lines)) != 1 or "hash" not in lines[0]:
         raise AssertionError("\n".join(lines))
@@ -95,6 +98,7 @@ def the_same_seed_is_the_same_run_on_every_build(env: Environment) -> None:
 def more_seeds_are_the_same_run_on_every_build(env: Environment) -> None:
     for seed in 2, 3:
         expect_same_run(env, seed)
+        expect_same_run(env, seed, "--shards", str(seed))
 
 
 @case(timeout=900, only="portable")
@@ -103,6 +107,8 @@ def every_rare_branch_is_reached(env: Environment) -> None:
     witnesses = reached(expect_well(release_of(env), "--seeds", WITNESS_BRANCH_SEEDS,
                                     "--witnesses"))
     counts |= {words: count for words, count in witnesses.items() if "witness" in words}
+    shards = reached(expect_well(release_of(env), "--seeds", SHARD_BRANCH_SEEDS, "--shards", "3"))
+    counts |= {words: count for words, count in shards.items() if "shard" in words}
     missed = [words for words, count in counts.items() if count == 0 and "tiny limits" not in words]
     if missed or len(counts) < 20:
         raise AssertionError("never reached: " + ", ".join(missed))
@@ -166,7 +172,8 @@ def a_trace_shows_elections_commits_and_requests(env: Environment) -> None:
 @case(timeout=60, only="portable")
 def wrong_options_are_refused(env: Environment) -> None:
     for words in (("--seeds", "5"), ("--seeds", "9..3"), ("--nodes", "2"),
-                  ("--nodes", "1", "--witnesses"),
+                  ("--nodes", "1", "--witnesses"), ("--shards", "5"),
+                  ("--shards", "2", "--nodes", "5"), ("--shards", "2", "--beyond"),
                   ("--faults", "rain"), ("--crash-points",), ("--seeds", "1..2", "--trace")):
         status, out, err = sim(env.binary, *words)
         if status != 2 or out or not err.startswith("kvapp sim: "):

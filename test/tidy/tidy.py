@@ -136,6 +136,7 @@ ARROWS = {
     "sim": [
         "client", "command", "front", "history", "io", "node", "peers", "protocol", "raft",
         "server", "state/commands", "state/machine", "state/redis", "state/values", "storage",
+        "shards/shards.h",
         "front/etcd/etcd_front.h", "front/redis/connection.h", "state/etcd/calls.h",
         "state/etcd/keyspace.h", "state/rdb/write.h", "state/search/definitions/catalog.h",
         "state/search/index/engine.h", "state/types/stream/stream.h", "state/tree/tree_memory.h"],

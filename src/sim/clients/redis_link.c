@@ -135,7 +135,7 @@ static void begin_connect(struct redis_link *link)
 {
     char text[ADDRESS_SIZE_MAX];
     struct io_address address;
-    if (link->moved[0] != '\0' && !link->simulation->healed) {
+    if (link->is_directed || (link->moved[0] != '\0' && !link->simulation->healed)) {
         (void)snprintf(text, sizeof text, "%s", link->moved);
         link->server = NULL;
     } else {
@@ -327,11 +327,18 @@ void redis_link_init(struct redis_link *link, struct client_group *group,
     workload->links[workload->link_count++] = link;
     char address[32];
     (void)snprintf(address, sizeof address, "10.0.%u.%zu", group->network, group->link_count + 1);
+    redis_link_init_alone(link, group->simulation, address, on_next, on_received, on_lost);
+    link->clients = group->state;
+    link->number = group->link_count++;
+}
+
+void redis_link_init_alone(struct redis_link *link, struct simulation *simulation,
+                           const char *address, redis_link_event_fn *on_next,
+                           redis_link_received_fn *on_received, redis_link_event_fn *on_lost)
+{
     *link = (struct redis_link){
-        .simulation = group->simulation,
-        .clients = group->state,
-        .number = group->link_count++,
-        .host = sim_host_new(group->simulation->world, address),
+        .simulation = simulation,
+        .host = sim_host_new(simulation->world, address),
         .timeout.run = on_timeout,
         .next.run = on_pause_end,
         .on_next = on_next,

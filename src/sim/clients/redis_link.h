@@ -36,6 +36,7 @@ struct redis_link {
     bool is_sending;
     bool must_close;       /* in the next turn */
     char moved[64];        /* address for the next connection, from a MOVED error; "": any server */
+    bool is_directed;      /* The owner always sets `moved`, so the run needs no struct cluster. */
     struct server *server; /* to which the link is or was connected; NULL: not known */
     uint64_t server_start; /* server->starts when the link connected */
     uint64_t chosen_us;    /* when the link chose that server */
@@ -57,6 +58,10 @@ struct redis_link {
 void redis_link_init(struct redis_link *link, struct client_group *group,
                      redis_link_event_fn *on_next, redis_link_received_fn *on_received,
                      redis_link_event_fn *on_lost);
+/* Makes a process on its own host, whose turns the caller runs. */
+void redis_link_init_alone(struct redis_link *link, struct simulation *simulation,
+                           const char *address, redis_link_event_fn *on_next,
+                           redis_link_received_fn *on_received, redis_link_event_fn *on_lost);
 /* The process must be down. */
 void redis_link_done(struct redis_link *link);
 

@@ -14,6 +14,7 @@ enum {
     SIM_BROKEN = 1,
     SIM_USAGE = 2,
     SECONDS_DEFAULT = 10,
+    SHARDED_DURATION_S = 10,
     JOBS_MAX = 64,
     FREED_KEPT = 64 * 1024 * 1024,
 };
@@ -66,6 +67,23 @@ static bool parse_faults(struct slice text, uint32_t *ret_faults)
         text = slice_of(text.data + used, text.size - used);
     }
     return true;
+}
+
+static const char *choose_shards(const struct options *options, struct sim_plan *plan)
+{
+    struct simulation_options *chosen = &plan->options;
+    chosen->shards = (uint32_t)options_number(options, OPTION_SHARDS);
+    if (!options_given(options, OPTION_DURATION)) {
+        chosen->duration_s = SHARDED_DURATION_S;
+    }
+    if (chosen->shards > SIMULATED_SHARDS_MAX || chosen->servers > 3) {
+        return "the simulator runs 2 to 4 shards, each with --nodes 1 or 3";
+    }
+    if (chosen->beyond || chosen->has_pressure || chosen->crash_point != 0 || plan->crash_points ||
+        options_number(options, OPTION_WATCH) != 0) {
+        return "--beyond, --pressure, crash points and --watch do not work with --shards";
+    }
+    return NULL;
 }
 
 static const char *fill_plan(const struct options *options, struct sim_plan *plan)
@@ -172,6 +190,9 @@ int sim_main(const struct options *options)
 {
     struct sim_plan plan;
     const char *wrong = fill_plan(options, &plan);
+    if (wrong == NULL && options_given(options, OPTION_SHARDS)) {
+        wrong = choose_shards(options, &plan);
+    }
     if (wrong != NULL) {
         return refuse(wrong);
     }

@@ -112,6 +112,9 @@ void sim_print_failure(const struct simulation_options *options,
            (double)result->time_us / 1e6);
     printf("replay       %s --seed %" PRIu64 " --duration %u",
            KVAPP_TINY ? "./dev sim --tiny" : "kvapp sim", options->seed, options->duration_s);
+    if (options->shards != 0) {
+        printf(" --shards %u", options->shards);
+    }
     if (options->servers != 0) {
         printf(" --nodes %u", options->servers);
     }

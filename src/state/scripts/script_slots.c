@@ -1,5 +1,6 @@
 #include "state/scripts/script_slots.h"
 
+#include "base/mutation.h"
 #include "state/commands/functions.h"
 #include "state/commands/store.h"
 #include "state/redis/request_slots.h"
@@ -27,7 +28,7 @@ const char *script_slots_check(struct script_slots *slots, const struct map *map
     struct request_slots used;
     request_slots_begin(&used, row, request, database, changes_name(map));
     for (unsigned slot; request_slots_next(&used, &slot); slots->has_slot = true) {
-        if (!shard_state_owns(&map->shard, slot)) {
+        if (!shard_state_owns(&map->shard, slot) && !MUTATION(ignore_ownership)) {
             return "Script attempted to access a non local key in a cluster node: give all its "
                    "keys the same hash tag";
         }

@@ -1,5 +1,6 @@
 #include "state/commands/shards/ownership.h"
 
+#include "base/mutation.h"
 #include "state/commands/arguments.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/shards/scope.h"
@@ -20,7 +21,7 @@ bool shard_owns_command(struct store *store, const struct command *command, stru
     struct command_slots slots;
     command_slots_begin(&slots, command, changes_name(map));
     for (unsigned slot; command_slots_next(&slots, &slot);) {
-        if (!shard_state_owns(&map->shard, slot)) {
+        if (!shard_state_owns(&map->shard, slot) && !MUTATION(ignore_ownership)) {
             fork_note_limit(store, KV_ERR_WRONG_SHARD);
             reply->status = KV_ERR_WRONG_SHARD;
             return false;

@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/key_hash.h"
+#include "base/mutation.h"
 #include "command/shard_assembly.h"
 #include "state/access/user.h"
 #include "state/commands/admin/trust.h"
@@ -179,7 +180,7 @@ static struct slice replace_range(struct map *map, struct slice after, struct sl
         }
         before = item;
     }
-    if (is_last) {
+    if (is_last && !MUTATION(keep_deleted_users)) {
         delete_between(map, before, NULL);
     }
     CHECK(settings_load(map));

@@ -1,0 +1,246 @@
+/*
+ * The operator, who does what `kvapp client shard assemble --force` does, with the same planner.
+ * That command blocks, so this file sends its requests itself. After an error, or if the operator's
+ * process dies, it starts again, and requests of the earlier attempt may still arrive.
+ */
+#include "sim/shards/run.h"
+
+#include "base/memory.h"
+#include "client/client.h"
+#include "command/reply_value.h"
+#include "node/interface/view.h"
+#include "state/commands/call.h"
+#include "state/commands/shards/records.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { TIMEOUT_MS = 1500, PAUSE_US_MAX = 300 * 1000, DEATH_PERCENT = 4 };
+
+/* Each phase visits the shards in order. */
+enum phase { ASKING, ASSIGNING, MERGING, FINISHED };
+
+struct assembler {
+    struct sharded *run;
+    struct sim_host *host;
+    struct io *io;
+    struct kvapp_client *client; /* NULL between attempts */
+    struct sim_event next;
+    enum phase phase;
+    unsigned shard;
+    bool has_failed;
+    bool was_interrupted; /* after it had begun to assign */
+    char problem[640];
+    struct buf arguments;
+    struct shard_candidate candidates[SIMULATED_SHARDS_MAX];
+    struct shard_assembly plan;
+};
+
+static void end_attempt(struct assembler *assembler)
+{
+    if (assembler->client != NULL) {
+        sim_host_crash(assembler->host, SIM_CRASH_KILL);
+        kvapp_client_free(assembler->client);
+        io_free(assembler->io);
+        assembler->client = NULL;
+    }
+    for (unsigned shard = 0; shard < SIMULATED_SHARDS_MAX; shard++) {
+        free(assembler->candidates[shard].report.directory);
+        assembler->candidates[shard].report.directory = NULL;
+    }
+}
+
+static void give_up(struct assembler *assembler, const char *reason)
+{
+    (void)snprintf(assembler->problem, sizeof assembler->problem,
+                   "the assembly fails at shard %u: %s", assembler->shard, reason);
+    SIMULATION_TRACE(&assembler->run->simulation, "operator", "%s", assembler->problem);
+    assembler->has_failed = true;
+}
+
+/* ---- replies ---- */
+
+static void describe(struct assembler *assembler, struct slice reply)
+{
+    const struct group *group = assembler->run->current[assembler->shard];
+    struct shard_candidate *candidate = &assembler->candidates[assembler->shard];
+    struct reader reader = reader_of(reply);
+    struct reply_value values[6] = {0};
+    for (size_t i = 0; i < 6 && reader.left > 0; i++) {
+        CHECK(reply_value_next(&reader, &values[i]));
+    }
+    *candidate = (struct shard_candidate){
+        .report = {shard_directory_decode(values[5].bytes), (unsigned)values[1].integer,
+                   (uint64_t)values[2].integer, (uint64_t)values[3].integer,
+                   (uint64_t)values[4].integer},
+        .row = {.client_port_offset = assembler->client->port_offset, .member_count = group->count},
+    };
+    for (size_t i = 0; i < group->count; i++) {
+        const struct shard_node *server = &group->nodes[i];
+        struct shard_member *member = &candidate->row.members[i];
+        member->id = server->id;
+        member->is_witness = server->is_witness;
+        text_copy(member->address, sizeof member->address, slice_of_string(server->address));
+        if (server->node != NULL && view_is_leader(server->node)) {
+            candidate->row.cluster_id = view_of(server->node).cluster_id;
+        }
+    }
+    if (candidate->row.cluster_id == 0) {
+        give_up(assembler, "its leader has just changed");
+    }
+}
+
+static void on_reply(void *context, const struct kvapp_reply *reply)
+{
+    struct assembler *assembler = context;
+    if (reply->status != 0) {
+        give_up(assembler, kvapp_client_error(assembler->client));
+    } else if (assembler->phase == ASKING) {
+        describe(assembler, slice_of(reply->data, reply->size));
+    }
+    assembler->shard++;
+    sim_world_schedule_in(assembler->run->simulation.world, &assembler->next, 0);
+}
+
+/* ---- requests ---- */
+
+/* A session's id is a revision, so an emptied shard reuses the ids that applications still have.
+ * They must restart, as after the restore of any cluster. */
+static void note_assignment(struct sharded *run, struct group *group)
+{
+    if (!group->was_assigned && group->shard == run->renewed) {
+        library_clients_restart(run);
+    }
+    group->was_assigned = true;
+}
+
+static void send_request(struct assembler *assembler)
+{
+    struct buf *arguments = &assembler->arguments;
+    static const char *const words[] = {"stored", "assign", "merge"};
+    buf_clear(arguments);
+    buf_put_sized(arguments, slice_of_string(words[assembler->phase]));
+    if (assembler->phase == ASSIGNING) {
+        const char digit = (char)('0' + assembler->shard);
+        buf_put_sized(arguments, slice_of(&digit, 1));
+        note_assignment(assembler->run, assembler->run->current[assembler->shard]);
+    }
+    if (assembler->phase != ASKING) {
+        struct buf directory = {0};
+        shard_directory_encode(&assembler->plan.directory, &directory);
+        buf_put_sized(arguments, buf_slice(&directory));
+        buf_done(&directory);
+    }
+    SIMULATION_TRACE(&assembler->run->simulation, "operator", "sends %s to shard %u",
+                     words[assembler->phase], assembler->shard);
+    const struct command call =
+        command_call(call_row(assembler->phase == ASKING ? SHARDS_NUMBER : SHARD_NUMBER), 0,
+                     buf_slice(arguments));
+    struct kvapp_client *client = NULL;
+    CHECK(kvapp_shard_client(assembler->client, assembler->shard, &client) == 0);
+    (void)client_submit_read(client, &call, KVAPP_READS_DEFAULT, on_reply, assembler);
+    sim_host_wake(assembler->host);
+}
+
+static void make_plan(struct assembler *assembler)
+{
+    struct sharded *run = assembler->run;
+    memset(&assembler->plan, 0, sizeof assembler->plan);
+    if (!shard_assembly_plan(assembler->candidates, run->count, run->owners,
+                             &run->simulation.chance, &assembler->plan)) {
+        give_up(assembler, assembler->plan.error);
+    } else if (assembler->was_interrupted) {
+        assembler->was_interrupted = false;
+        simulation_reached(&run->simulation, REACHED_SHARD_REPLANNED);
+    }
+}
+
+static void begin_attempt(struct assembler *assembler)
+{
+    char lists[SIMULATED_SHARDS_MAX * LIST_SIZE];
+    groups_list(assembler->run, lists);
+    const struct kvapp_client_options options = {.cluster = lists, .timeout_ms = TIMEOUT_MS};
+    sim_host_boot(assembler->host, &assembler->io);
+    CHECK(client_new_on(assembler->io, &options, &assembler->client) == 0);
+    assembler->phase = ASKING;
+    assembler->shard = 0;
+    assembler->has_failed = false;
+}
+
+/* Moves to the next request. Returns false if there is none. */
+static bool find_request(struct assembler *assembler)
+{
+    while (!assembler->has_failed && assembler->phase != FINISHED) {
+        if (assembler->shard == assembler->run->count) {
+            if (assembler->phase == ASKING) {
+                make_plan(assembler);
+            }
+            assembler->phase++;
+            assembler->shard = 0;
+        } else if (assembler->phase == ASKING || (assembler->plan.steps[assembler->shard] ==
+                                                  ASSEMBLY_KEPT) == (assembler->phase == MERGING)) {
+            return true;
+        } else {
+            assembler->shard++;
+        }
+    }
+    return false;
+}
+
+static void on_next(struct sim_event *event)
+{
+    struct assembler *assembler = CONTAINER_OF(event, struct assembler, next);
+    struct sharded *run = assembler->run;
+    if (assembler->client == NULL) {
+        begin_attempt(assembler);
+    }
+    if (!run->simulation.healed && (run->simulation.result->faults & 1u << FAULT_CLIENT) != 0 &&
+        sharded_chance(run, DEATH_PERCENT)) {
+        give_up(assembler, "the operator has pressed Ctrl-C");
+    }
+    if (find_request(assembler)) {
+        send_request(assembler);
+        return;
+    }
+    end_attempt(assembler);
+    if (assembler->has_failed) {
+        assembler->was_interrupted |= assembler->phase != ASKING;
+        assembler_begin(run);
+    }
+}
+
+static void turn(void *context)
+{
+    const struct assembler *assembler = context;
+    sharded_run_client(assembler->client, assembler->host);
+}
+
+void assembler_begin(struct sharded *run)
+{
+    run->assembler->phase = ASKING;
+    sim_world_schedule_in(run->simulation.world, &run->assembler->next,
+                          sharded_draw(run, 0, PAUSE_US_MAX));
+}
+
+const char *assembler_problem(const struct sharded *run)
+{
+    return run->assembler->phase == FINISHED ? NULL : run->assembler->problem;
+}
+
+void assembler_new(struct sharded *run)
+{
+    struct assembler *assembler = run->assembler = memory_new(1, sizeof *assembler);
+    assembler->run = run;
+    assembler->next.run = on_next;
+    assembler->host = sim_host_new(run->simulation.world, "10.1.0.1");
+    (void)snprintf(assembler->problem, sizeof assembler->problem, "the assembly does not end");
+    sharded_add_process(run, assembler->host, (struct process){.turn = turn, .context = assembler});
+}
+
+void assembler_free(struct sharded *run)
+{
+    end_attempt(run->assembler);
+    sim_world_cancel(run->simulation.world, &run->assembler->next);
+    buf_done(&run->assembler->arguments);
+    free(run->assembler);
+}

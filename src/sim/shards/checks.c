@@ -1,0 +1,177 @@
+/* Looks at each server after its turns, and at all of them after the faults. */
+#include "sim/shards/run.h"
+
+#include "front/front.h"
+#include "node/node.h"
+#include "shards/shards.h"
+#include "state/commands/shards/records.h"
+#include "state/values/map.h"
+
+/* ---- after each turn ---- */
+
+static void check_slots(const struct shard_node *server, const struct map *map)
+{
+    const struct group *group = server->group;
+    struct sharded *run = group->run;
+    if (!group->was_assigned) {
+        simulation_fail(&run->simulation, "ownership", "%s owns slots without an assembly",
+                        server->name);
+    }
+    /* Comparing all slots after each change of the users would take most of a run's time. */
+    for (unsigned slot = (unsigned)(run->simulation.step % 61); slot < SLOTS; slot += 61) {
+        if (shard_state_owns(&map->shard, slot) != (run->owners[slot] == group->shard)) {
+            simulation_fail(&run->simulation, "ownership", "%s is wrong about slot %u of shard %u",
+                            server->name, slot, run->owners[slot]);
+        }
+    }
+}
+
+static void check_keys(const struct shard_node *server, const struct map *map)
+{
+    struct sharded *run = server->group->run;
+    struct item room;
+    for (const struct item *item = map_next_stored(map, 0, slice_of(NULL, 0), &room); item != NULL;
+         item = map_next_stored(map, 0, item->key, &room)) {
+        if (run->owners[keys_slot(item->key)] != server->group->shard || !map->shard.is_set) {
+            simulation_fail(&run->simulation, "ownership", "%s stores the foreign key %.*s",
+                            server->name, (int)item->key.size, (const char *)item->key.data);
+        }
+        keys_observe(run, item);
+    }
+}
+
+/* A renewal ends when the new servers own the slots, and the old ones have given them up. */
+static void end_renewal(struct sharded *run)
+{
+    if (run->renewed == NO_SHARD || !run->current[run->renewed]->is_ready ||
+        (run->replaced != NULL && run->replaced->is_ready)) {
+        return;
+    }
+    SIMULATION_TRACE(&run->simulation, "faults", "shard %u is renewed", run->renewed);
+    keys_renew(run, run->renewed);
+    run->renewed_step = run->renewed == 0 ? run->simulation.step : run->renewed_step;
+    run->renewed = NO_SHARD;
+}
+
+static void take_records(struct shard_node *server, const struct map *map)
+{
+    struct group *group = server->group;
+    const bool is_ready = map->shard.is_set && map->shard.is_ready;
+    const uint64_t applied_index = view_of(server->node).applied_index;
+    if (is_ready) {
+        check_slots(server, map);
+    }
+    if (applied_index <= group->applied_index) {
+        return;
+    }
+    if (shard_users_version(map).cursor.size > 0) {
+        simulation_reached(&group->run->simulation, REACHED_SHARD_PAGES);
+    }
+    group->applied_index = applied_index;
+    group->is_ready = is_ready;
+    group->shared = users_view(group->run, map);
+    users_check(group->run, group);
+    end_renewal(group->run);
+}
+
+void checks_after_turn(struct shard_node *server)
+{
+    const struct map *map = server->is_witness ? NULL : view_map(server->node);
+    if (map == NULL) {
+        return;
+    }
+    const uint64_t other_digest = map_items_digest(map, USERS_DATABASE) +
+                                  map_items_digest(map, SETTINGS_DATABASE) +
+                                  map_items_digest(map, SHARDS_DATABASE);
+    if (other_digest != server->other_digest) {
+        server->other_digest = other_digest;
+        take_records(server, map);
+    }
+    if (map_items_digest(map, 0) != server->keys_digest) {
+        server->keys_digest = map_items_digest(map, 0);
+        check_keys(server, map);
+    }
+}
+
+/* ---- after the faults ---- */
+
+/* Digests would not do, since each shard gives an item its own revision. */
+static bool have_same_items(const struct map *a, const struct map *b, unsigned database)
+{
+    struct item rooms[2];
+    for (struct slice after = slice_of(NULL, 0);;) {
+        const struct item *one = map_next_stored(a, database, after, &rooms[0]);
+        const struct item *other = map_next_stored(b, database, after, &rooms[1]);
+        if (one == NULL || other == NULL) {
+            return one == other;
+        }
+        if (!slice_equal(one->key, other->key) || !slice_equal(one->value, other->value)) {
+            return false;
+        }
+        after = one->key;
+    }
+}
+
+static bool lists_current_members(const struct sharded *run,
+                                  const struct shard_directory *directory)
+{
+    bool lists = directory->count == run->count;
+    for (unsigned shard = 0; lists && shard < run->count; shard++) {
+        const struct group *group = run->current[shard];
+        const struct shard_row *row = &directory->rows[shard];
+        lists = row->member_count == group->count;
+        for (size_t i = 0; lists && i < group->count; i++) {
+            lists = strcmp(row->members[i].address, group->nodes[i].address) == 0 &&
+                    row->members[i].is_witness == group->nodes[i].is_witness;
+        }
+    }
+    return lists;
+}
+
+/* `first` is the state of the first server of shard 0. */
+static const char *find_difference(const struct shard_node *server, const struct map *first)
+{
+    const struct group *group = server->group;
+    const struct sharded *run = group->run;
+    const struct map *map = server->node == NULL ? NULL : view_map(server->node);
+    if (map == NULL) {
+        return "a server has no state";
+    }
+    const struct shards *shards = server->node->front->shards;
+    if (group != run->current[group->shard]) {
+        return shards->obstacle == NULL ? "a replaced shard still serves its slots" : NULL;
+    }
+    if (shards->obstacle != NULL) {
+        return shards->obstacle;
+    }
+    if (!have_same_items(map, first, USERS_DATABASE) ||
+        !have_same_items(map, first, SETTINGS_DATABASE) ||
+        shard_users_version(map).complete != shard_users_version(first).complete) {
+        return "the shards have different users or settings";
+    }
+    if (!slice_equal(shard_stored_directory(map), shard_stored_directory(first)) ||
+        !lists_current_members(run, shards->directory)) {
+        return "the shards have different or outdated directories";
+    }
+    return !run->simulation.quiet || keys_are_complete(run, group->shard, map)
+               ? NULL
+               : "a server lacks a committed write";
+}
+
+const char *checks_find_disorder(struct sharded *run)
+{
+    const struct kvapp_node *first = run->current[0]->nodes[0].node;
+    const char *problem = assembler_problem(run);
+    if (problem != NULL || first == NULL || view_map(first) == NULL) {
+        return problem != NULL ? problem : "a server has no state";
+    }
+    for (const struct group *group = run->groups; group < run->groups + run->group_count; group++) {
+        for (size_t i = 0; problem == NULL && i < group->count; i++) {
+            problem = group->nodes[i].is_witness
+                          ? NULL
+                          : find_difference(&group->nodes[i], view_map(first));
+        }
+    }
+    return problem == NULL && run->renewed != NO_SHARD ? "two groups own the slots of a shard"
+                                                       : problem;
+}

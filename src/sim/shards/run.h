@@ -1,0 +1,229 @@
+/* The state of a run with shards, and what the files of this directory offer each other. */
+#ifndef SIM_SHARDS_RUN_H
+#define SIM_SHARDS_RUN_H
+
+#include "base/slots.h"
+#include "kvapp/node.h"
+#include "sim/run.h"
+
+struct item;
+struct kvapp_client;
+struct map;
+struct redis_link;
+
+enum {
+    SECOND_US = 1000 * 1000,
+    GROUP_SIZE_MAX = 3,
+    GROUPS_MAX = SIMULATED_SHARDS_MAX + 1, /* One shard may be replaced by other servers. */
+    CLUSTER_CLIENTS = 3,
+    LIBRARY_CLIENTS = 2,
+    WRITERS = CLUSTER_CLIENTS + LIBRARY_CLIENTS,
+    NO_SHARD = SIMULATED_SHARDS_MAX,
+    LIST_SIZE = 80, /* of the members of one group, as --cluster takes them */
+};
+
+/* The users and the setting of a state: users.c. */
+struct shared_view {
+    uint64_t users; /* a bit for each change that creates one */
+    int64_t setting;
+};
+
+struct shard_node {
+    struct group *group;
+    unsigned id;
+    bool is_witness;
+    char name[32];
+    char address[24];
+    char client_address[24];
+    struct sim_host *host;
+    struct io *io;
+    struct kvapp_node *node; /* NULL while the server is down */
+    struct sim_event supervisor;
+    bool is_stopping;
+    bool is_muted;         /* Its process is dead, and is being freed. */
+    uint64_t keys_digest;  /* of the state that was checked last */
+    uint64_t other_digest; /* the same for the users, the settings and the shard's records */
+};
+
+/* The Raft cluster that has a shard, or had it. */
+struct group {
+    struct sharded *run;
+    unsigned shard;
+    size_t count;
+    struct shard_node nodes[GROUP_SIZE_MAX];
+    char list[LIST_SIZE];
+
+    /* Since its disks were last empty: */
+    bool was_assigned;         /* The operator has sent KV.SHARD ASSIGN. */
+    uint64_t applied_index;    /* of the newest state in which a member had changed records */
+    bool is_ready;             /* That state owns its slots, */
+    struct shared_view shared; /* and has these users. */
+};
+
+/* What runs on a host. */
+struct process {
+    void (*turn)(void *context);
+    void (*kill)(void *context); /* NULL unless it is a client */
+    void *context;
+};
+
+struct sharded {
+    struct simulation simulation; /* without its cluster and its other parts */
+    unsigned count;               /* of the shards */
+    uint8_t owners[SLOTS + 1];
+    struct kvapp_timing timing;
+    uint64_t snapshot_entries;
+    struct group groups[GROUPS_MAX];
+    size_t group_count;
+    struct group *current[SIMULATED_SHARDS_MAX];
+    struct process processes[SIM_HOSTS_MAX]; /* by the number of the host */
+    size_t process_count;
+
+    /* The shard that has lost its disks or is being replaced, until it serves again. */
+    unsigned renewed;
+    uint64_t renewed_step;  /* when shard 0 last finished that */
+    struct group *replaced; /* NULL: no shard has got other servers */
+
+    /* A probe counts what the clients achieve with the requests that they begin after a step. */
+    uint64_t probe_step;
+    unsigned written[WRITERS]; /* for each client, a bit for each shard that took its write */
+    bool has_changed_users;
+    bool has_broadcast; /* All subscribers have received one message. */
+    unsigned down;      /* the shard that the probe keeps down, or NO_SHARD */
+
+    struct assembler *assembler;
+    struct shard_faults *faults;
+    struct keys *keys;
+    struct users *users;
+    struct cluster_client *cluster_clients;
+    struct library_client *library_clients;
+    struct subscribers *subscribers;
+};
+
+static inline struct sharded *sharded_of(struct simulation *simulation)
+{
+    return CONTAINER_OF(simulation, struct sharded, simulation);
+}
+
+static inline uint64_t sharded_draw(struct sharded *run, uint64_t low, uint64_t high)
+{
+    return simulation_draw(&run->simulation, low, high);
+}
+
+static inline bool sharded_chance(struct sharded *run, uint32_t percent)
+{
+    return simulation_chance(&run->simulation, percent);
+}
+
+/* ---- sharded.c ---- */
+
+/* Call it for each host, directly after creating it. */
+void sharded_add_process(struct sharded *run, const struct sim_host *host, struct process process);
+/* Prepares and starts the process of a link that was just initialized. */
+void sharded_add_link(struct sharded *run, struct redis_link *link);
+/* Runs a turn of a client of the C library. */
+void sharded_run_client(struct kvapp_client *client, struct sim_host *host);
+
+/* ---- servers.c ---- */
+
+/* Adds servers for a shard, which start soon, and makes them its current group. */
+void group_add(struct sharded *run, unsigned shard);
+void groups_free(struct sharded *run);
+/* Cuts the power of all members, and empties their disks. */
+void group_wipe(struct group *group);
+struct shard_node *group_draw_data_member(struct group *group);
+/* Returns the group with a data member at this client address, or NULL. */
+struct group *group_at(struct sharded *run, struct slice address);
+/* Writes the current members of all shards, as --cluster takes them. */
+void groups_list(const struct sharded *run, char text[SIMULATED_SHARDS_MAX * LIST_SIZE]);
+
+void shard_node_start(struct shard_node *server);
+/* The server restarts after `down_us`, even if it was down already. */
+void shard_node_crash(struct shard_node *server, enum sim_crash crash, uint64_t down_us);
+void shard_node_stop(struct shard_node *server);
+
+/* ---- faults.c ---- */
+
+void shard_faults_new(struct sharded *run);
+void shard_faults_heal(struct sharded *run);
+void shard_faults_free(struct sharded *run);
+
+/* ---- assembler.c ---- */
+
+void assembler_new(struct sharded *run);
+void assembler_free(struct sharded *run);
+/* Makes the operator run `shard assemble --force` until it succeeds. */
+void assembler_begin(struct sharded *run);
+/* Returns why the operator has not finished, or NULL. */
+const char *assembler_problem(const struct sharded *run);
+
+/* ---- checks.c ---- */
+
+void checks_after_turn(struct shard_node *server);
+/* Returns what keeps the servers from being equal and in service, or NULL. */
+const char *checks_find_disorder(struct sharded *run);
+
+/* ---- keys.c ---- */
+
+enum { KEY_NAME_SIZE = 32, TOKEN_SIZE = 8 };
+
+/* A read or an append. Its client keeps it until the reply. */
+struct key_request {
+    size_t number;
+    unsigned shard;
+    unsigned slot;
+    bool is_write;
+    char key[KEY_NAME_SIZE];
+    char token[TOKEN_SIZE + 1]; /* what a write appends */
+};
+
+void keys_new(struct sharded *run);
+void keys_free(struct sharded *run);
+/* Returns the slot of a key, without the code of the servers. */
+unsigned keys_slot(struct slice key);
+/* Chooses a shard for a writer's next request. */
+unsigned keys_draw_shard(struct sharded *run, size_t writer);
+/* Begins a request for one of a shard's two present keys, which have the same slot. */
+struct key_request keys_begin(struct sharded *run, size_t writer, unsigned shard, bool is_second,
+                              bool is_write);
+/* Report the reply. An unknown outcome needs no call. */
+void keys_appended(struct sharded *run, const struct key_request *request, uint64_t size);
+void keys_read(struct sharded *run, const struct key_request *request, struct slice value);
+void keys_refused(struct sharded *run, const struct key_request *request, struct slice error);
+/* Checks a key in the state of a server. */
+void keys_observe(struct sharded *run, const struct item *item);
+/* Stops checking the keys that a shard has had so far. keys_renew gives it new ones. */
+void keys_abandon(struct sharded *run, unsigned shard);
+void keys_renew(struct sharded *run, unsigned shard);
+/* Whether the map has all committed writes of the shard. */
+bool keys_are_complete(const struct sharded *run, unsigned shard, const struct map *map);
+void keys_check_end(struct sharded *run);
+
+/* ---- users.c ---- */
+
+void users_new(struct sharded *run);
+void users_free(struct sharded *run);
+/* Begins a change, and appends the words of its command, each sized. Returns its number, or 0 if
+ * the run has had enough of them. */
+size_t users_begin(struct sharded *run, bool may_configure, struct buf *words);
+void users_acknowledged(struct sharded *run, size_t number);
+void users_refused(struct sharded *run, size_t number);
+struct shared_view users_view(const struct sharded *run, const struct map *map);
+/* Checks the newest state of a group against the replies so far. */
+void users_check(struct sharded *run, const struct group *group);
+
+/* ---- cluster_clients.c, library_clients.c, subscribers.c ---- */
+
+void cluster_clients_new(struct sharded *run);
+void cluster_clients_free(struct sharded *run);
+
+void library_clients_new(struct sharded *run);
+void library_clients_free(struct sharded *run);
+void library_clients_restart(struct sharded *run);
+
+void subscribers_new(struct sharded *run);
+void subscribers_free(struct sharded *run);
+/* Appends the words of a new PUBLISH, which is sent to a member of `shard`. */
+void subscribers_put_publish(struct sharded *run, unsigned shard, struct buf *words);
+
+#endif

@@ -1,0 +1,243 @@
+/*
+ * One run with shards, from its seed to its result.
+ *
+ *     ├── assembly and faults: duration_s ──┤── recovery ──┤── one shard down ──┤── the end ──┤
+ */
+#include "sim/shards/sharded.h"
+
+#include "base/memory.h"
+#include "client/client.h"
+#include "sim/clients/redis_link.h"
+#include "sim/shards/run.h"
+
+#include <stdlib.h>
+
+enum {
+    POLL_US = 50 * 1000,
+    RECOVERY_US = 60 * SECOND_US,
+    OUTAGE_US = 15 * SECOND_US, /* in which the other shards must have served every client */
+    RANGES = 32,                /* of the slots, if they are not divided evenly */
+    LINK_PAUSE_US_MAX = 200 * 1000,
+};
+
+/* ---- processes ---- */
+
+void sharded_add_process(struct sharded *run, const struct sim_host *host, struct process process)
+{
+    CHECK(sim_host_number(host) == run->process_count);
+    run->processes[run->process_count++] = process;
+}
+
+static void run_link(void *context)
+{
+    redis_link_turn(context);
+}
+
+static void restart_link(void *context)
+{
+    redis_link_die(context);
+    redis_link_start(context);
+}
+
+void sharded_add_link(struct sharded *run, struct redis_link *link)
+{
+    link->is_directed = true;
+    link->pause_us_max = LINK_PAUSE_US_MAX;
+    sharded_add_process(run, link->host, (struct process){run_link, restart_link, link});
+    redis_link_start(link);
+}
+
+void sharded_run_client(struct kvapp_client *client, struct sim_host *host)
+{
+    (void)kvapp_client_run(client, 0);
+    if (!list_empty(&client->loop->marked)) {
+        sim_host_wake(host);
+    }
+}
+
+static void advance(struct sharded *run, uint64_t for_us)
+{
+    struct simulation *simulation = &run->simulation;
+    const uint64_t until_us = sim_world_now(simulation->world) + for_us;
+    const struct sim_host *host = NULL;
+    while (!simulation_failed(simulation) &&
+           (host = sim_world_step(simulation->world, until_us)) != NULL) {
+        const struct process *process = &run->processes[sim_host_number(host)];
+        simulation->step++;
+        process->turn(process->context);
+    }
+}
+
+/* ---- after the faults ---- */
+
+/* Runs until `find_problem` returns NULL. */
+static void await(struct sharded *run, const char *(*find_problem)(struct sharded *run),
+                  uint64_t limit_us, const char *property)
+{
+    const char *problem = find_problem(run);
+    for (uint64_t waited_us = 0; problem != NULL && !simulation_failed(&run->simulation);
+         waited_us += POLL_US) {
+        if (waited_us >= limit_us) {
+            simulation_fail(&run->simulation, property, "after %u seconds without a fault, %s",
+                            (unsigned)(limit_us / SECOND_US), problem);
+        }
+        advance(run, POLL_US);
+        problem = find_problem(run);
+    }
+}
+
+static void begin_probe(struct sharded *run, unsigned down)
+{
+    run->probe_step = run->simulation.step;
+    memset(run->written, 0, sizeof run->written);
+    run->has_changed_users = run->has_broadcast = false;
+    run->down = down;
+}
+
+static const char *find_unserved_writer(struct sharded *run)
+{
+    for (size_t i = 0; i < WRITERS; i++) {
+        if (((run->written[i] | 1u << run->down) & ((1u << run->count) - 1)) !=
+            (1u << run->count) - 1) {
+            return i < CLUSTER_CLIENTS ? "a Redis client cannot write to a running shard"
+                                       : "a client of the library cannot write to a running shard";
+        }
+    }
+    return NULL;
+}
+
+static const char *find_missing_service(struct sharded *run)
+{
+    return !run->has_changed_users ? "no change of the users succeeds"
+           : !run->has_broadcast   ? "no message reaches all shards"
+                                   : find_unserved_writer(run);
+}
+
+static void recover(struct sharded *run)
+{
+    run->simulation.healed = true;
+    shard_faults_heal(run);
+    await(run, checks_find_disorder, RECOVERY_US, "liveness");
+    /* Like an application's restart. A connection may be half-open, or lead to replaced servers. */
+    for (size_t i = 0; i < run->process_count; i++) {
+        if (run->processes[i].kill != NULL) {
+            run->processes[i].kill(run->processes[i].context);
+        }
+    }
+    begin_probe(run, NO_SHARD);
+    await(run, find_missing_service, RECOVERY_US, "liveness");
+}
+
+/* The other shards must serve without one, even if they restart meanwhile. */
+static void survive_outage(struct sharded *run)
+{
+    const unsigned down =
+        sharded_chance(run, 50) ? 0 : (unsigned)sharded_draw(run, 1, run->count - 1);
+    struct group *group = run->current[down];
+    struct group *restarted = run->current[sharded_draw(run, 0, run->count - 1)];
+    const enum sim_crash crash = sharded_chance(run, 50) ? SIM_CRASH_POWER : SIM_CRASH_KILL;
+    SIMULATION_TRACE(&run->simulation, "faults", "shard %u stays down", down);
+    for (size_t i = 0; i < restarted->count; i++) {
+        shard_node_crash(&restarted->nodes[i], SIM_CRASH_KILL, POLL_US);
+    }
+    for (size_t i = 0; i < group->count; i++) {
+        shard_node_crash(&group->nodes[i], crash, 2 * OUTAGE_US);
+    }
+    begin_probe(run, down);
+    await(run, find_unserved_writer, OUTAGE_US, "isolation");
+    simulation_reached(&run->simulation, REACHED_SHARD_OUTAGE);
+    run->down = NO_SHARD;
+    for (size_t i = 0; i < group->count; i++) {
+        shard_node_start(&group->nodes[i]);
+    }
+}
+
+/* ---- the run ---- */
+
+/* Half of the runs have slots that the client library cannot guess. */
+static void draw_slots(struct sharded *run)
+{
+    const bool is_even = sharded_chance(run, 50);
+    for (unsigned slot = 0; is_even && slot < SLOTS; slot++) {
+        run->owners[slot] = (uint8_t)(slot * run->count / SLOTS);
+    }
+    for (unsigned range = 0; !is_even && range < RANGES; range++) {
+        const uint64_t owner =
+            range < run->count ? run->count - 1 - range : sharded_draw(run, 0, run->count - 1);
+        memset(run->owners + range * (SLOTS / RANGES), (int)owner, SLOTS / RANGES);
+    }
+}
+
+static void begin(struct sharded *run)
+{
+    struct simulation *simulation = &run->simulation;
+    prng_init(&simulation->chance, simulation->options->seed);
+    simulation->world = sim_world_new(prng_next(&simulation->chance));
+    sim_world_trace(simulation->world, simulation->options->trace);
+    run->count = simulation->options->shards;
+    run->renewed = run->down = NO_SHARD;
+    run->probe_step = UINT64_MAX;
+    const uint32_t heartbeat_ms = (uint32_t)sharded_draw(run, 8, 15) * 10;
+    run->timing = (struct kvapp_timing){
+        .name = "simulated",
+        .event_loop_ms = 10,
+        .heartbeat_ms = heartbeat_ms,
+        .election_min_ms = 3 * heartbeat_ms,
+        .election_max_ms = 6 * heartbeat_ms,
+    };
+    run->snapshot_entries =
+        sharded_chance(run, 60) ? simulation_draw_wide(simulation, 10, 200) : UINT32_MAX;
+    draw_slots(run);
+    for (unsigned shard = 0; shard < run->count; shard++) {
+        group_add(run, shard);
+    }
+    keys_new(run);
+    users_new(run);
+    assembler_new(run);
+    cluster_clients_new(run);
+    library_clients_new(run);
+    subscribers_new(run);
+    shard_faults_new(run);
+    assembler_begin(run);
+}
+
+static void end(struct sharded *run)
+{
+    struct simulation *simulation = &run->simulation;
+    struct simulation_result *result = simulation->result;
+    result->hash = sim_world_hash(simulation->world);
+    result->time_us = sim_world_now(simulation->world);
+    result->step = result->failed ? result->step : simulation->step;
+    memcpy(result->injected, sim_world_counters(simulation->world)->faults,
+           sizeof result->injected);
+    shard_faults_free(run);
+    subscribers_free(run);
+    library_clients_free(run);
+    cluster_clients_free(run);
+    assembler_free(run);
+    groups_free(run);
+    users_free(run);
+    keys_free(run);
+    sim_world_free(simulation->world);
+}
+
+void sharded_simulate(const struct simulation_options *options,
+                      struct simulation_result *ret_result)
+{
+    struct sharded *run = memory_new(1, sizeof *run);
+    *ret_result = (struct simulation_result){0};
+    run->simulation = (struct simulation){.options = options, .result = ret_result};
+    begin(run);
+    advance(run, (uint64_t)options->duration_s * SECOND_US);
+    if (!ret_result->failed) {
+        recover(run);
+    }
+    if (!ret_result->failed) {
+        survive_outage(run);
+        run->simulation.quiet = true;
+        await(run, checks_find_disorder, RECOVERY_US, "liveness");
+        keys_check_end(run);
+    }
+    end(run);
+    free(run);
+}
