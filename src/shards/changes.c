@@ -14,6 +14,7 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "command/shard_assembly.h"
 #include "state/commands/check.h"
 #include "state/commands/shards/scope.h"
 
@@ -281,6 +282,10 @@ static void advance(struct shard_server *server, struct change *change)
         finish(server, change);
     } else if (change->phase == APPLYING) {
         await_own_state(server, change, is_late);
+    } else if (change->version < users_version_of_epoch(server->shared.directory->rows[0].epoch)) {
+        /* The versions of its successor are all higher, whether or not they have the change. */
+        fail_change(server, change, KV_ERR_OUTCOME_UNKNOWN,
+                    "shard 0 was restored or replaced before all shards had the change");
     } else {
         await_shards(server, change, is_late);
     }
