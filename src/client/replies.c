@@ -96,6 +96,9 @@ void client_retry_or_fail(struct kvapp_client *client, struct pending_request *p
 void client_apply_decision(struct kvapp_client *client, enum route_kind route,
                            struct route_decision decision)
 {
+    if (decision.give_up || decision.pause_ms > 0) {
+        client_doubt_guess(client);
+    }
     if (decision.give_up) {
         endpoint_explain_unreachable(client);
         client_fail_waiting(client, route, KV_ERR_CONNECTION);

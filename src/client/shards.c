@@ -226,6 +226,50 @@ int client_shard_report(struct kvapp_client *client, bool is_for_assembly,
     return status;
 }
 
+static void on_directory(void *context, const struct kvapp_reply *reply)
+{
+    struct kvapp_client *asked = context;
+    struct kvapp_client *root = asked->parent;
+    struct shard_report report = {0};
+    root->shards->is_asked[asked->addressed - 1] = false;
+    if (reply->status == 0 && decode_report(slice_of(reply->data, reply->size), &report) &&
+        report.directory != NULL) {
+        client_learn_shards(root, report.directory, report.number);
+    }
+}
+
+static bool has_routed_request(const struct kvapp_client *client, const uint8_t *owners)
+{
+    const struct list *all = &client->requests.all;
+    for (const struct list *at = all->next; at != all; at = at->next) {
+        const struct pending_request *pending = CONTAINER_OF(at, struct pending_request, all_link);
+        if (pending->is_routed && command_check_large(&pending->command) == 0 &&
+            command_shard(&pending->command, owners, slice_of(NULL, 0)) >= 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void client_doubt_guess(struct kvapp_client *client)
+{
+    struct kvapp_client *root = client->parent != NULL ? client->parent : client;
+    struct client_shards *shards = root->shards;
+    if (shards == NULL || shards->is_confirmed || root->stopping ||
+        !has_routed_request(client, shards->directory->owners)) {
+        return;
+    }
+    const struct command call = command_call(call_row(SHARDS_NUMBER), 0, slice_of(NULL, 0));
+    const unsigned own = client == root ? shards->home : client->addressed - 1U;
+    for (unsigned i = 0; i < shards->directory->count; i++) {
+        struct kvapp_client *asked = NULL;
+        if (i != own && !shards->is_asked[i] && client_of_shard(root, i, &asked) == 0) {
+            shards->is_asked[i] = true;
+            (void)client_submit_read(asked, &call, KVAPP_READS_STALE, on_directory, asked);
+        }
+    }
+}
+
 /* Asks the listed shards in turn, so that any one of them is enough. */
 static int ask_for_directory(struct kvapp_client *client)
 {
