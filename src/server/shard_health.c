@@ -73,9 +73,9 @@ static void check_all(const struct kvapp_node *node, struct health *health)
         "Other keys are unaffected. Start those servers or fix the network. After a restore or "
         "recovery, run `kvapp client shard assemble`");
     add(node, health, HEALTH_SHARD_USERS, &behind,
-        "They are copied automatically once that shard can write: see `kvapp client health`");
+        "They are copied automatically once that shard can write");
     add(node, health, HEALTH_SHARD_PROBLEM, &troubled,
-        "`kvapp client health` shows the causes and remedies");
+        "The causes and remedies are under that shard in `kvapp client health`");
 }
 
 bool shard_health_check(const struct kvapp_node *node, struct health *health)

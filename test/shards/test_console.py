@@ -69,6 +69,17 @@ def only_users_who_have_logged_in_learn_the_addresses_of_shards(env: Environment
                  (1, {"http": f"http://{first.http_address}/", "ranges": [[0, 8191]]}))
 
 
+@case(timeout=120)
+def links_to_a_shard_lead_to_its_proxy(env: Environment) -> None:
+    shards = Shards(env, 2)
+    first, second = shards.servers
+    second.arguments += ["--http-url", "https://example.com/shard/1/"]
+    shards.start()
+    wait_until(lambda: json.loads(fetch(first, "/cluster")[1])["shards"][1].get("http")
+               == "https://example.com/shard/1/", WAIT_S, "the URL of shard 1")
+    expect_equal(json.loads(fetch(second, "/shard/1/cluster")[1])["shard"], 1)
+
+
 @case(timeout=180)
 def the_proxy_reaches_every_shard_and_starts_without_shard_0(env: Environment) -> None:
     shards = started(env, 3)

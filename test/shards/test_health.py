@@ -11,6 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import resp
 from cluster import Environment, Server
 from shards import SLOTS, Shards
+from small_disk import frozen, own_volumes
 from tap import case, expect, expect_equal, run, wait_until
 
 WAIT_S = 30
@@ -97,6 +98,19 @@ def other_shards_report_that_one_is_full(env: Environment) -> None:
                 break
     await_problem(shards.servers[0], "shard_problem", "shard 1 refuses writes: memory_full")
     expect_equal(fetch(shards.servers[0], "/health/ready"), (200, "ok\n"))
+
+
+@case(timeout=60)
+def a_shard_that_cannot_store_new_users_is_reported(env: Environment) -> None:
+    shards = Shards(env, 2)
+    first, second = shards.servers
+    with own_volumes(shards.clusters[1]):
+        shards.start()
+        await_health(first, second)
+        with frozen(second):
+            shards.run("acl", "setuser", "late")
+            await_problem(first, "shard_users_behind", "shard 1 lacks the newest users")
+        await_health(first, second)
 
 
 @case(timeout=90)
