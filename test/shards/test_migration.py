@@ -279,6 +279,21 @@ def a_cut_over_is_abandoned_for_all_shards_and_needs_every_link(env: Environment
 
 
 @case(timeout=120)
+def a_migration_with_logins_is_abandoned_with_one_command(env: Environment) -> None:
+    primaries = redis_cluster(env)
+    shards = shards_like(env, primaries[0].url)
+    expect_equal(shards.ask(0, "ACL", "SETUSER", "mover", "on", ">secret", "~*", "&*", "+@all",
+                            "-sentinel"), b"OK")
+    for primary in primaries:
+        primary.send(("CONFIG", "SET", "requirepass", "old"))
+    follower = Migrate(env, shards.clusters[1], primaries[0].url, "--user", "mover",
+                       KVAPP_PASSWORD="secret", KVAPP_SOURCE_PASSWORD="old")
+    follower.wait_for("caught up", 2)
+    shards.succeed("kv.follow", "stop")
+    follower.expect_exit(0, "Shard 0 no longer follows", "Shard 1 no longer follows")
+
+
+@case(timeout=120)
 def only_a_forced_rollback_works_and_it_fences_every_shard(env: Environment) -> None:
     primaries = redis_cluster(env)
     url, shards = primaries[0].url, shards_like(env, primaries[0].url)

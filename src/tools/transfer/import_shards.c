@@ -8,8 +8,7 @@
 
 static const char unfinished_suffix[] = ":kvapp-import";
 
-/* Asks only when it matters. A user that may not ask can still import into a cluster without
- * shards, and a shard would refuse what does not belong there. */
+/* Asks only when it matters, and only once. */
 static bool count_shards(struct import_keys *keys)
 {
     const struct shard_directory *directory = NULL;
@@ -20,7 +19,7 @@ static bool count_shards(struct import_keys *keys)
     const int status = client_shard_directory(keys->client, &directory);
     keys->in_flight--;
     keys->answers++;
-    keys->has_shard_count = status == 0 || status == KV_ERR_FORBIDDEN;
+    keys->has_shard_count = status == 0;
     keys->shard_count = directory == NULL ? 0 : (uint32_t)directory->count;
     return keys->has_shard_count || import_fail_request(keys, status);
 }

@@ -69,6 +69,9 @@ static const struct row {
     {"member", .scope = SCOPE_CHOSEN},
     {"leader", .scope = SCOPE_CHOSEN},
     {"failover", .scope = SCOPE_CHOSEN},
+    {"kv.follow", "stop", .scope = SCOPE_EACH},
+    {"kv.follow", .scope = SCOPE_CHOSEN},
+    {"kv.following", .scope = SCOPE_EACH},
     {"outcome", .choose = of_session},
     {"cancel", .choose = of_session},
 
