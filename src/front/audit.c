@@ -47,6 +47,9 @@ struct buf *audit_begin_own(const struct front *front, const char *event)
     struct buf *record = memory_new(1, sizeof *record);
 
     put_time(front, record);
+    if (front->options->has_shard) {
+        audit_number(record, "shard", front->options->shard);
+    }
     audit_number(record, "node", front->config->id);
     audit_text(record, "event", slice_of_string(event));
     return record;

@@ -15,6 +15,7 @@
 
 #include "base/list.h"
 #include "io/io.h"
+#include "io/share.h"
 
 struct io_calls;
 struct io_mapping;
@@ -36,7 +37,12 @@ struct io {
 
     size_t expected; /* io_expect: how many completions to wait for */
     uint64_t expected_us;
+
+    struct io_share share;
 };
+
+/* Adds the share to the limits that the system has reported (share.c). */
+void io_add_memory_share(const struct io_share *share, struct io_memory *memory);
 
 /* A completion that needs no waiting, embedded in a struct of the backend. */
 struct io_ready {

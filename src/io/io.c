@@ -203,6 +203,7 @@ void io_memory(const struct io *io, struct io_memory *ret_memory)
         posix_memory(NULL, ret_memory);
     } else {
         io->calls->memory(io, ret_memory);
+        io_add_memory_share(&io->share, ret_memory);
     }
 }
 

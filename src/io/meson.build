@@ -16,6 +16,7 @@ io_lib = static_library(
     'posix_file.c',
     'posix_groups.c',
     'posix_memory.c',
+    'share.c',
     'posix_process.c',
     'request_file.c',
     'resolver.c',

@@ -116,7 +116,7 @@ ARROWS = {
     "program": ["config", "storage/identity.h"],
     "server/process": [
         "config", "node", "program", "server/configuration", "state/commands",
-        "io/background_thread.h", "io/io.h"],
+        "io/background_thread.h", "io/io.h", "io/share.h"],
     "history": [
         "state/machine", "node/decisions.h", "protocol/native/log.h",
         "state/etcd/keyspace.h", "storage/entry.h", "storage/snapshot_format.h"],

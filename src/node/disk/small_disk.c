@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/number.h"
+#include "io/share.h"
 #include "node/node.h"
 
 enum {
@@ -110,6 +111,7 @@ static void read_space(struct kvapp_node *node, const struct storage_stats *stat
     if (!small_disk_read(node, &disk->free)) {
         return;
     }
+    disk->free = io_disk_share(node->io, disk->free);
     disk->is_known = true;
     disk->log_size = storage_log_size(node->core.storage, disk->newest_index + 1);
     disk->free_written = stats->bytes;

@@ -139,6 +139,8 @@ static void put_cause(const struct memory_account *account, char *text, size_t s
     const uint64_t state = kv_memory(node_kv(account->node));
     const bool is_of_cluster = report->memory.kind == PEER_MEMORY_OPTION &&
                                kv_setting(node_kv(account->node), SETTING_MAXMEMORY)->number != 0;
+    const bool may_be_share =
+        report->memory.kind == PEER_MEMORY_GROUP && account->node->options.has_shard;
     char available[SIZE_TEXT];
     char all[SIZE_TEXT];
     if (report->memory.kind == PEER_MEMORY_DISK) {
@@ -151,7 +153,9 @@ static void put_cause(const struct memory_account *account, char *text, size_t s
     (void)snprintf(text, size, "node %" PRIu64 " has %s of memory left out of %s (%s)", report->id,
                    number_describe_size(left_now(&report->memory, state), available),
                    number_describe_size(report->memory.size, all),
-                   is_of_cluster ? "maxmemory" : of[report->memory.kind]);
+                   is_of_cluster  ? "maxmemory"
+                   : may_be_share ? "cgroup limit, or share of the machine"
+                                  : of[report->memory.kind]);
 }
 
 /* Returns what fills the memory of the member that has the least. */

@@ -49,7 +49,8 @@ static uint64_t take_node_id(const char **line)
     return id;
 }
 
-static void print_json(enum kvapp_log_level level, const char *line, struct buf *out)
+static void print_json(const struct log_style *style, enum kvapp_log_level level, const char *line,
+                       struct buf *out)
 {
     static const char *const names[] = {"error", "warn", "info", "debug"};
     char time[TIME_SIZE];
@@ -58,6 +59,9 @@ static void print_json(enum kvapp_log_level level, const char *line, struct buf 
     const uint64_t node = take_node_id(&line);
     buf_print(out, "{\"time\": \"%s%c%02ld:%02ld\", \"level\": \"%s\", ", time,
               offset < 0 ? '-' : '+', distance / 60, distance % 60, names[level]);
+    if (style->has_shard) {
+        buf_print(out, "\"shard\": %u, ", style->shard);
+    }
     if (node != 0) {
         buf_print(out, "\"node\": %" PRIu64 ", ", node);
     }
@@ -77,17 +81,26 @@ static void print_priority(const struct log_style *style, enum kvapp_log_level l
     }
 }
 
+static void print_text(const struct log_style *style, const char *text, struct buf *out)
+{
+    if (style->has_shard) {
+        buf_print(out, "shard %u: ", style->shard);
+    }
+    buf_print(out, "%s", text);
+}
+
 char *log_format(const struct log_style *style, enum kvapp_log_level level, const char *line)
 {
     struct buf out = {0};
     print_priority(style, level, &out);
     if (style->json) {
-        print_json(level, line, &out);
+        print_json(style, level, line, &out);
     } else {
         char time[TIME_SIZE];
         (void)print_time("%Y-%m-%d %H:%M:%S", time);
-        buf_print(&out, "%s %s%s%s %s", time, style->colour ? level_colours[level] : "",
-                  level_names[level], style->colour ? "\033[0m" : "", line);
+        buf_print(&out, "%s %s%s%s ", time, style->colour ? level_colours[level] : "",
+                  level_names[level], style->colour ? "\033[0m" : "");
+        print_text(style, line, &out);
     }
     buf_put_u8(&out, '\0');
     return (char *)out.data;
@@ -167,7 +180,7 @@ void log_sentence(struct log_style *style, const char *sentence)
     }
     struct buf out = {0};
     print_priority(style, KVAPP_LOG_ERROR, &out);
-    buf_print(&out, "%s", sentence);
+    print_text(style, sentence, &out);
     buf_put_u8(&out, '\0');
     put(style, (char *)out.data);
 }

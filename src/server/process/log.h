@@ -4,6 +4,7 @@
  *
  *     {"time": "2026-03-01T09:30:00.125+01:00", "level": "info", "node": 1, "message": "stopping"}
  *
+ * Servers that share a configuration file also name their `shard`.
  * `node` is missing in lines from before the server knows its id. Bytes of a message that are not
  * UTF-8 become U+FFFD. If the journal of systemd reads the log, each line begins with its priority,
  * such as <4> for a warning (sd-daemon(3)).
@@ -18,6 +19,8 @@ struct log_style {
     bool colour;
     bool json;
     bool has_priority;
+    bool has_shard;
+    unsigned shard;
     struct line_writer *writer; /* NULL: log_line writes each line itself */
 };
 

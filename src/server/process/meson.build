@@ -8,6 +8,7 @@ process_lib = static_library(
     'server.c',
     'service_manager.c',
     'settings.c',
+    'supervisor.c',
     include_directories: inc,
     implicit_include_directories: false,
     dependencies: [base, config, program, server, server_configuration, storage, io, jansson, openssl],

@@ -5,14 +5,17 @@
 #include "base/secret.h"
 #include "config/config_file.h"
 #include "io/io.h"
+#include "node/node.h"
 #include "program/data_record.h"
 #include "server/configuration/server_check.h"
 #include "server/configuration/server_options.h"
+#include "server/configuration/shard_check.h"
 #include "server/process/audit.h"
 #include "server/process/cluster_options.h"
 #include "server/process/log.h"
 #include "server/process/service_manager.h"
 #include "server/process/settings.h"
+#include "server/process/supervisor.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -32,10 +35,10 @@ static void complain(struct log_style *style, const char *program, const char *s
     buf_done(&text);
 }
 
-static void tune_heap(void)
+static void tune_heap(const struct io *io)
 {
     struct io_memory memory;
-    io_memory(NULL, &memory);
+    io_memory(io, &memory);
     memory_tune_heap(io_memory_smallest(&memory));
 }
 
@@ -151,17 +154,22 @@ static int create_node(const struct options *options, const struct kvapp_node_op
 }
 
 static int run_node(const struct options *options, const struct kvapp_node_options *node_options,
-                    struct log_style *style, struct settings *settings)
+                    const struct supervision *supervision, struct log_style *style,
+                    struct settings *settings)
 {
     struct kvapp_node *node = NULL;
     const int status = create_node(options, node_options, style, &node);
     if (status != SERVER_DONE) {
         return status;
     }
-    settings_set_node(settings, node);
+    io_set_share(node->io, supervision->share);
+    if (supervision->share.memory_parts > 1) {
+        tune_heap(node->io);
+    }
+    settings_set_node(settings, node, supervision->socket);
     /* The log says why the node ends. The operator wanted a removed server to end, so that is no
      * failure. */
-    const int err = service_run(node);
+    const int err = service_run(supervision->socket, node);
     kvapp_node_free(node);
     if (err == KV_ERR_NO_MEMORY) {
         return SERVER_RESTARTS;
@@ -171,7 +179,7 @@ static int run_node(const struct options *options, const struct kvapp_node_optio
 
 /* Runs the server, with an audit log if --audit asks for one. */
 static int run_with_audit(const struct options *options, struct kvapp_node_options *node_options,
-                          struct log_style *style)
+                          const struct supervision *supervision, struct log_style *style)
 {
     char error[OPTIONS_ERROR_SIZE] = "";
     struct line_writer *audit = NULL;
@@ -187,7 +195,7 @@ static int run_with_audit(const struct options *options, struct kvapp_node_optio
     }
     struct settings *settings = settings_new(options, node_options->log_level, style);
     node_options->settings = settings_functions(settings);
-    const int status = run_node(options, node_options, style, settings);
+    const int status = run_node(options, node_options, supervision, style, settings);
     settings_free(settings);
     const uint64_t lost = audit == NULL ? 0 : line_writer_free(audit);
     if (lost > 0) {
@@ -198,7 +206,8 @@ static int run_with_audit(const struct options *options, struct kvapp_node_optio
     return status;
 }
 
-static int run(const struct options *options, struct log_style *style)
+static int run(const struct options *options, const struct supervision *supervision,
+               struct log_style *style)
 {
     char error[SERVER_MISTAKE_SIZE] = "";
     struct kvapp_node_options node_options;
@@ -210,7 +219,9 @@ static int run(const struct options *options, struct log_style *style)
         complain(style, "kvapp server: ", error);
         return SERVER_USAGE;
     }
-    explain_options(options, node_options.log_level, style);
+    if (supervision->socket == SERVICE_SYSTEMD) { /* A supervisor has done this. */
+        explain_options(options, node_options.log_level, style);
+    }
     if (of_cluster.warning[0] != '\0' && node_options.log_level >= KVAPP_LOG_WARN) {
         log_line(style, KVAPP_LOG_WARN, of_cluster.warning);
     }
@@ -218,23 +229,51 @@ static int run(const struct options *options, struct log_style *style)
     node_options.log_unwritten = log_unwritten;
     node_options.log_context = style;
     node_options.handle_signals = true;
-    return run_with_audit(options, &node_options, style);
+    return run_with_audit(options, &node_options, supervision, style);
 }
 
-int server_main(const struct options *options)
+static struct log_style style_of(const struct options *options)
 {
-    ignore_signals();
-    tune_heap();
-    struct log_style style = {
+    return (struct log_style){
         .colour = log_wants_colour(STDERR_FILENO),
         .json = options_number(options, OPTION_LOG_FORMAT) != 0,
         .has_priority = journal_reads(STDERR_FILENO),
+        .has_shard = options->file != NULL && options->file->has_selection,
+        .shard = (unsigned)options_number(options, OPTION_SHARD),
     };
+}
+
+static int serve(const struct options *options, const struct supervision *supervision)
+{
+    ignore_signals();
+    tune_heap(NULL);
+    struct log_style style = style_of(options);
     log_begin(&style, STDERR_FILENO);
-    const int status = run(options, &style);
+    const int status = run(options, supervision, &style);
     log_end(&style);
     if (status == SERVER_RESTARTS) {
         abort(); /* systemd restarts a server after a signal, but not after an exit status. */
     }
     return status;
+}
+
+static int supervise(const struct options *options)
+{
+    char error[SERVER_MISTAKE_SIZE];
+    struct log_style style = style_of(options);
+    ignore_signals();
+    if (!shard_check_all(options, error, sizeof error)) {
+        complain(&style, "kvapp server: ", error);
+        return SERVER_USAGE;
+    }
+    explain_options(options, (enum kvapp_log_level)options_number(options, OPTION_LOG_LEVEL),
+                    &style);
+    return supervisor_run(options, &style, serve);
+}
+
+int server_main(const struct options *options)
+{
+    return config_file_has_sections(options->file) && !options->file->has_selection
+               ? supervise(options)
+               : serve(options, &(struct supervision){.socket = SERVICE_SYSTEMD});
 }

@@ -21,15 +21,13 @@ struct reported {
     bool anything;
 };
 
-struct service_watchdog {
-    uint64_t interval_us; /* 0: none */
-    uint64_t next_us;
-};
-
-/* Sends lines of the form NAME=VALUE. An error would only mean that systemd does not listen, and
- * the server works without it. */
-static void notify(const char *lines)
+/* An error would only mean that the manager does not listen, and the server works without it. */
+void service_notify(int manager, const char *lines)
 {
+    if (manager != SERVICE_SYSTEMD) {
+        (void)send(manager, lines, strlen(lines), MSG_NOSIGNAL | MSG_DONTWAIT);
+        return;
+    }
     const char *path = getenv("NOTIFY_SOCKET");
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     if (path == NULL || strlen(path) >= sizeof address.sun_path) {
@@ -49,15 +47,19 @@ static void notify(const char *lines)
     }
 }
 
-void service_reloading(const struct kvapp_node *node)
+void service_notify_reloading(int manager)
 {
-    if (node->shared.state != NODE_SERVING) {
-        return;
-    }
     char lines[TEXT_SIZE];
     (void)snprintf(lines, sizeof lines, "RELOADING=1\nMONOTONIC_USEC=%" PRIu64,
                    clock_now_ns() / 1000);
-    notify(lines);
+    service_notify(manager, lines);
+}
+
+void service_reloading(int manager, const struct kvapp_node *node)
+{
+    if (node->shared.state == NODE_SERVING) {
+        service_notify_reloading(manager);
+    }
 }
 
 static void describe(const struct kvapp_node *node, char ret_lines[TEXT_SIZE])
@@ -87,9 +89,13 @@ static void describe(const struct kvapp_node *node, char ret_lines[TEXT_SIZE])
     }
 }
 
-void service_reloaded(const struct kvapp_node *node, const char *mistake)
+void service_reloaded(int manager, const struct kvapp_node *node, const char *mistake)
 {
     char lines[TEXT_SIZE];
+    if (manager != SERVICE_SYSTEMD) {
+        (void)snprintf(lines, sizeof lines, SERVICE_RELOADED "%s", mistake);
+        service_notify(manager, lines);
+    }
     if (node->shared.state != NODE_SERVING) {
         return;
     }
@@ -99,10 +105,10 @@ void service_reloaded(const struct kvapp_node *node, const char *mistake)
         (void)snprintf(lines, sizeof lines, "READY=1\nSTATUS=the configuration was not applied: %s",
                        mistake);
     }
-    notify(lines);
+    service_notify(manager, lines);
 }
 
-static void report(const struct kvapp_node *node, struct reported *reported)
+static void report(int manager, const struct kvapp_node *node, struct reported *reported)
 {
     const struct reported now = {.state = node->shared.state,
                                  .role = node->core.role,
@@ -115,42 +121,43 @@ static void report(const struct kvapp_node *node, struct reported *reported)
     }
     char lines[TEXT_SIZE];
     describe(node, lines);
-    notify(lines);
+    service_notify(manager, lines);
     *reported = now;
 }
 
-/* Reads the interval that systemd sets for this process. It is halved, as systemd recommends. */
-static struct service_watchdog watchdog_read(void)
+struct service_watchdog service_watchdog_read(int manager)
 {
     const char *interval = getenv("WATCHDOG_USEC");
     const char *process = getenv("WATCHDOG_PID");
-    if (interval == NULL || (process != NULL && strtoll(process, NULL, 10) != getpid())) {
+    const pid_t watched = manager == SERVICE_SYSTEMD ? getpid() : getppid();
+    if (interval == NULL || (process != NULL && strtoll(process, NULL, 10) != watched)) {
         return (struct service_watchdog){0};
     }
-    return (struct service_watchdog){.interval_us = strtoull(interval, NULL, 10) / 2};
+    return (struct service_watchdog){.timeout_us = strtoull(interval, NULL, 10)};
 }
 
-static void watchdog_feed(struct service_watchdog *watchdog, uint64_t now_us)
+/* The interval is half of the timeout, as systemd recommends. */
+void service_watchdog_feed(struct service_watchdog *watchdog, int manager, uint64_t now_us)
 {
-    if (watchdog->interval_us != 0 && now_us >= watchdog->next_us) {
-        notify("WATCHDOG=1");
-        watchdog->next_us = now_us + watchdog->interval_us;
+    if (watchdog->timeout_us != 0 && now_us >= watchdog->next_us) {
+        service_notify(manager, "WATCHDOG=1");
+        watchdog->next_us = now_us + watchdog->timeout_us / 2;
     }
 }
 
-int service_run(struct kvapp_node *node)
+int service_run(int manager, struct kvapp_node *node)
 {
-    if (getenv("NOTIFY_SOCKET") == NULL) {
+    if (manager == SERVICE_SYSTEMD && getenv("NOTIFY_SOCKET") == NULL) {
         return kvapp_node_run(node);
     }
     struct reported reported = {0};
-    struct service_watchdog watchdog = watchdog_read();
-    const uint64_t wait_ms = watchdog.interval_us / 1000;
+    struct service_watchdog watchdog = service_watchdog_read(manager);
+    const uint64_t wait_ms = watchdog.timeout_us / 2 / 1000;
     const bool is_endless = wait_ms == 0 || wait_ms > UINT32_MAX;
     int err = 0;
     while (err == 0) {
-        report(node, &reported);
-        watchdog_feed(&watchdog, io_now_us(node->io));
+        report(manager, node, &reported);
+        service_watchdog_feed(&watchdog, manager, io_now_us(node->io));
         err = kvapp_node_step(node, is_endless ? UINT32_MAX : (uint32_t)wait_ms);
     }
     return err == KV_ERR_STOPPED ? 0 : err;

@@ -5,19 +5,42 @@
  *
  * The protocol is one datagram to the socket in $NOTIFY_SOCKET. libsystemd would do the same, but
  * it loads four more libraries. Without $NOTIFY_SOCKET, these functions do nothing.
+ *
+ * `manager` is SERVICE_SYSTEMD, or the socket of a supervisor (supervisor.h), which then gets the
+ * messages instead.
  */
 #ifndef SERVER_PROCESS_SERVICE_MANAGER_H
 #define SERVER_PROCESS_SERVICE_MANAGER_H
 
 #include "kvapp/node.h"
 
+enum { SERVICE_SYSTEMD = -1 };
+
+/* Only for a supervisor: the result of a reload, followed by the mistake if there is one. */
+#define SERVICE_RELOADED "RELOADED="
+
 /* Does the same as kvapp_node_run and reports each change. */
-int service_run(struct kvapp_node *node);
+int service_run(int manager, struct kvapp_node *node);
 
 /* Reports that the configuration file is being reloaded; service_reloaded must follow. Does nothing
  * during startup, or systemd would consider the server ready. `mistake` says why nothing was
  * applied, or is "". */
-void service_reloading(const struct kvapp_node *node);
-void service_reloaded(const struct kvapp_node *node, const char *mistake);
+void service_reloading(int manager, const struct kvapp_node *node);
+void service_reloaded(int manager, const struct kvapp_node *node, const char *mistake);
+
+/* ---- for a process without a node ---- */
+
+/* Sends lines of the form NAME=VALUE. */
+void service_notify(int manager, const char *lines);
+void service_notify_reloading(int manager);
+
+struct service_watchdog {
+    uint64_t timeout_us; /* 0: none */
+    uint64_t next_us;    /* when to feed it again */
+};
+
+/* Reads the timeout that systemd has set. A supervisor applies its own timeout to its servers. */
+struct service_watchdog service_watchdog_read(int manager);
+void service_watchdog_feed(struct service_watchdog *watchdog, int manager, uint64_t now_us);
 
 #endif

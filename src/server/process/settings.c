@@ -26,6 +26,7 @@ struct settings {
     struct log_style *style;
     enum kvapp_log_level log_level;
     struct kvapp_node *node;
+    int manager; /* service_manager.h */
     char password_warning[sizeof((struct cluster_options *)NULL)->warning];
     /* Why the configuration file as it is now was not applied; "": it was. */
     char mistake[OPTIONS_ERROR_SIZE + 256];
@@ -517,14 +518,14 @@ static void read_again(struct settings *settings)
 static void reload_settings(void *context)
 {
     struct settings *settings = context;
-    service_reloading(settings->node);
+    service_reloading(settings->manager, settings->node);
     settings->mistake[0] = '\0';
     read_again(settings);
     if (settings->mistake[0] == '\0') { /* The node has just read its certificate again. */
         (void)snprintf(settings->mistake, sizeof settings->mistake, "%s",
                        settings->node->tls.refused);
     }
-    service_reloaded(settings->node, settings->mistake);
+    service_reloaded(settings->manager, settings->node, settings->mistake);
     config_reload_answer(settings->mistake[0] == '\0');
 }
 
@@ -568,7 +569,8 @@ const struct kvapp_settings *settings_functions(struct settings *settings)
     return &settings->functions;
 }
 
-void settings_set_node(struct settings *settings, struct kvapp_node *node)
+void settings_set_node(struct settings *settings, struct kvapp_node *node, int manager)
 {
     settings->node = node;
+    settings->manager = manager;
 }

@@ -25,7 +25,7 @@ void settings_free(struct settings *settings);
 /* Returns the functions for kvapp_node_options. */
 const struct kvapp_settings *settings_functions(struct settings *settings);
 
-/* Changes go to this node from now on. */
-void settings_set_node(struct settings *settings, struct kvapp_node *node);
+/* Changes go to this node from now on, and reports to `manager` (service_manager.h). */
+void settings_set_node(struct settings *settings, struct kvapp_node *node, int manager);
 
 #endif

@@ -10,7 +10,7 @@
 #include "tools/probe/probe.h"
 
 #include "base/memory.h"
-#include "config/options.h"
+#include "config/config_file.h"
 #include "server/configuration/server_options.h"
 #include "server/options.h"
 #include "server/server.h"
@@ -205,6 +205,26 @@ static int ask(struct io *io, const struct options *options, const char *page)
     return strncmp(answer, "HTTP/1.1 200 ", 13) == 0 ? PROBE_YES : PROBE_NO;
 }
 
+/* If the file has sections, the check must pass for all servers, or `leader` for any of them. */
+static int ask_all(struct io *io, const struct options *options, const char *page)
+{
+    if (!config_file_has_sections(options->file) || options->file->has_selection) {
+        return ask(io, options, page);
+    }
+    int best = PROBE_USAGE;
+    int worst = PROBE_YES;
+    for (unsigned shard = 0; (shard = config_file_next_shard(options->file, shard)) < SHARDS_MAX;
+         shard++) {
+        struct options own;
+        options_of_shard(options, shard, &own);
+        const int status = ask(io, &own, page);
+        options_done(&own);
+        best = status < best ? status : best;
+        worst = status > worst ? status : worst;
+    }
+    return strcmp(page, "leader") == 0 ? best : worst;
+}
+
 int probe_main(const struct options *options)
 {
     static const char *const pages[] = {"live", "ready", "leader",
@@ -219,7 +239,7 @@ int probe_main(const struct options *options)
     struct first_command *command = memory_new(1, sizeof *command);
     struct options first;
     const bool asks_first = !has_own_options(options) && read_first_options(command, &first);
-    const int status = ask(io, asks_first ? &first : options, page);
+    const int status = ask_all(io, asks_first ? &first : options, page);
     if (asks_first) {
         options_done(&first);
     }

@@ -1,5 +1,6 @@
 #include "tools/recovery/reset_admin.h"
 
+#include "config/config_file.h"
 #include "program/password.h"
 #include "tools/common/exit_status.h"
 #include "tools/recovery/recover_candidates.h"
@@ -104,6 +105,9 @@ static int ask_server(const struct options *options, const char *request)
 /* Finds the members before anything changes. */
 static int prepare_export(const struct options *options, struct recover_candidate *ret_server)
 {
+    if (options->file != NULL && options->file->settings[OPTION_SHARD].line != 0) {
+        return tool_error(tool, EXIT_USAGE, "--export " HANDOVER_NO_SHARDS);
+    }
     if (options->file == NULL || options->file->key_line == 0) {
         return tool_error(tool, EXIT_USAGE,
                           "--export needs --config with the server's file from `kvapp init`; other "
@@ -117,7 +121,7 @@ static int prepare_export(const struct options *options, struct recover_candidat
                                                             : "this server has not joined yet");
 }
 
-int reset_admin_main(const struct options *options)
+static int reset(const struct options *options)
 {
     if (options->argument_count > 1) {
         return tool_error(tool, EXIT_USAGE, "specify at most one user: kvapp reset-admin [NAME]");
@@ -170,4 +174,34 @@ int reset_admin_main(const struct options *options)
                ? EXIT_DONE
                : tool_error(tool, EXIT_FAILED, "cannot print the password: %s; run it again",
                             strerror(errno));
+}
+
+/* Only shard 0 changes users. Data members of other shards relay the request, but witnesses cannot.
+ */
+static unsigned choose_shard(const struct config_file *file)
+{
+    unsigned shard = config_file_next_shard(file, 0);
+    while (shard != 0 && shard < SHARDS_MAX &&
+           config_file_setting(file, shard, OPTION_WITNESS)->number != 0) {
+        shard = config_file_next_shard(file, shard + 1);
+    }
+    return shard;
+}
+
+int reset_admin_main(const struct options *options)
+{
+    if (!config_file_has_sections(options->file) || options->file->has_selection) {
+        return reset(options);
+    }
+    const unsigned shard = choose_shard(options->file);
+    if (shard == SHARDS_MAX) {
+        return tool_error(tool, EXIT_FAILED,
+                          "this machine has only witnesses; run the command on a machine with a "
+                          "data member");
+    }
+    struct options own;
+    options_of_shard(options, shard, &own);
+    const int exit_status = reset(&own);
+    options_done(&own);
+    return exit_status;
 }
