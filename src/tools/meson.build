@@ -149,6 +149,7 @@ tools_lib = static_library(
     'setup/init.c',
     'setup/install.c',
     'setup/instructions.c',
+    'setup/machine_files.c',
     'setup/move.c',
     'setup/option_set.c',
     'setup/renew.c',

@@ -2,9 +2,11 @@
 foreach file : [
     'test_console.py',
     'test_health.py',
+    'test_init.py',
     'test_migration.py',
     'test_routing.py',
     'test_shell.py',
+    'test_supervisor.py',
     'test_transfer.py',
     'test_users.py',
 ]

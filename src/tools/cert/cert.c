@@ -4,6 +4,7 @@
 #include "tools/cert/signer.h"
 #include "tools/common/exit_status.h"
 #include "tools/setup/cluster_directory.h"
+#include "tools/setup/host_list.h"
 #include "tools/setup/install.h"
 #include "tools/setup/renew.h"
 
@@ -14,7 +15,7 @@
 struct cert_run {
     struct signer signer;
     const char *cluster; /* NULL: a server alone, at the address that is the default everywhere */
-    struct address_list members;
+    struct server_list members;
     struct certificate_pair first_server;
     struct certificate_pair first_client;
     const char *first_user; /* NULL: there are only servers */
@@ -91,7 +92,7 @@ static void print_next_steps(const struct cert_run *run)
 /* ---- servers and clients ---- */
 
 /* Several servers on one host share a certificate. */
-static bool is_first_of_host(const struct address_list *members, size_t position, const char *host)
+static bool is_first_of_host(const struct server_list *members, size_t position, const char *host)
 {
     for (size_t i = 0; i < position; i++) {
         char other[ADDRESS_SIZE_MAX];
@@ -224,9 +225,11 @@ static int check_and_run(const struct options *options)
     }
     struct cert_run run = {.cluster = options_string(options, OPTION_CLUSTER)};
     char error[OPTIONS_ERROR_SIZE];
-    if (address_list_parse(run.cluster == NULL ? "127.0.0.1:8080" : run.cluster, &run.members,
-                           error, sizeof error) != 0) {
-        return tool_error("cert", EXIT_USAGE, "%s", error);
+    const char *lists = run.cluster == NULL ? "127.0.0.1:8080" : run.cluster;
+    for (size_t shard = 0; shard < address_list_count_shards(lists); shard++) {
+        if (server_list_add_shard(&run.members, lists, shard, error, sizeof error) != 0) {
+            return tool_error("cert", EXIT_USAGE, "%s", error);
+        }
     }
     const int exit_status = run_cert(&run, options);
     signer_done(&run.signer);

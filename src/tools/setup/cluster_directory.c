@@ -182,19 +182,31 @@ uint64_t cluster_directory_next_server(const struct cluster_directory *directory
     return next_server(directory->path, after);
 }
 
+struct config_file *cluster_directory_read_server(const struct cluster_directory *directory,
+                                                  uint64_t id)
+{
+    char path[CLUSTER_FILE_SIZE];
+    char error[OPTIONS_ERROR_SIZE];
+    struct config_file *file = NULL;
+    (void)cluster_directory_server_path(directory, id, path);
+    (void)config_file_read_first(path, error, sizeof error, &file);
+    if (file != NULL && directory->has_shard && !config_file_select_shard(file, directory->shard)) {
+        config_file_free(file);
+        return NULL;
+    }
+    return file;
+}
+
 uint64_t cluster_directory_find_server(const struct cluster_directory *directory,
                                        const struct listed_member *member)
 {
     char path[CLUSTER_FILE_SIZE];
-    if (cluster_directory_server_path(directory, member->id, path)) {
+    if (!directory->has_shard && cluster_directory_server_path(directory, member->id, path)) {
         return member->id;
     }
     uint64_t found = 0;
     for (uint64_t id = 0; (id = next_server(directory->path, id)) != 0;) {
-        char error[OPTIONS_ERROR_SIZE];
-        struct config_file *file = NULL;
-        (void)cluster_directory_server_path(directory, id, path);
-        (void)config_file_read_first(path, error, sizeof error, &file);
+        struct config_file *file = cluster_directory_read_server(directory, id);
         if (file != NULL &&
             slice_equal(file->settings[OPTION_BIND].text, slice_of_string(member->address))) {
             found = id;

@@ -29,6 +29,8 @@ struct cluster_directory {
     char certificates[CLUSTER_FILE_SIZE];
     struct signer signer;
     struct buf server_comments; /* for the end of new servers' files */
+    bool has_shard;             /* Members are those of `shard`. The caller sets both fields. */
+    unsigned shard;
 };
 
 /* ---- finding it ---- */
@@ -75,6 +77,10 @@ bool cluster_directory_server_path(const struct cluster_directory *directory, ui
 
 /* Returns the lowest id above `after` that has a server file, or 0. */
 uint64_t cluster_directory_next_server(const struct cluster_directory *directory, uint64_t after);
+
+/* Reads server-ID.conf, and selects the shard's section. Returns NULL if either is missing. */
+struct config_file *cluster_directory_read_server(const struct cluster_directory *directory,
+                                                  uint64_t id);
 
 /* Returns the id in the name of a member's file, or 0 if it has none. A server that --replace-lost
  * has given a new id keeps its old file. */

@@ -163,6 +163,25 @@ void host_list_write(const struct address_list *members, struct buf *out)
     buf_put_u8(out, 0);
 }
 
+void host_list_write_shard(const char *lists, unsigned shard, const struct address_list *members,
+                           struct buf *out)
+{
+    const size_t count = lists == NULL ? 1 : address_list_count_shards(lists);
+    for (size_t i = 0; i < count; i++) {
+        const size_t size = count == 1 ? 0 : strcspn(lists, "/");
+        if (i == shard || count == 1) {
+            host_list_write(members, out);
+        } else {
+            buf_append(out, lists, size);
+            buf_put_u8(out, 0);
+        }
+        if (i + 1 < count) {
+            out->data[out->size - 1] = '/';
+            lists += size + 1;
+        }
+    }
+}
+
 bool host_is_same(const char *address, const char *other)
 {
     char hosts[2][ADDRESS_SIZE_MAX];
@@ -183,6 +202,18 @@ struct server_list server_list_of(const struct address_list *members)
     struct server_list servers = {.count = members->count};
     memcpy(servers.at, members->at, members->count * sizeof members->at[0]);
     return servers;
+}
+
+int server_list_add_shard(struct server_list *servers, const char *lists, size_t shard, char *error,
+                          size_t error_size)
+{
+    struct address_list members;
+    const int err = address_list_parse_shard(lists, shard, &members, error, error_size);
+    if (err == 0) {
+        memcpy(&servers->at[servers->count], members.at, members.count * sizeof members.at[0]);
+        servers->count += members.count;
+    }
+    return err;
 }
 
 void server_list_add(struct server_list *servers, const struct listed_member *server)

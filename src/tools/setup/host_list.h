@@ -33,6 +33,11 @@ void host_list_move_last(struct address_list *members, uint64_t id);
 /* Appends the members as --cluster takes them, with their ids, and a zero byte. */
 void host_list_write(const struct address_list *members, struct buf *out);
 
+/* Appends `lists`, a value of --cluster, with `members` in place of a shard's list, and a zero
+ * byte. A value with only one list is replaced as a whole. */
+void host_list_write_shard(const char *lists, unsigned shard, const struct address_list *members,
+                           struct buf *out);
+
 /* Whether two addresses have the same host. */
 bool host_is_same(const char *address, const char *other);
 
@@ -55,6 +60,11 @@ struct server_list server_list_of(const struct address_list *members);
  * their positions in the list. */
 int server_list_parse(struct server_list *servers, struct slice word, char *error,
                       size_t error_size);
+
+/* Appends the members of a shard in `lists`, a value of --cluster, even if their ids repeat. Call
+ * it at most once for each shard. Returns the same as address_list_parse_shard. */
+int server_list_add_shard(struct server_list *servers, const char *lists, size_t shard, char *error,
+                          size_t error_size);
 
 /* Appends the server, unless the list is full or has its id. */
 void server_list_add(struct server_list *servers, const struct listed_member *server);

@@ -141,6 +141,18 @@ void instructions_print_start(const struct instructions *instructions)
         KVAPP_VERSION);
 }
 
+void instructions_print_reload(const struct instructions *instructions)
+{
+    print_copies(instructions);
+    (void)fputs(
+        "\nInstall it in place of the old file, and keep any options that were set only there.\n"
+        "Then start kvapp, or reload it if it is running, with one of:\n\n"
+        "    kvapp config reload PID\n"
+        "    sudo systemctl reload kvapp\n"
+        "    docker kill --signal HUP kvapp\n",
+        instructions->out);
+}
+
 void instructions_print_update(const struct instructions *instructions)
 {
     const struct server_list *servers = &instructions->servers;

@@ -25,6 +25,9 @@ bool instructions_find_shared_machine(const struct listed_member *members, size_
 
 void instructions_print_start(const struct instructions *instructions);
 
+/* For a machine whose file has a new section, and whose service may be running. */
+void instructions_print_reload(const struct instructions *instructions);
+
 /* For running servers whose files have new certificates (install.h). */
 void instructions_print_update(const struct instructions *instructions);
 

@@ -110,7 +110,7 @@ static int renew_plain(const struct options *options, const char *path)
 
 struct renewal {
     struct cluster_directory directory;
-    struct kvapp_client *client; /* NULL: no server replies */
+    struct kvapp_client *client; /* of the present shard; NULL: no server replies */
     struct instructions remaining;
     struct kvapp_peers peers; /* zeroed if the cluster has not replied */
     size_t error_count;
@@ -140,23 +140,32 @@ static bool refresh(struct renewal *renewal, const char *path, bool *ret_has_cha
     return failure == NULL;
 }
 
+/* Begins a sentence about a member. */
+static void print_member(const struct renewal *renewal, const struct listed_member *member)
+{
+    (void)printf("Node %" PRIu64, member->id);
+    if (renewal->directory.has_shard) {
+        (void)printf(" of shard %u", renewal->directory.shard);
+    }
+}
+
 enum served { SERVED_UNKNOWN, SERVED_OLD, SERVED_VALID };
 
 /* Asks a running server whether its certificate expires soon. */
-static enum served ask_server(struct kvapp_client *client, const struct listed_member *member)
+static enum served ask_server(const struct renewal *renewal, const struct listed_member *member)
 {
     static const char field[] = "certificate_remaining_seconds";
-    struct redis_link *link = redis_link_new(client, member->address, 0);
+    struct redis_link *link = redis_link_new(renewal->client, member->address, 0);
     struct kvapp_reply info;
     const bool is_known = info_ask(link, "everything", &info) && info_text(&info, field).size > 0;
     const uint64_t days = is_known ? info_number(&info, field) / DAY_S : UINT64_MAX;
     redis_link_free(link);
     if (!is_known) {
-        (void)printf("Node %" PRIu64 " does not say which certificate it uses.\n", member->id);
+        print_member(renewal, member);
+        (void)printf(" does not say which certificate it uses.\n");
     } else if (days < CERTIFICATE_RENEW_DAYS) {
-        (void)printf("Node %" PRIu64 " still uses a certificate that expires in %" PRIu64
-                     " days.\n",
-                     member->id, days);
+        print_member(renewal, member);
+        (void)printf(" still uses a certificate that expires in %" PRIu64 " days.\n", days);
     }
     return !is_known ? SERVED_UNKNOWN : days < CERTIFICATE_RENEW_DAYS ? SERVED_OLD : SERVED_VALID;
 }
@@ -166,18 +175,17 @@ static void renew_member(struct renewal *renewal, const struct listed_member *me
                          bool is_witness)
 {
     if (is_witness) {
-        (void)printf("Node %" PRIu64 " is a witness, so its certificate cannot be checked.\n",
-                     member->id);
+        print_member(renewal, member);
+        (void)printf(" is a witness, so its certificate cannot be checked.\n");
     }
-    const enum served served = renewal->client == NULL || is_witness
-                                   ? SERVED_UNKNOWN
-                                   : ask_server(renewal->client, member);
+    const enum served served =
+        renewal->client == NULL || is_witness ? SERVED_UNKNOWN : ask_server(renewal, member);
     struct listed_member named = *member;
     named.id = cluster_directory_find_server(&renewal->directory, member);
     if (named.id == 0) {
-        (void)printf("Node %" PRIu64 " has no file in %s: renew its certificate where it was "
-                     "issued.\n",
-                     member->id, renewal->directory.path);
+        print_member(renewal, member);
+        (void)printf(" has no file in %s: renew its certificate where it was issued.\n",
+                     renewal->directory.path);
         renewal->error_count += served == SERVED_OLD;
         return;
     }
@@ -185,7 +193,7 @@ static void renew_member(struct renewal *renewal, const struct listed_member *me
     (void)cluster_directory_server_path(&renewal->directory, named.id, path);
     bool has_changed = false;
     if (refresh(renewal, path, &has_changed) && (has_changed || served != SERVED_VALID)) {
-        renewal->remaining.servers.at[renewal->remaining.servers.count++] = named;
+        server_list_add(&renewal->remaining.servers, &named);
     }
 }
 
@@ -197,25 +205,48 @@ static const char *no_environment(void *context, const char *name)
 }
 
 /* Finds the members. Those in the administrator's file may be outdated, so it asks the cluster. */
-static void find_members(struct renewal *renewal, struct cli_connection *connection,
+static void find_members(struct renewal *renewal, const struct cli_connection *connection,
                          struct address_list *ret_members)
 {
     char error[OPTIONS_ERROR_SIZE];
-    if (address_list_parse(connection->options.cluster, ret_members, error, sizeof error) != 0) {
+    char subject[32] = "The cluster";
+    struct kvapp_client_options options = connection->options;
+    options.no_session = true;
+    options.has_shard = renewal->directory.has_shard;
+    options.shard = renewal->directory.shard;
+    if (options.has_shard) {
+        (void)snprintf(subject, sizeof subject, "Shard %u", options.shard);
+    }
+    if (address_list_parse_shard(options.cluster, options.shard, ret_members, error,
+                                 sizeof error) != 0) {
         ret_members->count = 0;
     }
-    connection->options.no_session = true;
-    if (kvapp_client_new(&connection->options, &renewal->client) != 0) {
-        (void)printf("The cluster cannot be checked: %s\n", connection->reason);
+    if (kvapp_client_new(&options, &renewal->client) != 0) {
+        (void)printf("%s cannot be checked: %s\n", subject, connection->reason);
         return;
     }
     if (kvapp_members(renewal->client, &renewal->peers) != 0) {
-        (void)printf("The cluster cannot be checked: %s\n", kvapp_client_error(renewal->client));
+        (void)printf("%s cannot be checked: %s\n", subject, kvapp_client_error(renewal->client));
         kvapp_client_free(renewal->client);
         renewal->client = NULL;
         return;
     }
     host_list_of_peers(&renewal->peers, ret_members);
+}
+
+/* A cluster without shards counts as one. */
+static void renew_shard(struct renewal *renewal, const struct cli_connection *connection)
+{
+    struct address_list members = {0};
+    renewal->peers = (struct kvapp_peers){0};
+    find_members(renewal, connection, &members);
+    for (size_t i = 0; i < members.count; i++) {
+        renew_member(renewal, &members.at[i], renewal->peers.at[i].witness);
+    }
+    renewal->remaining.share_machines = renewal->remaining.share_machines ||
+                                        instructions_find_shared_machine(members.at, members.count);
+    kvapp_client_free(renewal->client);
+    renewal->client = NULL;
 }
 
 static void renew_members(struct renewal *renewal, const char *admin_path)
@@ -225,21 +256,20 @@ static void renew_members(struct renewal *renewal, const char *admin_path)
     char error[OPTIONS_ERROR_SIZE];
     struct options options;
     struct cli_connection connection;
-    struct address_list members = {0};
     if (options_parse(words, 3, no_environment, NULL, &options, error, sizeof error) != 0) {
         renewal->error_count += tool_error("cert", EXIT_FAILED, "%s", error) != 0;
         return;
     }
     if (cli_connection_init(&connection, &options)) {
-        find_members(renewal, &connection, &members);
+        const size_t count = address_list_count_shards(connection.options.cluster);
+        renewal->directory.has_shard = count > 1;
+        for (unsigned shard = 0; shard < count; shard++) {
+            renewal->directory.shard = shard;
+            renew_shard(renewal, &connection);
+        }
     } else {
         renewal->error_count += tool_error("cert", EXIT_FAILED, "%s", connection.reason) != 0;
     }
-    for (size_t i = 0; i < members.count; i++) {
-        renew_member(renewal, &members.at[i], renewal->peers.at[i].witness);
-    }
-    renewal->remaining.share_machines = instructions_find_shared_machine(members.at, members.count);
-    kvapp_client_free(renewal->client);
     options_done(&options);
 }
 

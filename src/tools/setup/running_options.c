@@ -34,7 +34,8 @@ static bool is_default(const struct option *option, const char *value,
     if (option->group == GROUP_TIMING) {
         return is_number && number == option_field_get(option, usual);
     }
-    return is_number && number == 0 && option != &option_table[OPTION_HTTP_PORT];
+    return is_number && number == 0 && option != &option_table[OPTION_HTTP_PORT] &&
+           option != &option_table[OPTION_SHARD];
 }
 
 int running_options_read(struct kvapp_client *client, const char *address,
@@ -193,7 +194,8 @@ static void inherit(const struct survey *survey, enum option_id id, const char *
                   option_table[id].name);
     } else {
         option_set_put(options, id, value);
-        if (differ) {
+        /* One member of each shard has a higher priority on purpose. */
+        if (differ && (id != OPTION_PRIORITY || survey->options[0].at[OPTION_SHARD] == NULL)) {
             note_difference(survey, id, value, notes);
         }
     }

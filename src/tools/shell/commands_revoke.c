@@ -1,6 +1,7 @@
 #include "tools/shell/commands_revoke.h"
 
 #include "base/fixed_text.h"
+#include "base/memory.h"
 #include "tools/cert/pem_keys.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"
@@ -12,6 +13,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
 struct revocation {
     struct cli *cli;
@@ -272,9 +274,9 @@ static bool find_address(struct revocation *revocation, const struct kvapp_peer 
         add_keys_of_file(revocation, path)) {
         (void)config_file_read_first(path, error, sizeof error, &file);
     }
-    const bool has_address = file != NULL && file->settings[OPTION_BIND].line != 0;
+    const bool has_address = file != NULL && cluster_file_address(file).size > 0;
     if (has_address) {
-        text_copy(ret_address, ADDRESS_SIZE_MAX, file->settings[OPTION_BIND].text);
+        text_copy(ret_address, ADDRESS_SIZE_MAX, cluster_file_address(file));
     }
     config_file_free(file);
     return has_address;
@@ -282,23 +284,24 @@ static bool find_address(struct revocation *revocation, const struct kvapp_peer 
 
 /* Servers on one host share a certificate. */
 static enum exit_status renew_host(struct revocation *revocation, const struct kvapp_peers *peers,
-                                   const char *address)
+                                   const char *address, bool *ret_has_member)
 {
     struct address_list members;
     enum exit_status exit_status = EXIT_DONE;
     host_list_of_peers(peers, &members);
-    revocation->servers = (struct instructions){
-        .out = revocation->cli->output.out,
-        .directory = &revocation->directory,
-        .share_machines = instructions_find_shared_machine(members.at, members.count),
-    };
+    revocation->servers.out = revocation->cli->output.out;
+    revocation->servers.directory = &revocation->directory;
+    revocation->servers.share_machines =
+        revocation->servers.share_machines ||
+        instructions_find_shared_machine(members.at, members.count);
     for (size_t i = 0; i < members.count && exit_status == EXIT_DONE; i++) {
         char path[CLUSTER_FILE_SIZE];
         struct listed_member named = members.at[i];
         named.id = cluster_directory_find_server(&revocation->directory, &members.at[i]);
         if (host_is_same(named.address, address) &&
             cluster_directory_server_path(&revocation->directory, named.id, path)) {
-            revocation->servers.servers.at[revocation->servers.servers.count++] = named;
+            *ret_has_member = true;
+            server_list_add(&revocation->servers.servers, &named);
             exit_status = refresh(revocation, path);
         }
     }
@@ -306,7 +309,8 @@ static enum exit_status renew_host(struct revocation *revocation, const struct k
 }
 
 /* Returns whether the voters on other hosts are a quorum. If so, makes one of them the leader. */
-static bool spare_host(struct cli *cli, const struct kvapp_peers *peers, const char *address)
+static bool spare_host(struct kvapp_client *client, const struct kvapp_peers *peers,
+                       const char *address)
 {
     size_t voter_count = 0;
     size_t other_count = 0;
@@ -323,23 +327,72 @@ static bool spare_host(struct cli *cli, const struct kvapp_peers *peers, const c
     const bool has_quorum = 2 * other_count > voter_count && successor != 0;
     uint64_t leader;
     if (has_quorum && successor != peers->leader) {
-        (void)kvapp_transfer(cli->client, successor, &leader); /* An election would do it too. */
+        (void)kvapp_transfer(client, successor, &leader); /* An election would do it too. */
     }
     return has_quorum || peers->count == 1;
 }
 
-static enum exit_status revoke_server(struct revocation *revocation, uint64_t id)
+/* The members of each shard. A cluster without shards counts as one. */
+struct shard_members {
+    uint32_t count;
+    struct kvapp_client *clients[SHARDS_MAX];
+    struct kvapp_peers peers[SHARDS_MAX];
+};
+
+static enum exit_status read_members(struct revocation *revocation, struct shard_members *shards)
 {
     struct cli *cli = revocation->cli;
-    struct kvapp_peers peers;
-    char address[ADDRESS_SIZE_MAX];
-    char host[ADDRESS_SIZE_MAX];
-    char name[SIGNER_NAME_SIZE];
-    const int status = kvapp_members(cli->client, &peers);
+    int status = kvapp_shard_count(cli->client, &shards->count);
+    revocation->directory.has_shard = shards->count > 0;
+    shards->clients[0] = cli->client;
+    for (uint32_t i = 0; i < shards->count && status == 0; i++) {
+        status = kvapp_shard_client(cli->client, i, &shards->clients[i]);
+    }
     if (status != 0) {
         return cli_show_error(cli, status);
     }
-    if (!find_address(revocation, member_output_find(&peers, id), id, address)) {
+    shards->count = shards->count > 0 ? shards->count : 1;
+    for (uint32_t i = 0; i < shards->count; i++) {
+        status = kvapp_members(shards->clients[i], &shards->peers[i]);
+        if (status != 0) {
+            return !revocation->directory.has_shard
+                       ? cli_show_error(cli, status)
+                       : refuse(revocation, "refused",
+                                "the members of shard %u cannot be read: %s; '%srevoke file "
+                                "CERTIFICATE' does not need them",
+                                i, kvapp_client_error(shards->clients[i]),
+                                output_program(&cli->output));
+        }
+    }
+    return EXIT_DONE;
+}
+
+/* With --shard, `id` is a member of that shard. Otherwise it names the file of a machine. */
+static bool find_host(struct revocation *revocation, const struct shard_members *shards,
+                      uint64_t id, char ret_address[ADDRESS_SIZE_MAX])
+{
+    struct cluster_directory *directory = &revocation->directory;
+    if (!directory->has_shard) {
+        return find_address(revocation, member_output_find(&shards->peers[0], id), id, ret_address);
+    }
+    const struct kvapp_client_options *options = &revocation->cli->connection->options;
+    const struct kvapp_peer *peer =
+        options->has_shard ? member_output_find(&shards->peers[options->shard], id) : NULL;
+    directory->has_shard = options->has_shard;
+    directory->shard = options->shard;
+    const bool is_found = find_address(revocation, peer, id, ret_address);
+    directory->has_shard = true;
+    return is_found;
+}
+
+static enum exit_status revoke_host(struct revocation *revocation,
+                                    const struct shard_members *shards, uint64_t id)
+{
+    struct cli *cli = revocation->cli;
+    char address[ADDRESS_SIZE_MAX];
+    char host[ADDRESS_SIZE_MAX];
+    char name[SIGNER_NAME_SIZE];
+    if (!find_host(revocation, shards, id, address)) {
         return refuse(revocation, "not_found",
                       "there is no file of `kvapp init` for node %" PRIu64
                       " here; '%srevoke file CERTIFICATE' revokes any certificate",
@@ -350,9 +403,16 @@ static enum exit_status revoke_server(struct revocation *revocation, uint64_t id
     (void)add_key_of_pair(revocation, name);
     enum exit_status exit_status = record(revocation);
     exit_status = exit_status != EXIT_DONE ? exit_status : remove_pair(revocation, name);
-    exit_status = exit_status != EXIT_DONE ? exit_status : renew_host(revocation, &peers, address);
-    if (exit_status != EXIT_DONE || revocation->servers.servers.count == 0 ||
-        spare_host(cli, &peers, address)) {
+    bool has_quorums = true;
+    for (uint32_t i = 0; i < shards->count && exit_status == EXIT_DONE; i++) {
+        bool is_affected = false;
+        revocation->directory.shard = i;
+        exit_status = renew_host(revocation, &shards->peers[i], address, &is_affected);
+        if (exit_status == EXIT_DONE && is_affected && has_quorums) {
+            has_quorums = spare_host(shards->clients[i], &shards->peers[i], address);
+        }
+    }
+    if (exit_status != EXIT_DONE || has_quorums) {
         return exit_status != EXIT_DONE ? exit_status : tell_cluster(revocation);
     }
     if (!cli->output.json) {
@@ -363,6 +423,15 @@ static enum exit_status revoke_server(struct revocation *revocation, uint64_t id
                   "the old key is still valid, because the cluster has no quorum without %s: "
                   "install the new certificate, then run '%srevoke reapply'",
                   host, output_program(&cli->output));
+}
+
+static enum exit_status revoke_server(struct revocation *revocation, uint64_t id)
+{
+    struct shard_members *shards = memory_new(1, sizeof *shards);
+    enum exit_status exit_status = read_members(revocation, shards);
+    exit_status = exit_status != EXIT_DONE ? exit_status : revoke_host(revocation, shards, id);
+    free(shards);
+    return exit_status;
 }
 
 /* ---- the other subcommands ---- */

@@ -1,5 +1,6 @@
 #include "tools/shell/new_member.h"
 
+#include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "program/clock.h"
@@ -7,6 +8,7 @@
 #include "tools/common/shell_quote.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"
+#include "tools/setup/machine_files.h"
 #include "tools/setup/running_options.h"
 #include "tools/shell/member_output.h"
 
@@ -19,6 +21,62 @@ enum {
     CHOSEN_ID_MAX = 999, /* --replace-lost uses the ids above 1000. */
     POLL_MS = 100,
 };
+
+/* ---- shards ---- */
+
+/* Returns the `cluster` line of the client's file as it is now, or NULL. The caller frees it. */
+static char *read_lists(const struct cli *cli)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    struct config_file *file = NULL;
+    (void)config_file_read_first(cli_config_path(cli), error, sizeof error, &file);
+    const char *text = file == NULL ? NULL : (const char *)file->settings[OPTION_CLUSTER].text.data;
+    char *lists = text == NULL ? NULL : memory_copy_string(text);
+    config_file_free(file);
+    return lists;
+}
+
+/* Finds the shard that has these members. Returns false if the cluster has no shards. */
+static bool find_shard(const struct cli *cli, const char *lists, const struct kvapp_peers *peers,
+                       unsigned *ret_shard)
+{
+    const size_t count = lists == NULL ? 1 : address_list_count_shards(lists);
+    *ret_shard = cli->connection->options.shard;
+    for (unsigned shard = 0; shard < count && count > 1; shard++) {
+        char error[OPTIONS_ERROR_SIZE];
+        struct address_list listed = {0};
+        (void)address_list_parse_shard(lists, shard, &listed, error, sizeof error);
+        for (size_t i = 0; i < peers->count && !cli->connection->options.has_shard; i++) {
+            if (address_list_find_address(&listed, peers->at[i].address) != NULL) {
+                *ret_shard = shard;
+            }
+        }
+    }
+    return count > 1 || cli->connection->options.has_shard;
+}
+
+/* A host without a port gets the first port that the other shards leave free. */
+static enum exit_status join_shard(struct cli *cli, struct new_member *new)
+{
+    struct cluster_directory *directory = &new->directory;
+    char *lists = read_lists(cli);
+    struct listed_member wanted = new->member;
+    directory->has_shard = find_shard(cli, lists, &new->peers, &directory->shard);
+    const bool has_port =
+        !directory->has_shard ||
+        machine_files_find_port(directory, lists, cli->connection->options.client_port_offset,
+                                new->member.address);
+    free(lists);
+    const bool may_differ =
+        wanted.id == 0 && strcmp(strrchr(wanted.address, ':'), ADDRESS_DEFAULT_PORT) == 0;
+    if (!has_port || (!may_differ && strcmp(wanted.address, new->member.address) != 0)) {
+        return output_usage(&cli->output,
+                            "Error: %s would share a port with a member of another shard; choose "
+                            "another port",
+                            wanted.address);
+    }
+    return EXIT_DONE;
+}
 
 /* ---- before the change ---- */
 
@@ -80,6 +138,11 @@ static void choose_id(struct new_member *new)
         }
         highest = peer->id > highest && peer->id <= CHOSEN_ID_MAX ? peer->id : highest;
     }
+    if (new->directory.has_shard) {
+        new->member.id =
+            larger(highest, machine_files_highest_id(&new->directory, CHOSEN_ID_MAX)) + 1;
+        return;
+    }
     for (uint64_t id = highest; id != 0 && id <= CHOSEN_ID_MAX;
          id = cluster_directory_next_server(&new->directory, id)) {
         highest = id;
@@ -99,8 +162,19 @@ static enum exit_status open_directory(struct cli *cli, struct new_member *new, 
     if (!signer_accepts_host(host)) {
         return output_usage(&cli->output, "Error: \"%s\" is not a host name or IP address", host);
     }
+    if (join_shard(cli, new) != EXIT_DONE) {
+        return EXIT_USAGE;
+    }
     if (new->member.id == 0) {
         choose_id(new);
+    } else if (new->directory.has_shard) {
+        if (member_output_find(&new->peers, new->member.id) == NULL &&
+            machine_files_highest_id(&new->directory, new->member.id) == new->member.id) {
+            return output_usage(&cli->output,
+                                "Error: the id %" PRIu64 " was used before in this shard, and ids "
+                                "are never reused; omit it to get a new one",
+                                new->member.id);
+        }
     } else if (member_output_find(&new->peers, new->member.id) == NULL &&
                cluster_directory_server_path(&new->directory, new->member.id, file)) {
         return output_usage(&cli->output,
@@ -132,20 +206,31 @@ static int inherit_options(struct cli *cli, struct new_member *new, const struct
                                    &new->notes);
 }
 
-static bool is_witness_in_file(const struct new_member *new, const struct kvapp_peer *peer)
+/* Returns NULL if the member has no file. */
+static struct config_file *read_file_of(const struct new_member *new, const struct kvapp_peer *peer)
 {
-    char path[CLUSTER_FILE_SIZE];
-    char error[OPTIONS_ERROR_SIZE];
-    struct config_file *file = NULL;
     struct listed_member member = {.id = peer->id};
     text_copy(member.address, sizeof member.address, slice_of_string(peer->address));
-    const uint64_t id = cluster_directory_find_server(&new->directory, &member);
-    if (cluster_directory_server_path(&new->directory, id, path)) {
-        (void)config_file_read_first(path, error, sizeof error, &file);
-    }
+    return cluster_directory_read_server(&new->directory,
+                                         cluster_directory_find_server(&new->directory, &member));
+}
+
+static bool is_witness_in_file(const struct new_member *new, const struct kvapp_peer *peer)
+{
+    struct config_file *file = read_file_of(new, peer);
     const bool is_witness = file != NULL && file->settings[OPTION_WITNESS].number != 0;
     config_file_free(file);
     return is_witness;
+}
+
+/* The leaders of the shards stay spread if only a preferred leader's successor is preferred. */
+static void inherit_priority(struct new_member *new)
+{
+    const struct kvapp_peer *old = member_output_find(&new->peers, new->leaving);
+    struct config_file *file = old == NULL ? NULL : read_file_of(new, old);
+    option_set_put(&new->options, OPTION_PRIORITY,
+                   file == NULL ? NULL : (const char *)file->settings[OPTION_PRIORITY].text.data);
+    config_file_free(file);
 }
 
 /* A leader that has restarted does not know the role of a dead member, but its file does. That file
@@ -179,11 +264,14 @@ enum exit_status new_member_prepare(struct cli *cli, struct new_member *new)
     }
     char file[CLUSTER_FILE_SIZE];
     const enum exit_status exit_status = open_directory(cli, new, path);
-    if (exit_status != EXIT_DONE ||
-        cluster_directory_server_path(&new->directory, new->member.id, file)) {
+    if (exit_status != EXIT_DONE || (!new->directory.has_shard &&cluster_directory_server_path(
+                                        &new->directory, new->member.id, file))) {
         return exit_status;
     }
     status = inherit_options(cli, new, &new->peers);
+    if (status == 0 && new->directory.has_shard) {
+        inherit_priority(new);
+    }
     return status == 0 ? EXIT_DONE : cli_show_error(cli, status);
 }
 
@@ -227,6 +315,52 @@ static int update_file(struct new_member *new, const struct kvapp_peers *peers, 
     return err;
 }
 
+static enum exit_status refuse_file(struct cli *cli, const struct new_member *new)
+{
+    (void)output_refusal(&cli->output, "file", cluster_directory_error(&new->directory));
+    (void)fputs("The membership has changed; fix this, and run the same command again\n", stderr);
+    return EXIT_FAILED;
+}
+
+static enum exit_status write_section(struct cli *cli, struct new_member *new,
+                                      const struct kvapp_peers *peers, bool has_data)
+{
+    struct machine_change change = {.options = &new->options};
+    struct address_list members;
+    host_list_of_peers(peers, &members);
+    for (size_t i = 0; i < members.count; i++) {
+        if (members.at[i].id != new->member.id && members.at[i].id != new->leaving) {
+            change.staying.at[change.staying.count++] = members.at[i];
+        }
+    }
+    struct listed_member machine = new->member;
+    bool is_new = false;
+    char *lists = read_lists(cli);
+    change.lists = lists;
+    const int err = machine_files_put(&new->directory, &change, &machine.id, &is_new);
+    free(lists);
+    if (err != 0 || cli->output.json) {
+        return err != 0 ? refuse_file(cli, new) : EXIT_DONE;
+    }
+    char path[CLUSTER_FILE_SIZE];
+    (void)cluster_directory_server_path(&new->directory, machine.id, path);
+    (void)fprintf(
+        cli->output.out, "%s %s for node %" PRIu64 " of shard %u at %s, which needs %s.\n",
+        is_new ? "Created" : "Updated", path, new->member.id, new->directory.shard,
+        new->member.address, has_data ? "its existing data directory" : "an empty data directory");
+    const struct instructions instructions = {
+        .out = cli->output.out,
+        .directory = &new->directory,
+        .servers = {.count = 1, .at = {machine}},
+        .share_machines = instructions_find_shared_machine(members.at, members.count),
+        .data_dir = new->options.at[OPTION_DATA_DIR] == NULL ? CONFIG_AUTO_DATA_DIR
+                                                             : new->options.at[OPTION_DATA_DIR],
+        .has_shards = true,
+    };
+    (is_new ? instructions_print_start : instructions_print_reload)(&instructions);
+    return EXIT_DONE;
+}
+
 static enum exit_status write_file(struct cli *cli, struct new_member *new,
                                    const struct kvapp_peers *peers, bool has_data)
 {
@@ -238,10 +372,7 @@ static enum exit_status write_file(struct cli *cli, struct new_member *new,
     if ((exists
              ? update_file(new, peers, path)
              : cluster_directory_write_server(&new->directory, &new->member, &new->options)) != 0) {
-        (void)output_refusal(&cli->output, "file", cluster_directory_error(&new->directory));
-        (void)fputs("The membership has changed; fix this, and run the same command again\n",
-                    stderr);
-        return EXIT_FAILED;
+        return refuse_file(cli, new);
     }
     if (cli->output.json) {
         return EXIT_DONE;
@@ -280,7 +411,11 @@ void new_member_update_admin_file(struct cli *cli, const struct kvapp_peers *pee
             host_list_move_last(&members, peers->at[i].id);
         }
     }
-    host_list_write(&members, &list);
+    unsigned shard = 0;
+    char *lists = read_lists(cli);
+    (void)find_shard(cli, lists, peers, &shard);
+    host_list_write_shard(lists, shard, &members, &list);
+    free(lists);
     const struct config_change change = {.option = &option_table[OPTION_CLUSTER],
                                          .value = slice_of(list.data, list.size - 1)};
     if (config_save(path, &change, 1, error, sizeof error) != 0) {
@@ -455,7 +590,7 @@ enum exit_status new_member_advise(struct cli *cli, struct new_member *new)
     (void)fprintf(stderr, "%.*s", (int)new->notes.size,
                   new->notes.size == 0 ? "" : (const char *)new->notes.data);
     if (new->has_directory) {
-        return write_file(cli, new, &peers, has_data);
+        return (new->directory.has_shard ? write_section : write_file)(cli, new, &peers, has_data);
     }
     print_suggestion(cli, new, has_data);
     return EXIT_DONE;
