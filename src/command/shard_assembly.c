@@ -65,6 +65,17 @@ static uint64_t newest_users(const struct shard_candidate *candidates, size_t co
     return newest;
 }
 
+static uint64_t required_users(const struct shard_candidate *candidates, size_t number,
+                               const struct shard_directory *directory)
+{
+    if (MUTATION(serve_without_users)) {
+        return 0;
+    }
+    return number == 0 ? newest_users(candidates, directory->count)
+                       : larger(candidates[0].report.users_complete,
+                                users_version_of_epoch(directory->rows[0].epoch));
+}
+
 static void replace_row(const struct shard_candidate *candidates, size_t number,
                         struct prng *chance, struct shard_assembly *plan)
 {
@@ -81,19 +92,14 @@ static void replace_row(const struct shard_candidate *candidates, size_t number,
     row->epoch = epoch + 1;
     row->identity = prng_next(chance);
     row->revision = 0;
-    row->users_min = number == 0 ? newest_users(candidates, count)
-                                 : larger(candidates[0].report.users_complete,
-                                          users_version_of_epoch(plan->directory.rows[0].epoch));
-    if (MUTATION(serve_without_users)) {
-        row->users_min = 0;
-    }
+    row->users_min = required_users(candidates, number, &plan->directory);
 }
 
 static bool plan_shard(const struct shard_candidate *candidates, size_t number, bool is_running,
                        struct prng *chance, struct shard_assembly *plan)
 {
     const struct shard_candidate *candidate = &candidates[number];
-    const struct shard_row *row = &plan->directory.rows[number];
+    struct shard_row *row = &plan->directory.rows[number];
     if (is_assembled(candidate)) {
         plan->steps[number] = ASSEMBLY_KEPT;
         return row->identity == candidate->report.identity ||
@@ -102,15 +108,16 @@ static bool plan_shard(const struct shard_candidate *candidates, size_t number, 
                       "servers at %s instead",
                       number, row->members[0].address);
     }
-    /* An interrupted assembly has already made a row for this cluster. */
-    const bool has_row =
-        is_running && row->cluster_id == candidate->row.cluster_id && row->revision == 0;
-    const bool had_data =
-        !has_row && (is_running ? row->revision > 0 || row->epoch > 1 : row->epoch > 0);
+    /* An interrupted assembly has already made a row for this cluster. Shard 0 is assigned first,
+     * so it has run if another shard knows its row, even without a revision. */
+    const bool has_run = row->revision > 0 || number == 0;
+    const bool has_row = is_running && row->cluster_id == candidate->row.cluster_id && !has_run;
+    const bool had_data = !has_row && (is_running ? has_run || row->epoch > 1 : row->epoch > 0);
     plan->steps[number] = candidate->report.directory != NULL ? ASSEMBLY_RESTORED
                           : had_data                          ? ASSEMBLY_EMPTY
                                                               : ASSEMBLY_NEW;
-    if (has_row) {
+    if (has_row) { /* The users may have changed since. */
+        row->users_min = required_users(candidates, number, &plan->directory);
         return true;
     }
     if (is_running) {
