@@ -11,6 +11,7 @@
 #include "shards/internal.h"
 
 #include "base/amounts.h"
+#include "base/feature_level.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
 
@@ -95,6 +96,7 @@ static void send_hello(struct link *link, const char *refusal)
     const struct shard_server *server = link->server;
     const struct shards *shards = &server->shared;
     const struct shard_hello hello = {
+        .level = LEVEL_NEWEST,
         .directory_id = shards->directory == NULL ? 0 : shards->directory->id,
         .shard = shards->number,
         .identity = server->identity,

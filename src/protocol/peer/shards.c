@@ -5,6 +5,7 @@
 
 static void shard_hello_fields(struct codec *codec, struct shard_hello *hello)
 {
+    codec_u32(codec, &hello->level);
     codec_u64(codec, &hello->directory_id);
     codec_enum(codec, &hello->shard, SHARDS_MAX);
     codec_u64(codec, &hello->identity);

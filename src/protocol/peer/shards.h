@@ -9,6 +9,7 @@
 
 /* The first message of each side. */
 struct shard_hello {
+    uint32_t level; /* the newest feature level that the sender understands */
     uint64_t directory_id;
     uint32_t shard;       /* of the sender */
     uint64_t identity;    /* of the sender's row */

@@ -1,6 +1,6 @@
 wire_messages = static_library(
     'wire_messages',
-    'message_text.c', 'messages.c',
+    'message_text.c', 'messages.c', 'shard_messages.c',
     dependencies: protocol,
 )
 test(

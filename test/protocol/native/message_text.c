@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "messages.h"
 #include "protocol/peer/membership.h"
+#include "shard_messages.h"
 
 #include <inttypes.h>
 
@@ -258,6 +259,7 @@ static void client_text(const struct message *message, struct buf *out)
     case MESSAGE_TRACE_REQUEST:
         NUMBER(&message->read, request_id);
         NUMBER(&message->read, reads);
+        NUMBER(&message->read, addressed);
         BYTES(&message->read, command);
         return;
     case MESSAGE_STALE_RESPONSE:
@@ -750,7 +752,7 @@ void message_text(const struct message *message, struct buf *out)
         log_response_text(&message->log_answer, out);
         return;
     default:
-        peer_text(message, out);
+        (message_is_of_shards(message->kind) ? shard_message_text : peer_text)(message, out);
     }
 }
 

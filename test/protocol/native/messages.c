@@ -1,4 +1,5 @@
 #include "messages.h"
+#include "shard_messages.h"
 
 #include <stdio.h>
 
@@ -388,6 +389,7 @@ static void any_read(struct prng *prng, struct buf *arena, struct message *messa
     case MESSAGE_TRACE_REQUEST:
         message->read.request_id = any_u64(prng);
         message->read.reads = (enum kvapp_reads)prng_between(prng, 0, KVAPP_READS_COUNT - 1);
+        message->read.addressed = (uint8_t)prng_between(prng, 0, SHARDS_MAX);
         message->read.command = any_bytes(prng, arena, 1, 300);
         break;
     case MESSAGE_STALE_RESPONSE:
@@ -805,6 +807,10 @@ void message_random(struct prng *prng, enum message_kind kind, struct buf *arena
     buf_clear(arena);
     (void)buf_reserve(arena, ARENA_SIZE);
     *ret_message = (struct message){.kind = kind};
+    if (message_is_of_shards(kind)) {
+        shard_message_random(prng, arena, ret_message);
+        return;
+    }
     if (kind >= MESSAGE_WAIT) {
         any_newest(prng, arena, ret_message);
         return;
@@ -925,7 +931,7 @@ static void encode_read_request(enum frame_type type, const struct read_request 
 {
     size_t mark = frame_begin(out, (uint8_t)type);
     buf_put_u64(out, request->request_id);
-    buf_put_u64(out, (uint64_t)request->reads);
+    buf_put_u64(out, (uint64_t)request->reads | (uint64_t)request->addressed << 8);
     buf_append_slice(out, request->command);
     frame_end(out, mark);
 }
@@ -1018,6 +1024,10 @@ static void encode_snapshot(const struct message *message, struct buf *out)
 
 void message_encode(const struct message *message, struct buf *out)
 {
+    if (message_is_of_shards(message->kind)) {
+        shard_message_encode(message, out);
+        return;
+    }
     if (message->kind >= MESSAGE_WAIT && message->kind != MESSAGE_USERS_APPLIED) {
         encode_newest(message, out);
         return;
@@ -1177,6 +1187,9 @@ static int decode_peer_message(const struct frame *frame, struct message *ret_me
 int message_decode(const struct frame *frame, struct message *ret_message)
 {
     *ret_message = (struct message){.kind = (enum message_kind)frame->type};
+    if (message_is_of_shards(ret_message->kind)) {
+        return shard_message_decode(frame->payload, ret_message);
+    }
     switch (ret_message->kind) {
     case MESSAGE_CLIENT_REQUEST:
         return client_request_decode(frame->payload, &ret_message->request);

@@ -22,6 +22,7 @@
 #include "protocol/peer/pubsub.h"
 #include "protocol/peer/quarantine.h"
 #include "protocol/peer/report.h"
+#include "protocol/peer/shards.h"
 #include "protocol/peer/waits.h"
 
 enum message_kind {
@@ -84,6 +85,13 @@ enum message_kind {
     MESSAGE_DISPUTE_NOTICE,
     MESSAGE_OBSTACLE_NOTICE,
     MESSAGE_REVOKED_KEYS,
+    MESSAGE_SHARD_HELLO,
+    MESSAGE_SHARD_STATUS,
+    MESSAGE_SHARD_DIRECTORY,
+    MESSAGE_SHARD_PAGE_REQUEST,
+    MESSAGE_SHARD_PAGE,
+    MESSAGE_SHARD_RELAY,
+    MESSAGE_SHARD_RELAY_RESULT,
     MESSAGE_KIND_COUNT,
 };
 
@@ -133,6 +141,13 @@ struct message {
         struct dispute_notice dispute;
         struct obstacle_notice obstacle;
         struct revoked_keys revoked;
+        struct shard_hello shard_hello;
+        struct shard_status shard_status;
+        struct shard_directory_notice shard_directory;
+        struct shard_page_request page_request;
+        struct shard_page page;
+        struct shard_relay relay;
+        struct shard_relay_result relay_result;
         uint64_t report_tag;
         struct report_response report;
         struct peer_key_uses key_uses;

@@ -512,6 +512,41 @@ static void record_handshake(struct buf *out)
     record(out, "welcome_refused", "server 3 is of another cluster", &welcome);
 }
 
+static void record_shards(struct buf *out)
+{
+    const uint64_t version = (UINT64_C(1) << 32) + 5;
+    struct message message = {
+        .kind = MESSAGE_SHARD_HELLO,
+        .shard_hello = {.level = 11, .directory_id = 77, .shard = 2, .identity = 99}};
+    record(out, "shard_hello", "a member of shard 2 greets", &message);
+    message = (struct message){.kind = MESSAGE_SHARD_STATUS};
+    message.shard_status = (struct shard_status){.from = 1,
+                                                 .term = 7,
+                                                 .leader = 2,
+                                                 .commit_index = 1000,
+                                                 .users_version = version,
+                                                 .is_serving = true,
+                                                 .reachable_count = 2,
+                                                 .reachable = {1, 2},
+                                                 .key_count = 10};
+    record(out, "shard_status", "node 2 leads, and node 3 is down", &message);
+    message = (struct message){.kind = MESSAGE_SHARD_DIRECTORY};
+    message.shard_directory.directory = slice_of_string("directory");
+    record(out, "shard_directory", "only the envelope", &message);
+    message = (struct message){.kind = MESSAGE_SHARD_PAGE_REQUEST};
+    message.page_request.after = slice_of_string("ubob");
+    record(out, "shard_page_request", "the items after the user bob", &message);
+    message = (struct message){.kind = MESSAGE_SHARD_PAGE};
+    message.page = (struct shard_page){version, slice_of_string("ubob"), slice_of("\1", 1)};
+    record(out, "shard_page", "no item follows", &message);
+    message = (struct message){.kind = MESSAGE_SHARD_RELAY};
+    message.relay = (struct shard_relay){3, version, slice_of_string("admin"), slice_of("c", 1)};
+    record(out, "shard_relay", "only the envelope", &message);
+    message = (struct message){.kind = MESSAGE_SHARD_RELAY_RESULT};
+    message.relay_result = (struct shard_relay_result){3, version + 1, {0}, slice_of("r", 1)};
+    record(out, "shard_relay_result", "only the envelope", &message);
+}
+
 static void record_snapshot(struct buf *out)
 {
     struct message message = {
@@ -573,6 +608,7 @@ static void record_snapshot(struct buf *out)
     record(out, "memory", "150,000 bytes are left of a control group's million", &message);
     message.memory.disk = PEER_DISK_FULL;
     record(out, "memory_disk", "the same, and the disk is full", &message);
+    record_shards(out);
 }
 
 static void record_pubsub(struct buf *out)

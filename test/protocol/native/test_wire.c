@@ -614,7 +614,7 @@ static void reads_that_contradict_themselves_are_malformed(void **state)
     struct message read = {.kind = MESSAGE_READ_REQUEST,
                            .read = {.reads = KVAPP_READS_STALE, .command = slice_of("c", 1)}};
     /* A way to read that is none; reserved bytes. */
-    const struct damage reads[] = {{8, KVAPP_READS_COUNT}, {9, 1}, {15, 1}};
+    const struct damage reads[] = {{8, KVAPP_READS_COUNT}, {9, SHARDS_MAX + 1}, {10, 1}, {15, 1}};
     assert_each_damage_refused(&read, reads, sizeof reads / sizeof reads[0]);
 
     /* No tag. */

@@ -1,0 +1,174 @@
+#include "shard_messages.h"
+
+#include <stdio.h>
+
+STATIC_CHECK((int)MESSAGE_SHARD_RELAY_RESULT == (int)FRAME_SHARD_RELAY_RESULT,
+             "kinds are frame types");
+
+static struct slice any_text(struct prng *prng, struct buf *arena, size_t low)
+{
+    const size_t size = prng_between(prng, low, 100);
+    uint8_t *at = buf_extend(arena, size);
+    for (size_t i = 0; i < size; i++) {
+        at[i] = (uint8_t)prng_next(prng);
+    }
+    return slice_of(at, size);
+}
+
+static void any_status(struct prng *prng, struct shard_status *status)
+{
+    uint64_t *const numbers[] = {&status->from,         &status->term,          &status->leader,
+                                 &status->commit_index, &status->users_version, &status->key_count,
+                                 &status->memory,       &status->memory_max,    &status->problems};
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        *numbers[i] = prng_next(prng);
+    }
+    status->is_serving = prng_chance(prng, 1, 2);
+    status->offers_users = prng_chance(prng, 1, 2);
+    status->serves_writes = prng_chance(prng, 1, 2);
+    status->reachable_count = prng_between(prng, 0, MEMBERS_MAX);
+    for (size_t i = 0; i < status->reachable_count; i++) {
+        status->reachable[i] = prng_next(prng);
+    }
+    (void)snprintf(status->console, sizeof status->console, "%s",
+                   prng_chance(prng, 1, 2) ? "" : "https://db1:9080");
+}
+
+void shard_message_random(struct prng *prng, struct buf *arena, struct message *message)
+{
+    const uint64_t first = prng_next(prng);
+    const uint64_t second = prng_next(prng);
+    const struct slice text = any_text(prng, arena, 0);
+    const struct slice bytes = any_text(prng, arena, 1);
+    switch (message->kind) {
+    case MESSAGE_SHARD_HELLO:
+        message->shard_hello = (struct shard_hello){11, first, second % SHARDS_MAX, second, text};
+        break;
+    case MESSAGE_SHARD_STATUS:
+        message->shard_status = (struct shard_status){0};
+        any_status(prng, &message->shard_status);
+        break;
+    case MESSAGE_SHARD_DIRECTORY:
+        message->shard_directory.directory = bytes;
+        break;
+    case MESSAGE_SHARD_PAGE_REQUEST:
+        message->page_request.after = text;
+        break;
+    case MESSAGE_SHARD_PAGE:
+        message->page = (struct shard_page){first, text, bytes};
+        break;
+    case MESSAGE_SHARD_RELAY:
+        message->relay = (struct shard_relay){first, second, text, bytes};
+        break;
+    default:
+        message->relay_result = (struct shard_relay_result){first, second, text, bytes};
+    }
+}
+
+void shard_message_encode(const struct message *message, struct buf *out)
+{
+    switch (message->kind) {
+    case MESSAGE_SHARD_HELLO:
+        shard_hello_encode(&message->shard_hello, out);
+        break;
+    case MESSAGE_SHARD_STATUS:
+        shard_status_encode(&message->shard_status, out);
+        break;
+    case MESSAGE_SHARD_DIRECTORY:
+        shard_directory_notice_encode(&message->shard_directory, out);
+        break;
+    case MESSAGE_SHARD_PAGE_REQUEST:
+        shard_page_request_encode(&message->page_request, out);
+        break;
+    case MESSAGE_SHARD_PAGE:
+        shard_page_encode(&message->page, out);
+        break;
+    case MESSAGE_SHARD_RELAY:
+        shard_relay_encode(&message->relay, out);
+        break;
+    default:
+        shard_relay_result_encode(&message->relay_result, out);
+    }
+}
+
+int shard_message_decode(struct slice payload, struct message *message)
+{
+    switch (message->kind) {
+    case MESSAGE_SHARD_HELLO:
+        return shard_hello_decode(payload, &message->shard_hello);
+    case MESSAGE_SHARD_STATUS:
+        return shard_status_decode(payload, &message->shard_status);
+    case MESSAGE_SHARD_DIRECTORY:
+        return shard_directory_notice_decode(payload, &message->shard_directory);
+    case MESSAGE_SHARD_PAGE_REQUEST:
+        return shard_page_request_decode(payload, &message->page_request);
+    case MESSAGE_SHARD_PAGE:
+        return shard_page_decode(payload, &message->page);
+    case MESSAGE_SHARD_RELAY:
+        return shard_relay_decode(payload, &message->relay);
+    default:
+        return shard_relay_result_decode(payload, &message->relay_result);
+    }
+}
+
+#define NUMBER(from, field) text_put_number(out, #field, (uint64_t)(from)->field)
+#define BYTES(from, field) text_put_bytes(out, #field, (from)->field)
+
+static void status_text(const struct shard_status *status, struct buf *out)
+{
+    NUMBER(status, from);
+    NUMBER(status, term);
+    NUMBER(status, leader);
+    NUMBER(status, commit_index);
+    NUMBER(status, users_version);
+    NUMBER(status, is_serving);
+    NUMBER(status, offers_users);
+    NUMBER(status, serves_writes);
+    NUMBER(status, reachable_count);
+    for (size_t i = 0; i < status->reachable_count; i++) {
+        text_put_number(out, "id", status->reachable[i]);
+    }
+    NUMBER(status, key_count);
+    NUMBER(status, memory);
+    NUMBER(status, memory_max);
+    NUMBER(status, problems);
+    text_put_bytes(out, "console", slice_of_string(status->console));
+}
+
+void shard_message_text(const struct message *message, struct buf *out)
+{
+    switch (message->kind) {
+    case MESSAGE_SHARD_HELLO:
+        NUMBER(&message->shard_hello, level);
+        NUMBER(&message->shard_hello, directory_id);
+        NUMBER(&message->shard_hello, shard);
+        NUMBER(&message->shard_hello, identity);
+        BYTES(&message->shard_hello, refusal);
+        break;
+    case MESSAGE_SHARD_STATUS:
+        status_text(&message->shard_status, out);
+        break;
+    case MESSAGE_SHARD_DIRECTORY:
+        BYTES(&message->shard_directory, directory);
+        break;
+    case MESSAGE_SHARD_PAGE_REQUEST:
+        BYTES(&message->page_request, after);
+        break;
+    case MESSAGE_SHARD_PAGE:
+        NUMBER(&message->page, version);
+        BYTES(&message->page, after);
+        BYTES(&message->page, page);
+        break;
+    case MESSAGE_SHARD_RELAY:
+        NUMBER(&message->relay, tag);
+        NUMBER(&message->relay, users_version);
+        BYTES(&message->relay, user);
+        BYTES(&message->relay, command);
+        break;
+    default:
+        NUMBER(&message->relay_result, tag);
+        NUMBER(&message->relay_result, users_version);
+        BYTES(&message->relay_result, sentence);
+        BYTES(&message->relay_result, reply);
+    }
+}
