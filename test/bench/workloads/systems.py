@@ -1,6 +1,7 @@
 """The two deployments that are compared. Each has three servers that sync every write."""
 
 import contextlib
+import itertools
 import os
 import subprocess
 from collections.abc import Sequence
@@ -8,11 +9,16 @@ from collections.abc import Sequence
 import cluster as library
 import resp
 from loads import TIMEOUT_S, run
+from shards import SLOTS, slot_of
 from tap import expect_equal, wait_until
 
 # What hosted Redis services commonly set.
 PRODUCTION = {"maxmemory": "4gb", "maxmemory-policy": "volatile-lru",
               "notify-keyspace-events": "Ex"}
+
+
+def key_in(slots: range) -> str:
+    return next(key for key in (f"own{i}" for i in itertools.count()) if slot_of(key) in slots)
 
 
 class Kvapp:
@@ -44,7 +50,8 @@ class Peer:
     """A Valkey or Redis primary with two replicas, for which it does not wait."""
 
     def __init__(self, stack: contextlib.ExitStack, binary: str, folder: str,
-                 ports: library.Ports) -> None:
+                 ports: library.Ports, slots: range | None = None) -> None:
+        """With `slots`, the servers are one shard of a Redis Cluster."""
         self.addresses: list[str] = []
         processes = []
         for port in ports.take(), ports.take(), ports.take():
@@ -53,7 +60,9 @@ class Peer:
             words = [binary, "--bind", library.HOST, "--port", str(port), "--dir", directory,
                      "--save", "", "--appendonly", "yes", "--appendfsync", "always",
                      "--repl-diskless-sync-delay", "0"]
-            if self.addresses:
+            if slots:
+                words += ["--cluster-enabled", "yes", "--cluster-port", str(ports.take())]
+            elif self.addresses:
                 words += ["--replicaof", *self.addresses[0].split(":")]
             processes.append(stack.enter_context(subprocess.Popen(
                 words, stdout=subprocess.DEVNULL, start_new_session=True,
@@ -61,15 +70,31 @@ class Peer:
             stack.callback(processes[-1].kill)
             self.addresses.append(f"{library.HOST}:{port}")
         self.address, self.pid = self.addresses[0], processes[0].pid
+        self.own_key = key_in(slots or range(SLOTS))
+        if slots:
+            self.form_shard(slots)
         wait_until(lambda: info(self.address, "replication").get("connected_slaves") == "2",
                    30, f"the replicas of {binary}")
         server = info(self.address, "server")
         self.name = (f"Valkey {server['valkey_version']}" if "valkey_version" in server
                      else f"Redis {server['redis_version']}")
 
+    def form_shard(self, slots: range) -> None:
+        wait_until(lambda: all(info(one, "server") for one in self.addresses), 30, "the servers")
+        resp.ask(self.address, "CLUSTER", "ADDSLOTSRANGE", slots[0], slots[-1])
+        primary = resp.ask(self.address, "CLUSTER", "MYID")
+        for address in self.addresses[1:]:
+            self.meet(address)
+            wait_until(lambda one=address: resp.ask(one, "CLUSTER", "REPLICATE", primary) == b"OK",
+                       30, "the replica knows its primary")
+
+    def meet(self, address: str) -> None:
+        bus = resp.ask(address, "CONFIG", "GET", "cluster-port")[1]
+        resp.ask(self.address, "CLUSTER", "MEET", *address.split(":"), bus)
+
     def settle(self) -> None:
         with resp.Connection(self.address, timeout=TIMEOUT_S) as connection:
-            connection.pipeline([("SET", "settled", 1), ("WAIT", 2, 0)])
+            connection.pipeline([("SET", self.own_key, 1), ("WAIT", 2, 0)])
         self.wait_for_rewrites()
 
     def snapshot(self) -> None:
