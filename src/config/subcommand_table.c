@@ -295,6 +295,9 @@ const struct subcommand subcommand_table[] = {
             "not apply an archived log, but prints the `kvapp rewind` command that does.\n"
             "\"kvapp client backup --help\" lists the environment variables for S3.\n"
             "\n"
+            "With shards, FILE is the backup's directory. Restore creates the data directories of\n"
+            "all shards in --config, or only that of --shard.\n"
+            "\n"
             "Exit status: 0 success; 1 failure; 2 usage error.\n",
         .takes_arguments = true,
     },
@@ -349,6 +352,7 @@ const struct subcommand subcommand_table[] = {
             "    '2026-12-28 14:05:30 Europe/Berlin'   2026-12-28T14:05:30.250+01:00\n"
             "\n"
             "`kvapp inspect PLACE` shows what can be restored, and finds the revision of a write.\n"
+            "With shards, --output is a new directory, and revisions need --shard.\n"
             "\n"
             "Exit status: 0 success; 1 the point in time cannot be restored, or the file could\n"
             "not be written; 2 usage error, or PLACE cannot be read.\n",

@@ -1,17 +1,85 @@
 #include "tools/backup/commands_backup.h"
 
+#include "base/amounts.h"
+#include "program/clock.h"
 #include "program/interrupt.h"
+#include "tools/backup/all_shards.h"
 #include "tools/backup/job.h"
 #include "tools/backup/notes.h"
+#include "tools/backup/set.h"
 
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { LOG_EVERY_MS_MIN = 100 };
+enum { LOG_EVERY_MS_MIN = 100, LOG_RETRY_MS = 1000, NS_PER_MS = 1000000 };
 
 static bool is_in_shell(const struct cli *cli)
 {
     return cli->output.out == cli->output.complaints;
+}
+
+/* backup_find_shards for a schedule, which survives an outage. Returns false after Ctrl-C. */
+static bool await_shards(struct cli *cli, const struct backup_plan *plan,
+                         const struct shard_directory **ret_directory)
+{
+    const uint64_t retry_ms = backup_plan_retry_ms(plan);
+    const uint64_t pause_ms = plan->log_every_ms == 0 ? retry_ms : least(retry_ms, LOG_RETRY_MS);
+    uint64_t silent_until_ns = 0;
+    for (int err; (err = backup_find_shards(cli, ret_directory)) != 0;) {
+        if (clock_now_ns() >= silent_until_ns && !cli_is_interrupted(cli)) {
+            (void)backup_show_failure(cli, err, kvapp_client_error(cli->client));
+            if (silent_until_ns == 0) {
+                cli_explain_failure(cli);
+            }
+            silent_until_ns = clock_now_ns() + retry_ms * NS_PER_MS;
+        }
+        if (!cli_wait_until(cli, clock_now_ns() + pause_ms * NS_PER_MS)) {
+            return false;
+        }
+        cli_read_login_again(cli);
+    }
+    return true;
+}
+
+static enum exit_status run_schedule(struct cli *cli, const struct backup_plan *plan)
+{
+    const struct shard_directory *directory;
+    if (!is_in_shell(cli)) {
+        /* The first process of a container would not even die of SIGTERM. */
+        interrupt_hold_all();
+    }
+    if (!await_shards(cli, plan, &directory)) {
+        return EXIT_DONE;
+    }
+    if (directory != NULL) {
+        return backup_all_shards(cli, plan, directory);
+    }
+    if (plan->log_every_ms != 0) {
+        return (enum exit_status)cli->backups->archive(cli, plan);
+    }
+    backup_schedule_run(cli, plan, NULL);
+    return EXIT_DONE;
+}
+
+static enum exit_status run_once(struct cli *cli, const struct backup_plan *plan,
+                                 struct backup_place *place)
+{
+    const struct shard_directory *directory;
+    const int err = backup_find_shards(cli, &directory);
+    if (err != 0) {
+        return backup_show_failure(cli, err, kvapp_client_error(cli->client));
+    }
+    if (directory != NULL) {
+        return backup_all_shards(cli, plan, directory);
+    }
+    struct backup_claim_state claim;
+    backup_claim_init(&claim, plan);
+    struct backup_job job = {
+        .cli = cli, .place = place, .keep = plan->keep, .claim = &claim, .may_make_room = true};
+    place->s3.interrupted = cli->interrupted;
+    const enum exit_status exit_status = backup_job_run(&job);
+    backup_claim_done(&claim);
+    return exit_status;
 }
 
 /* A folder or a bucket. What is wrong with it at the start ends the command, also with --every. */
@@ -23,30 +91,36 @@ static enum exit_status run_in_place(struct cli *cli, const struct backup_plan *
     }
     if (plan->every_ms != 0) {
         backup_place_done(&place);
-        if (!is_in_shell(cli)) {
-            /* The first process of a container would not even die of SIGTERM. */
-            interrupt_hold_all();
-        }
-        if (plan->log_every_ms != 0) {
-            return (enum exit_status)cli->backups->archive(cli, plan);
-        }
-        backup_schedule_run(cli, plan, NULL);
-        return EXIT_DONE;
+        return run_schedule(cli, plan);
     }
-    struct backup_claim_state claim;
-    backup_claim_init(&claim, plan);
-    struct backup_job job = {
-        .cli = cli, .place = &place, .keep = plan->keep, .claim = &claim, .may_make_room = true};
-    place.s3.interrupted = cli->interrupted;
-    const enum exit_status exit_status = backup_job_run(&job);
-    backup_claim_done(&claim);
+    const enum exit_status exit_status = run_once(cli, plan, &place);
     backup_place_done(&place);
     return exit_status;
 }
 
-/* A file, a pipe or a device. */
-static enum exit_status run_to_file(struct cli *cli, const char *name, bool force)
+/* What would be the file of a cluster without shards is the directory of a set. */
+static enum exit_status run_to_directory(struct cli *cli, const struct backup_plan *plan,
+                                         const struct shard_directory *directory)
 {
+    char error[BACKUP_ERROR_SIZE];
+    return backup_set_make_directory(plan->place, error, sizeof error)
+               ? backup_all_shards(cli, plan, directory)
+               : output_usage(&cli->output, "Error: %s", error);
+}
+
+/* A file, a pipe or a device. */
+static enum exit_status run_to_file(struct cli *cli, const struct backup_plan *plan, bool force)
+{
+    const char *name = plan->place;
+    struct backup_job job = {.cli = cli, .name = name};
+    struct stat about;
+    if (stat(name, &about) == 0 && S_ISDIR(about.st_mode)) {
+        const int err = backup_find_shards(cli, &job.shards);
+        if (err != 0 || job.shards != NULL) {
+            return err == 0 ? run_to_directory(cli, plan, job.shards)
+                            : backup_show_failure(cli, err, kvapp_client_error(cli->client));
+        }
+    }
     const struct destination_options options = {.force = force, .interrupted = cli->interrupted};
     char sentence[BACKUP_ERROR_SIZE];
     struct destination destination;
@@ -61,12 +135,12 @@ static enum exit_status run_to_file(struct cli *cli, const char *name, bool forc
         /* If the backup itself goes to standard output, the reply must go elsewhere. */
         FILE *out = cli->output.out;
         cli->output.out = destination.stream == STDOUT_FILENO ? cli->output.complaints : out;
-        struct backup_job job = {.cli = cli, .destination = &destination, .name = name};
+        job.destination = &destination;
         exit_status = backup_job_run(&job);
         cli->output.out = out;
     }
     destination_done(&destination);
-    return exit_status;
+    return job.shards != NULL ? run_to_directory(cli, plan, job.shards) : exit_status;
 }
 
 enum exit_status commands_backup_run(struct cli *cli, const struct cli_call *call)
@@ -95,7 +169,7 @@ enum exit_status commands_backup_run(struct cli *cli, const struct cli_call *cal
     const enum exit_status exit_status =
         plan.every_ms != 0 || plan.keep != 0 || s3_is_url(name)
             ? run_in_place(cli, &plan)
-            : run_to_file(cli, name, options_number(call->options, OPTION_FORCE) != 0);
+            : run_to_file(cli, &plan, options_number(call->options, OPTION_FORCE) != 0);
     free(name);
     return exit_status;
 }

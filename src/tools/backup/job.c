@@ -7,7 +7,9 @@
 #include "tools/backup/job.h"
 
 #include "base/fixed_text.h"
+#include "client/client.h"
 #include "program/clock.h"
+#include "tools/backup/publisher.h"
 #include "tools/common/spool.h"
 
 #include <errno.h>
@@ -20,7 +22,7 @@ enum { NAMES_MAX = 64 /* names to try for one backup */ };
 /* One attempt to store the backup. */
 struct attempt {
     struct kvapp_backup backup;
-    const struct backup_job *job;
+    struct backup_job *job;
     uint64_t began_ns;
     const char *temporary; /* a path that opens `file` */
     int file;
@@ -86,13 +88,39 @@ static bool write_piece(struct kvapp_backup *backup, const void *bytes, size_t s
     return !attempt->is_interrupted;
 }
 
+int backup_find_shards(struct cli *cli, const struct shard_directory **ret_directory)
+{
+    *ret_directory = NULL;
+    if (cli->connection == NULL || cli->connection->options.has_shard) {
+        return 0;
+    }
+    const int err = client_shard_directory(cli->client, ret_directory);
+    return err == KV_ERR_MALFORMED || err == KV_ERR_VERSION ? 0 : err; /* from before shards */
+}
+
+/* A request for a backup names no shard, so the servers would not notice that it covers only one
+ * shard, or the wrong one. */
+static int check_shard(struct backup_job *job)
+{
+    struct cli *cli = job->cli;
+    if (cli->connection != NULL && cli->connection->options.has_shard) {
+        struct shard_report report = {0};
+        const int err = client_shard_report(cli->client, true, &report);
+        free(report.directory);
+        return err;
+    }
+    const int err = job->place == NULL ? backup_find_shards(cli, &job->shards) : 0;
+    return job->shards != NULL ? KV_ERR_WRONG_SHARD : err;
+}
+
 /* Writes the backup to the open file, verifies it and names it. Returns 0 or KV_ERR_*. */
 static int fetch(struct attempt *attempt, int file, const char *path)
 {
-    const struct cli *cli = attempt->job->cli;
+    struct cli *cli = attempt->job->cli;
     attempt->file = file;
     attempt->temporary = path;
-    const int err = kvapp_backup(cli->client, &attempt->backup);
+    int err = check_shard(attempt->job);
+    err = err != 0 ? err : kvapp_backup(cli->client, &attempt->backup);
     if (attempt->sentence[0] != '\0') {
         return KV_ERR_IO;
     }
@@ -197,14 +225,15 @@ static int spool_and_send(struct attempt *attempt, bool (*send)(struct attempt *
     return err;
 }
 
-static int store(const struct backup_job *job, struct attempt *attempt)
+static int store(struct backup_job *job, struct attempt *attempt)
 {
     const struct output *output = &job->cli->output;
     *attempt = (struct attempt){
         .backup = {.begin = begin_file, .piece = write_piece},
         .job = job,
         .began_ns = clock_now_ns(),
-        .shows_progress = isatty(STDERR_FILENO) == 1 && !output->json && !output->quiet,
+        .shows_progress =
+            isatty(STDERR_FILENO) == 1 && !output->json && !output->quiet && job->publisher == NULL,
     };
     int err;
     if (job->place != NULL) {
@@ -222,13 +251,14 @@ static int store(const struct backup_job *job, struct attempt *attempt)
 
 /* ---- old backups ---- */
 
-static struct backup_rotation rotation_of(const struct attempt *attempt)
+static struct backup_rotation rotation_of(const struct backup_job *job,
+                                          const struct backup_origin *origin)
 {
     return (struct backup_rotation){
-        .place = attempt->job->place,
-        .functions = attempt->job->cli->backups,
-        .origin = attempt->origin,
-        .cli = attempt->job->companion == NULL ? attempt->job->cli : NULL,
+        .place = job->place,
+        .functions = job->cli->backups,
+        .origin = *origin,
+        .cli = job->companion == NULL ? job->cli : NULL,
     };
 }
 
@@ -266,7 +296,7 @@ static bool make_room(struct backup_job *job, const struct attempt *attempt)
     if (job->claim->shared.count == BACKUPS_ALL) {
         return false;
     }
-    struct backup_rotation rotation = rotation_of(attempt);
+    struct backup_rotation rotation = rotation_of(job, &attempt->origin);
     if (rotation.origin.cluster_id == 0) { /* There was no room even for an empty file. */
         rotation.origin = ask_origin(job->cli);
     }
@@ -293,23 +323,24 @@ static void add_cure_for_full(const struct backup_job *job, struct attempt *atte
                                   : ": it needs space for at least two backups");
 }
 
-static int trim(struct attempt *attempt)
+static int trim(const struct backup_job *job, char error[BACKUP_ERROR_SIZE])
 {
-    const struct backup_job *job = attempt->job;
-    struct backup_rotation rotation = rotation_of(attempt);
-    const struct backup_facts stored = {.origin = attempt->origin, .index = attempt->backup.index};
+    struct backup_rotation rotation = rotation_of(job, &job->origin);
+    const struct backup_facts stored = {.origin = job->origin, .index = job->stored.index};
+    const int err =
+        job->publisher == NULL ? 0 : set_publisher_publish(job->publisher, job->cli, error);
     if ((job->companion != NULL &&
          !job->companion->on_stored(job->companion, job->place, &stored, &rotation.spare_count)) ||
-        job->keep == 0) {
-        return 0;
+        job->keep == 0 || err != 0) {
+        return err == KV_ERR_NOT_FOUND ? 0 : err;
     }
     backup_notes_claim(job->cli, job->place, job->claim);
     rotation.span_ms = job->claim->shared.span_ms;
-    if (backup_rotation_trim(&rotation, attempt->name, job->claim->shared.count) >= 0) {
-        return 0;
+    if (backup_rotation_trim(&rotation, job->stored.name, job->claim->shared.count) < 0) {
+        memcpy(error, job->place->error, sizeof job->place->error);
+        return KV_ERR_IO;
     }
-    memcpy(attempt->sentence, job->place->error, sizeof job->place->error);
-    return KV_ERR_IO;
+    return job->publisher == NULL ? 0 : set_publisher_trim(job->publisher, job->cli, error);
 }
 
 static void note_what_stays(const struct backup_job *job)
@@ -356,13 +387,41 @@ static void print_success(const struct backup_job *job, const struct attempt *at
 {
     struct output *output = &job->cli->output;
     char *path = job->place == NULL ? NULL : backup_place_path(job->place, attempt->name);
+    flockfile(output->out); /* The shards of a schedule have a thread each. */
     if (path != NULL && !output->json) {
         (void)fprintf(output->out, "%s: ", path);
     }
     output_backup(output, path != NULL ? path : job->name, attempt->backup.size,
                   attempt->backup.index);
     (void)fflush(output->out);
+    funlockfile(output->out);
     free(path);
+}
+
+enum exit_status backup_show_failure(struct cli *cli, int err, const char *detail)
+{
+    char text[2 * BACKUP_ERROR_SIZE];
+    if (cli->connection != NULL && cli->connection->options.has_shard) {
+        (void)snprintf(text, sizeof text, "shard %" PRIu32 "%s%.2000s",
+                       cli->connection->options.shard, detail[0] == '\0' ? "" : ": ", detail);
+        detail = text;
+    }
+    FILE *out = cli->output.json ? cli->output.out : cli->output.complaints;
+    flockfile(out);
+    output_failure(&cli->output, slice_of(NULL, 0), &(struct kvapp_reply){.status = err}, detail);
+    funlockfile(out);
+    (void)fflush(cli->output.out);
+    return output_exit_status(err);
+}
+
+enum exit_status backup_job_trim(struct backup_job *job)
+{
+    char error[BACKUP_ERROR_SIZE];
+    const int err = trim(job, error);
+    if (!job->cli->output.quiet) {
+        note_what_stays(job);
+    }
+    return err == 0 ? EXIT_DONE : backup_show_failure(job->cli, err, error);
 }
 
 enum exit_status backup_job_run(struct backup_job *job)
@@ -370,6 +429,9 @@ enum exit_status backup_job_run(struct backup_job *job)
     struct cli *cli = job->cli;
     struct attempt attempt;
     int err = store(job, &attempt);
+    if (job->shards != NULL) {
+        return EXIT_USAGE;
+    }
     if (attempt.is_full && job->keep > 0 && job->may_make_room && make_room(job, &attempt)) {
         err = store(job, &attempt);
     }
@@ -381,17 +443,19 @@ enum exit_status backup_job_run(struct backup_job *job)
         backup_notes_done(cli, job->place == NULL ? "" : job->place->identity, job->every_ms,
                           attempt.began_ns);
         print_success(job, &attempt);
-        err = trim(&attempt);
+        job->origin = attempt.origin;
+        job->stored = (struct placed_backup){
+            .time = attempt.name_time, .index = attempt.backup.index, .size = attempt.backup.size};
+        memcpy(job->stored.name, attempt.name, sizeof attempt.name);
+        err = job->defers_trim ? 0 : trim(job, attempt.sentence);
     }
     if (job->place != NULL && !cli->output.quiet) {
         note_what_stays(job);
     }
-    if (err != 0) {
-        const char *detail =
-            attempt.sentence[0] != '\0' ? attempt.sentence : kvapp_client_error(cli->client);
-        output_failure(&cli->output, slice_of(NULL, 0), &(struct kvapp_reply){.status = err},
-                       attempt.is_interrupted ? "interrupted" : detail);
-        (void)fflush(cli->output.out);
+    if (err == 0) {
+        return EXIT_DONE;
     }
-    return output_exit_status(err);
+    const char *detail =
+        attempt.sentence[0] != '\0' ? attempt.sentence : kvapp_client_error(cli->client);
+    return backup_show_failure(cli, err, attempt.is_interrupted ? "interrupted" : detail);
 }

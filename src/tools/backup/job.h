@@ -6,6 +6,8 @@
 #include "tools/backup/notes.h"
 #include "tools/shell/commands.h"
 
+struct shard_directory;
+
 struct backup_job {
     struct cli *cli;
     /* The backup is stored in `place` under a generated name. If `place` is NULL, it goes to
@@ -18,13 +20,28 @@ struct backup_job {
     uint64_t every_ms;                /* 0: this is a single backup */
     bool may_make_room; /* If the place is full, may keep fewer than `keep` backups. */
     struct backup_companion *companion; /* may be NULL */
+    struct set_publisher *publisher;    /* may be NULL */
+    bool defers_trim; /* Old backups stay until the caller calls backup_job_trim. */
 
     /* Results: */
     bool is_stored; /* even if deleting old backups failed afterwards */
     bool has_made_room;
+    struct placed_backup stored; /* only in a place */
+    struct backup_origin origin; /* the same */
+    /* Set if a single destination cannot take the backup. Nothing was stored or printed then. */
+    const struct shard_directory *shards;
 };
 
 /* Prints the result, and returns the exit status. */
 enum exit_status backup_job_run(struct backup_job *job);
+
+/* For a stored backup with `defers_trim`. Prints any failure, and returns the exit status. */
+enum exit_status backup_job_trim(struct backup_job *job);
+
+/* Sets the client's directory if a backup must cover several shards, and NULL otherwise. */
+int backup_find_shards(struct cli *cli, const struct shard_directory **ret_directory);
+
+/* Prints a failure, with the number of the shard if the client has one. Returns the exit status. */
+enum exit_status backup_show_failure(struct cli *cli, int err, const char *detail);
 
 #endif

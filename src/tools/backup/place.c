@@ -20,16 +20,22 @@ enum { UPLOAD_S_MAX = 24 * 3600 }; /* An older upload that is not complete was g
 
 /* ---- names ---- */
 
-void backup_place_write_name(char name[BACKUP_NAME_SIZE], time_t time, uint64_t index)
+void backup_place_write_name_with(char name[BACKUP_NAME_SIZE], time_t time, uint64_t index,
+                                  const char *suffix)
 {
     struct tm parts;
     char text[32];
     (void)gmtime_r(&time, &parts);
     (void)strftime(text, sizeof text, "%Y%m%dT%H%M%SZ", &parts);
-    (void)snprintf(name, BACKUP_NAME_SIZE, NAME_START "%s-%" PRIu64 ".backup", text, index);
+    (void)snprintf(name, BACKUP_NAME_SIZE, NAME_START "%s-%" PRIu64 "%s", text, index, suffix);
 }
 
-bool backup_place_read_name(const char *name, struct placed_backup *ret_backup)
+void backup_place_write_name(char name[BACKUP_NAME_SIZE], time_t time, uint64_t index)
+{
+    backup_place_write_name_with(name, time, index, BACKUP_SUFFIX);
+}
+
+static bool read_name(const char *name, const char *suffix, struct placed_backup *ret_backup)
 {
     struct tm parts = {0};
     const char *at = strptime(name, NAME_START "%Y%m%dT%H%M%SZ-", &parts);
@@ -37,12 +43,17 @@ bool backup_place_read_name(const char *name, struct placed_backup *ret_backup)
         return false;
     }
     struct placed_backup found = {.time = timegm(&parts), .index = strtoull(at, NULL, 10)};
-    backup_place_write_name(found.name, found.time, found.index);
+    backup_place_write_name_with(found.name, found.time, found.index, suffix);
     if (strcmp(found.name, name) != 0) {
         return false;
     }
     *ret_backup = found;
     return true;
+}
+
+bool backup_place_read_name(const char *name, struct placed_backup *ret_backup)
+{
+    return read_name(name, BACKUP_SUFFIX, ret_backup);
 }
 
 char *backup_place_path(const struct backup_place *place, const char *name)
@@ -116,11 +127,18 @@ void backup_place_done(struct backup_place *place)
 
 /* ---- the backups that are there ---- */
 
+struct listing {
+    const char *suffix;
+    struct placed_backups list;
+};
+
 static void add_to_list(void *context, const char *name, uint64_t size)
 {
-    struct placed_backups *list = context;
+    struct listing *listing = context;
+    struct placed_backups *list = &listing->list;
     struct placed_backup found;
-    if (backup_place_read_name(name, &found)) {
+    list->has_manifests |= read_name(name, MANIFEST_SUFFIX, &found);
+    if (read_name(name, listing->suffix, &found)) {
         found.size = size;
         list->at = memory_make_room(list->at, list->count, &list->capacity, sizeof *list->at);
         list->at[list->count++] = found;
@@ -159,15 +177,21 @@ bool backup_place_each(struct backup_place *place, const char *directory, const 
     return is_listed;
 }
 
-bool backup_place_list(struct backup_place *place, struct placed_backups *ret_list)
+bool backup_place_list_with(struct backup_place *place, const char *suffix,
+                            struct placed_backups *ret_list)
 {
-    struct placed_backups list = {0};
-    if (!backup_place_each(place, "", NAME_START, add_to_list, &list)) {
-        free(list.at);
+    struct listing listing = {.suffix = suffix};
+    if (!backup_place_each(place, "", NAME_START, add_to_list, &listing)) {
+        free(listing.list.at);
         return false;
     }
-    *ret_list = list;
+    *ret_list = listing.list;
     return true;
+}
+
+bool backup_place_list(struct backup_place *place, struct placed_backups *ret_list)
+{
+    return backup_place_list_with(place, BACKUP_SUFFIX, ret_list);
 }
 
 const struct placed_backup *placed_backups_newest(const struct placed_backups *list, time_t until)
@@ -182,6 +206,15 @@ const struct placed_backup *placed_backups_newest(const struct placed_backups *l
     return newest;
 }
 
+struct placed_backup placed_backups_take_newest(struct placed_backups *list)
+{
+    const struct placed_backup *newest = placed_backups_newest(list, INT64_MAX);
+    CHECK(newest != NULL);
+    const struct placed_backup taken = *newest;
+    list->at[newest - list->at] = list->at[--list->count];
+    return taken;
+}
+
 char *backup_place_find_newest(struct backup_place *place)
 {
     struct placed_backups list;
@@ -190,7 +223,12 @@ char *backup_place_find_newest(struct backup_place *place)
     }
     /* The clock of this machine may be a little behind that of the one which took the backup. */
     const struct placed_backup *newest = placed_backups_newest(&list, INT64_MAX);
-    if (newest == NULL) {
+    if (newest == NULL && list.has_manifests) {
+        (void)snprintf(place->error, sizeof place->error,
+                       "%.200s has the backups of a sharded cluster. Restore needs --shard, or a "
+                       "machine's --config. One shard's newest backup is in %.200s/shard-N",
+                       place->name, place->name);
+    } else if (newest == NULL) {
         (void)snprintf(place->error, sizeof place->error, "%s: %s", place->name,
                        place->is_bucket ? "no such object, and no backups under this prefix"
                                         : "the directory contains no scheduled backups; specify a "

@@ -19,6 +19,9 @@
 
 #include <time.h>
 
+#define BACKUP_SUFFIX ".backup"
+#define MANIFEST_SUFFIX ".manifest" /* set.h */
+
 enum { BACKUP_NAME_SIZE = 64, BACKUP_ERROR_SIZE = 1024 };
 
 struct backup_place {
@@ -45,6 +48,7 @@ struct placed_backups {
     struct placed_backup *at;
     size_t count;
     size_t capacity;
+    bool has_manifests; /* The place is that of a sharded cluster. */
 };
 
 /* Checks that the directory exists, or reads the settings of the bucket. There is nothing to
@@ -53,6 +57,8 @@ bool backup_place_init(struct backup_place *place, const char *word);
 void backup_place_done(struct backup_place *place);
 
 void backup_place_write_name(char name[BACKUP_NAME_SIZE], time_t time, uint64_t index);
+void backup_place_write_name_with(char name[BACKUP_NAME_SIZE], time_t time, uint64_t index,
+                                  const char *suffix);
 
 /* Parses what backup_place_write_name has written. Returns false for any other name. */
 bool backup_place_read_name(const char *name, struct placed_backup *ret_backup);
@@ -72,9 +78,15 @@ bool backup_place_each(struct backup_place *place, const char *directory, const 
 
 /* Lists the regular files or objects that have the name of a backup, in any order. */
 bool backup_place_list(struct backup_place *place, struct placed_backups *ret_list);
+/* The same for names with another suffix. */
+bool backup_place_list_with(struct backup_place *place, const char *suffix,
+                            struct placed_backups *ret_list);
 
 /* Returns the backup with the latest time that is not after `until`, or NULL. */
 const struct placed_backup *placed_backups_newest(const struct placed_backups *list, time_t until);
+
+/* Removes the newest backup from a list that is not empty, and returns it. */
+struct placed_backup placed_backups_take_newest(struct placed_backups *list);
 
 /* Returns the path or URL of the newest backup, which the caller frees; or NULL. */
 char *backup_place_find_newest(struct backup_place *place);

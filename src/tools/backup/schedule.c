@@ -25,8 +25,7 @@ enum {
 
 struct schedule {
     struct cli *cli;
-    uint64_t every_ms;
-    uint64_t keep;
+    const struct backup_plan *plan;
     struct backup_claim_state claim;
     struct backup_companion *companion;
     bool is_extra; /* The companion has asked for this round. */
@@ -37,10 +36,9 @@ struct schedule {
     bool has_explained; /* The notes about a failure were printed. */
 };
 
-/* The pause after a failure. */
-static uint64_t retry_ms(const struct schedule *schedule)
+uint64_t backup_plan_retry_ms(const struct backup_plan *plan)
 {
-    return least(schedule->every_ms / 4, RETRY_MS_MAX);
+    return least(plan->every_ms / 4, RETRY_MS_MAX);
 }
 
 /* Returns the time until the next backup is due, by the names of those in the place. */
@@ -62,8 +60,9 @@ static uint64_t wait_ms_for(struct schedule *schedule, struct backup_place *plac
 {
     struct cli *cli = schedule->cli;
     uint64_t wait_ms;
-    const bool is_told = backup_notes_ask_turn(cli, place->identity, schedule->every_ms, &wait_ms);
-    wait_ms = is_told ? wait_ms : wait_by_names_ms(place, schedule->every_ms);
+    const bool is_told =
+        backup_notes_ask_turn(cli, place->identity, schedule->plan->every_ms, &wait_ms);
+    wait_ms = is_told ? wait_ms : wait_by_names_ms(place, schedule->plan->every_ms);
     if (!schedule->has_spoken && wait_ms >= SPOKEN_WAIT_MS_MIN && !cli->output.quiet) {
         char text[DURATION_TEXT_SIZE];
         (void)fprintf(cli->remarks,
@@ -72,7 +71,7 @@ static uint64_t wait_ms_for(struct schedule *schedule, struct backup_place *plac
                       place->name, number_describe_duration(wait_ms, text));
     }
     schedule->has_spoken = true;
-    return is_told ? wait_ms : least(wait_ms, retry_ms(schedule));
+    return is_told ? wait_ms : least(wait_ms, backup_plan_retry_ms(schedule->plan));
 }
 
 /* Takes a backup if it is time. Returns when the next round begins. */
@@ -87,24 +86,26 @@ static uint64_t run_round(struct schedule *schedule, struct backup_place *place)
     struct backup_job job = {
         .cli = schedule->cli,
         .place = place,
-        .keep = schedule->keep,
+        .keep = schedule->plan->keep,
         .claim = &schedule->claim,
-        .every_ms = schedule->every_ms,
+        .every_ms = schedule->plan->every_ms,
         .may_make_room = began_ns >= schedule->make_room_ns,
         .companion = schedule->companion,
+        .publisher = schedule->plan->publisher,
     };
     if (backup_job_run(&job) == EXIT_NO_ANSWER && !schedule->has_explained) {
         schedule->has_explained = true;
         cli_explain_failure(schedule->cli);
     }
-    const uint64_t next_ns = began_ns + schedule->every_ms * NS_PER_MS;
+    const uint64_t next_ns = began_ns + schedule->plan->every_ms * NS_PER_MS;
     if (job.is_stored) {
         return next_ns;
     }
     schedule->make_room_ns = job.has_made_room ? next_ns : schedule->make_room_ns;
     /* A bucket may ask for a longer pause, but it cannot suspend the backups. */
-    const uint64_t asked_ms = least(place->s3.retry_after_s, schedule->every_ms / 1000) * 1000;
-    const uint64_t pause_ms = asked_ms > retry_ms(schedule) ? asked_ms : retry_ms(schedule);
+    const uint64_t asked_ms =
+        least(place->s3.retry_after_s, schedule->plan->every_ms / 1000) * 1000;
+    const uint64_t pause_ms = larger(asked_ms, backup_plan_retry_ms(schedule->plan));
     return clock_now_ns() + pause_ms * NS_PER_MS;
 }
 
@@ -127,8 +128,7 @@ static bool await_round(struct schedule *schedule, uint64_t next_ns)
 void backup_schedule_run(struct cli *cli, const struct backup_plan *plan,
                          struct backup_companion *companion)
 {
-    struct schedule schedule = {
-        .cli = cli, .every_ms = plan->every_ms, .keep = plan->keep, .companion = companion};
+    struct schedule schedule = {.cli = cli, .plan = plan, .companion = companion};
     uint64_t next_ns = 0;
     backup_claim_init(&schedule.claim, plan);
     while (await_round(&schedule, next_ns)) {
@@ -141,7 +141,7 @@ void backup_schedule_run(struct cli *cli, const struct backup_plan *plan,
         } else {
             (void)output_usage(&cli->output, "Error: %s", place.error);
             (void)fflush(cli->output.out);
-            next_ns = clock_now_ns() + retry_ms(&schedule) * NS_PER_MS;
+            next_ns = clock_now_ns() + backup_plan_retry_ms(plan) * NS_PER_MS;
         }
         if (companion != NULL) {
             companion->on_round(companion, schedule.claim.shared);

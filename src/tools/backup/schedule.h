@@ -5,12 +5,15 @@
 #include "tools/backup/rotation.h"
 #include "tools/shell/commands.h"
 
+struct set_publisher;
+
 struct backup_plan {
     const char *place; /* as the user has written it */
     uint64_t every_ms;
-    uint64_t keep;         /* 0: all backups stay */
-    uint64_t log_every_ms; /* 0: the log is not archived */
-    uint64_t every_bytes;  /* of archived log between two backups */
+    uint64_t keep;                   /* 0: all backups stay */
+    uint64_t log_every_ms;           /* 0: the log is not archived */
+    uint64_t every_bytes;            /* of archived log between two backups */
+    struct set_publisher *publisher; /* NULL unless the place is a shard's part of a set */
 };
 
 /* Lets the log archive (tools/archive) take part in the schedule. */
@@ -24,6 +27,9 @@ struct backup_companion {
     /* Called after each round, whether it attempted a backup or left that to another process. */
     void (*on_round)(struct backup_companion *companion, struct backup_retention retention);
 };
+
+/* Returns the pause after a failure. */
+uint64_t backup_plan_retry_ms(const struct backup_plan *plan);
 
 /* Takes backups until SIGINT or SIGTERM. Continues after any failure. `companion` may be NULL. */
 void backup_schedule_run(struct cli *cli, const struct backup_plan *plan,

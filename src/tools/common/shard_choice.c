@@ -93,3 +93,19 @@ bool shard_choice_apply(struct cli_connection *connection)
     kvapp_client_free(client);
     return is_valid;
 }
+
+void shard_choice_pin(struct kvapp_client_options *options, const struct shard_directory *directory,
+                      size_t shard, char list[SHARD_LIST_SIZE])
+{
+    const size_t listed = address_list_count_shards(options->cluster);
+    options->has_shard = true;
+    options->shard = (uint32_t)shard;
+    if (listed == 1 || shard >= listed) {
+        struct buf members = {0};
+        shard_row_put_cluster(&directory->rows[shard], &members);
+        text_copy(list, SHARD_LIST_SIZE, slice_of_string((const char *)members.data));
+        buf_done(&members);
+        options->cluster = list;
+        options->client_port_offset = directory->rows[shard].client_port_offset;
+    }
+}

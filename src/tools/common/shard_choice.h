@@ -5,6 +5,8 @@
 #include "base/limits.h"
 #include "kvapp/client.h"
 
+struct shard_directory;
+
 enum { SHARD_LIST_SIZE = MEMBERS_MAX * (ADDRESS_SIZE_MAX + 24) };
 
 struct cli_connection;
@@ -16,5 +18,10 @@ struct cli_connection;
  * If no server replies, the first request will say why.
  */
 bool shard_choice_apply(struct cli_connection *connection);
+
+/* Makes the options those of one shard. Unless they list that shard among several, its members come
+ * from the directory, and are stored in `list`. */
+void shard_choice_pin(struct kvapp_client_options *options, const struct shard_directory *directory,
+                      size_t shard, char list[SHARD_LIST_SIZE]);
 
 #endif

@@ -59,6 +59,10 @@ static const char *describe_stranger(const uint8_t *bytes, size_t size)
         {{0x28, 0xb5, 0x2f, 0xfd},
          4,
          "is compressed with zstd; decompress it first, or pipe the decompressed data to \"-\""},
+        {{'{', '"', 'f', 'o'},
+         4,
+         "may be the manifest of a sharded cluster's backup, which `kvapp restore` takes with "
+         "--shard or a machine's --config"},
         {{0xfd, '7', 'z', 'X'},
          4,
          "is compressed with xz; decompress it first, or pipe the decompressed data to \"-\""},
@@ -114,7 +118,8 @@ enum snapshot_step blocking_snapshot_next(struct blocking_snapshot *reading)
     return step;
 }
 
-static int verify_with(struct io *io, const char *path, char *error, size_t error_size)
+static int verify_with(struct io *io, const char *path, backup_chunk_fn each, void *context,
+                       char *error, size_t error_size)
 {
     struct blocking_snapshot reading;
     struct snapshot_header header;
@@ -127,6 +132,9 @@ static int verify_with(struct io *io, const char *path, char *error, size_t erro
     enum snapshot_step step = SNAPSHOT_CHUNK;
     while (step == SNAPSHOT_CHUNK) {
         step = blocking_snapshot_next(&reading);
+        if (step == SNAPSHOT_CHUNK && each != NULL) {
+            each(context, buf_slice(&walk->raw));
+        }
     }
     if (step == SNAPSHOT_BAD) {
         (void)snprintf(error, error_size, "%s: damaged at offset %" PRIu64 ": %s", path,
@@ -187,13 +195,19 @@ bool backup_read_facts(struct slice bytes, struct backup_facts *ret_facts)
 
 int backup_verify(const char *path, char *error, size_t error_size)
 {
+    return backup_verify_each(path, NULL, NULL, error, error_size);
+}
+
+int backup_verify_each(const char *path, backup_chunk_fn each, void *context, char *error,
+                       size_t error_size)
+{
     char reason[256];
     struct io *io = NULL;
     int err = io_new(IO_BACKEND_PORTABLE, reason, sizeof reason, &io);
     if (err != 0) {
         return EXPLAINED(err, error, error_size, "%s: cannot be verified: %s", path, reason);
     }
-    err = verify_with(io, path, error, error_size);
+    err = verify_with(io, path, each, context, error, error_size);
     io_free(io);
     return err == KV_ERR_INVALID ? KV_ERR_DAMAGED : err;
 }

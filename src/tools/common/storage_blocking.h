@@ -46,6 +46,11 @@ enum snapshot_step blocking_snapshot_next(struct blocking_snapshot *reading);
  * backup) or KV_ERR_VERSION, with a message that begins with the path. */
 int backup_verify(const char *path, char *error, size_t error_size);
 
+/* The same, and passes each uncompressed chunk of the state to `each`, unless that is NULL. */
+typedef void (*backup_chunk_fn)(void *context, struct slice chunk);
+int backup_verify_each(const char *path, backup_chunk_fn each, void *context, char *error,
+                       size_t error_size);
+
 /* ---- a data directory ---- */
 
 struct blocking_storage {

@@ -93,7 +93,7 @@ static const struct history_base *find_base(const struct history *history, const
 }
 
 static void report_range(const struct history *history, const struct history_range *range,
-                         const struct counting *counting)
+                         const struct counting *counting, const char *set)
 {
     const uint64_t last = range->last.index;
     printf("\nNot restored: the archived log has %s%" PRIu64
@@ -102,6 +102,11 @@ static void report_range(const struct history *history, const struct history_ran
            "directories instead:",
            counting->is_cut_short ? "at least " : "", counting->count,
            counting->count == 1 ? "" : "s", last, time_text_local(range->last.time_ms).text);
+    if (set != NULL) {
+        print_command("rewind", set);
+        printf(" --to-end --output end\n");
+        return;
+    }
     print_command("rewind", history->name);
     if (history->range_count > 1) {
         printf(" --chain %016" PRIx64, range->chain);
@@ -109,7 +114,7 @@ static void report_range(const struct history *history, const struct history_ran
     printf(" --to-revision %" PRIu64 " --output until-%" PRIu64 ".backup\n", last, last);
 }
 
-static void report(struct history *history, const char *name)
+static void report(struct history *history, const char *name, const char *set)
 {
     const struct history_base *base = find_base(history, name);
     if (base == NULL) {
@@ -131,7 +136,7 @@ static void report(struct history *history, const char *name)
     const size_t position = find_base(history, name)->range; /* A gap has changed the ranges. */
     const struct history_range *range = &history->ranges[position];
     if (counting.count > 0 || counting.is_cut_short) {
-        report_range(history, range, &counting);
+        report_range(history, range, &counting, set);
     }
     const bool is_newest = position + 1 == history->range_count;
     if (range->ends_at_gap || (!is_newest && range[1].cluster_id == range->cluster_id)) {
@@ -143,7 +148,7 @@ static void report(struct history *history, const char *name)
     }
 }
 
-void later_log_report(const char *backup)
+void later_log_report(const char *backup, const char *set)
 {
     struct placed_backup placed;
     char *place = find_place(backup, &placed);
@@ -155,7 +160,7 @@ void later_log_report(const char *backup)
             ? archive_history_open(place, ARCHIVE_CHECK_LAZILY, error, sizeof error)
             : NULL;
     if (history != NULL) {
-        report(history, placed.name);
+        report(history, placed.name, set);
     } else if (log != ARCHIVE_LOG_NONE) {
         report_unknown(place, error);
     }

@@ -6,8 +6,9 @@
 #define TOOLS_HISTORY_LATER_LOG_H
 
 /* If the backup at this path or URL is in an archive, prints how many later writes the log has, and
- * the rewind command that includes them. If that cannot be determined, prints why. */
-void later_log_report(const char *backup);
+ * the rewind command that includes them. If that cannot be determined, prints why. `set` is the
+ * place of the set that the backup belongs to, or NULL. */
+void later_log_report(const char *backup, const char *set);
 
 /* If the damaged backup is in an archive, prints the rewind command that does not need it. */
 void later_log_suggest_fallback(const char *backup);

@@ -3,6 +3,7 @@
 
 #include "tools/common/time_text.h"
 #include "tools/history/directory_history.h"
+#include "tools/history/shard_places.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -267,21 +268,9 @@ int inspection_finish(struct inspection *inspection, const char *name)
     return inspect_flush(name, status);
 }
 
-int inspect_main(const struct options *options)
+int inspect_place(const char *place, const struct options *options)
 {
     char error[OPTIONS_ERROR_SIZE];
-    if (options->argument_count != 1) {
-        return tool_error(
-            "inspect", EXIT_USAGE, "specify one data directory or archive%s",
-            options->argument_count > 1 && options_given(options, OPTION_PATTERN)
-                ? ", and quote the pattern so that the shell does not expand it: --pattern '*'"
-                : ": kvapp inspect PLACE");
-    }
-    bool both = options_given(options, OPTION_FROM) && options_given(options, OPTION_TO);
-    if (both && options_number(options, OPTION_FROM) > options_number(options, OPTION_TO)) {
-        return tool_error("inspect", EXIT_USAGE, "--from must not be greater than --to");
-    }
-    const char *place = (const char *)options->arguments[0].data;
     struct inspection inspection;
     if (inspect_is_search(options) ||
         inspection_open(&inspection, place, error, sizeof error) != 0) {
@@ -304,4 +293,32 @@ int inspect_main(const struct options *options)
         print_findings(&inspection);
     }
     return inspection_finish(&inspection, "inspect");
+}
+
+int inspect_main(const struct options *options)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    if (options->argument_count != 1) {
+        return tool_error(
+            "inspect", EXIT_USAGE, "specify one data directory or archive%s",
+            options->argument_count > 1 && options_given(options, OPTION_PATTERN)
+                ? ", and quote the pattern so that the shell does not expand it: --pattern '*'"
+                : ": kvapp inspect PLACE");
+    }
+    bool both = options_given(options, OPTION_FROM) && options_given(options, OPTION_TO);
+    if (both && options_number(options, OPTION_FROM) > options_number(options, OPTION_TO)) {
+        return tool_error("inspect", EXIT_USAGE, "--from must not be greater than --to");
+    }
+    const char *place = (const char *)options->arguments[0].data;
+    struct shard_places places;
+    int exit_status;
+    if (!shard_places_find(&places, place, error, sizeof error) ||
+        (places.count != 0 && !shard_places_check_options(options, error, sizeof error))) {
+        exit_status = tool_error("inspect", EXIT_USAGE, "%s", error);
+    } else {
+        exit_status =
+            places.count == 0 ? inspect_place(place, options) : inspect_shards(&places, options);
+    }
+    shard_places_done(&places);
+    return exit_status;
 }

@@ -4,7 +4,9 @@
  *     inspect.c           prints an inspection as text; inspect_json.c: as JSON
  *     inspect_history.c   restorable ranges and searches, also for archives
  *     suggestion.c        the undo and rewind commands that follow a search
- *     verify.c            prints the findings; verify_archive.c: those of an archive
+ *     inspect_shards.c    repeats the inspection for each shard
+ *     verify.c            prints the findings; verify_archive.c: those of an archive;
+ *                         verify_shards.c: those of several shards
  */
 #ifndef TOOLS_INSPECT_INSPECT_H
 #define TOOLS_INSPECT_INSPECT_H
@@ -14,11 +16,18 @@
 #include "tools/inspection/inspection.h"
 
 struct history;
+struct shard_places;
 
 /* Both return the exit status of the program: EXIT_FAILED if there are findings, and EXIT_USAGE
  * also for a path that is not a data directory, and for output errors. */
 int inspect_main(const struct options *options);
 int verify_main(const struct options *options);
+
+/* The same for the place of one cluster or shard. */
+int inspect_place(const char *place, const struct options *options);
+int verify_place(const char *word, const struct options *options);
+
+int inspect_shards(const struct shard_places *places, const struct options *options);
 
 /* Whether the options ask for a search of the writes. */
 bool inspect_is_search(const struct options *options);

@@ -39,6 +39,9 @@ static void print_place(const struct suggestion *suggestion, const struct histor
 {
     printf("    kvapp %s", subcommand);
     shell_quote_print_path(stdout, history->name);
+    if (options_given(suggestion->options, OPTION_SHARD)) {
+        printf(" --shard %" PRIu64, options_number(suggestion->options, OPTION_SHARD));
+    }
     if (history->range_count > 1 && suggestion->chain != 0) {
         printf(" --chain %016" PRIx64, suggestion->chain);
     }

@@ -4,12 +4,14 @@
 #include "tools/backup/backup_file.h"
 #include "tools/backup/place.h"
 #include "tools/common/exit_status.h"
+#include "tools/common/shard_facts.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/history/archive_history.h"
 #include "tools/history/directory_history.h"
 #include "tools/history/log_replay.h"
 #include "tools/inspect/inspect.h"
 #include "tools/inspect/verify_archive.h"
+#include "tools/inspect/verify_shards.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -99,14 +101,19 @@ static int verify_opened(const struct backup_file *file)
         backup_file_name_it(file, error, sizeof error);
         return tool_error("verify", EXIT_USAGE, "%s", error);
     }
-    err = err != 0 ? err : backup_verify(file->path, error, sizeof error);
+    struct shard_facts facts;
+    err = err != 0 ? err : shard_facts_of_backup(file->path, &facts, error, sizeof error);
     if (err != 0) {
         backup_file_name_it(file, error, sizeof error);
         printf("%s; do not rely on this backup\n", error);
         return EXIT_FAILED;
     }
-    printf("%s: valid backup up to revision %" PRIu64 " of cluster %016" PRIx64 "\n", file->name,
+    printf("%s: valid backup up to revision %" PRIu64 " of cluster %016" PRIx64, file->name,
            header.index, header.cluster_id);
+    if (facts.count != 0) {
+        printf(", which is shard %zu of %zu", facts.number, facts.count);
+    }
+    printf("\n");
     return EXIT_DONE;
 }
 
@@ -185,20 +192,11 @@ static bool may_be_archive(const char *word)
     return false;
 }
 
-int verify_main(const struct options *options)
+int verify_place(const char *word, const struct options *options)
 {
-    if (options->argument_count != 1) {
-        return tool_error(
-            "verify", EXIT_USAGE,
-            "specify one data directory or backup: kvapp verify DIR, or kvapp verify FILE");
-    }
-    const char *word = (const char *)options->arguments[0].data;
     struct stat about;
     const bool is_data_directory =
         stat(word, &about) == 0 && S_ISDIR(about.st_mode) && !is_backup_directory(word);
-    if (options_given(options, OPTION_SKIP) && options_number(options, OPTION_APPLY) == 0) {
-        return tool_error("verify", EXIT_USAGE, "--skip needs --apply");
-    }
     char error[HISTORY_ERROR_SIZE];
     const enum archive_log log = may_be_archive(word)
                                      ? archive_history_find_log(word, error, sizeof error)
@@ -215,4 +213,28 @@ int verify_main(const struct options *options)
         return verify_directory(word, options);
     }
     return verify_backup(word, log == ARCHIVE_LOG_UNKNOWN ? error : NULL);
+}
+
+int verify_main(const struct options *options)
+{
+    if (options->argument_count != 1) {
+        return tool_error(
+            "verify", EXIT_USAGE,
+            "specify one data directory or backup: kvapp verify DIR, or kvapp verify FILE");
+    }
+    if (options_given(options, OPTION_SKIP) && options_number(options, OPTION_APPLY) == 0) {
+        return tool_error("verify", EXIT_USAGE, "--skip needs --apply");
+    }
+    const char *word = (const char *)options->arguments[0].data;
+    char error[HISTORY_ERROR_SIZE];
+    struct shard_places places;
+    int exit_status;
+    if (!shard_places_find(&places, word, error, sizeof error)) {
+        exit_status = tool_error("verify", EXIT_FAILED, "%s", error);
+    } else {
+        exit_status =
+            places.count == 0 ? verify_place(word, options) : verify_shards(&places, word, options);
+    }
+    shard_places_done(&places);
+    return exit_status;
 }

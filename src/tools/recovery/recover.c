@@ -14,6 +14,7 @@
 #include "protocol/peer/membership.h"
 #include "state/machine/kv.h"
 #include "tools/common/exit_status.h"
+#include "tools/common/shard_facts.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/history/directory_history.h"
@@ -35,6 +36,8 @@ struct recovery {
     struct blocking_storage new;
     struct data_dir_replace replace;
     struct log_replay replay;
+    const struct options *options;
+    struct shard_facts shard; /* zero if a recovery is resumed */
 };
 
 static uint64_t new_cluster_id(struct recovery *recovery)
@@ -63,6 +66,14 @@ static int read_old(struct recovery *recovery)
                storage_last_index(recovery->old.storage)) {
         err = EXPLAINED(KV_ERR_DAMAGED, sentence, size, "%s: the log cannot be read to its end",
                         history->name);
+    } else {
+        const struct options *options = recovery->options;
+        const struct shard_facts wanted = {.number = options_number(options, OPTION_SHARD)};
+        recovery->shard = shard_facts_of(kv_map(recovery->replay.moment.state.kv));
+        if (options_given(options, OPTION_SHARD) &&
+            !shard_facts_check(recovery->shard, wanted, history->name, sentence, size)) {
+            err = KV_ERR_INVALID;
+        }
     }
     history_free(history);
     return err;
@@ -137,6 +148,10 @@ static int finish(struct recovery *recovery, const char *path)
            "--cluster, and --join. Then add servers with new ids and empty directories:\n"
            "`kvapp client member add`.\n",
            made.membership.members[0].address);
+    if (recovery->shard.count != 0 || options_given(recovery->options, OPTION_SHARD)) {
+        printf("This shard serves no keys until you run `kvapp client shard assemble`, with this\n"
+               "server as its only member in --cluster.\n");
+    }
     return EXIT_DONE;
 }
 
@@ -188,7 +203,7 @@ static int recover_afresh(struct recovery *recovery, const char *path,
 
 static int recover(const char *path, const struct options *options, const struct log_replay *replay)
 {
-    struct recovery recovery = {.replay = *replay};
+    struct recovery recovery = {.replay = *replay, .options = options};
     bool unfinished = false;
     if (data_dir_replace_init(&recovery.replace, path, "recovery", true) != 0 ||
         data_dir_replace_is_unfinished(&recovery.replace, &unfinished) != 0) {
@@ -206,7 +221,7 @@ static int recover(const char *path, const struct options *options, const struct
 /* Prints the command that does what was previewed, so it has all of the preview's options. */
 static void print_command(const char *path, const struct options *options)
 {
-    static const enum option_id repeated[] = {OPTION_BIND, OPTION_SKIP};
+    static const enum option_id repeated[] = {OPTION_BIND, OPTION_SKIP, OPTION_SHARD};
     printf("kvapp recover --yes");
     for (size_t i = 0; i < sizeof repeated / sizeof repeated[0]; i++) {
         if (options_given(options, repeated[i])) {

@@ -15,10 +15,15 @@
  *
  * The others vote for the first member, and then receive its snapshot. With --new-revision, all
  * members get the later state.
+ *
+ * A shard is restored like any cluster. Its new cluster id keeps it from serving, and from
+ * contacting other shards, until it is assembled (src/shards/README.md).
  */
 #include "tools/recovery/restore.h"
 
+#include "base/fixed_text.h"
 #include "base/hash.h"
+#include "base/memory.h"
 #include "config/config_file.h"
 #include "node/config.h"
 #include "program/data_record.h"
@@ -28,8 +33,9 @@
 #include "server/options.h"
 #include "state/commands/admin/trust.h"
 #include "state/machine/kv.h"
-#include "tools/backup/backup_file.h"
+#include "tools/backup/set_files.h"
 #include "tools/common/exit_status.h"
+#include "tools/common/shard_facts.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/history/later_log.h"
 #include "tools/inspection/inspection.h"
@@ -42,8 +48,10 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-/* A restore in progress. */
+/* The restore of one data directory. */
 struct restoring {
+    const struct options *options;
+    bool has_file;
     struct backup_file file;
     const char *directory;
     const struct config_file *config_file; /* NULL: none */
@@ -55,6 +63,7 @@ struct restoring {
     uint64_t revision; /* at which this member continues; 0: the first member will tell it */
     uint64_t cluster_id;
     struct data_dir_replace replace;
+    bool is_unfinished; /* The directory has the files of an interrupted restore. */
 };
 
 /* Reports an error in the backup. */
@@ -135,6 +144,13 @@ static int fill(struct restoring *restoring, struct blocking_storage *store,
     struct kv *kv = NULL;
     struct buf members = {0};
     int err = blocking_storage_load(store, reading, &kv);
+    const struct shard_facts shard =
+        err == 0 ? shard_facts_of(kv_map(kv)) : (struct shard_facts){0};
+    if (shard.count != 0 && !options_given(restoring->options, OPTION_SHARD)) {
+        err = EXPLAINED(KV_ERR_INVALID, store->sentence, sizeof store->sentence,
+                        "%s holds only shard %zu of %zu; restore it with --shard %zu",
+                        restoring->file.name, shard.number, shard.count, shard.number);
+    }
     if (err == 0) {
         buf_append_slice(&restoring->protections, trust_protections(kv_map(kv)));
         err = renew_state(restoring, kv, buf_slice(&reading->walk.membership), &members);
@@ -223,26 +239,55 @@ static int finish(struct restoring *restoring)
                           "list or server; empty the directory and run restore again",
                           restoring->directory);
     }
-    printf("%s: server %" PRIu64 " of the new cluster %016" PRIx64
+    printf("%s: ", restoring->directory);
+    if (options_given(restoring->options, OPTION_SHARD)) {
+        printf("shard %" PRIu64 ", ", options_number(restoring->options, OPTION_SHARD));
+    }
+    printf("server %" PRIu64 " of the new cluster %016" PRIx64
            ", with everything up to revision %" PRIu64 "\n",
-           restoring->directory, identity.node_id, identity.cluster_id, restoring->header.index);
+           identity.node_id, identity.cluster_id, restoring->header.index);
     if (restoring->file.chosen != NULL) {
         /* A newer backup may arrive before the next member is restored. */
         printf("Its file: %s\n", restoring->file.chosen);
     }
     print_members(&restoring->config.members);
-    if (restoring->config.members.count > 1) {
+    return EXIT_DONE;
+}
+
+static void print_next_steps(const struct restoring *all, size_t count,
+                             const struct backup_set *set)
+{
+    const bool has_shard = options_given(all->options, OPTION_SHARD);
+    bool has_others = false;
+    for (size_t i = 0; i < count; i++) {
+        has_others = has_others || all[i].config.members.count > 1;
+    }
+    if (set != NULL) {
+        printf("The manifest: %s\n", set->path);
+    }
+    if (has_others) {
         printf("Restore the same backup on the other servers, with the same list of members, and "
                "then start them all.\n"
                "If you have restored this file with these members before, first delete those data "
                "directories on all servers, because they have the same cluster id.\n");
     }
-    if (restoring->config.members.count > 1 && restoring->asked_revision == 0) {
-        printf("The cluster cannot start without server %" PRIu64 ", which is its first leader.\n",
-               first_member(restoring));
+    for (const struct restoring *one = all; one < all + count; one++) {
+        if (one->config.members.count == 1 || one->asked_revision != 0) {
+            continue;
+        }
+        if (has_shard) {
+            printf("Shard %" PRIu64, options_number(one->options, OPTION_SHARD));
+        }
+        printf("%s cannot start without server %" PRIu64 ", which is its first leader.\n",
+               has_shard ? "" : "The cluster", first_member(one));
     }
-    later_log_report(restoring->file.name);
-    return EXIT_DONE;
+    if (has_shard) {
+        printf("A restored shard serves no keys yet. When the servers of all shards are running, "
+               "run `kvapp client shard assemble`.\n");
+    }
+    for (size_t i = 0; i < count; i++) {
+        later_log_report(all[i].file.name, set == NULL ? NULL : set->place);
+    }
 }
 
 /* ---- the steps ---- */
@@ -288,26 +333,76 @@ static int read_header(struct restoring *restoring, char *error, size_t error_si
     return 0;
 }
 
-static int restore(struct restoring *restoring)
+/* Opens the backup, and checks that it is the right shard's. Returns an exit status. */
+static int open_backup(struct restoring *restoring, const char *word, const struct backup_set *set)
+{
+    char error[SERVER_MISTAKE_SIZE];
+    const struct options *options = restoring->options;
+    const char *cluster = options_string(options, OPTION_CLUSTER);
+    const size_t listed = cluster == NULL ? 1 : address_list_count_shards(cluster);
+    const struct shard_facts wanted = {.count = listed == 1 ? 0 : listed,
+                                       .number = options_number(options, OPTION_SHARD)};
+    if (set != NULL && (wanted.number >= set->manifest.count ||
+                        (wanted.count != 0 && wanted.count != set->manifest.count))) {
+        return tool_error("restore", EXIT_FAILED,
+                          "%s has %zu shards, and the new cluster must have the same number",
+                          set->path, set->manifest.count);
+    }
+    restoring->has_file =
+        set != NULL
+            ? backup_set_open_file(set, wanted.number, &restoring->file, error, sizeof error)
+            : backup_file_open(&restoring->file, word, error, sizeof error);
+    if (!restoring->has_file) {
+        return tool_error("restore", EXIT_FAILED, "%s", error);
+    }
+    if (set != NULL || !options_given(options, OPTION_SHARD)) {
+        return EXIT_DONE;
+    }
+    struct shard_facts found;
+    return shard_facts_of_backup(restoring->file.path, &found, error, sizeof error) == 0 &&
+                   shard_facts_check(found, wanted, restoring->file.name, error, sizeof error)
+               ? EXIT_DONE
+               : refuse_backup(restoring, error, sizeof error);
+}
+
+/* Makes all checks that need no new file. Returns an exit status. */
+static int prepare(struct restoring *restoring, const char *word, const struct backup_set *set)
 {
     char error[1024];
+    if (open_backup(restoring, word, set) != EXIT_DONE) {
+        return EXIT_FAILED;
+    }
+    encode_members(restoring);
     if (read_header(restoring, error, sizeof error) != 0) {
         return refuse_backup(restoring, error, sizeof error);
     }
     if (data_dir_replace_init(&restoring->replace, restoring->directory, "restore", false) != 0) {
         return tool_error("restore", EXIT_USAGE, "%s", restoring->replace.sentence);
     }
-    bool unfinished;
-    if (check_directory(restoring, &unfinished) != EXIT_DONE ||
-        (!unfinished && make(restoring) != EXIT_DONE)) {
+    return check_directory(restoring, &restoring->is_unfinished);
+}
+
+/* The shards of a machine share its file, so only the first one adds protections to it. */
+static int restore(struct restoring *restoring, bool is_first)
+{
+    if (!restoring->is_unfinished && make(restoring) != EXIT_DONE) {
         return EXIT_FAILED;
     }
     const struct slice protections = buf_slice(&restoring->protections);
-    restore_protections(restoring->config_file, protections);
-    return restore_revocations(restoring->config_file, protections, restoring->directory) ==
-                   EXIT_DONE
-               ? finish(restoring)
-               : EXIT_FAILED;
+    if (is_first) {
+        restore_protections(restoring->config_file, protections);
+    }
+    if (restore_revocations(restoring->config_file, protections, restoring->directory, is_first) !=
+            EXIT_DONE ||
+        finish(restoring) != EXIT_DONE) {
+        return EXIT_FAILED;
+    }
+    struct buf warning = {0};
+    if (!data_record_write(restoring->options, &warning)) {
+        (void)fprintf(stderr, "kvapp restore: %s\n", (const char *)warning.data);
+    }
+    buf_done(&warning);
+    return EXIT_DONE;
 }
 
 /* The options of a server that has joined do not name the other members. Without a list, that
@@ -330,6 +425,99 @@ static bool lacks_members(const struct options *options, char *error, size_t err
     return true;
 }
 
+static int read_options(struct restoring *restoring, const struct options *options)
+{
+    char error[SERVER_MISTAKE_SIZE];
+    if (lacks_members(options, error, sizeof error)) {
+        return tool_error("restore", EXIT_USAGE, "%s", error);
+    }
+    struct kvapp_node_options node;
+    kvapp_node_options_init(&node);
+    restoring->options = options;
+    restoring->directory = options_string(options, OPTION_DATA_DIR);
+    restoring->config_file = options->file;
+    restoring->asked_revision = options_number(options, OPTION_NEW_REVISION);
+    if (server_options_fill_member(options, &node, error, sizeof error) != 0 ||
+        node_config_init(&node, &restoring->config, error, sizeof error) != 0) {
+        static const bool about_members[OPTION_COUNT] = {
+            [OPTION_NODE_ID] = true, [OPTION_BIND] = true, [OPTION_CLUSTER] = true};
+        server_check_name_variables(options, about_members, error, sizeof error);
+        return tool_error("restore", EXIT_USAGE, "%s", error);
+    }
+    return EXIT_DONE;
+}
+
+/* A machine that has only some shards must not restore them from an incomplete set. */
+static int check_other_shards(const struct backup_set *set)
+{
+    char error[SERVER_MISTAKE_SIZE];
+    for (size_t i = 0; i < set->manifest.count; i++) {
+        if (!backup_set_check_header(set, i, error, sizeof error)) {
+            return tool_error("restore", EXIT_FAILED, "%s", error);
+        }
+    }
+    return EXIT_DONE;
+}
+
+static int restore_from(struct restoring *all, size_t count, const char *word, bool is_machine)
+{
+    char error[SERVER_MISTAKE_SIZE] = "";
+    struct backup_set opened;
+    const enum set_result result = options_given(all->options, OPTION_SHARD)
+                                       ? backup_set_open(&opened, word, error, sizeof error)
+                                       : SET_NONE;
+    const struct backup_set *set = result == SET_FOUND ? &opened : NULL;
+    if (result == SET_FAILED || (result == SET_NONE && is_machine && error[0] != '\0')) {
+        return tool_error("restore", EXIT_FAILED, "%s", error);
+    }
+    if (set == NULL && is_machine) {
+        return tool_error("restore", EXIT_FAILED,
+                          "found no manifest in %s; specify the directory that `kvapp client "
+                          "backup` has written for all shards, or one shard's file with --shard",
+                          word);
+    }
+    int exit_status = EXIT_DONE;
+    for (size_t i = 0; i < count && exit_status == EXIT_DONE; i++) {
+        exit_status = prepare(&all[i], word, set);
+    }
+    if (exit_status == EXIT_DONE && is_machine) {
+        exit_status = check_other_shards(set);
+    }
+    for (size_t i = 0; i < count && exit_status == EXIT_DONE; i++) {
+        exit_status = restore(&all[i], i == 0);
+    }
+    if (exit_status == EXIT_DONE) {
+        print_next_steps(all, count, set);
+    }
+    if (set != NULL) {
+        backup_set_close(&opened);
+    }
+    return exit_status;
+}
+
+/* Restores a data directory for each element of `servers`. */
+static int restore_servers(const struct options *servers, size_t count, bool is_machine)
+{
+    struct restoring *all = memory_new(count, sizeof *all);
+    int exit_status = EXIT_DONE;
+    for (size_t i = 0; i < count && exit_status == EXIT_DONE; i++) {
+        exit_status = read_options(&all[i], &servers[i]);
+    }
+    if (exit_status == EXIT_DONE) {
+        exit_status =
+            restore_from(all, count, (const char *)servers->arguments[0].data, is_machine);
+    }
+    for (size_t i = 0; i < count; i++) {
+        buf_done(&all[i].membership);
+        buf_done(&all[i].protections);
+        if (all[i].has_file) {
+            backup_file_close(&all[i].file);
+        }
+    }
+    free(all);
+    return exit_status;
+}
+
 int restore_main(const struct options *options)
 {
     for (const struct option_text *at = options->texts.warnings; at != NULL; at = at->next) {
@@ -338,37 +526,20 @@ int restore_main(const struct options *options)
     if (options->argument_count != 1) {
         return tool_error("restore", EXIT_USAGE, "specify one backup: kvapp restore FILE");
     }
-    char error[SERVER_MISTAKE_SIZE];
-    if (lacks_members(options, error, sizeof error)) {
-        return tool_error("restore", EXIT_USAGE, "%s", error);
+    const struct config_file *file = options->file;
+    if (!config_file_has_sections(file) || options_given(options, OPTION_SHARD)) {
+        return restore_servers(options, 1, false);
     }
-    struct kvapp_node_options node;
-    kvapp_node_options_init(&node);
-    struct restoring restoring = {
-        .directory = options_string(options, OPTION_DATA_DIR),
-        .config_file = options->file,
-        .asked_revision = options_number(options, OPTION_NEW_REVISION),
-    };
-    if (server_options_fill_member(options, &node, error, sizeof error) != 0 ||
-        node_config_init(&node, &restoring.config, error, sizeof error) != 0) {
-        static const bool about_members[OPTION_COUNT] = {
-            [OPTION_NODE_ID] = true, [OPTION_BIND] = true, [OPTION_CLUSTER] = true};
-        server_check_name_variables(options, about_members, error, sizeof error);
-        return tool_error("restore", EXIT_USAGE, "%s", error);
+    struct options *servers = memory_new(SHARDS_MAX, sizeof *servers);
+    size_t count = 0;
+    for (unsigned shard = config_file_next_shard(file, 0); shard < SHARDS_MAX;
+         shard = config_file_next_shard(file, shard + 1)) {
+        options_of_shard(options, shard, &servers[count++]);
     }
-    const char *word = (const char *)options->arguments[0].data;
-    if (!backup_file_open(&restoring.file, word, error, sizeof error)) {
-        return tool_error("restore", EXIT_FAILED, "%s", error);
+    const int exit_status = restore_servers(servers, count, true);
+    for (size_t i = 0; i < count; i++) {
+        options_done(&servers[i]);
     }
-    encode_members(&restoring);
-    int exit_status = restore(&restoring);
-    struct buf warning = {0};
-    if (exit_status == EXIT_DONE && !data_record_write(options, &warning)) {
-        (void)fprintf(stderr, "kvapp restore: %s\n", (const char *)warning.data);
-    }
-    buf_done(&warning);
-    buf_done(&restoring.membership);
-    buf_done(&restoring.protections);
-    backup_file_close(&restoring.file);
+    free(servers);
     return exit_status;
 }

@@ -41,7 +41,7 @@ static int write_facts(const char *directory, struct slice keys)
 }
 
 int restore_revocations(const struct config_file *file, struct slice recorded,
-                        const char *directory)
+                        const char *directory, bool warns)
 {
     struct revoked_file revoked = {0};
     int exit_status = file == NULL || revoked_file_open(&revoked, file->path)
@@ -56,7 +56,8 @@ int restore_revocations(const struct config_file *file, struct slice recorded,
         printf("Revoked keys that stay revoked: %zu, as listed in %s.\n",
                revoked.keys.size / KEY_HASH_SIZE, revoked.exists ? revoked.path : file->path);
     }
-    if (!has_list && !revoked.exists && (has_tls(file) || recorded_parse(recorded).tls.size > 0)) {
+    if (warns && !has_list && !revoked.exists &&
+        (has_tls(file) || recorded_parse(recorded).tls.size > 0)) {
         (void)fprintf(stderr,
                       "kvapp restore: certificates that were revoked after this backup are valid "
                       "again: once the cluster runs, run `kvapp client revoke reapply` on the "

@@ -9,10 +9,10 @@ struct config_file;
 /* In both functions, `file` is the server's configuration file or NULL, and `recorded` is the
  * backup's text of node/protections/recorded.h. */
 
-/* Stores the keys that were revoked after the backup in the data directory, or warns that they are
- * not known. Returns an exit status. */
+/* Stores the keys that were revoked after the backup in the data directory, or with `warns` says
+ * that they are not known. Returns an exit status. */
 int restore_revocations(const struct config_file *file, struct slice recorded,
-                        const char *directory);
+                        const char *directory, bool warns);
 
 /* Adds the missing protections to a file of `kvapp init` with the old CA. Otherwise warns. */
 void restore_protections(const struct config_file *file, struct slice recorded);

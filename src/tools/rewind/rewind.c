@@ -9,10 +9,12 @@
 #include "state/machine/kv.h"
 #include "storage/snapshot_format.h"
 #include "tools/common/exit_status.h"
+#include "tools/common/shard_facts.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
 #include "tools/history/history_place.h"
 #include "tools/history/log_replay.h"
+#include "tools/history/shard_places.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -27,6 +29,8 @@ struct rewinding {
     struct destination destination;
     FILE *out; /* for messages; standard output may be the backup */
     char error[HISTORY_ERROR_SIZE];
+    bool has_shard; /* The history must be that of `shard`. */
+    struct shard_facts shard;
 };
 
 /* ---- the backup ---- */
@@ -153,8 +157,25 @@ static void report(const struct rewinding *rewinding)
         (void)fprintf(out, " and %" PRIu64 " etcd %s at etcd revision %" PRId64, keys,
                       keys == 1 ? "key" : "keys", etcd_revision(kv_map(kv)));
     }
+    const struct shard_facts shard = shard_facts_of(kv_map(kv));
+    if (shard.count != 0) {
+        (void)fprintf(out, ", of shard %zu of %zu", shard.number, shard.count);
+    }
     (void)fputs("\n", out);
-    if (rewinding->destination.stream < 0) {
+}
+
+static void suggest_restore(const struct rewinding *rewinding)
+{
+    const struct kv *kv = rewinding->replay.moment.state.kv;
+    const struct shard_facts shard = shard_facts_of(kv_map(kv));
+    const uint64_t index = kv_applied_index(kv);
+    FILE *out = rewinding->out;
+    if (shard.count != 0) {
+        (void)fprintf(out, "\nTo restore it, on each member of shard %zu:\n\n    kvapp restore",
+                      shard.number);
+        shell_quote_print_path(out, rewinding->output);
+        (void)fprintf(out, " --shard %zu --config FILE\n", shard.number);
+    } else {
         (void)fputs("\nTo create a new single-node cluster from it:\n\n    kvapp restore", out);
         shell_quote_print_path(out, rewinding->output);
         (void)fprintf(out, " --data-dir rewound-%" PRIu64 "\n", index);
@@ -209,6 +230,14 @@ static bool load_moment(struct rewinding *rewinding, struct history *history)
             history_fail(history, "%s: the cluster had no data yet at that moment", history->name));
 }
 
+static bool is_right_shard(const struct rewinding *rewinding, struct history *history)
+{
+    return !rewinding->has_shard ||
+           shard_facts_check(shard_facts_of(kv_map(rewinding->replay.moment.state.kv)),
+                             rewinding->shard, history->name, history->error,
+                             sizeof history->error);
+}
+
 static int run(struct rewinding *rewinding, const char *place)
 {
     struct history *history = history_open(place, rewinding->error, sizeof rewinding->error);
@@ -217,16 +246,170 @@ static int run(struct rewinding *rewinding, const char *place)
     }
     const int stream = rewinding->destination.stream;
     int exit_status = EXIT_DONE;
-    if (!load_moment(rewinding, history)) {
+    if (!load_moment(rewinding, history) || !is_right_shard(rewinding, history)) {
         exit_status = history_report(history, "rewind");
     } else if (stream >= 0 ? write_backup(rewinding, stream) : write_file(rewinding)) {
         warn_if_incomplete(rewinding, history);
         report(rewinding);
+        if (stream < 0) {
+            suggest_restore(rewinding);
+        }
     } else {
         exit_status = tool_error("rewind", EXIT_FAILED, "%s", rewinding->error);
     }
     moment_done(&rewinding->replay.moment);
     history_free(history);
+    return exit_status;
+}
+
+static int rewind_one(struct rewinding *rewinding, const char *place, const struct options *options)
+{
+    char *error = rewinding->error;
+    const size_t size = sizeof rewinding->error;
+    const struct destination_options how = {.force = options_number(options, OPTION_FORCE) != 0};
+    if (!log_replay_init(&rewinding->replay, place, options, error, size) ||
+        !destination_find(&rewinding->destination, rewinding->output, &how, error, size)) {
+        return tool_error("rewind", EXIT_USAGE, "%s", error);
+    }
+    rewinding->out = rewinding->destination.stream == STDOUT_FILENO ? stderr : stdout;
+    rewinding->has_shard = options_given(options, OPTION_SHARD);
+    rewinding->shard.number = options_number(options, OPTION_SHARD);
+    const bool is_valid =
+        history_option_chain(options, "rewind", &rewinding->replay.moment.chain) &&
+        history_option_target(options, "rewind", rewinding->out, &rewinding->target);
+    const int exit_status = is_valid ? run(rewinding, place) : EXIT_USAGE;
+    destination_done(&rewinding->destination);
+    return exit_status;
+}
+
+/* ---- all shards ---- */
+
+/* Writes the loaded state into the set, and adds it to the manifest. */
+static bool write_shard(struct rewinding *rewinding, const struct backup_place *place,
+                        struct manifest *manifest)
+{
+    const struct moment *moment = &rewinding->replay.moment;
+    const struct kv *kv = moment->state.kv;
+    struct manifest_file *file = &manifest->files[rewinding->shard.number];
+    *file = (struct manifest_file){
+        .backup = {.time = (time_t)(kv_time_ms(kv) / 1000), .index = kv_applied_index(kv)},
+        .cluster_id = moment->range->cluster_id};
+    backup_place_write_name(file->backup.name, file->backup.time, file->backup.index);
+    manifest->origin = shard_facts_of(kv_map(kv)).origin;
+    char *path = backup_set_file_path(
+        &(struct backup_set){.place = place->name, .manifest = *manifest}, rewinding->shard.number);
+    const struct destination_options how = {.force = true}; /* It is from an interrupted run. */
+    struct stat about;
+    rewinding->output = path;
+    bool is_written = destination_find(&rewinding->destination, path, &how, rewinding->error,
+                                       sizeof rewinding->error);
+    if (is_written) {
+        is_written = write_file(rewinding);
+        destination_done(&rewinding->destination);
+        interrupt_release();
+    }
+    if (is_written) {
+        file->backup.size = stat(path, &about) == 0 ? (uint64_t)about.st_size : 0;
+        report(rewinding);
+        (void)fflush(stdout);
+    }
+    rewinding->output = NULL;
+    free(path);
+    return is_written;
+}
+
+/* Only one shard's state is in memory at a time. */
+static int write_set(struct rewinding *rewinding, struct history **histories,
+                     struct backup_place *place, struct manifest *manifest,
+                     const struct options *options)
+{
+    int exit_status = EXIT_DONE;
+    rewinding->has_shard = true;
+    for (size_t i = 0; i < manifest->count && exit_status == EXIT_DONE; i++) {
+        CHECK(log_replay_init(&rewinding->replay, histories[i]->name, options, rewinding->error,
+                              sizeof rewinding->error));
+        rewinding->shard =
+            (struct shard_facts){.count = manifest->count, .number = i, .origin = manifest->origin};
+        if (!load_moment(rewinding, histories[i]) || !is_right_shard(rewinding, histories[i])) {
+            exit_status = history_report(histories[i], "rewind");
+        } else if (write_shard(rewinding, place, manifest)) {
+            warn_if_incomplete(rewinding, histories[i]);
+        } else {
+            exit_status = tool_error("rewind", EXIT_FAILED, "%s", rewinding->error);
+        }
+        moment_done(&rewinding->replay.moment);
+    }
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
+    }
+    char name[BACKUP_NAME_SIZE];
+    if (!backup_set_write(place, manifest, name)) {
+        return tool_error("rewind", EXIT_FAILED, "%s", place->error);
+    }
+    printf("%s/%s: a backup of all %zu shards\n\nTo restore it, on each machine:\n\n"
+           "    kvapp restore",
+           place->name, name, manifest->count);
+    shell_quote_print_path(stdout, place->name);
+    printf(" --config FILE\n");
+    return EXIT_DONE;
+}
+
+/* Restore takes the newest set in a directory, which need not be the one that was written last. */
+static bool open_output(struct rewinding *rewinding, size_t count, struct backup_place *place)
+{
+    char *error = rewinding->error;
+    const size_t size = sizeof rewinding->error;
+    const char *output = rewinding->output;
+    struct backup_set set;
+    if (s3_is_url(output)) {
+        return EXPLAINED(false, error, size, "--output must be a local directory");
+    }
+    const enum set_result result = backup_set_open(&set, output, error, size);
+    if (result == SET_FOUND) {
+        backup_set_close(&set);
+        (void)snprintf(error, size, "%s already has a backup; specify a new directory", output);
+    }
+    if (result != SET_NONE || !backup_set_make_directory(output, error, size)) {
+        return false;
+    }
+    bool is_open = backup_place_init(place, output);
+    if (is_open && !backup_set_prepare(place, count)) {
+        backup_place_done(place);
+        is_open = false;
+    }
+    return is_open || EXPLAINED(false, error, size, "%s", place->error);
+}
+
+static int rewind_all(struct rewinding *rewinding, const struct shard_places *places,
+                      const struct options *options)
+{
+    char *error = rewinding->error;
+    const size_t size = sizeof rewinding->error;
+    rewinding->out = stdout;
+    if (!shard_places_check_options(options, error, size)) {
+        return tool_error("rewind", EXIT_USAGE, "%s", error);
+    }
+    if (!history_option_target(options, "rewind", stdout, &rewinding->target)) {
+        return EXIT_USAGE;
+    }
+    struct history *histories[SHARDS_MAX] = {0};
+    struct backup_place place;
+    bool is_open = true;
+    for (size_t i = 0; i < places->count && is_open; i++) {
+        histories[i] = shard_places_open(places, i, error, size);
+        is_open = histories[i] != NULL;
+    }
+    int exit_status;
+    if (is_open && open_output(rewinding, places->count, &place)) {
+        struct manifest manifest = {.count = places->count};
+        exit_status = write_set(rewinding, histories, &place, &manifest, options);
+        backup_place_done(&place);
+    } else {
+        exit_status = tool_error("rewind", EXIT_USAGE, "%s", error);
+    }
+    for (size_t i = 0; i < places->count; i++) {
+        history_free(histories[i]);
+    }
     return exit_status;
 }
 
@@ -240,18 +423,20 @@ int rewind_main(const struct options *options)
                           "specify one data directory or archive, a point in time and an output "
                           "file: kvapp rewind PLACE --to-time '10m ago' --output FILE");
     }
-    const char *place = (const char *)options->arguments[0].data;
-    const struct destination_options how = {.force = options_number(options, OPTION_FORCE) != 0};
-    if (!log_replay_init(&rewinding.replay, place, options, error, size) ||
-        !destination_find(&rewinding.destination, rewinding.output, &how, error, size)) {
-        return tool_error("rewind", EXIT_USAGE, "%s", error);
+    const char *word = (const char *)options->arguments[0].data;
+    struct shard_places places;
+    const char *place = shard_places_find(&places, word, error, size)
+                            ? shard_places_choose(&places, word, options, error, size)
+                            : NULL;
+    int exit_status;
+    if (place == NULL) {
+        exit_status = tool_error("rewind", EXIT_USAGE, "%s", error);
+    } else if (places.count == 0 || options_given(options, OPTION_SHARD)) {
+        exit_status = rewind_one(&rewinding, place, options);
+    } else {
+        exit_status = rewind_all(&rewinding, &places, options);
     }
-    rewinding.out = rewinding.destination.stream == STDOUT_FILENO ? stderr : stdout;
-    const bool is_valid =
-        history_option_chain(options, "rewind", &rewinding.replay.moment.chain) &&
-        history_option_target(options, "rewind", rewinding.out, &rewinding.target);
-    const int exit_status = is_valid ? run(&rewinding, place) : EXIT_USAGE;
-    destination_done(&rewinding.destination);
+    shard_places_done(&places);
     interrupt_release();
     return exit_status;
 }

@@ -335,7 +335,9 @@ static const struct cli_command own_commands[] = {
             "another takes over if it stops. `health` reports the age of the newest backup.\n"
             "\n"
             "With --log-every, it also archives the log, from which `kvapp rewind` restores any "
-            "moment.",
+            "moment.\n"
+            "\n"
+            "A sharded cluster needs a directory, which gets a file for each shard and a manifest.",
         .needs_no_session = true,
         .options = OWNER_BACKUP,
         .arguments_min = 1,

@@ -387,8 +387,10 @@ void report_preview(const struct undo_replay *replay, const struct plan *plan,
         return;
     }
     print_room(tally->growth, room);
-    printf("\nThis was a preview. To restore the keys:\n\n");
-    report_command(replay, stdout);
+    if (!replay->request->is_part) {
+        printf(REPORT_PREVIEWED);
+        report_command(replay, stdout);
+    }
 }
 
 void report_result(const struct plan *plan, const struct tally *tally)
@@ -438,19 +440,40 @@ static void print_revisions(const struct undo_replay *replay, FILE *out)
     }
 }
 
-void report_command(const struct undo_replay *replay, FILE *out)
+static void print_unpinned(const struct undo_request *request, FILE *out)
 {
-    const struct options *options = replay->request->options;
+    const struct options *options = request->options;
     (void)fputs("    kvapp undo", out);
-    shell_quote_print_path(out, replay->request->place);
+    shell_quote_print_path(out, request->place);
     for (enum option_id id = 0; id < OPTION_COUNT; id++) {
         if (options_typed(options, id) && !is_pinned(id)) {
             print_option(&option_table[id], &options->values[id], out);
         }
     }
-    if (replay->chain != 0 && !options_typed(options, OPTION_CHAIN)) {
+}
+
+void report_command(const struct undo_replay *replay, FILE *out)
+{
+    print_unpinned(replay->request, out);
+    if (replay->chain != 0 && !options_typed(replay->request->options, OPTION_CHAIN)) {
         (void)fprintf(out, " --chain %016" PRIx64, replay->chain);
     }
     print_revisions(replay, out);
+    (void)fputs(" --yes\n", out);
+}
+
+void report_command_for_shards(const struct undo_request *request, uint64_t until_ms, FILE *out)
+{
+    const struct mistake *mistake = &request->mistake;
+    print_unpinned(request, out);
+    if (!mistake->is_search) {
+        shell_quote_print_option(out, "to-time", time_text_utc(request->target.value).text);
+    } else if (options_given(request->options, OPTION_SINCE)) {
+        shell_quote_print_option(out, "since", time_text_utc(mistake->since_ms).text);
+    }
+    if (!undo_request_copies(request)) {
+        until_ms = mistake->until_ms != UINT64_MAX ? mistake->until_ms : until_ms;
+        shell_quote_print_option(out, "until", time_text_utc(until_ms).text);
+    }
     (void)fputs(" --yes\n", out);
 }

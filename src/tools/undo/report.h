@@ -5,6 +5,10 @@
 #include "tools/undo/plan.h"
 #include "tools/undo/undo_replay.h"
 
+/* These introduce a command. */
+#define REPORT_PREVIEWED "\nThis was a preview. To restore the keys:\n\n"
+#define REPORT_UNFINISHED "Some keys may not be restored yet. It is safe to continue with:\n\n"
+
 struct tally {
     uint64_t counts[OUTCOMES];
     struct buf samples[OUTCOMES]; /* the first keys, as text */
@@ -36,5 +40,9 @@ bool report_write_lost(const struct plan *plan, const char *path);
 
 /* Prints the user's command with --yes, and with revisions in place of times. */
 void report_command(const struct undo_replay *replay, FILE *out);
+
+/* The same for all shards, which have no common revisions, so it has absolute times. `until_ms`
+ * ends a search without --until. */
+void report_command_for_shards(const struct undo_request *request, uint64_t until_ms, FILE *out);
 
 #endif

@@ -218,3 +218,16 @@ void undo_request_done(struct undo_request *request)
     glob_free(request->mistake.users);
     glob_free(request->settled);
 }
+
+void undo_request_of_shard(const struct undo_request *request, size_t shard, const char *place,
+                           struct undo_request *ret_request)
+{
+    *ret_request = *request;
+    ret_request->place = place;
+    ret_request->selection.mistake = &ret_request->mistake;
+    ret_request->mistake.selection = &ret_request->selection;
+    if (shard != 0) { /* Shard 0 has the other keys, and the users come from there. */
+        ret_request->mistake.databases &= 1U | 1U << LIBRARIES_DATABASE;
+        ret_request->mistake.users = NULL;
+    }
+}

@@ -19,6 +19,7 @@ struct undo_request {
     bool replaces;
     bool shifts_ttls;
     bool is_foreign; /* The history is not this cluster's, so its revisions mean nothing. */
+    bool is_part;    /* The same command also undoes the mistake in other shards. */
 };
 
 /* Whether all selected keys are reset to their values at the restore point, regardless of what
@@ -31,5 +32,9 @@ static inline bool undo_request_copies(const struct undo_request *request)
 /* Prints the interpreted times. If the options are invalid, prints an error and returns false. */
 bool undo_request_init(struct undo_request *request, const struct options *options);
 void undo_request_done(struct undo_request *request);
+
+/* Copies an unused request for one shard. The copy borrows from it, and needs no release. */
+void undo_request_of_shard(const struct undo_request *request, size_t shard, const char *place,
+                           struct undo_request *ret_request);
 
 #endif

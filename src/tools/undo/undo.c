@@ -1,292 +1,226 @@
-/* Replays the history, and then prints the plan or carries it out. README.md has the design. */
+/* Runs undo for one cluster, or for each shard in turn. */
 #include "tools/undo/undo.h"
 
 #include "base/amounts.h"
+#include "base/fixed_text.h"
+#include "client/client.h"
 #include "program/interrupt.h"
-#include "tools/common/cli.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/time_text.h"
-#include "tools/history/cluster_log.h"
-#include "tools/history/history_place.h"
-#include "tools/undo/kept_history.h"
-#include "tools/undo/repair.h"
+#include "tools/history/shard_places.h"
 #include "tools/undo/report.h"
+#include "tools/undo/run.h"
 
-#include <errno.h>
 #include <inttypes.h>
 
-enum {
-    TIMEOUT_MS = 60 * 1000, /* of each request, unless the user gives one */
-    EXIT_STILL_LOST = 4,
-};
+enum { TIMEOUT_MS = 60 * 1000 }; /* of each request, unless the user gives one */
 
-struct undo {
-    struct undo_request request;
-    struct cli_connection connection;
-    struct kvapp_client *client;
-    struct kept_history kept;
-    struct undo_start start;
-    struct tracker tracker;
-    struct undo_replay replay;
-    struct plan plan;
-    struct map nothing; /* has no keys */
-    char error[HISTORY_ERROR_SIZE];
-};
+/* ---- checks before any shard is changed ---- */
 
-/* The time that the tracker takes does not count against an entry's watchdog. */
-static void on_progress(struct tracker *tracker)
+static bool check_options(const struct undo_request *request, char *error, size_t error_size)
 {
-    CONTAINER_OF(tracker, struct undo, tracker)->replay.log.entry_ms = 0;
+    if (!shard_places_check_options(request->options, error, error_size)) {
+        return false;
+    }
+    /* In a shard that the mistake has spared, the guess would be an innocent write. */
+    if (request->guesses && !undo_request_copies(request)) {
+        return EXPLAINED(false, error, error_size,
+                         "undo cannot guess the mistake in several shards; specify its end with "
+                         "--until, search for it with --command, or choose a shard with --shard");
+    }
+    return !options_given(request->options, OPTION_OUTPUT) ||
+           EXPLAINED(false, error, error_size,
+                     "--output has the keys of one shard, so it needs --shard");
 }
 
-/* This function and the following ones return an exit status. */
-static int replay(struct undo *undo, struct history *history)
+static bool has_cluster(const struct history *history, uint64_t cluster_id)
 {
-    cluster_log_attach(history, undo->client);
-    const int err = undo_replay_run(&undo->replay, history, &undo->start, undo->client);
-    (void)fflush(stdout);
-    if (err == KV_ERR_NOT_FOUND) {
-        return history_report(history, "undo");
-    }
-    if (err == KV_ERR_MISMATCH) {
-        return tool_error(
-            "undo", EXIT_FAILED,
-            "the history in %s is not from the cluster at %s, or that cluster has been restored "
-            "since; check --cluster, or add --other-cluster to copy the keys anyway",
-            history->name, undo->connection.options.cluster);
-    }
-    const bool is_default = !options_given(undo->request.options, OPTION_CLUSTER);
-    return err == 0 ? EXIT_DONE
-                    : tool_error("undo", EXIT_NO_ANSWER, "%s%s", undo->replay.obstacle,
-                                 is_default ? "; specify the servers with --cluster" : "");
-}
-
-/* ---- checking what the user has selected ---- */
-
-static bool has_keys(const struct undo *undo, const struct mistake *mistake)
-{
-    const struct map *map = kv_map(undo->replay.moment);
-    struct changed_keys keys = {
-        .before = map, .after = &undo->nothing, .databases = mistake->databases};
-    for (struct key_name key; changed_keys_next(&keys, &key);) {
-        struct item room;
-        if (mistake_has_key(mistake, map, key) &&
-            key_value_find(map, key, map->time_ms, &room) != NULL) {
+    for (size_t i = 0; i < history->range_count; i++) {
+        if (history->ranges[i].cluster_id == cluster_id) {
             return true;
         }
     }
     return false;
 }
 
-static int fail_without_keys(const struct undo *undo)
+static int refuse_history(const struct history *history, size_t shard,
+                          const struct shard_directory *directory)
 {
-    const struct options *options = undo->request.options;
-    const uint64_t revision = undo->replay.moment_point.index;
-    const bool is_etcd = options_given(options, OPTION_ETCD_PREFIX);
-    if (!is_etcd && !options_given(options, OPTION_PATTERN)) {
-        return tool_error("undo", EXIT_FAILED, "nothing matches at revision %" PRIu64, revision);
+    for (size_t i = 0; i < directory->count; i++) {
+        if (has_cluster(history, directory->rows[i].cluster_id)) {
+            return tool_error("undo", EXIT_FAILED, "%s holds shard %zu, not shard %zu",
+                              history->name, i, shard);
+        }
     }
-    struct mistake etcd = undo->request.mistake;
-    etcd.databases = 1U << ETCD_KEYS_DATABASE;
-    return tool_error(
-        "undo", EXIT_FAILED, "no %s key matches '%s' at revision %" PRIu64 "%s",
-        is_etcd ? "etcd" : "Redis",
-        options_string(options, is_etcd ? OPTION_ETCD_PREFIX : OPTION_PATTERN), revision,
-        has_keys(undo, &etcd) ? "; etcd keys do, so use --etcd-prefix instead of --pattern" : "");
+    return tool_error("undo", EXIT_FAILED,
+                      "the history in %s is not from shard %zu of this cluster, or that shard has "
+                      "been restored since; check --cluster, or add --other-cluster to copy the "
+                      "keys anyway",
+                      history->name, shard);
 }
 
-static int check_restore_point(const struct undo *undo)
+static int check_places(const struct undo_request *request, const struct shard_places *places,
+                        const struct shard_directory *directory)
 {
-    const struct mistake *mistake = &undo->request.mistake;
-    const struct history_point moment = undo->replay.moment_point;
-    const uint64_t end = kv_applied_index(undo_replay_state(&undo->replay));
-    if (options_given(undo->request.options, OPTION_MISTAKE) &&
-        (mistake->first <= moment.index || mistake->last > end)) {
+    if (directory == NULL || directory->count != places->count) {
+        return tool_error("undo", EXIT_FAILED,
+                          "%s has the history of %zu shards, but the cluster has %zu; check "
+                          "--cluster, or choose a shard with --shard",
+                          request->place, places->count, directory == NULL ? 0 : directory->count);
+    }
+    int exit_status = EXIT_DONE;
+    for (size_t i = 0; i < places->count && exit_status == EXIT_DONE; i++) {
+        char error[HISTORY_ERROR_SIZE];
+        struct history *history = shard_places_open(places, i, error, sizeof error);
+        if (history == NULL) {
+            return tool_error("undo", EXIT_USAGE, "%s", error);
+        }
+        if (!request->is_foreign && !has_cluster(history, directory->rows[i].cluster_id)) {
+            exit_status = refuse_history(history, i, directory);
+        }
+        history_free(history);
+    }
+    return exit_status;
+}
+
+/* ---- all shards ---- */
+
+static int run_shard(const struct undo_request *request, const char *place,
+                     const struct cli_connection *connection,
+                     const struct shard_directory *directory, size_t shard,
+                     struct undo_totals *totals)
+{
+    struct undo_request own;
+    undo_request_of_shard(request, shard, place, &own);
+    own.is_part = true;
+    if (own.mistake.databases == 0) {
+        return EXIT_DONE;
+    }
+    struct cli_connection pinned = *connection;
+    pinned.options.reason = pinned.reason;
+    shard_choice_pin(&pinned.options, directory, shard, pinned.address);
+    printf("\nShard %zu\n", shard);
+    (void)fflush(stdout);
+    return undo_run(&own, &pinned, totals);
+}
+
+/* A failure in one shard does not stop the others, but takes precedence over lost keys. */
+static int run_shards(const struct undo_request *request, const struct shard_places *places,
+                      const struct cli_connection *connection,
+                      const struct shard_directory *directory)
+{
+    const uint64_t began_ms = time_text_now_ms();
+    struct undo_totals totals = {0};
+    size_t failures = 0;
+    int exit_status = EXIT_DONE;
+    for (size_t i = 0; i < places->count; i++) {
+        const int own = interrupt_pending()
+                            ? EXIT_NO_ANSWER
+                            : run_shard(request, places->at[i], connection, directory, i, &totals);
+        exit_status = own != EXIT_DONE && failures == 0 ? own : exit_status;
+        failures += own != EXIT_DONE && own != EXIT_STILL_LOST;
+    }
+    const bool writes = options_number(request->options, OPTION_YES) != 0;
+    if (totals.matching_shards > 0) {
+        printf("\n%s\n%10" PRIu64 "  %s\n", failures == 0 ? "All shards" : "So far",
+               writes ? totals.restored : totals.writes, writes ? "restored" : "to restore");
+    }
+    if (failures == 0 && !writes && totals.writes > 0) {
+        printf(REPORT_PREVIEWED);
+        report_command_for_shards(request, totals.last_ms, stdout);
+    }
+    (void)fflush(stdout);
+    if (failures == 0) {
+        return totals.matching_shards > 0
+                   ? exit_status
+                   : tool_error("undo", EXIT_FAILED, "nothing matches in any shard");
+    }
+    (void)tool_error("undo", EXIT_FAILED, "failed in %zu of %zu shards; --shard selects one",
+                     failures, places->count);
+    if (writes) {
+        (void)fputs(REPORT_UNFINISHED, stderr);
+        report_command_for_shards(request, larger(totals.last_ms, began_ms), stderr);
+    }
+    return exit_status;
+}
+
+static int undo_all(const struct undo_request *request, const struct shard_places *places,
+                    const struct cli_connection *connection)
+{
+    char error[HISTORY_ERROR_SIZE];
+    struct kvapp_client *client;
+    if (!check_options(request, error, sizeof error)) {
+        return tool_error("undo", EXIT_USAGE, "%s", error);
+    }
+    if (kvapp_client_new(&connection->options, &client) != 0) {
+        return tool_error("undo", EXIT_NO_ANSWER, "%s", connection->reason);
+    }
+    const struct shard_directory *directory = NULL;
+    const int err = client_shard_directory(client, &directory);
+    int exit_status = err == 0 ? check_places(request, places, directory)
+                               : tool_error("undo", EXIT_NO_ANSWER, "%s: %s",
+                                            kvapp_err_sentence(err), kvapp_client_error(client));
+    if (exit_status == EXIT_DONE) {
+        exit_status = run_shards(request, places, connection, directory);
+    }
+    kvapp_client_free(client);
+    return exit_status;
+}
+
+/* ---- the command ---- */
+
+static int undo_one(const struct undo_request *request, const char *place,
+                    const struct cli_connection *connection)
+{
+    struct undo_totals ignored = {0};
+    struct undo_request own;
+    undo_request_of_shard(request, connection->options.shard, place, &own);
+    if (own.mistake.databases == 0 || own.mistake.users != request->mistake.users) {
         return tool_error("undo", EXIT_USAGE,
-                          "--mistake must be after the moment, revision %" PRIu64
-                          ", and end by the last known revision, %" PRIu64,
-                          moment.index, end);
+                          "users, etcd keys and databases 1 to 15 are restored in shard 0");
     }
-    if (mistake->until_ms < moment.time_ms) {
-        return tool_error("undo", EXIT_USAGE, "--until must be after the moment, %s",
-                          time_text_local(moment.time_ms).text);
+    if (connection->options.has_shard) { /* The option may come from a server's file. */
+        printf("Only shard %" PRIu32 "\n", connection->options.shard);
     }
-    return elements_count(&undo->tracker.keys.notes) > 0 || has_keys(undo, mistake)
-               ? EXIT_DONE
-               : fail_without_keys(undo);
+    return undo_run(&own, connection, &ignored);
 }
 
-static int check_search(const struct undo *undo, struct history *history)
+static int connect_and_run(const struct undo_request *request)
 {
-    const struct undo_request *request = &undo->request;
-    if (request->selection.unknown.count > 0) {
-        return write_search_fail_unknown(&request->mistake.filter, request->selection.unknown,
-                                         "undo");
-    }
-    if (undo->tracker.found.count == 0) {
-        (void)history_fail(history, "%s: no write matches the search", history->name);
-        return history_report(history, "undo");
-    }
-    if (!undo->start.is_covered && undo->start.target.kind != MOMENT_END) {
-        printf("Warning: the history does not reach back to --from, so only the later writes are "
-               "undone.\n");
-    }
-    return EXIT_DONE;
-}
-
-/* ---- the plan ---- */
-
-/* For --replace and --other-cluster, all selected keys of the moment count as deleted. */
-static void track_all_keys(struct undo *undo)
-{
-    struct tracker *tracker = &undo->tracker;
-    const struct history_point moment = undo->replay.moment_point;
-    tracker->shift_to_ms = undo->request.shifts_ttls ? time_text_now_ms() : 0;
-    tracker_restart(tracker, kv_map(undo->replay.moment), &undo->nothing, moment.index,
-                    larger(tracker->found.time_ms, moment.time_ms));
-}
-
-static int finish(struct undo *undo, const struct tally *tally)
-{
-    const char *output = options_string(undo->request.options, OPTION_OUTPUT);
-    (void)fflush(stdout);
-    if (output != NULL && !report_write_lost(&undo->plan, output)) {
-        return tool_error("undo", EXIT_FAILED, "%s: %s", output, strerror(errno));
-    }
-    if (selection_is_partial(&undo->request.selection)) {
-        return EXIT_STILL_LOST;
-    }
-    return undo->request.merges && tally->lost > 0 ? EXIT_STILL_LOST : EXIT_DONE;
-}
-
-/* Returns false if it had to stop early. */
-static bool write_keys(struct undo *undo, struct key_writer *ret_writer)
-{
-    const struct undo_replay *replay = &undo->replay;
-    const bool was_current = replay->is_current;
-    const uint64_t skipped_last = replay->skipped_last;
-    if (!kept_history_make(&undo->kept, undo->request.place, undo->tracker.found.first, undo->error,
-                           sizeof undo->error)) {
-        printf("Warning: the history cannot be copied to %s.\n"
-               "If undo is interrupted, the server may have compacted it before the next run.\n",
-               undo->error);
-    }
-    (void)fflush(stdout);
-    interrupt_hold_all();
-    /* The writes from now on are not part of the mistake, even if the search has no end. */
-    undo->request.mistake.last = undo->tracker.found.last;
-    const bool is_finished =
-        repair_run(&undo->plan, &undo->replay, &undo->connection.options, ret_writer);
-    if (was_current != replay->is_current || skipped_last != replay->skipped_last) {
-        report_blind_spots(replay);
-    }
-    return is_finished;
-}
-
-static int restore(struct undo *undo, struct tally *tally)
-{
-    struct key_writer writer = {0};
-    const bool is_finished = tally->writes == 0 || write_keys(undo, &writer);
-    tally_done(tally);
-    *tally = tally_of(&undo->plan);
-    report_result(&undo->plan, tally);
-    int exit_status = finish(undo, tally);
-    if (!is_finished) {
-        exit_status = tool_error("undo", EXIT_NO_ANSWER, "%s", writer.error);
-        (void)fputs("Some keys may not be restored yet. It is safe to continue with:\n\n", stderr);
-        report_command(&undo->replay, stderr);
-    } else if (tally->counts[OUTCOME_REFUSED] > 0) {
-        exit_status = tool_error("undo", EXIT_FAILED, "some keys were refused: %s", writer.refusal);
-    }
-    if (exit_status == EXIT_DONE) {
-        kept_history_remove(&undo->kept);
-    } else if (undo->kept.path[0] != '\0') {
-        (void)fprintf(stderr,
-                      "\n%s has a copy of the history. Delete it unless you run undo again.\n",
-                      undo->kept.path);
-    }
-    return exit_status;
-}
-
-static int carry_out(struct undo *undo)
-{
-    const struct undo_request *request = &undo->request;
-    if (undo_request_copies(request)) {
-        track_all_keys(undo);
-    }
-    undo->plan = (struct plan){
-        .tracker = &undo->tracker,
-        .present = request->is_foreign ? &undo->nothing : kv_map(undo_replay_state(&undo->replay)),
-        .now_ms = time_text_now_ms(),
-        .settled = request->settled,
-        .merges = request->merges,
-        .replaces = request->replaces,
-        .is_current = undo->replay.is_current};
-    report_mistake(&undo->replay);
-    selection_report(&undo->request.selection);
-    report_blind_spots(&undo->replay);
-    (void)fflush(stdout);
-    struct tally tally = tally_of(&undo->plan);
-    int exit_status;
-    if (options_number(request->options, OPTION_YES) != 0) {
-        exit_status = restore(undo, &tally);
-    } else {
-        report_preview(&undo->replay, &undo->plan, &tally,
-                       tally.writes > 0 ? repair_room(undo->client) : 0);
-        exit_status = finish(undo, &tally);
-    }
-    tally_done(&tally);
-    return exit_status;
-}
-
-static int run(struct undo *undo, struct history *history)
-{
-    if (kvapp_client_new(&undo->connection.options, &undo->client) != 0) {
-        return tool_error("undo", EXIT_NO_ANSWER, "%s", undo->connection.reason);
-    }
-    tracker_init(&undo->tracker, &undo->request.mistake);
-    undo->tracker.on_progress = on_progress;
-    undo->replay.request = &undo->request;
-    undo->replay.tracker = &undo->tracker;
-    int exit_status = replay(undo, history);
-    if (exit_status == EXIT_DONE) {
-        exit_status = undo->request.mistake.is_search ? check_search(undo, history)
-                                                      : check_restore_point(undo);
-    }
-    exit_status = exit_status == EXIT_DONE ? carry_out(undo) : exit_status;
-    kvapp_client_free(undo->client);
-    undo_replay_done(&undo->replay);
-    tracker_done(&undo->tracker);
-    return exit_status;
-}
-
-static int open_and_run(struct undo *undo)
-{
-    const struct options *options = undo->request.options;
-    if (!cli_connection_init(&undo->connection, options)) {
-        return tool_error("undo", EXIT_USAGE, "%s", undo->connection.reason);
+    const struct options *options = request->options;
+    struct cli_connection connection;
+    if (!cli_connection_init(&connection, options)) {
+        return tool_error("undo", EXIT_USAGE, "%s", connection.reason);
     }
     if (!options_given(options, OPTION_TIMEOUT)) {
-        undo->connection.options.timeout_ms = TIMEOUT_MS;
+        connection.options.timeout_ms = TIMEOUT_MS;
     }
-    struct history *history = kept_history_open(&undo->kept, &undo->request, &undo->start,
-                                                undo->error, sizeof undo->error);
-    if (history == NULL) {
-        return tool_error("undo", EXIT_USAGE, "%s", undo->error);
+    char error[HISTORY_ERROR_SIZE];
+    struct shard_places places;
+    const char *place =
+        shard_places_find(&places, request->place, error, sizeof error)
+            ? shard_places_choose(&places, request->place, options, error, sizeof error)
+            : NULL;
+    int exit_status;
+    if (place == NULL) {
+        exit_status = tool_error("undo", EXIT_USAGE, "%s", error);
+    } else if (places.count == 0 || connection.options.has_shard) {
+        exit_status = undo_one(request, place, &connection);
+    } else {
+        exit_status = undo_all(request, &places, &connection);
     }
-    const int exit_status = run(undo, history);
-    history_free(history);
+    shard_places_done(&places);
     return exit_status;
 }
 
 int undo_main(const struct options *options)
 {
-    struct undo undo = {0};
-    if (!undo_request_init(&undo.request, options)) {
+    struct undo_request request;
+    if (!undo_request_init(&request, options)) {
         return EXIT_USAGE;
     }
-    const int exit_status = open_and_run(&undo);
-    undo_request_done(&undo.request);
+    const int exit_status = connect_and_run(&request);
+    undo_request_done(&request);
     interrupt_release();
     return exit_status;
 }

@@ -26,6 +26,9 @@ static bool apply(struct moment *moment, const struct entry *entry, struct slice
     tracker_begin_entry(tracker, kv, entry);
     const bool is_applied = replay->apply(moment, entry, command);
     tracker_end_entry(tracker);
+    if (tracker->found.last == entry->index) {
+        replay->mistake_last_ms = entry->time_ms;
+    }
     if (guesses) {
         guess_after_entry(&replay->guess, kv_map(kv), entry, tracker);
     }

@@ -23,9 +23,10 @@ struct undo_replay {
     struct kv *moment; /* the state at the start of the replay; NULL for a search */
     struct history_point moment_point;
     uint64_t cluster_id;
-    uint64_t chain;         /* for --chain, if a revision alone is ambiguous; 0: none */
-    bool is_current;        /* The last fetch has reached the cluster's present state. */
-    uint64_t skipped_first; /* the first and last skipped entries; 0: none were skipped */
+    uint64_t mistake_last_ms; /* the time of the mistake's last write */
+    uint64_t chain;           /* for --chain, if a revision alone is ambiguous; 0: none */
+    bool is_current;          /* The last fetch has reached the cluster's present state. */
+    uint64_t skipped_first;   /* the first and last skipped entries; 0: none were skipped */
     uint64_t skipped_last;
     char obstacle[2 * HISTORY_ERROR_SIZE]; /* why it is not current, or has failed */
 

@@ -61,6 +61,7 @@ static const struct row {
     {"upgrade", "finish", .scope = SCOPE_EACH},
     {"snapshot", "", .scope = SCOPE_EACH},
     {"snapshot", "compact", .scope = SCOPE_EACH},
+    {"kv.backup", "forget", .scope = SCOPE_EACH},
     {"quarantine", "void", .choose = of_void},
     {"config", "get", .choose = of_config},
     {"config", "set", .choose = of_config},
