@@ -28,6 +28,7 @@ import npm
 import resp
 from cluster import Environment, Server, die_with_parent
 from manual import commands_of, program_of, with_addresses
+from shards import Shards
 from tap import case, expect, expect_equal, run, wait_until
 from workstation import Terminal, client_address
 
@@ -204,6 +205,18 @@ def printed_programs_present_a_client_certificate(env: Environment) -> None:
 @case(timeout=BUILD_S)
 def printed_programs_connect_without_tls(env: Environment) -> None:
     check_printed(env, client_of(env, KVAPP_CLUSTER=env.cluster(size=1).text))
+
+
+@case(timeout=BUILD_S)
+def printed_programs_use_a_cluster_client_with_shards(env: Environment) -> None:
+    certificates = Path(env.folder, "certs")
+    expect_equal(env.run("cert", "--dir", str(certificates)).returncode, 0, "kvapp cert")
+    authority, own = str(certificates / "ca.pem"), str(certificates / "server-127.0.0.1")
+    shards = Shards(env, 3, arguments=["--tls-ca", authority, "--tls-cert", own + ".pem",
+                                       "--tls-key", own + "-key.pem"])
+    shards.login = ["--tls-ca", authority]
+    shards.start()
+    check_printed(env, client_of(env, KVAPP_CLUSTER=shards.text, KVAPP_TLS_CA=authority))
 
 
 @case(timeout=BUILD_S)

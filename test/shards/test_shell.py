@@ -14,6 +14,7 @@ import resp
 from cluster import Environment
 from shards import Shards
 from tap import case, expect, expect_equal, run, wait_until
+from terminal import Terminal
 
 
 class Client:
@@ -183,6 +184,44 @@ def the_other_shards_work_while_the_first_is_down(env: Environment) -> None:
         lines = f"put {key} a\ngetset {key} b\nping\nacl whoami\n"
         expect_equal(one.run("--quiet", stdin=lines)[0].split(), ["OK", "a", "PONG", "default"])
         expect_equal(one.run("list", status=3)[0], "")
+
+
+@case(timeout=90)
+def a_failover_is_followed_and_witnesses_are_shown(env: Environment) -> None:
+    shards = Shards(env, 2, 3, witness=True).start()
+    client = Client(env, shards.clusters[0].text, "--timeout", "20s")
+    key = shards.key_of(1)
+    shards.clusters[1].wait_stored().kill()
+    client.run("put", key, "a")
+    expect_equal(client.out("getset", key, "b"), "a\n")
+    members = client.json("shard", "list")["shards"][1]["members"]
+    expect_equal(sorted(str(member["witness"]) for member in members), ["False", "None", "True"])
+    out = client.out("health")
+    expect(out.count("OK, the shard serves") == 2, "a shard does not serve", out)
+    leader = shards.await_leader(0)
+    client.run("--shard", "0", "leader", "transfer")
+    expect(shards.await_leader(0) is not leader, "the leader is the same")
+
+
+@case(timeout=60)
+def a_servers_file_does_not_choose_its_shard(env: Environment) -> None:
+    shards, _ = start(env, 2)
+    path = os.path.join(env.folder, "kvapp.conf")
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(f"bind = {shards.servers[1].address}\nshard = 1\n")
+    done = env.run("client", "--config", path, "--json", "status")
+    expect_equal([one["shard"] for one in json.loads(done.stdout)["shards"]], [0, 1])
+
+
+@case(timeout=60)
+def the_tab_key_completes_the_keys_of_other_shards(env: Environment) -> None:
+    shards, client = start(env, 2)
+    key = shards.key_of(0, "unique")
+    client.run("put", key, "its-value")
+    with Terminal(env, shards.clusters[1], env.folder) as terminal:
+        terminal.wait_for("kvapp> ")
+        terminal.type("get uni\t\n")
+        terminal.wait_for("its-value")
 
 
 @case(timeout=60)

@@ -15,6 +15,7 @@
 #include "tools/shell/editor.h"
 #include "tools/shell/keyspace/keyspace.h"
 #include "tools/shell/line.h"
+#include "tools/shell/range/key_pages.h"
 #include "tools/shell/redis/multi.h"
 #include "tools/shell/redis/notes.h"
 #include "tools/shell/shards/scope.h"
@@ -221,30 +222,30 @@ static bool is_plain(const struct kvapp_item *item)
 static void offer_keys(void *context, struct slice prefix, struct completion *completion)
 {
     struct cli *cli = context;
-    const struct kvapp_range range = {
-        .prefix = prefix.data, .prefix_size = prefix.size, .limit = COMPLETIONS_MAX};
-    struct kvapp_reply reply = {0};
+    const struct kvapp_range range = {.prefix = prefix.data, .prefix_size = prefix.size};
+    struct key_pages pages;
     struct kvapp_item item;
-    size_t cursor = 0;
+    uint64_t left = COMPLETIONS_MAX + 1; /* The last one only shows that there are more. */
     if (cli->keyspace == KEYSPACE_NONE || cli->has_failed_login) {
         return;
     }
     cli->give_up_ns = clock_now_ns() + KEYS_WAIT_NS;
     (void)keyspace_enter(cli, cli_command_find_own(slice_of_string("list")));
-    const int status = keyspace_list(cli, &range, &reply);
-    cli->give_up_ns = 0;
-    while (status == 0 && kvapp_reply_next(&reply, false, &cursor, &item)) {
+    key_pages_init(&pages, cli, &range, NULL);
+    for (; left > 0 && key_pages_next(&pages, left, &item); left--) {
         char name[COMPLETION_SIZE];
-        if (is_plain(&item)) {
+        if (left > 1 && is_plain(&item)) {
             (void)snprintf(name, sizeof name, "%.*s", (int)item.key_size, (const char *)item.key);
             completion_offer(completion, prefix, name);
         }
     }
+    cli->give_up_ns = 0;
     /* With the keys that are not listed, all may have a shorter beginning in common. */
-    if (status == 0 && reply.more) {
+    if (left == 0 || (pages.status != 0 && completion->count > 0)) {
         completion->common_size = completion->word_size;
         completion->whole = false;
     }
+    key_pages_done(&pages);
 }
 
 /* Errors name the line if the commands are in a file. Programs that write into a pipe know what

@@ -91,7 +91,9 @@ static int fetch(struct key_pages *pages, struct key_source *source, uint64_t wa
     if (status != 0) {
         return status;
     }
-    output_list_age(pages->list, &reply);
+    if (pages->list != NULL) {
+        output_list_age(pages->list, &reply);
+    }
     status = keep_page(source, &reply, range.values, &next);
     if (range.values && pages->omitted.size == 0 && cli->keyspace != KEYSPACE_ETCD &&
         !cli->output.quiet) {

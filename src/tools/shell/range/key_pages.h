@@ -19,7 +19,7 @@ struct key_source {
 struct key_pages {
     struct cli *cli;
     struct kvapp_range range;
-    struct output_list *list; /* gets the age of each page */
+    struct output_list *list; /* gets the age of each page; may be NULL */
     struct key_source sources[SHARDS_MAX];
     size_t count;
     int status;
