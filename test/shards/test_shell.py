@@ -214,6 +214,24 @@ def a_servers_file_does_not_choose_its_shard(env: Environment) -> None:
 
 
 @case(timeout=60)
+def a_probe_asks_the_server_of_each_section(env: Environment) -> None:
+    shards, _ = start(env, 2)
+    path = os.path.join(env.folder, "kvapp.conf")
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(f"cluster = {shards.text}\n")
+        for number, server in enumerate(shards.servers):
+            file.write(f"[shard {number}]\nnode-id = 1\nbind = {server.address}\n")
+
+    def probe(*words: str) -> int:
+        status: int = env.run("server", "--config", path, "--probe", *words).returncode
+        return status
+
+    expect_equal([probe("ready"), probe("leader"), probe("leader", "--shard", "1")], [0, 0, 0])
+    shards.servers[1].kill()
+    expect_equal([probe("live"), probe("live", "--shard", "0"), probe("leader")], [1, 0, 0])
+
+
+@case(timeout=60)
 def the_tab_key_completes_the_keys_of_other_shards(env: Environment) -> None:
     shards, client = start(env, 2)
     key = shards.key_of(0, "unique")
@@ -285,6 +303,18 @@ def bench_spreads_its_keys(env: Environment) -> None:
     counts = [shards.ask(number, "DBSIZE") for number in range(2)]
     expect(sum(counts) == 40 and min(counts) > 0, "not spread", counts)
     expect(b"omit --shard" in env.run(*words, "--shard", "1").stdout, "no refusal")
+
+
+@case(timeout=60)
+def a_cluster_at_an_old_feature_level_is_not_taken_for_a_shard(env: Environment) -> None:
+    cluster = env.cluster(3, start=False)
+    for server in cluster.servers[:2]:  # The level rises only when all members have connected.
+        server.start()
+    cluster.wait_leader()
+    client = Client(env, cluster.text, "--timeout", "20s")
+    out, error = client.run("upgrade")
+    expect(error == "" and re.search(r"feature level [12]\n", out), "wrong level", out, error)
+    expect_equal(client.run("leader", "transfer")[1], "")
 
 
 @case(timeout=60, alone=True)
