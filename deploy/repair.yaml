@@ -25,6 +25,9 @@ spec:
       # this pod needs the AWS_ variables and the `bucket` volume of the backup pod.
       # args: [restore, /backups/kvapp-20261222T130000Z-4711.backup, --data-dir, /data,
       #        --cluster, "kvapp-0.kvapp-members.default.svc:8080"]
+      # With shards, restore one at a time, into the claim data-kvapp-shard1-0 and so on:
+      # args: [restore, /backups, --shard, "1", --data-dir, /data,
+      #        --cluster, "kvapp-shard1-0.kvapp-members.default.svc:8080"]
       resources:
         limits: {cpu: 1, memory: 1Gi}
       securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}

@@ -13,6 +13,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 from certificates import Authority
 from cluster import Environment
+from manual import commands_of
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
 import chart
@@ -84,7 +85,7 @@ def long_names_stay_distinct_and_wrong_values_are_refused(_env: Environment) -> 
 
 
 @case(timeout=400)
-def the_jobs_assemble_the_shards_and_a_pod_with_a_lost_volume_returns(env: Environment) -> None:
+def shards_are_assembled_and_return_after_a_lost_volume_and_a_restore(env: Environment) -> None:
     def complete(component: str) -> str:
         pod, = [pod for pod in map(chart.pod_of, found) if pod and
                 pod["metadata"]["labels"]["app.kubernetes.io/component"] == component]
@@ -105,7 +106,7 @@ def the_jobs_assemble_the_shards_and_a_pod_with_a_lost_volume_returns(env: Envir
     write_secret(env, "kvapp-users", {"password": "a long password", "commands":
                                       chart.from_manual(r"\$ cat commands\n(.*?\n) +\$ ")})
     found = chart.objects({**WITH_WITNESSES, "tls": {"secret": "kvapp-tls"},
-                           "users": {"secret": "kvapp-users"},
+                           "users": {"secret": "kvapp-users"}, "backup": {"enabled": True},
                            "options": {"requirepass-file": "/users/password"}})
     sets = of_kind(found, "StatefulSet")
     with Pods(env, chart.pod_of(sets["kvapp-shard0"])) as pods:
@@ -129,6 +130,25 @@ def the_jobs_assemble_the_shards_and_a_pod_with_a_lost_volume_returns(env: Envir
         expect_equal(sorted(member["id"] for member in members), [1, 3, 1002])
         expect_equal([execute("get", key) for key in ("a", "b")], [b"value\n"] * 2)
         complete("test")
+
+        complete("backup-job")
+        execute("put", "a", "later")
+        restored = [pod for pod in pods.all if pod.name.startswith("kvapp-shard1")]
+        for pod in restored:
+            pod.stop()
+            pod.lose_volume()
+        done = env.run("restore", os.path.join(env.folder, "backup-job", "backups"), "--shard", "1",
+                       "--data-dir", restored[0].volume, "--cluster", restored[0].host + ":8080")
+        expect_equal(done.returncode, 0, done.stderr)
+        for pod in restored:
+            pod.start()
+        wait_until(restored[0].is_ready, WAIT_S, "the restored pod is ready")
+        pods.paste(commands_of("reference/kubernetes.md", "Shards")[0])
+        for number, pod in enumerate(restored[1:], 2):
+            wait_until(lambda pod=pod: "member add N=" in pod.log(), WAIT_S, "what to do")
+            execute("--shard", "1", "member", "add", f"{number}={pod.host}:8080")
+            wait_until(pod.is_ready, WAIT_S, f"{pod.name} is ready")
+        expect_equal([execute("get", key) for key in ("a", "b")], [b"value\n"] * 2)
 
 
 if __name__ == "__main__":
