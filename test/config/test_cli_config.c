@@ -253,6 +253,87 @@ static void an_edit_leaves_the_rest_of_the_file(void **state)
     }
 }
 
+/* ---- sections ---- */
+
+static const char with_sections[] = "data-dir = /srv/a\ncluster = a,b/c,d\npriority = 5\n"
+                                    "[shard 0] # first\npriority = 2\n"
+                                    "[shard 3]\ndata-dir = /mnt/b\njoin = c:1\n"
+                                    "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n";
+
+static struct config_file *select_shard(unsigned shard)
+{
+    struct mistakes mistakes;
+    struct config_file *file = parse(slice_of_string(with_sections), &mistakes);
+    assert_string_equal(mistakes.text, "");
+    assert_false(config_file_select_shard(file, 1));
+    assert_true(config_file_select_shard(file, shard));
+    assert_int_equal(file->settings[OPTION_SHARD].number, shard);
+    assert_string_equal((const char *)file->settings[OPTION_TLS_CA].text.data, "test.conf");
+    return file;
+}
+
+static void a_section_overrides_the_common_lines(void **state)
+{
+    (void)state;
+    struct config_file *file = select_shard(0);
+    assert_int_equal(file->settings[OPTION_PRIORITY].number, 2);
+    assert_string_equal((const char *)file->settings[OPTION_DATA_DIR].text.data, "/srv/a/shard-0");
+    assert_non_null(file->settings[OPTION_CLUSTER].text.data);
+    config_file_free(file);
+    file = select_shard(3);
+    assert_int_equal(file->settings[OPTION_PRIORITY].number, 5);
+    assert_string_equal((const char *)file->settings[OPTION_DATA_DIR].text.data, "/mnt/b");
+    assert_null(file->settings[OPTION_CLUSTER].text.data);
+    config_file_free(file);
+}
+
+static void mistakes_in_sections_are_explained(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"[shard 16]", "1: a section begins with"},
+        {"[shard", "1: a section begins with"},
+        {"[shard]", "1: a section begins with"},
+        {"[shard 1] x", "1: a section begins with"},
+        {"[shard 1]\n[shard 1]", "2: [shard 1] already begins on line 1"},
+        {"shard = 1\n[shard 1]", "2: a file with sections cannot set `shard`"},
+        {"[shard 1]\nshard = 2", "2: shard: already set on line 1"},
+        {"user = a\npassword = b\n[shard 1]", "3: a client's file has no sections"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct mistakes mistakes;
+        assert_null(parse(slice_of_string(cases[i][0]), &mistakes));
+        assert_memory_equal(mistakes.text, cases[i][1], strlen(cases[i][1]));
+    }
+}
+
+static void an_edit_stays_in_its_section(void **state)
+{
+    (void)state;
+    static const struct {
+        unsigned shard;
+        const char *before;
+        const char *after;
+    } cases[] = {
+        {1, "priority = 1\n[shard 1]\npriority = 2\n[shard 2]\npriority = 3\n",
+         "priority = 1\n[shard 1]\npriority = 9\n[shard 2]\npriority = 3\n"},
+        {1, "[shard 1]\nio = auto\n\n[shard 2]", "[shard 1]\nio = auto\npriority = 9\n\n[shard 2]"},
+        {2, "[shard 1]\r\n[shard 2]", "[shard 1]\r\n[shard 2]\r\npriority = 9\r\n"},
+        {0, "[shard 1]\nio = auto\n# keys\n",
+         "[shard 1]\nio = auto\n\n[shard 0]\npriority = 9\n# keys\n"},
+        {CONFIG_COMMON, "[shard 1]\npriority = 2\n", "priority = 9\n[shard 1]\npriority = 2\n"},
+    };
+    const struct config_change change = {.option = &option_table[OPTION_PRIORITY],
+                                         .value = slice_of_string("9")};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct buf out = {0};
+        config_edit_section(slice_of_string(cases[i].before), cases[i].shard, &change, 1, &out);
+        buf_put_u8(&out, 0);
+        assert_string_equal((const char *)out.data, cases[i].after);
+        buf_done(&out);
+    }
+}
+
 /* ---- random files ---- */
 
 static uint64_t below(struct prng *prng, uint64_t end)
@@ -381,6 +462,9 @@ int main(void)
         cmocka_unit_test(every_mistake_is_reported_with_its_line_and_cure),
         cmocka_unit_test(files_that_are_not_text_are_explained),
         cmocka_unit_test(an_edit_leaves_the_rest_of_the_file),
+        cmocka_unit_test(a_section_overrides_the_common_lines),
+        cmocka_unit_test(mistakes_in_sections_are_explained),
+        cmocka_unit_test(an_edit_stays_in_its_section),
         cmocka_unit_test(the_example_has_every_option_with_its_default),
         cmocka_unit_test(random_spellings_of_a_file_mean_the_same),
     };

@@ -2,6 +2,7 @@
 
 import re
 import shutil
+import subprocess
 import sys
 from collections import Counter
 from pathlib import Path
@@ -151,9 +152,38 @@ def renewal_and_revocation_cover_all_shards(env: Environment) -> None:
     expect("Revoked 1 key" in machines.run("client", "revoke", "server", "1"), "no key")
     for shard in range(2):
         machines.await_voters(shard, [1, 2, 3])
-    machines.run("client", "user", "add", "app")
+    revoked = re.findall("(?m)^[0-9a-f]{16,}", machines.text("revoked.txt"))
+    for shard in "01":
+        expect(revoked[0] in machines.run("client", "--shard", shard, "kv.trusted", ""), shard)
     copy = env.run("cert", "--install", str(stolen), stdin=machines.file(1).read_bytes())
     expect_equal((copy.returncode, stolen.read_bytes()), (0, machines.file(1).read_bytes()))
+
+
+@case(timeout=300)
+def a_lost_directory_is_recreated_from_the_files_of_the_machines(env: Environment) -> None:
+    machines = with_witnesses(env, 2)
+    directory = machines.directory
+    shutil.rmtree(directory / "certs")
+    done = env.run("reset-admin", "--config", str(machines.file(2)), timeout=WAIT_S)
+    listed = re.findall("cluster = .*", machines.text("server-1.conf"))[0]
+    old = subprocess.check_output(["openssl", "x509", "-in", machines.file(1)], text=True)
+    (directory / "admin.conf").write_text(
+        f"user = admin\npassword = {done.stdout.decode()}{listed}\n{old}", encoding="utf-8")
+    (directory / "admin.conf").chmod(0o600)
+    machines.run("cert", "--dir", directory / "certs")
+    with open(directory / "certs/ca.pem", "a", encoding="utf-8") as file:
+        file.write(old)
+    for step in ("--renew", "--drop-old-ca"):
+        earlier = {machine: len(machine.log()) for machine in machines.servers.values()}
+        machines.run("cert", step)
+        for machine, size in earlier.items():
+            for shard in range(2):
+                machines.await_line(machine, f"shard {shard}: .*certificate", size)
+    expect(old not in machines.text("server-3.conf"), "the old CA is still trusted")
+    for shard in range(2):
+        machines.await_voters(shard, [1, 2, 3])
+    machines.run("client", "user", "add", "app")
+    machines.expect_all("first")
 
 
 @case(timeout=300)

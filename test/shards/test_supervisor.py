@@ -3,8 +3,10 @@
 import json
 import os
 import re
+import shlex
 import signal
 import socket
+import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -14,7 +16,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Environment, Server
 from control_group import container, oom_kills
 from machines import Machines, is_alive, process_of
-from tap import case, expect, expect_equal, run, wait_until
+from tap import Skip, case, expect, expect_equal, run, wait_until
 from workstation import WAIT_S
 
 
@@ -53,6 +55,24 @@ def no_server_outlives_a_killed_supervisor(env: Environment) -> None:
     for shard in range(2):
         process = process_of(machine, shard)
         wait_until(lambda process=process: not is_alive(process), WAIT_S, "the server has died")
+
+
+@case(timeout=120)
+def the_supervisor_can_be_the_first_process_of_a_container(env: Environment) -> None:
+    isolate = ["unshare", "--pid", "--fork", "--kill-child"]
+    if subprocess.run([*isolate, "true"], capture_output=True, check=False).returncode != 0:
+        raise Skip("no namespace for process ids can be made")
+    machines, machine = one_machine(env)
+    starter = Path(env.folder, "starter")
+    starter.write_text(f'#!/bin/sh\nexec {shlex.join([*isolate, env.binary])} "$@"\n',
+                       encoding="utf-8")
+    starter.chmod(0o755)
+    machine.binary = str(starter)
+    outer = machines.boot(machine, KVAPP_DATA_DIR=machine.data).process.pid
+    first = Path(f"/proc/{outer}/task/{outer}/children").read_text(encoding="ascii")
+    os.kill(int(first), signal.SIGTERM)
+    expect_equal(machine.wait(WAIT_S), 0)
+    expect_equal(sorted(os.listdir(machine.data)), ["shard-0", "shard-1"])
 
 
 @case(timeout=120)
@@ -168,23 +188,34 @@ def servers_that_would_share_a_port_are_refused(env: Environment) -> None:
     expect("has no section [shard 2]" in said, said)
 
 
-@case(timeout=300)
-def a_full_shard_leaves_the_other_its_share_of_a_cgroup(env: Environment) -> None:
+def fill_a_cgroup(env: Environment, writers: int) -> None:
     machines, machine = one_machine(env)
-    stored = []
-    with container(machine, 256) as group:
+
+    def fill(shard: int) -> int:
+        """Returns the number of values that fit."""
+        tag = machines.key_of(shard)
+        script = "".join(f"setrange {{{tag}}}{i} 500000 x\n" for i in range(400))
+        done = env.run("client", "--shard", str(shard), stdin=script, timeout=200,
+                       environment=machines.variables)
+        machines.await_line(machine, f"shard {shard}: .* out of 128 MiB .*writes are refused")
+        return int(done.stdout.count(b"500001"))
+
+    with container(machine, 256) as group, ThreadPoolExecutor(writers) as pool:
         machines.boot(machine)
         machines.run("client", "shard", "assemble")
-        for shard in range(2):
-            tag = machines.key_of(shard)
-            script = "".join(f"setrange {{{tag}}}{i} 500000 x\n" for i in range(400))
-            done = env.run("client", "--shard", str(shard), stdin=script, timeout=200,
-                           environment=machines.variables)
-            machines.await_line(machine, f"shard {shard}: .* out of 128 MiB .*writes are refused")
-            stored.append(done.stdout.count(b"500001") / 2)
+        stored = list(pool.map(fill, range(2)))
         expect_equal(oom_kills(group), 0)
-    print("# stored MB:", stored)
-    expect(min(stored) > 40 and min(stored) > 0.8 * max(stored), "unequal shares", stored)
+    expect(min(stored) > 100 and min(stored) > 0.8 * max(stored), "unequal shares", stored)
+
+
+@case(timeout=300)
+def a_full_shard_leaves_the_other_its_share_of_a_cgroup(env: Environment) -> None:
+    fill_a_cgroup(env, 1)
+
+
+@case(timeout=300)
+def shards_that_fill_a_cgroup_together_are_not_oom_killed(env: Environment) -> None:
+    fill_a_cgroup(env, 2)
 
 
 if __name__ == "__main__":

@@ -17,8 +17,8 @@
 #include <stdio.h>
 
 #define HANDOVER_NO_SHARDS                                                                         \
-    "does not work with shards, because one server does not know the others' files. Get a new "    \
-    "password with `kvapp reset-admin`, take a backup, and restore it into a new cluster"
+    "does not work with shards, because one machine does not know the others' files. "             \
+    "docs/reference/shard-files.md explains how to recreate the directory from them"
 
 /* The strings belong to `json`. */
 struct handover {
