@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 229f270ed0b174cc6df0552b5eb5caf9fd97733c92e7c9655069adbc181cc96d
+# Checksum of the chart: b5f8abc123933b643ac3567045503f508491e6c9e9244e281293c7a433cfa9ed
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
