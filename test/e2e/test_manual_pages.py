@@ -97,6 +97,16 @@ def a_cluster_with_a_witness_survives_the_loss_of_a_data_member(env: Environment
         expect_equal(site.paste("kvapp client getset planet mars"), "earth\n", "the key")
 
 
+@case(timeout=180)
+def a_sharded_cluster_survives_the_loss_of_a_machine(env: Environment) -> None:
+    init, *steps = commands_of("SHARDS.md", "Creating a sharded cluster")
+    with site_of(env, init=init, more_steps=steps) as site:
+        site.paste("for key in a b c; do kvapp client put $key old; done")  # one in each shard
+        site.servers["db1"].kill()
+        expect_equal(site.paste("for key in a b c; do kvapp client getset $key new; done"),
+                     "old\n" * 3, "the keys")
+
+
 @case(timeout=120)
 def a_read_replica_is_added_and_a_member_removed(env: Environment) -> None:
     with site_of(env) as site:

@@ -13,7 +13,7 @@ import socket
 import ssl
 import subprocess
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -96,9 +96,13 @@ class Shell:
 
 
 class Site(Shell):
-    """The hosts, and the administrator's terminal. `init` replaces the tutorial's first step."""
+    """
+    The hosts, and the administrator's terminal. `init` replaces the tutorial's first step, and
+    `more_steps` follow the start of the servers.
+    """
 
-    def __init__(self, env: Environment, options: str, init: str) -> None:
+    def __init__(self, env: Environment, options: str, init: str,
+                 more_steps: Sequence[str] = ()) -> None:
         super().__init__(env)
         self.directory = self.root / "home/.config/kvapp"
         self.servers: dict[str, Server] = {}
@@ -113,7 +117,7 @@ class Site(Shell):
         expect_equal([step.split()[0] for step in steps], ["scp"] * 3 + ["kvapp"], "the steps")
         options += " " + shlex.join(["--io", env.io] + env.threads + ELECTIONS + SMALL_SEGMENTS)
         self.expect_printed(steps + [user], self.paste(f"{init or usual} {options}"))
-        for step in steps:
+        for step in [*steps, *more_steps]:
             self.paste(step)
         self.login = self.paste(user)
 
@@ -182,9 +186,10 @@ class Site(Shell):
 
 
 @contextlib.contextmanager
-def site_of(env: Environment, options: str = "", init: str = "") -> Iterator[Site]:
+def site_of(env: Environment, options: str = "", init: str = "",
+            more_steps: Sequence[str] = ()) -> Iterator[Site]:
     with network(Path(env.folder)):
-        yield Site(env, options, init)
+        yield Site(env, options, init, more_steps)
         for server in env.servers:
             if server.running:
                 expect_equal(server.terminate(WAIT_S), 0, "exit status")

@@ -7,6 +7,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import native
 import resp
 from cluster import Environment
 from shards import SLOTS, Shards, slot_of
@@ -234,9 +235,16 @@ def the_client_library_finds_each_key_from_one_address(env: Environment) -> None
         expect_equal(env.client(cluster, "put", "large", "--stdin", stdin=large).returncode, 0)
     expect_equal([shards.ask_owner("GET", key) for key in keys], [b"3"] * 3)
     expect_equal(shards.ask_owner("STRLEN", "large"), len(large))
-    done = shards.run("list")
-    expect(done.returncode != 0 and b"--shard" in done.stderr, "a listing is partial", done)
-    expect(keys[0] in shards.succeed("--shard", "2", "list"), "the shard does not list its key")
+
+
+@case()
+def native_requests_that_would_cover_only_one_shard_are_refused(env: Environment) -> None:
+    leader = Shards(env, 2).start().await_leader(1)
+    cancel = native.command(native.DELETE, key=b"cancelled", expected=2 ** 64 - 1,
+                            session=(1, 1, 0))  # Session ids repeat between shards.
+    with native.Connection(leader.client_address) as connection:
+        for command in native.command(native.LIST, prefix=b""), cancel:
+            expect_equal(connection.ask(command).status, native.WRONG_SHARD)
 
 
 if __name__ == "__main__":

@@ -958,7 +958,9 @@ static void encode_pubsub(const struct message *message, struct buf *out)
 
 static void encode_newest(const struct message *message, struct buf *out)
 {
-    if (message->kind == MESSAGE_WAIT) {
+    if (message_is_of_shards(message->kind)) {
+        shard_message_encode(message, out);
+    } else if (message->kind == MESSAGE_WAIT) {
         wait_message_encode(&message->wait, out);
     } else if (message->kind == MESSAGE_LOGIN_REQUEST) {
         login_request_encode(&message->login, out);
@@ -1024,10 +1026,6 @@ static void encode_snapshot(const struct message *message, struct buf *out)
 
 void message_encode(const struct message *message, struct buf *out)
 {
-    if (message_is_of_shards(message->kind)) {
-        shard_message_encode(message, out);
-        return;
-    }
     if (message->kind >= MESSAGE_WAIT && message->kind != MESSAGE_USERS_APPLIED) {
         encode_newest(message, out);
         return;
