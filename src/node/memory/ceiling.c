@@ -58,7 +58,7 @@ void memory_check_fork(struct memory_account *memory, const struct fork_memory *
 bool memory_evicts_for_script(struct memory_account *memory, const struct fork_memory *used)
 {
     const uint64_t gain = memory->freeable - memory->freeable / OVERHEAD_PARTS;
-    /* The latest reading may include the memory of the script itself, unlike the report. */
+    /* Uses the last report, because a newer reading would count the script's own memory as used. */
     const uint64_t room_if_empty =
         minus(memory->available_if_empty + memory->headroom, memory_critical_line(memory));
     const uint64_t most = least(used->room + gain, minus(room_if_empty, memory->freeable - gain));

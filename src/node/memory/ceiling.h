@@ -28,7 +28,7 @@ bool memory_is_above_floor(struct memory_account *memory, size_t size);
 struct fork_memory {
     uint64_t trees;      /* the size of all trees when the fork was made */
     uint64_t room;       /* memory_request_room at that time */
-    uint64_t least_room; /* the same for the member with the least, which limits its changes */
+    uint64_t least_room; /* the smallest room of any member, which limits what the fork may write */
     uint64_t missing;    /* the most that the running script's Lua was denied */
 };
 

@@ -361,7 +361,8 @@ void eviction_make_room(struct kvapp_node *node, uint64_t bytes)
     if (bytes > eviction->reserved) {
         reserve(node, wanted);
     } else if (eviction->freeing == 0 && !is_held(node) && size_now(node) <= size_to_keep(node)) {
-        /* The room is there, but a member has no free pages: buffers have taken its holes. */
+        /* The data is small enough, and still the write was refused: a member counts freed memory
+         * as reusable that its buffers now occupy. Evict more to make up for that. */
         reserve(node, eviction->reserved + (size_to_keep(node) - size_now(node)) + bytes / 8);
     }
     eviction->reserved_until_ms = shared_now_ms(&node->shared) + RESERVED_MS;

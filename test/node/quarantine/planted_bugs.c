@@ -83,7 +83,8 @@ __typeof__(redis_translate) __real_redis_translate, __wrap_redis_translate;
 __typeof__(redis_render) __real_redis_render, __wrap_redis_render;
 __typeof__(words_next) __real_words_next, __wrap_words_next;
 
-/* The bug strikes after the command has changed the state, as a real one may. */
+/* `busy` refuses the command without executing it. The other bugs strike after the command has
+ * changed the state, as a real one may. */
 void __wrap_call_execute(struct store *store, const struct command *command, struct reply *reply)
 {
     if (names(command->arguments, "execute", "busy")) {
