@@ -2,8 +2,11 @@
 
 import json
 import os
+import re
 import shutil
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 from bucket import Bucket
 from cluster import Environment
+from machines import Machines
 from regular_backups import RegularBackups
 from shard_backups import fill, keys_in, restore_all, restore_shard, tool
 from shards import Shards
@@ -90,6 +94,28 @@ def machines_with_witnesses_are_restored_and_keys_stay_revoked(env: Environment)
     expect_equal(keys_in(copy), written)
     wait_until(lambda: all(REVOKED in str(copy.ask(number, "KV.TRUSTED")) for number in range(2)),
                30, "every shard has recorded the revocation")
+
+
+@case(timeout=300)
+def a_cluster_of_init_is_restored_with_one_command_on_each_machine(env: Environment) -> None:
+    machines, place = Machines(env, 3), Path(env.folder, "monday")
+    machines.create(machines.host(1), machines.host(2), "--witness", machines.host(3))
+    machines.bring_up(1, 2, 3)
+    machines.write_all("first")
+    machines.run("client", "backup", place)
+    machines.run("client", "revoke", "server", "1")
+    revoked = re.findall(r"(?m)^[0-9a-f]{64}", machines.text("revoked.txt"))[0]
+    for machine in machines.servers.values():
+        machine.kill()
+    machines.run("init", "--restore", machines.host(4), machines.host(5), "--witness",
+                 machines.host(6))
+    for number in (4, 5, 6):
+        output = machines.run("restore", place, "--config", machines.file(number))
+        expect_equal(re.findall(r": shard (\d), server", output), ["0", "1", "2"], output)
+    machines.bring_up(4, 5, 6)
+    machines.expect_all("first")
+    wait_until(lambda: all(revoked in machines.run("client", "--shard", shard, "kv.trusted")
+                           for shard in "012"), 60, "every shard has recorded the revocation")
 
 
 @case(timeout=90)
@@ -216,6 +242,34 @@ def a_bucket_keeps_the_newest_sets(env: Environment) -> None:
         expect("cannot be listed" in refusal, "the cause is hidden", refusal)
         del bucket.objects[max(key for key in bucket.keys() if "shard-1" in key)]
         expect("shard 1 is missing" in tool(env, "verify", url, status=1, **variables), "whole")
+
+
+@case(timeout=120)
+def a_shard_that_is_replaced_during_the_backup_is_backed_up_again(env: Environment) -> None:
+    shards = Shards(env, 2).start()
+    place, url = back_up(shards), "s3://vault/main"
+    is_uploading, is_replaced = threading.Event(), threading.Event()
+    with Bucket() as bucket, ThreadPoolExecutor() as pool:
+        def hold_second_file(*_: Any) -> None:
+            if bucket.keys():
+                is_uploading.set()
+                is_replaced.wait(60)
+
+        bucket.on_request = hold_second_file
+        variables = bucket.variables()
+        backup = pool.submit(tool, env, "client", "--cluster", shards.clusters[1].text, "backup",
+                             url, **variables)
+        expect(is_uploading.wait(60), "shard 1 is not uploaded")
+        shards.clusters[0].stop()
+        shards.clusters[0] = shards.new_cluster(0)
+        restore_shard(shards, 0, place)
+        shards.clusters[0].start()
+        shards.succeed("shard", "assemble")
+        shards.ask(0, "SET", shards.key_of(0), "v")
+        is_replaced.set()
+        output = backup.result()
+        expect_equal(re.findall(r"shard-(\d)/", output), ["0", "1", "0"], output)
+        expect_equal(keys_in(restore_all(env, 2, url, **variables)), {shards.key_of(0): b"v"})
 
 
 @case(timeout=180)
