@@ -69,9 +69,10 @@ class Terminal:
         self.servers[number] = server
         return server
 
-    def wait_for_voters(self, ids: list[int]) -> None:
+    def wait_for_voters(self, ids: list[int], *options: str) -> None:
         def voters() -> list[int]:
-            members = json.loads(self.run("client", "--json", "member", "list"))["members"]
+            output = self.run("client", *options, "--json", "member", "list")
+            members = json.loads(output)["members"]
             return [one["id"] for one in members if one["voter"] and one["connected"]]
         wait_until(lambda: voters() == ids, WAIT_S, f"the connected voters are {ids}")
 

@@ -4,6 +4,7 @@ the applications' occasional jobs. Several actions can run at once. Each ends it
 """
 
 import contextlib
+import functools
 import random
 import re
 import threading
@@ -30,10 +31,10 @@ class Stage:
         self.site, self.applications, self.watch = site, applications, watch
         self.locks = [threading.Lock() for _ in site.members]  # by position in site.members
 
-    def positions(self) -> dict[str, int]:
-        """The position of the member that has each role now."""
-        leader = self.site.timeline.leader()
-        members = self.site.members
+    def positions(self, shard: int) -> dict[str, int]:
+        """The position of the member that has each role in a shard now."""
+        leader = self.site.timeline.leader(shard)
+        members = self.site.servers_of(shard)
         ranked = sorted(members, key=lambda member: (not member.has_data, member.id != leader))
         return dict(zip(ROLES, map(members.index, ranked)))
 
@@ -45,11 +46,15 @@ class Context(NamedTuple):
     chance: random.Random
     name: str
     position: int  # of the member that it concerns
+    shard: int
     duration_s: int
 
     @property
     def member(self) -> Member:
         return self.site.members[self.position]
+
+    def application(self, name: str) -> Any:
+        return self.stage.applications[name][self.shard]
 
     def span(self, is_large_write: bool = False) -> contextlib.AbstractContextManager[Span]:
         return self.site.timeline.span(self.name, is_large_write=is_large_write)
@@ -58,9 +63,9 @@ class Context(NamedTuple):
     def client(self) -> Iterator[Client]:
         """Connects to the action's member, unless that is a witness."""
         name = f"{self.chance.getrandbits(32):x}"
-        with Client(self.site, self.chance, name) as client:
-            if self.member.has_data:
-                client.member = self.member
+        with Client(self.site, self.chance, name, self.shard) as client:
+            if (server := self.member.servers[self.shard]).has_data:
+                client.member = server
             yield client
 
     @contextlib.contextmanager
@@ -82,8 +87,8 @@ class Context(NamedTuple):
             yield
             self.site.impaired.difference_update(troubled)
             for position in positions:
-                member = self.site.members[position]
-                await_recovery(self.site, lambda member=member: why_not_voter(self.site, member))
+                for server in self.site.members[position].servers:
+                    await_recovery(self.site, lambda one=server: why_not_voter(self.site, one))
 
 
 def why_not_voter(site: Deployment, member: Member) -> str:
@@ -115,9 +120,10 @@ def snapshot(context: Context) -> None:
 
 def leader_transfer(context: Context) -> None:
     with context.span():
-        site = context.site
-        others = [member for member in site.data_members if member.id != site.timeline.leader()]
-        site.run("client", "leader", "transfer", context.chance.choice(others).id)
+        site, shard = context.site, context.shard
+        others = [one for one in site.data_members(shard) if one.id != site.timeline.leader(shard)]
+        site.run("client", *site.shard_option(shard), "leader", "transfer",
+                 context.chance.choice(others).id)
 
 
 def restart(context: Context) -> None:
@@ -134,12 +140,15 @@ def replacement(context: Context) -> None:
         old.kill()
         site.pause(3)  # until the leader considers it dead
 
-        def why_not_replaced() -> str:
-            done = site.run("client", "member", "replace", old.id, f"{host_of(number)}:{PORT}")
-            is_done = (site.terminal.directory / f"server-{number}.conf").exists()
+        def why_not_replaced(shard: int) -> str:
+            done = site.run("client", *site.shard_option(shard), "member", "replace", old.id,
+                            f"{host_of(number)}:{PORT + shard}")
+            file = site.terminal.directory / f"server-{number}.conf"
+            is_done = file.exists() and (shard == 0 or f"[shard {shard}]" in file.read_text())
             return "" if is_done else f"member replace fails: {done.stderr.decode().strip()}"
 
-        await_recovery(site, why_not_replaced)
+        for shard in site.setup.shard_numbers:
+            await_recovery(site, functools.partial(why_not_replaced, shard))
         new = site.install(number, old.has_data)
         site.start(new)
         site.members[context.position] = new
@@ -149,12 +158,12 @@ def replacement(context: Context) -> None:
 def undo(context: Context) -> None:
     """Reverts a DEL from the log in a member's data directory."""
     prefix = f"Order:{context.chance.getrandbits(32):x}:"
-    keys = [f"{prefix}{number}" for number in range(200)]
+    keys = [f"{prefix}{number}{context.site.tag_of(context.shard)}" for number in range(200)]
     with context.span(), context.client() as client:
         client.send("transaction", *(["SET", key, "paid"] for key in keys))
         client.ask("DEL", *keys)
         context.site.run("undo", client.member.data, "--command", "del", "--pattern", prefix + "*",
-                         "--merge", "--yes")
+                         "--merge", "--yes", *context.site.shard_option(context.shard))
 
 
 # ---- accidents ----
@@ -164,6 +173,12 @@ def kill(context: Context) -> None:
         context.member.kill()
         context.site.pause(context.duration_s)
         context.site.start(context.member)
+
+
+def process_crash(context: Context) -> None:
+    """One server of a machine is killed. The service restarts it, and the others continue."""
+    with context.trouble():
+        context.site.starter.submit(context.member.servers[context.shard].kill).result()
 
 
 def hang(context: Context) -> None:
@@ -200,7 +215,7 @@ def misconfigure(context: Context, directories: dict[Member, Path]) -> None:
     for member, directory in directories.items():
         site.start(member, directory, may_refuse=True)
     site.pause(max(4, context.duration_s))
-    if site.json("health", timeout_s=2).get("ok"):
+    if site.health(timeout_s=2).get("ok"):
         users = site.run("client", "acl", "users")
         if users.returncode == 0 and b"app" not in users.stdout:
             site.timeline.violate(4, "health is OK, but the cluster has lost its users and data")
@@ -238,10 +253,11 @@ def forgotten_option(context: Context) -> None:
 
 def mass_deletion(context: Context) -> None:
     """Deletes half of the sessions, as a range or from an unsorted list."""
-    sessions = context.stage.applications["sessions"]
+    sessions = context.application("sessions")
     with context.span(is_large_write=True), context.client() as client:
         if context.chance.random() < 0.2:
-            context.site.run("client", "delete-range", "--start", sessions.key(0).decode(),
+            context.site.run("client", *context.site.shard_option(context.shard), "delete-range",
+                             "--start", sessions.key(0).decode(),
                              "--end", sessions.key(sessions.count // 2).decode())
             return
         command = context.chance.choice(("DEL", "UNLINK"))
@@ -253,7 +269,7 @@ def mass_deletion(context: Context) -> None:
 
 def bulk_import(context: Context) -> None:
     """Adds sessions as fast as it can, and retries what is refused."""
-    sessions = context.stage.applications["sessions"]
+    sessions = context.application("sessions")
     with context.span(is_large_write=True), context.client() as client:
         for _ in range(context.site.setup.capacity // 2 // BATCH_BYTES):
             if error_of(client.send("transaction", sessions.batch(BATCH_BYTES))):
@@ -264,20 +280,20 @@ def upload(context: Context) -> None:
     """Overwrites a few values quickly, so that the log grows by 40 MiB, but the data does not."""
     with context.span(), context.client() as client:
         for number in range((40 << 20) // BATCH_BYTES):
-            client.send("transaction",
-                        ["SET", f"Upload:{number % 8}", context.chance.randbytes(BATCH_BYTES)])
+            key = f"Upload:{number % 8}{client.tag}"
+            client.send("transaction", ["SET", key, context.chance.randbytes(BATCH_BYTES)])
             context.site.pause(0.01)
 
 
 def bitop(context: Context) -> None:
     with context.span(is_large_write=True), context.client() as client:
         client.send(context.chance.choice(("alone", "transaction")),
-                    ["BITOP", "NOT", "Absent", "Visitors"])
-        client.ask("DEL", "Absent")
+                    ["BITOP", "NOT", "Absent" + client.tag, "Visitors" + client.tag])
+        client.ask("DEL", "Absent" + client.tag)
 
 
 def new_index_field(context: Context) -> None:
-    field = context.stage.applications["documents"].field(
+    field = context.application("documents").field(
         f"label{context.chance.getrandbits(16)}", "TAG")
     with context.span(), context.client() as client:
         client.ask("FT.ALTER", "Documents", "SCHEMA", "ADD", *field)
@@ -322,7 +338,7 @@ ACTIONS = (
     Action(restart, 0.3), Action(replacement, 0.15), Action(undo, 0.15),
     Action(kill, 0.3), Action(hang, 0.15), Action(full_disk, 0.35), Action(stalled_disk, 0.15),
     Action(power_failure, 0.1), Action(restart_elsewhere, 0.1), Action(forgotten_option, 0.2),
-    Action(upload, 0.3), Action(bulk_import, 0.25, Sessions),
+    Action(process_crash, 0.4), Action(upload, 0.3), Action(bulk_import, 0.25, Sessions),
     Action(mass_deletion, 0.6, Sessions), Action(bitop, 0.8, Bitmaps),
     Action(new_index_field, 0.4, Documents), Action(report, 0.5, Documents),
     Action(report_in_transaction, 0.4, Documents), Action(searches_in_transactions, 0.5, Documents),

@@ -1,6 +1,7 @@
 """
 The applications that a round may draw. Each loads its share of the data, and then takes one small
 step after another. Their keys begin with a capital letter, so that drawn commands never name them.
+With shards, each shard gets its own instance of an application, whose keys have a hash tag.
 """
 
 import itertools
@@ -22,10 +23,12 @@ class Application:
     weight = 0  # its share of the initial data
     period_s = 0.05
     user = "app"
+    is_in_every_shard = True
 
-    def __init__(self, site: Deployment, chance: random.Random) -> None:
+    def __init__(self, site: Deployment, chance: random.Random, shard: int) -> None:
         self.site, self.chance = site, chance
-        self.client = Client(site, chance, self.name, self.user)
+        self.client = Client(site, chance, self.name, shard, self.user)
+        self.tag = self.client.tag
 
     def load(self, size: int) -> None:
         """Stores about so many bytes, unless the cluster is full earlier."""
@@ -53,22 +56,22 @@ class Counters(Application):
         if self.chance.random() < 0.5:
             self.client.increment()
         else:
-            self.send(["SET", "Note", self.chance.randbytes(self.chance.randrange(50_000))])
+            note = self.chance.randbytes(self.chance.randrange(50_000))
+            self.send(["SET", "Note" + self.tag, note])
 
 
 class Sessions(Application):
     """Many small keys of one size, which keep coming even if memory is full."""
     name, probability, weight, period_s = "sessions", 0.7, 6, 0.1
 
-    def __init__(self, site: Deployment, chance: random.Random) -> None:
-        super().__init__(site, chance)
+    def __init__(self, site: Deployment, chance: random.Random, shard: int) -> None:
+        super().__init__(site, chance, shard)
         self.size = chance.choice((60, 200, 600, 1000))
         self.count = 0
         self.lock = threading.Lock()  # An import adds keys, too.
 
-    @staticmethod
-    def key(number: int) -> bytes:
-        return b"Session:%08d" % number
+    def key(self, number: int) -> bytes:
+        return b"Session:%08d" % number + self.tag.encode()
 
     def batch(self, size: int) -> Request:
         with self.lock:
@@ -93,13 +96,13 @@ class Pages(Application):
     """A cache of rendered pages, whose size drifts between 200 bytes and 100 KB."""
     name, probability, weight = "pages", 0.4, 4
 
-    def __init__(self, site: Deployment, chance: random.Random) -> None:
-        super().__init__(site, chance)
+    def __init__(self, site: Deployment, chance: random.Random, shard: int) -> None:
+        super().__init__(site, chance, shard)
         self.size = chance.choice((1000, 10_000, 50_000))
         self.count = 0
 
     def page(self, number: int) -> Request:
-        return ["SET", f"Page:{number}", self.chance.randbytes(self.size), "EX", 3600]
+        return ["SET", f"Page:{number}{self.tag}", self.chance.randbytes(self.size), "EX", 3600]
 
     def load(self, size: int) -> None:
         for _ in range(size // BATCH_BYTES):
@@ -110,7 +113,7 @@ class Pages(Application):
     def step(self) -> None:
         self.size = min(100_000, max(200, round(self.size * self.chance.uniform(0.8, 1.27))))
         self.count += 1
-        self.client.ask("GET", f"Page:{self.chance.randrange(self.count)}")
+        self.client.ask("GET", f"Page:{self.chance.randrange(self.count)}{self.tag}")
         self.send(self.page(self.chance.choice((self.count, self.chance.randrange(self.count)))))
 
 
@@ -118,22 +121,27 @@ class Queue(Application):
     """Jobs in a list, with a stream of results that a consumer group reads."""
     name, probability, weight = "queue", 0.4, 1
 
+    def __init__(self, site: Deployment, chance: random.Random, shard: int) -> None:
+        super().__init__(site, chance, shard)
+        self.jobs, self.working, self.results = (
+            name + self.tag for name in ("Jobs", "Working", "Results"))
+
     def push(self, count: int) -> Request:
-        return ["LPUSH", "Jobs", *(self.chance.randbytes(500) for _ in range(count))]
+        return ["LPUSH", self.jobs, *(self.chance.randbytes(500) for _ in range(count))]
 
     def load(self, size: int) -> None:
-        self.insist(["XGROUP", "CREATE", "Results", "readers", "$", "MKSTREAM"])
+        self.insist(["XGROUP", "CREATE", self.results, "readers", "$", "MKSTREAM"])
         for _ in range(size // BATCH_BYTES):
             if not self.insist(self.push(BATCH_BYTES // 500)):
                 break
 
     def step(self) -> None:
         self.send(self.push(self.chance.randint(1, 2)))
-        job = self.client.ask("BLMOVE", "Jobs", "Working", "RIGHT", "LEFT", 0.1)
+        job = self.client.ask("BLMOVE", self.jobs, self.working, "RIGHT", "LEFT", 0.1)
         if job and not error_of(job):
-            self.client.send("transaction", ["LREM", "Working", 1, job],
-                             ["XADD", "Results", "MAXLEN", "~", 1000, "*", "job", job])
-        self.send(["XREADGROUP", "GROUP", "readers", "one", "NOACK", "STREAMS", "Results", ">"])
+            self.client.send("transaction", ["LREM", self.working, 1, job],
+                             ["XADD", self.results, "MAXLEN", "~", 1000, "*", "job", job])
+        self.send(["XREADGROUP", "GROUP", "readers", "one", "NOACK", "STREAMS", self.results, ">"])
 
 
 class Documents(Application):
@@ -142,8 +150,8 @@ class Documents(Application):
     BYTES_EACH = 1800  # including the index
     COUNT_MAX = 25_000  # Each restart indexes them again, which takes most of a round's CPU time.
 
-    def __init__(self, site: Deployment, chance: random.Random) -> None:
-        super().__init__(site, chance)
+    def __init__(self, site: Deployment, chance: random.Random, shard: int) -> None:
+        super().__init__(site, chance, shard)
         self.is_json = chance.random() < 0.3
         vocabulary = [chance.randbytes(4).hex() for _ in range(20_000)]
         frequencies = itertools.accumulate(1 / rank for rank in range(1, len(vocabulary) + 1))
@@ -172,7 +180,7 @@ class Documents(Application):
             self.count = first + 200
             if not self.insist(*map(self.document, range(first, self.count))):
                 break
-        for member in self.site.data_members:  # A query waits until the index is complete.
+        for member in self.site.data_members():  # A query waits until the index is complete.
             with Redis(self.site, member) as client:
                 client.ask("FT.SEARCH", "Documents", "*", "LIMIT", 0, 0)
 
@@ -186,29 +194,30 @@ class Bitmaps(Application):
     name, probability, weight, period_s = "bitmaps", 0.3, 2, 0.2
     SIZE_MAX = 400 << 20
 
-    def __init__(self, site: Deployment, chance: random.Random) -> None:
-        super().__init__(site, chance)
+    def __init__(self, site: Deployment, chance: random.Random, shard: int) -> None:
+        super().__init__(site, chance, shard)
         self.size = 1
 
     def load(self, size: int) -> None:
         for offset in range(0, min(size, self.SIZE_MAX), BATCH_BYTES):
-            if not self.insist(["SETRANGE", "Visitors", offset,
+            if not self.insist(["SETRANGE", "Visitors" + self.tag, offset,
                                 self.chance.randbytes(BATCH_BYTES)]):
                 break
             self.size = offset + BATCH_BYTES
 
     def step(self) -> None:
-        self.send(["SETBIT", "Visitors", self.chance.randrange(8 * self.size), 1])
+        self.send(["SETBIT", "Visitors" + self.tag, self.chance.randrange(8 * self.size), 1])
 
 
 class Locks(Application):
     """Takes an etcd lock, renews it for a while, and releases it."""
     name, probability, period_s = "locks", 0.4, 0.2
+    is_in_every_shard = False  # etcd is in shard 0.
     TTL_S = 3
 
     def step(self) -> None:
         timeline = self.site.timeline
-        with Etcd(self.site, self.chance.choice(self.site.data_members)) as etcd:
+        with Etcd(self.site, self.chance.choice(self.site.data_members())) as etcd:
             renewed = timeline.now()
             if not (lease := etcd.post("lease/grant", TTL=self.TTL_S).get("ID")):
                 return
@@ -228,12 +237,13 @@ class Commands(Application):
     """Requests for the rows of the command table, from about half of its groups."""
     name, probability, period_s, user = "commands", 0.4, 0.01, "commands"
     # Its own keys and counter. Flushes would remove the data of the other applications.
-    RULES = ("resetkeys", "~[a-z]*", "~Counter:commands", "-flushall", "-flushdb", "-swapdb")
+    RULES = ("resetkeys", "~[a-z]*", "~Counter:commands*", "-flushall", "-flushdb", "-swapdb")
     SLOW_S = 0.25
 
-    def __init__(self, site: Deployment, chance: random.Random) -> None:
-        site.add_user(self.user, *self.RULES)
-        super().__init__(site, chance)
+    def __init__(self, site: Deployment, chance: random.Random, shard: int) -> None:
+        if shard == 0:
+            site.add_user(self.user, *self.RULES)
+        super().__init__(site, chance, shard)
         seed = chance.getrandbits(32)
         self.table = site.stack.enter_context(table_requests.Table(site.build, seed))
         self.rows = [row for row in self.table.rows.values()
@@ -257,16 +267,17 @@ class Edits(Application):
     """An operator in the web console, whose largest requests are those of a 4 MiB value."""
     name, probability, period_s = "edits", 0.3, 0.3
 
-    def __init__(self, site: Deployment, chance: random.Random) -> None:
-        super().__init__(site, chance)
-        self.client = Console(site, chance, self.name)
+    def __init__(self, site: Deployment, chance: random.Random, shard: int) -> None:
+        super().__init__(site, chance, shard)
+        self.client = Console(site, chance, self.name, shard)
 
     def step(self) -> None:
+        key = "Edited" + self.tag
         if self.chance.random() < 0.9:
-            self.client.send("transaction", ["SET", "Edited", self.chance.randbytes(1000)])
+            self.client.send("transaction", ["SET", key, self.chance.randbytes(1000)])
             return
         with self.site.timeline.span("a large edit", is_large_write=True):
-            self.client.send("transaction", ["SET", "Edited", "\0" * (4 << 20)], ["GET", "Edited"])
+            self.client.send("transaction", ["SET", key, "\0" * (4 << 20)], ["GET", key])
 
 
 APPLICATIONS = (Counters, Documents, Bitmaps, Queue, Pages, Sessions, Locks, Commands, Edits)

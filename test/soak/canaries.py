@@ -21,7 +21,8 @@ class Canary:
 
     def record(self, kind: str, start: float, error: str) -> None:
         self.timeline.probes.append(Probe(kind, self.member.id, start, self.timeline.now(), error,
-                                          self.client.cpu_s, self.client.stalled_s))
+                                          self.client.cpu_s, self.client.stalled_s,
+                                          self.member.shard))
 
     def step(self) -> None:
         raise NotImplementedError
@@ -33,6 +34,7 @@ class RedisCanary(Canary):
     def __init__(self, site: Deployment, member: Member) -> None:
         super().__init__(site, member)
         self.client = Redis(site, member)
+        self.key = f"Canary:{member.id}{site.tag_of(member.shard)}"
 
     def probe(self, kind: str, *words: str | int) -> None:
         start = self.timeline.now()
@@ -44,12 +46,12 @@ class RedisCanary(Canary):
 
 class Writer(RedisCanary):
     def step(self) -> None:
-        self.probe("SET", "SET", f"Canary:{self.member.id}", "alive")
+        self.probe("SET", "SET", self.key, "alive")
 
 
 class Reader(RedisCanary):
     def step(self) -> None:
-        self.probe("GET", "GET", f"Canary:{self.member.id}")
+        self.probe("GET", "GET", self.key)
 
 
 class Searcher(RedisCanary):
@@ -69,7 +71,8 @@ class Monitor(RedisCanary):
             self.timeline.readings.append(Reading(
                 self.member.id, self.timeline.now(), fields["raft_term"],
                 fields.get("raft_leader") == self.member.id, fields["used_memory"],
-                fields["used_memory_keys"] + fields["used_memory_indexes"], fields["evicted_keys"]))
+                fields["used_memory_keys"] + fields["used_memory_indexes"], fields["evicted_keys"],
+                self.member.shard))
 
 
 class LoadBalancer(Canary):
@@ -110,7 +113,7 @@ class Health:
         self.site, self.timeline = site, site.timeline
 
     def step(self) -> None:
-        start, health = self.timeline.now(), self.site.json("health", timeout_s=2)
+        start, health = self.timeline.now(), self.site.health(timeout_s=2)
         problems = health.get("problems", [])
         error = "" if health.get("ok") else "; ".join(
             f"{one['problem']}: {one['message']}" for one in problems) or "no response"
@@ -121,4 +124,4 @@ class Health:
                 self.site.is_over.set()
 
 
-CANARIES = (Writer, Reader, Monitor, LoadBalancer, LeaseHolder)
+CANARIES = (Writer, Reader, Monitor, LoadBalancer)

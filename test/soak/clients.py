@@ -21,7 +21,7 @@ TICK_S = 0.1
 FORMS = ("alone", "transaction", "script 2", "script 3")
 SCRIPT = ("local count = redis.call('INCR', KEYS[1]) redis.setresp(%s) "
           "return {count, redis.pcall(unpack(ARGV))}")
-RETRYABLE = ("CLUSTERDOWN", "EXECABORT", "LOADING", "OOM", "READONLY", "TRYAGAIN")
+RETRYABLE = ("CLUSTERDOWN", "EXECABORT", "LOADING", "MOVED", "OOM", "READONLY", "TRYAGAIN")
 CONSOLE_HEAD = (b"POST /command HTTP/1.1\r\nHost: localhost\r\nOrigin: https://localhost\r\n"
                 b"X-Requested-With: soak\r\nContent-Type: application/json\r\n"
                 b"Authorization: Basic %s\r\nContent-Length: %d\r\n\r\n")
@@ -65,7 +65,7 @@ class Waiter:
 
         if has_arrived(QUICK_S):
             return
-        meter = Meter(self.site.members)
+        meter = Meter(self.site.servers_of(self.member.shard))
         for _ in range(round(TIMEOUT_S / TICK_S)):
             if has_arrived(TICK_S):
                 return
@@ -110,19 +110,20 @@ class Redis(Waiter):
 
 
 class Client(Redis):
-    """An application's client. It moves to another data member if its server fails."""
+    """An application's client of one shard. It moves to another data member if its server fails."""
 
-    def __init__(self, site: Deployment, chance: random.Random, name: str,
+    def __init__(self, site: Deployment, chance: random.Random, name: str, shard: int,
                  user: str = "app") -> None:
-        super().__init__(site, chance.choice(site.data_members), user)
-        self.key = f"Counter:{name}"
+        super().__init__(site, chance.choice(site.data_members(shard)), user)
+        self.tag = site.tag_of(shard)
+        self.key = f"Counter:{name}{self.tag}"
         self.counter = Counter(site.timeline, self.key)
 
     def pipeline(self, requests: Sequence[Request]) -> list[Any]:
         self.site.pause(0)
         replies = super().pipeline(requests)
         if self.connection is None:
-            members = self.site.data_members
+            members = self.site.data_members(self.member.shard)
             position = members.index(self.member) if self.member in members else 0
             self.member = members[(position + 1) % len(members)]
         return replies

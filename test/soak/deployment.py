@@ -1,27 +1,36 @@
 """
 A cluster as users deploy it: the files of `kvapp init`, and for each server a machine with its own
 address, home directory, control group and volume. It needs a network namespace of its own.
+
+With shards, a machine's service runs one server for each shard. Troubles hit a whole `Member`,
+which is the machine, and clients connect to one of its `servers`.
 """
 
 import concurrent.futures
 import contextlib
+import itertools
 import json
 import os
 import re
 import shutil
+import signal
 import ssl
 import subprocess
 import threading
+import types
 from pathlib import Path
 from typing import Any
 
 import resp
 from cluster import Environment, Server
 from control_group import container, oom_kills, peak_mib
+from machines import is_alive, process_of
 from namespaces import add_address
+from shards import SLOTS, slot_of
 from small_disk import volume
+from tap import wait_until
 from timeline import Timeline
-from workstation import Terminal
+from workstation import WAIT_S, Terminal
 
 PORT = 8081
 ETCD_PORT = 2379
@@ -42,6 +51,8 @@ def host_of(number: int) -> str:
 
 
 class Member(Server):
+    shard = 0
+
     def __init__(self, env: Environment, number: int, memory_mib: int, has_data: bool) -> None:
         self.home = Path(env.folder, f"machine{number}")
         self.config = self.home / "kvapp.conf"
@@ -53,6 +64,18 @@ class Member(Server):
         self.group = ""
         self.peak_mib = 0.0
         self.may_refuse = False  # to start, because the operator has made a mistake
+        self.servers: list[Any] = [self]  # by shard
+
+    def measure_peak(self) -> None:
+        with contextlib.suppress(OSError, KeyError):  # It may be exiting.
+            self.peak_mib = max(self.peak_mib, sum(map(peak_mib, self.servers)))
+
+    def kill_children(self) -> None:
+        """Kills the processes that the service has started."""
+
+    def cause_of_restart(self) -> str:
+        """Why a process of the running service has exited, or an empty string."""
+        return ""
 
     def cause_of_exit(self) -> str:
         if oom_kills(self.group):
@@ -61,6 +84,76 @@ class Member(Server):
         log = self.log()
         last_line = (CRASH.findall(log) or log.splitlines())[-1]
         return f"exited with status {self.process.returncode}: {last_line}"
+
+
+class ShardServer(Server):
+    """One process of a machine's service, which starts and restarts it."""
+
+    def __init__(self, machine: Member, shard: int, has_data: bool) -> None:
+        super().__init__(machine.binary, machine.id, PORT + shard, str(machine.home), [],
+                         machine.host)
+        self.machine, self.shard, self.has_data = machine, shard, has_data
+        self.data = os.path.join(machine.data, f"shard-{shard}")
+        self.process = types.SimpleNamespace(pid=0)  # 0: none has been seen since the last kill
+
+    def find_process(self) -> int:
+        """Returns 0 if the server has no process."""
+        with contextlib.suppress(IndexError):  # The service has not started one yet.
+            if is_alive(pid := process_of(self.machine, self.shard)):
+                return pid
+        return 0
+
+    def kill(self) -> None:
+        pid, self.expected_end = self.find_process(), True
+        if pid:
+            os.kill(pid, signal.SIGKILL)
+            wait_until(lambda: self.find_process() != pid, WAIT_S, "the killed server is gone")
+
+
+class ShardedMember(Member):
+    def __init__(self, env: Environment, number: int, memory_mib: int, file: str) -> None:
+        roles = ["\nwitness = " not in section for section in file.split("\n[shard ")[1:]]
+        total_mib = sum(memory_mib if has_data else WITNESS_MIB for has_data in roles)
+        super().__init__(env, number, total_mib, has_data=True)
+        self.servers = [ShardServer(self, shard, has_data) for shard, has_data in enumerate(roles)]
+
+    def start(self, *more: str, **how: Any) -> None:
+        super().start(*more, **how)
+        for server in self.servers:
+            server.expected_end = True
+
+    def send_to_all(self, number: signal.Signals) -> None:
+        """The control group has exactly the processes of this machine's service."""
+        for pid in Path(self.group, "cgroup.procs").read_bytes().split():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(int(pid), number)
+
+    def kill_children(self) -> None:
+        self.send_to_all(signal.SIGKILL)
+
+    def kill(self) -> None:
+        self.expected_end = True
+        self.send_to_all(signal.SIGKILL)
+        super().kill()
+        wait_until(lambda: not Path(self.group, "cgroup.procs").read_bytes(), WAIT_S,
+                   "the machine's processes are gone")
+
+    def pause(self) -> None:
+        self.send_to_all(signal.SIGSTOP)
+
+    def resume(self) -> None:
+        self.send_to_all(signal.SIGCONT)
+
+    def cause_of_restart(self) -> str:
+        for server in self.servers:
+            known, pid = server.process.pid, server.find_process()
+            if pid != known and not (server.expected_end or self.expected_end or self.may_refuse):
+                cause = ("for lack of memory" if oom_kills(self.group)
+                         else ", ".join(CRASH.findall(self.log())[-1:]))
+                return f"has lost the process of shard {server.shard}: {cause}"
+            if pid not in (0, known):
+                server.process.pid, server.expected_end = pid, False
+        return ""
 
 
 class Deployment:
@@ -82,24 +175,31 @@ class Deployment:
         addresses = [f"{host_of(number)}:{PORT}" for number in (1, 2, 3)]
         if self.setup.has_witness:
             addresses.insert(2, "--witness")
+        if self.setup.shards:
+            addresses += ["--shards", str(self.setup.shards)]
         self.terminal.run("init", *addresses, "--etcd-port", str(ETCD_PORT), *ELECTIONS, *options)
         self.tls.load_verify_locations(self.terminal.directory / "certs/ca.pem")
         self.members = [self.install(number, has_data=number < 3 or not self.setup.has_witness)
                         for number in (1, 2, 3)]
         for member in self.members:
             self.start(member)
-        self.terminal.wait_for_voters([1, 2, 3])
+        for shard in self.setup.shard_numbers:
+            self.terminal.wait_for_voters([1, 2, 3], *self.shard_option(shard))
+        if self.setup.shards:
+            self.terminal.run("client", "shard", "assemble")
         self.terminal.run("client", "put", "Planet", "earth")
 
     def install(self, number: int, has_data: bool) -> Member:
         """Sets up a machine, and copies the server's file to it."""
         memory_mib = self.setup.memory_mib
-        member = Member(self.env, number, memory_mib if has_data else WITNESS_MIB, has_data)
+        file = self.terminal.directory / f"server-{number}.conf"
+        member = (ShardedMember(self.env, number, memory_mib, file.read_text()) if self.setup.shards
+                  else Member(self.env, number, memory_mib if has_data else WITNESS_MIB, has_data))
         add_address(number, member.host)
         member.home.mkdir()
-        self.stack.enter_context(volume(member.data, 256 + 5 * memory_mib))
+        self.stack.enter_context(volume(member.data, (256 + 5 * memory_mib) * len(member.servers)))
         member.group = self.stack.enter_context(container(member, member.memory_mib))
-        shutil.copy(self.terminal.directory / f"server-{number}.conf", member.config)
+        shutil.copy(file, member.config)
         self.machines.append(member)
         return member
 
@@ -117,8 +217,11 @@ class Deployment:
     def check_members(self) -> None:
         for member in self.members:
             if member.running:
-                with contextlib.suppress(OSError, KeyError):  # It may be exiting.
-                    member.peak_mib = max(member.peak_mib, peak_mib(member))
+                if cause := member.cause_of_restart():
+                    self.timeline.violate(1, f"{self.name_of(member)} {cause}",
+                                          since=self.timeline.now() - 1)
+                    self.is_over.set()
+                member.measure_peak()
             elif member.may_refuse and member.process.returncode > 0:
                 member.expected_end = True
             elif not member.expected_end:
@@ -135,8 +238,24 @@ class Deployment:
         return f"{'server' if member.has_data else 'witness'} {member.id}"
 
     @property
-    def data_members(self) -> list[Member]:
-        return [member for member in self.members if member.has_data]
+    def servers(self) -> list[Member]:
+        return [server for member in self.members for server in member.servers]
+
+    def servers_of(self, shard: int) -> list[Member]:
+        return [member.servers[shard] for member in self.members]
+
+    def data_members(self, shard: int = 0) -> list[Member]:
+        return [server for server in self.servers_of(shard) if server.has_data]
+
+    def shard_option(self, shard: int) -> list[str]:
+        return ["--shard", str(shard)] if self.setup.shards else []
+
+    def tag_of(self, shard: int) -> str:
+        """What a key must end with to belong to a shard."""
+        if not self.setup.shards:
+            return ""
+        tags = (f"{{{number}}}" for number in itertools.count())
+        return next(tag for tag in tags if slot_of(tag) * self.setup.shards // SLOTS == shard)
 
     def add_user(self, name: str, *rules: str) -> None:
         self.passwords[name] = self.json("user", "add", name)["password"]
@@ -159,3 +278,10 @@ class Deployment:
 
     def json(self, *words: Any, timeout_s: int = 10) -> dict[str, Any]:
         return json.loads(self.run("client", "--json", *words, timeout_s=timeout_s).stdout or "{}")
+
+    def health(self, timeout_s: int = 10) -> dict[str, Any]:
+        """With shards, `problems` has those of all. It is missing if a shard did not respond."""
+        health = self.json("health", timeout_s=timeout_s)
+        if "shards" in health and all("problems" in shard for shard in health["shards"]):
+            health["problems"] = [one for shard in health["shards"] for one in shard["problems"]]
+        return health

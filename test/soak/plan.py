@@ -11,7 +11,10 @@ from applications import APPLICATIONS, Application, Counters
 from timeline import Setup
 
 STEPS = 3
+SHARDS = (0,) * 8 + (2, 3)
 DELAYS_S = (0, 0, 0.2, 0.5, 2)
+NOT_WITH_SHARDS = {"documents": "a shard refuses FT.CREATE"}
+ONLY_WITH_SHARDS = {"process_crash": "only the service of several shards restarts its servers"}
 
 
 class Event(NamedTuple):
@@ -53,22 +56,28 @@ def draw_events(seed: int, action: Action) -> dict[int, Event]:
             for step in chance.sample(range(STEPS), chance.choice((1, 1, 2)))}
 
 
+def is_possible(name: str, setup: Setup) -> bool:
+    return name not in (NOT_WITH_SHARDS if setup.shards else ONLY_WITH_SHARDS)
+
+
 def draw(seed: int, memory_mib: int | None = None, mode: str | None = None,
-         only: list[str] | None = None) -> Plan:
+         only: list[str] | None = None, shards: int | None = None) -> Plan:
     """The other arguments override what the seed draws, or omit parts of it."""
     chance = chance_of(seed)
     drawn_mib, drawn_mode = chance.choice((128, 128, 128, 192)), chance.choice(("store", "cache"))
-    setup = Setup(memory_mib or drawn_mib, (mode or drawn_mode) == "cache", chance.random() < 0.4)
+    setup = Setup(memory_mib or drawn_mib, (mode or drawn_mode) == "cache", chance.random() < 0.4,
+                  chance_of(seed, "shards").choice(SHARDS) if shards is None else shards)
     policy = chance.choice(("allkeys-lru", "allkeys-lfu"))
     options = ["--io", chance.choice(("auto", "portable")),
                "--segment-size", chance.choice(("4M", "4M", "16M")),
                "--maxmemory-policy", policy if setup.is_cache else "noeviction"]
     applications = [one for one in APPLICATIONS
                     if chance_of(seed, one.name).random() < one.probability
-                    and (only is None or one.name in only or one is Counters)]
+                    and (only is None or one.name in only or one is Counters)
+                    and is_possible(one.name, setup)]
     events = [draw_events(seed, action) for action in ACTIONS
               if action.application in (None, *applications)
-              and (only is None or action.name in only)]
+              and (only is None or action.name in only) and is_possible(action.name, setup)]
     steps = [sorted((one[step] for one in events if step in one), key=lambda event: event.delay_s)
              for step in range(STEPS)]
     return Plan(seed, setup, options, chance.choice((0.4, 0.6, 1.1, 1.1)), applications,

@@ -148,20 +148,32 @@ def health_admits_outages(timeline: Timeline) -> Iterator[Violation]:
                             + ", and health was OK" * agrees, run[0].start, run[-1].end)
 
 
-def health_admits_service(timeline: Timeline) -> Iterator[Violation]:
+def false_alarms(member: int, writes: list[Probe], reports: list[Probe]) -> Iterator[Violation]:
     """A full server is unready although small writes may still fit."""
-    writes, ready = series(timeline, "SET"), series(timeline, "ready")
-    for member, probes in writes.items():
-        for reports in ready[member], series(timeline, "health")[0]:
-            for run in long_runs(reports, True):
-                start, end = run[0].start, run[-1].end
-                served = [probe for probe in probes if probe.end >= start and probe.start <= end]
-                if (len(served) >= MISREPORT_S / RETRY_S
-                        and not any(probe.error or probe.stalled_s > 1 for probe in served)
-                        and not any("full" in one.error or "no response" in one.error
-                                    for one in run)):
-                    yield Violation(4, f"server {member} completed every SET for {end - start:.0f} "
-                                    f"s, but {run[0].kind} said: {run[0].error}", start, end)
+    for run in long_runs(reports, True):
+        start, end = run[0].start, run[-1].end
+        served = [probe for probe in writes if probe.end >= start and probe.start <= end]
+        if (len(served) >= MISREPORT_S / RETRY_S
+                and not any(probe.error or probe.stalled_s > 1 for probe in served)
+                and not any("full" in one.error or "no response" in one.error for one in run)):
+            yield Violation(4, f"server {member} completed every SET for {end - start:.0f} "
+                            f"s, but {run[0].kind} said: {run[0].error}", start, end)
+
+
+def readiness_admits_service(timeline: Timeline) -> Iterator[Violation]:
+    ready = series(timeline, "ready")
+    for member, writes in series(timeline, "SET").items():
+        yield from false_alarms(member, writes, ready[member])
+
+
+def health_admits_service(timeline: Timeline) -> Iterator[Violation]:
+    """Health speaks for all shards, so a failed SET in any of them justifies it."""
+    by_shard = [series(timeline.of_shard(shard), "SET") for shard in timeline.setup.shard_numbers]
+    for member, writes in series(timeline, "SET").items():
+        # The machine of a witness has no probes of that shard.
+        others = [probe for shard in by_shard if member not in shard
+                  for probes in shard.values() for probe in probes]
+        yield from false_alarms(member, writes + others, series(timeline, "health")[0])
 
 
 def ready_servers_can_search(timeline: Timeline) -> Iterator[Violation]:
@@ -209,11 +221,15 @@ def a_minority_costs_no_key(timeline: Timeline) -> Iterator[Violation]:
                                 f"{after.used_memory // MIB} MiB", start, after.time)
 
 
-CHECKS = (small_requests_do_not_wait, health_admits_outages, health_admits_service,
-          ready_servers_can_search, a_minority_costs_no_write, a_minority_costs_no_key)
+SHARD_CHECKS = (small_requests_do_not_wait, health_admits_outages, readiness_admits_service,
+                ready_servers_can_search, a_minority_costs_no_write, a_minority_costs_no_key)
 
 
 def violations(timeline: Timeline) -> list[Violation]:
     """Everything that went wrong, in the order in which it showed."""
-    found = timeline.violations + [violation for check in CHECKS for violation in check(timeline)]
+    found = timeline.violations + list(health_admits_service(timeline))
+    for shard in timeline.setup.shard_numbers:
+        prefix = f"in shard {shard}, " if timeline.setup.shards else ""
+        found += [violation._replace(what=prefix + violation.what)
+                  for check in SHARD_CHECKS for violation in check(timeline.of_shard(shard))]
     return sorted(found, key=lambda violation: violation.end)

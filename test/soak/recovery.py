@@ -17,7 +17,7 @@ VALUE_SIZE = 50_000
 
 def unfinished_snapshot_bytes(site: Deployment) -> int:
     total = 0
-    for member in site.members:
+    for member in site.servers:
         with contextlib.suppress(OSError):
             total += os.path.getsize(os.path.join(member.data, "snapshot.tmp"))
     return total
@@ -30,7 +30,7 @@ def await_recovery(site: Deployment, obstacle: Callable[[], str]) -> None:
     """
     timeline = site.timeline
     start, waited_s = timeline.now(), 0.0
-    meter, polled = Meter(site.members), start
+    meter, polled = Meter(site.servers), start
     while text := obstacle():
         written = unfinished_snapshot_bytes(site)
         site.pause(POLL_S)
@@ -50,7 +50,7 @@ def may_be_full(site: Deployment) -> bool:
 
 
 def why_unhealthy(site: Deployment) -> str:
-    health = site.json("health")
+    health = site.health()
     if "problems" not in health:
         return f"health fails: {health}"
     # The drawn commands create indexes over keys of any kind.
@@ -61,17 +61,17 @@ def why_unhealthy(site: Deployment) -> str:
                      for one in health["problems"] if one["problem"] not in expected)
 
 
-def why_unequal(site: Deployment) -> str:
-    members = site.json("status").get("members", [])
+def why_unequal(site: Deployment, shard: int) -> str:
+    members = site.json(*site.shard_option(shard), "status").get("members", [])
     states = {(one.get("applied"), one.get("digest")) for one in members if not one.get("witness")}
     return "" if len(states) == 1 else f"the members differ in their index and digest: {states}"
 
 
-def why_unserved(site: Deployment, has_index: bool) -> str:
+def why_unserved(site: Deployment, shard: int, has_index: bool) -> str:
     counts = []
-    for member in site.data_members:
+    for member in site.data_members(shard):
         with Redis(site, member) as client:
-            error = error_of(client.ask("SET", "Recovered", "yes"))
+            error = error_of(client.ask("SET", "Recovered" + site.tag_of(shard), "yes"))
             if error and not (error.startswith("OOM") and may_be_full(site)):
                 return f"a SET at server {member.id} fails: {error}"
             if has_index:
@@ -81,18 +81,28 @@ def why_unserved(site: Deployment, has_index: bool) -> str:
     return f"the servers find {counts} documents" if counts[1:] != counts[:-1] else ""
 
 
+def why_other_users(site: Deployment, shard: int) -> str:
+    if shard == 0:
+        return ""
+    users = [site.run("client", "--shard", number, "acl", "list").stdout for number in (0, shard)]
+    is_equal = users[0] == users[1] and b"user app " in users[0]
+    return "" if is_equal else f"shards 0 and {shard} have the users {users}"
+
+
 def check_recovery(site: Deployment, has_index: bool) -> None:
-    await_recovery(site, lambda: (why_unhealthy(site) or why_unserved(site, has_index)
-                                  or why_unequal(site)))
+    for shard in site.setup.shard_numbers:
+        await_recovery(site, lambda shard=shard: (
+            why_unhealthy(site) or why_unserved(site, shard, has_index) or why_unequal(site, shard)
+            or why_other_users(site, shard)))
 
 
-def check_freed_memory(site: Deployment) -> None:
+def check_freed_memory(site: Deployment, shard: int) -> None:
     """After a store's data has shrunk, at least half of the freed memory accepts new values."""
     def data_size() -> int:
-        memory = site.json("status")["memory"]
+        memory = site.json(*site.shard_option(shard), "status")["memory"]
         return memory["keys_bytes"] + memory["indexes_bytes"]
 
-    peak = max((reading.data_size for reading in site.timeline.readings), default=0)
+    peak = max((one.data_size for one in site.timeline.of_shard(shard).readings), default=0)
     freed, stored = peak - data_size(), 0
     if freed < site.setup.capacity / 5:
         return
@@ -100,10 +110,11 @@ def check_freed_memory(site: Deployment) -> None:
     def why_refused() -> str:
         nonlocal stored
         while stored < freed / 2:
-            if error := error_of(client.ask("SET", f"Refill:{stored}", os.urandom(VALUE_SIZE))):
+            key = f"Refill:{stored}{site.tag_of(shard)}"
+            if error := error_of(client.ask("SET", key, os.urandom(VALUE_SIZE))):
                 return f"only {stored // MIB} of {freed // MIB} freed MiB can be used: {error}"
             stored += VALUE_SIZE
         return ""
 
-    with site.timeline.span("refilling"), Redis(site, site.data_members[0]) as client:
+    with site.timeline.span("refilling"), Redis(site, site.data_members(shard)[0]) as client:
         await_recovery(site, why_refused)

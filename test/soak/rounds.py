@@ -2,12 +2,13 @@
 
 import argparse
 import contextlib
+import itertools
 import threading
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from actions import Context, Stage
-from canaries import CANARIES, Health, Searcher
+from canaries import CANARIES, Health, LeaseHolder, Searcher
 from cluster import Environment
 from deployment import Deployment, Member, RoundOver
 from plan import Event, Plan, chance_of
@@ -67,7 +68,7 @@ class Threads:
 class Round:
     def __init__(self, plan: Plan, site: Deployment) -> None:
         self.plan, self.site, self.timeline = plan, site, site.timeline
-        self.applications: dict[str, Any] = {}
+        self.applications: dict[str, list[Any]] = {}  # by name, then by shard
         self.supervisor, self.load, self.actions = Threads(site), Threads(site), Threads(site)
 
     def run(self) -> None:
@@ -82,9 +83,10 @@ class Round:
         stage = Stage(site, self.applications, self.watch)
         for number, step in enumerate(self.plan.steps):
             site.pause(CALM_S)
-            positions = stage.positions()
+            shard = chance_of(self.plan.seed, "shard", number).choice(site.setup.shard_numbers)
+            positions = stage.positions(shard)
             for event in step:
-                self.begin(stage, number, event, positions[event.role])
+                self.begin(stage, number, event, positions[event.role], shard)
             self.actions.join()
         site.pause(CALM_S)
         self.load.join()
@@ -92,37 +94,45 @@ class Round:
 
     def start_applications(self) -> None:
         plan = self.plan
-        self.applications = {one.name: one(self.site, chance_of(plan.seed, one.name, "requests"))
-                             for one in plan.applications}
+        shards = plan.setup.shard_numbers
+        for kind in plan.applications:
+            chances = [chance_of(plan.seed, kind.name, "requests" + self.site.tag_of(shard))
+                       for shard in (shards if kind.is_in_every_shard else [0])]
+            self.applications[kind.name] = [kind(self.site, chance, shard)
+                                            for shard, chance in enumerate(chances)]
         weights = sum(one.weight for one in plan.applications) or 1
         with self.timeline.span("loading", is_large_write=True):
-            for one in self.applications.values():
+            for one in itertools.chain(*self.applications.values()):
                 one.load(round(plan.fill * plan.setup.capacity * one.weight / weights))
-        for one in self.applications.values():
-            self.load.repeat(one.step, one.period_s)
+        for instances in self.applications.values():
+            for one in instances:  # Together, they make as many requests as one without shards.
+                self.load.repeat(one.step, one.period_s * len(instances))
 
     def watch(self, member: Member) -> None:
         """Starts the member's canaries, which stop when it is replaced."""
-        if member.has_data:
-            for kind in (*CANARIES, Searcher) if "documents" in self.applications else CANARIES:
-                self.load.repeat(kind(self.site, member).step, kind.period_s,
+        for server in member.servers:
+            kinds = [*CANARIES, *[LeaseHolder] * (server.shard == 0),
+                     *[Searcher] * ("documents" in self.applications)]
+            for kind in kinds if server.has_data else []:
+                self.load.repeat(kind(self.site, server).step, kind.period_s,
                                  lambda: member in self.site.members)
 
-    def begin(self, stage: Stage, number: int, event: Event, position: int) -> None:
+    def begin(self, stage: Stage, number: int, event: Event, position: int, shard: int) -> None:
         def perform() -> None:
             self.site.pause(event.delay_s)
             name = event.action.name
             event.action.function(Context(stage, self.site, chance_of(self.plan.seed, name, number),
-                                          name, position, event.duration_s))
+                                          name, position, shard, event.duration_s))
 
         self.actions.start(perform)
 
     def check_end(self) -> None:
         check_recovery(self.site, "documents" in self.applications)
-        for application in self.applications.values():
+        for application in itertools.chain(*self.applications.values()):
             application.client.increment()  # shows the effects of its last requests
         if not self.plan.setup.is_cache:
-            check_freed_memory(self.site)
+            for shard in self.plan.setup.shard_numbers:
+                check_freed_memory(self.site, shard)
 
     def end(self) -> None:
         """Kills the servers first, so that no thread keeps waiting for one."""
@@ -132,6 +142,7 @@ class Round:
         for member in self.site.machines:
             if member.running:
                 member.process.kill()
+            member.kill_children()
         self.actions.join()
         self.load.join()
         self.timeline.probes = [probe for probe in self.timeline.probes if probe.end <= end]

@@ -22,7 +22,7 @@ from applications import APPLICATIONS
 from known_failures import KnownFailure, read_known_failures
 from namespaces import enter_namespaces, need_namespaces
 from nightly import duration
-from plan import Plan, draw
+from plan import NOT_WITH_SHARDS, ONLY_WITH_SHARDS, Plan, draw
 from promises import violations
 from results import STATUS_SKIPPED
 from rounds import Result, run_round
@@ -60,6 +60,7 @@ def parse_options() -> argparse.Namespace:
     add("--seed", type=int, help="the first round's seed; later rounds count up (default: random)")
     add("--memory", type=memory_mib, metavar="MIB", help="the limit of each data member")
     add("--mode", choices=("store", "cache"), help="whether a full cluster refuses or evicts")
+    add("--shards", type=int, choices=(0, 2, 3), help="the number of shards; 0 for none")
     add("--with", dest="needed", type=names, default=[], metavar="NAMES",
         help="skip the seeds that do not draw all of these applications and actions")
     add("--only", type=names, metavar="NAMES",
@@ -78,6 +79,10 @@ def parse_options() -> argparse.Namespace:
                      "test/draw_requests")
     if options.only and not set(options.needed) <= set(options.only):
         parser.error("--only omits a name of --with; add it to both")
+    for name in options.needed:
+        if options.shards is not None and (
+                reason := (NOT_WITH_SHARDS if options.shards else ONLY_WITH_SHARDS).get(name)):
+            parser.error(f"--shards {options.shards} omits {name}, because {reason}")
     return options
 
 
@@ -98,7 +103,7 @@ class Soak:
     def plans(self) -> Iterator[Plan]:
         options = self.options
         for seed in itertools.count(chosen_seed(options.seed)):
-            plan = draw(seed, options.memory, options.mode, options.only)
+            plan = draw(seed, options.memory, options.mode, options.only, options.shards)
             if set(options.needed) <= set(plan.names()):
                 yield plan
 
@@ -144,7 +149,8 @@ class Soak:
     def command(self, plan: Plan, only: list[str] | None) -> str:
         options = self.options
         values = {"kvapp": options.kvapp, "seed": str(plan.seed), "memory": options.memory,
-                  "mode": options.mode, "only": only and ",".join(only)}
+                  "mode": options.mode, "only": only and ",".join(only),
+                  "shards": options.shards is not None and str(options.shards)}
         return " ".join([sys.executable, os.path.relpath(__file__),
                          *(f"--{name} {value}" for name, value in values.items() if value),
                          *["--no-known"] * options.no_known])

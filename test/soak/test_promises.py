@@ -114,6 +114,26 @@ def only_a_full_cache_may_evict(_: Environment) -> None:
         expect_equal(broken(down(3), *readings, setup=CACHE), promises, f"with {used_mib} MiB")
 
 
+@case()
+def each_shard_keeps_the_promises_on_its_own(_: Environment) -> None:
+    sharded = STORE._replace(shards=2)
+    served = list(polls("SET"))
+    refused = [probe._replace(shard=1) for probe in polls("SET", "CLUSTERDOWN")]
+    alarms = [probe._replace(member=0) for probe in polls("health", "no leader")]
+    expect_equal(broken(down(2), *served, *refused, setup=sharded), {5}, "one shard's outage")
+    expect_equal(broken(down(2, 3), *served, *refused, *alarms, setup=sharded), set(),
+                 "health reports one shard")
+    expect_equal(broken(*served, *alarms, setup=sharded), {4}, "health reports no outage")
+
+
+@case()
+def shards_change_a_plan_only_by_what_they_cannot_do(_: Environment) -> None:
+    for seed in range(20):
+        plain, sharded = (set(draw(seed, shards=shards).names()) for shards in (0, 3))
+        expect("documents" not in sharded and "process_crash" not in plain, "an impossible name")
+        expect(sharded - plain <= {"process_crash"}, "the plans differ", plain, sharded)
+
+
 def wait_for_cpu_time(server: Server) -> None:
     goal = usage_of(server).cpu_s + 0.001
     wait_until(lambda: usage_of(server).cpu_s > goal, 60, "the process has run")

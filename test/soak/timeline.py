@@ -1,6 +1,7 @@
 """What happened in a round. Threads append to a Timeline, and promises.py judges it."""
 
 import contextlib
+import copy
 import dataclasses
 import math
 import time
@@ -21,11 +22,18 @@ PROMISES = {
 class Setup(NamedTuple):
     memory_mib: int  # of each data member
     is_cache: bool
-    has_witness: bool
+    has_witness: bool  # in each shard
+    shards: int = 0
 
     def __str__(self) -> str:
         return (f"{'cache' if self.is_cache else 'store'} of {self.memory_mib} MiB"
-                + (" with a witness" if self.has_witness else ""))
+                + (" with a witness" if self.has_witness else "")
+                + (f" in each of {self.shards} shards" if self.shards else ""))
+
+    @property
+    def shard_numbers(self) -> range:
+        """A cluster without shards counts as shard 0."""
+        return range(self.shards or 1)
 
     @property
     def capacity(self) -> int:
@@ -56,6 +64,7 @@ class Probe(NamedTuple):
     error: str = ""
     cpu_s: float = 0
     stalled_s: float = 0
+    shard: int = 0
 
 
 class Reading(NamedTuple):
@@ -67,6 +76,7 @@ class Reading(NamedTuple):
     used_memory: int
     data_size: int  # keys and indexes
     evicted_keys: int
+    shard: int = 0
 
 
 class Violation(NamedTuple):
@@ -102,9 +112,17 @@ class Timeline:
         now = self.now()
         self.violations.append(Violation(promise, what, now if since is None else since, now))
 
-    def leader(self) -> int:
+    def of_shard(self, shard: int) -> "Timeline":
+        """One shard's probes and readings, with the health and the actions of the whole cluster."""
+        part = copy.copy(self)
+        part.probes = [one for one in self.probes if one.shard == shard or one.kind == "health"]
+        part.readings = [one for one in self.readings if one.shard == shard]
+        return part
+
+    def leader(self, shard: int = 0) -> int:
         """The id of the member that was last seen leading, or 0."""
-        return next((one.member for one in reversed(self.readings) if one.is_leader), 0)
+        return next((one.member for one in reversed(self.readings)
+                     if one.is_leader and one.shard == shard), 0)
 
     def during(self, start: float, end: float) -> list[Span]:
         return [span for span in self.spans if span.start <= end and span.end >= start]
