@@ -104,12 +104,14 @@ bool shard_directory_is_related(const struct shard_directory *a, const struct sh
            memcmp(a->owners, b->owners, sizeof a->owners) == 0;
 }
 
-/* The identity breaks the tie if two operators have replaced a shard at the same time. */
+/* The identity breaks the tie if two operators have replaced a shard at the same time, and
+ * `users_min` if a continued assembly has raised it. */
 static bool is_newer(const struct shard_row *row, const struct shard_row *other)
 {
     return row->epoch != other->epoch         ? row->epoch > other->epoch
            : row->identity != other->identity ? row->identity > other->identity
-                                              : row->revision > other->revision;
+           : row->revision != other->revision ? row->revision > other->revision
+                                              : row->users_min > other->users_min;
 }
 
 bool shard_directory_merge(struct shard_directory *directory, const struct shard_directory *other)
