@@ -83,6 +83,8 @@ EXAMPLES = {
     "client|pause": "CLIENT PAUSE 0",
     "client|reply": "CLIENT REPLY ON",
     "client|unblock": "CLIENT UNBLOCK 999999999",
+    "cluster|replicas": "CLUSTER REPLICAS unknown",
+    "cluster|slaves": "CLUSTER SLAVES unknown",
     "command|docs": "COMMAND DOCS bf.add",
     "command|getkeys": "COMMAND GETKEYS mset a 1 b 2",
     "command|getkeysandflags": "COMMAND GETKEYSANDFLAGS lmove a b LEFT LEFT",
@@ -119,6 +121,7 @@ EXAMPLES = {
     "kv.follow": "KV.FOLLOW START a REDIS a",
     "kv.initadmin": f"ACL SETUSER a; KV.INITADMIN b #{'0' * 64}",  # The cluster stays open.
     "kv.notify": "KV.NOTIFY Kt",
+    "kv.shard": "KV.SHARD MERGE a",
     "kv.trust": "KV.TRUST ACCEPT",
     "kv.source": f"KV.SOURCE START {'a' * 40} ''",
     "latency|histogram": "LATENCY HISTOGRAM restore",
@@ -162,6 +165,7 @@ EXPENSIVE = {"command"}
 
 # These rows must get the same error in every context, like containers and refused rows.
 NEVER_SUCCEED = {
+    **each("cluster|replicas cluster|slaves", "success needs the id of the present leader"),
     **each("failover shutdown", "success would change or stop the leader"),
     **each("psync sync", "success turns the connection into a replication stream"),
     **each("function|kill script|kill", "no script is running"),
@@ -177,7 +181,8 @@ NOT_QUEUED = {"multi", "exec", "discard", "watch", "quit", "reset"}
 NOT_IN_MULTI = {"monitor": "as in Redis"}
 NOT_IN_SCRIPTS = each("""
     cluster|info cluster|keyslot cluster|myid cluster|myshardid cluster|nodes cluster|shards
-    cluster|slots readonly readwrite lastsave kv.slowlog slowlog|get slowlog|len slowlog|reset
+    cluster|replicas cluster|slaves cluster|slots asking readonly readwrite lastsave kv.slowlog
+    slowlog|get slowlog|len slowlog|reset
     memory|doctor memory|malloc-stats memory|purge memory|stats sentinel|get-master-addr-by-name
     sentinel|master sentinel|masters sentinel|myid sentinel|replicas sentinel|sentinels
     sentinel|slaves
