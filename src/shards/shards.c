@@ -22,8 +22,12 @@ struct shards *shards_new(const struct shards_host *host)
 void shards_free(struct shards *shards)
 {
     CHECK(shards_are_closed(shards) && shards_are_drained(shards));
+    struct shard_server *server = server_of(shards);
+    caller_done(&server->directory_caller);
+    caller_done(&server->copy.caller);
+    caller_done(&server->changes_caller);
     free(shards->directory);
-    free(server_of(shards));
+    free(server);
 }
 
 void shard_server_wake(struct shard_server *server)
