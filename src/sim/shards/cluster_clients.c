@@ -140,11 +140,15 @@ static void send_round(struct cluster_client *client)
     buf_done(&out);
 }
 
-/* Gives a shard the address of any server, like a client that starts from its list. */
+/* Gives a shard the address of any server, like a client that starts from its list. Drawing the
+ * shard that a probe keeps down, again and again, would take longer than the probe waits. */
 static void forget_address(struct cluster_client *client, unsigned shard)
 {
     struct sharded *run = client->run;
     struct group *group = &run->groups[sharded_draw(run, 0, run->group_count - 1)];
+    if (group->shard == run->down) {
+        group = run->current[(run->down + 1) % run->count];
+    }
     text_copy(client->addresses[shard], sizeof client->addresses[shard],
               slice_of_string(group_draw_data_member(group)->client_address));
 }
