@@ -115,9 +115,8 @@ struct kvapp_client *client_route(struct kvapp_client *client, const struct comm
         command_check_large(command) != 0) {
         return client;
     }
-    const int shard = command->session != 0
-                          ? shard_of_session(client, command->session)
-                          : command_shard(command, shards->directory->owners, slice_of(NULL, 0));
+    const int shard = command->session != 0 ? shard_of_session(client, command->session)
+                                            : command_shard(command, shards->directory->owners);
     struct kvapp_client *target = client;
     if (shard >= 0 && (shard != (int)shards->home || command->session != 0)) {
         (void)client_of_shard(client, (unsigned)shard, &target);
@@ -244,7 +243,7 @@ static bool has_routed_request(const struct kvapp_client *client, const uint8_t 
     for (const struct list *at = all->next; at != all; at = at->next) {
         const struct pending_request *pending = CONTAINER_OF(at, struct pending_request, all_link);
         if (pending->is_routed && command_check_large(&pending->command) == 0 &&
-            command_shard(&pending->command, owners, slice_of(NULL, 0)) >= 0) {
+            command_shard(&pending->command, owners) >= 0) {
             return true;
         }
     }

@@ -51,7 +51,7 @@ static bool admit_unassembled(const struct shards *shards, const struct command 
     const bool asks_for_directory = command->operation == OPERATION_READ_CALL &&
                                     command->number == SHARDS_NUMBER &&
                                     command->arguments.size == 0;
-    if (!asks_for_directory && command_shard(command, owners, slice_of(NULL, 0)) == SHARD_ANY) {
+    if (!asks_for_directory && command_shard(command, owners) == SHARD_ANY) {
         return true;
     }
     if (shards->is_obstacle_brief) { /* After KV_ERR_NO_LEADER, a client tries another member. */
@@ -82,8 +82,7 @@ bool shards_admit(const struct shards *shards, const struct command *command, un
     if (shards->obstacle != NULL) {
         return admit_unassembled(shards, command, ret_refusal);
     }
-    const struct slice stream = slice_of_string(view_setting(node, SETTING_CHANGES_STREAM));
-    const int shard = command_shard(command, shards->directory->owners, stream);
+    const int shard = command_shard(command, shards->directory->owners);
     if (shard == (int)shards->number || shard == SHARD_ANY ||
         (shard == SHARD_EACH && addressed != 0)) {
         return true;

@@ -2,6 +2,7 @@
 
 import os
 import re
+import struct
 import subprocess
 import sys
 
@@ -161,12 +162,46 @@ def what_cannot_be_sharded_stays_in_the_first_shard_or_says_why_not(env: Environ
 @case()
 def every_shard_keeps_its_own_change_stream(env: Environment) -> None:
     shards = Shards(env, 2).start()
-    expect_equal(shards.ask(1, "CONFIG", "SET", "changes-stream", "changes"), b"OK")
+    stream = "__shard__:changes"
+    expect_error(shards.ask(1, "CONFIG", "SET", "changes-stream", "changes"), b"ERR", b"__shard__:")
+    expect_equal(shards.ask(1, "CONFIG", "SET", "changes-stream", stream), b"OK")
     for number in range(2):
         key = shards.key_of(number)
         shards.ask(number, "SET", key, "v")
-        entries = shards.ask(number, "XRANGE", "changes", "-", "+")
+        entries = shards.ask(number, "XRANGE", stream, "-", "+")
         expect_equal([fields[5] for _, fields in entries if fields[3] == b"set"], [key.encode()])
+    expect_equal(shards.ask(1, "CONFIG", "SET", "changes-stream", ""), b"OK")
+    for number in range(2):
+        (_, fields), = shards.ask(number, "XREVRANGE", stream, "+", "-", "COUNT", 1)
+        expect(b"stop" in fields, "the last event", fields)
+        expect_equal(shards.ask(number, "DEL", stream), 1)
+    done = env.run("server", *shards.servers[0].arguments, "--changes-stream", "changes")
+    expect(done.returncode == 2 and b"must begin with __shard__:" in done.stderr, done)
+
+
+@case()
+def keys_of_other_databases_can_only_enter_shard_0(env: Environment) -> None:
+    for number in range(2):
+        shards = Shards(env, 2)
+        cluster = shards.clusters[number]
+        option = cluster.servers[0].arguments[-2:]
+        del cluster.servers[0].arguments[-2:]
+        with resp.Connection(cluster.start().wait_leader().client_address) as connection:
+            connection.pipeline([("SELECT", 1), ("SET", "kept", "v")])
+        cluster.stop()
+        cluster.servers[0].arguments += option
+        done = shards.start(assemble=False).run("shard", "assemble")
+        expect_equal(b"cannot become a shard" in done.stderr, number == 1, done)
+        expect_equal(done.returncode == 0, number == 0, done)
+
+
+@case()
+def a_refused_link_is_closed_by_a_server_without_shards(env: Environment) -> None:
+    hello = native.frame(native.SHARD_HELLO, struct.pack("<IQIQ", 11, 77, 2, 99) + native.sized(b""))
+    with native.Connection(env.cluster(1).servers[0].address, timeout=20) as connection:
+        connection.send(hello)
+        said = b"".join(iter(lambda: connection.socket.recv(4096), b""))
+    expect(b"belongs to no shard" in said, said)
 
 
 @case()

@@ -92,7 +92,8 @@ def commands_for_one_shard_ask_for_it(env: Environment) -> None:
                      "eval return 0"):
             one.refuses(*line.split(), because="--shard")
     client.refuses("--shard", "3", "member", "remove", "1", because="there is no shard 3")
-    client.run("config", "set", "changes-stream", "changes")
+    client.run("config", "set", "changes-stream", "__shard__:changes")
+    client.refuses("xlen", "__shard__:changes", because="--shard")
     key = shards.key_of(1)
     client.run("put", key, "v")
     expect(key in client.out("--shard", "1", "watch", "--from", "1", "--limit", "2"), "no change")

@@ -82,7 +82,7 @@ def an_import_leaves_out_search_indexes_with_the_reason(env: Environment) -> Non
 @case(timeout=120)
 def an_export_names_what_it_leaves_out_and_needs_every_shard(env: Environment) -> None:
     shards, path = Shards(env, 2).start(), os.path.join(env.folder, "all.rdb")
-    expect_equal(shards.ask(0, "CONFIG", "SET", "changes-stream", "changes"), b"OK")
+    expect_equal(shards.ask(0, "CONFIG", "SET", "changes-stream", "__shard__:changes"), b"OK")
     for number in 0, 1:
         shards.ask(number, "FUNCTION", "LOAD", f"{LIBRARY} -- {number}")
         shards.ask(number, "SET", shards.key_of(number), 1)

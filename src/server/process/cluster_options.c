@@ -1,5 +1,7 @@
 #include "server/process/cluster_options.h"
 
+#include "base/local_keys.h"
+
 static bool read_password(const struct options *options, char password[PASSWORD_SIZE], char *error,
                           size_t error_size)
 {
@@ -42,6 +44,12 @@ int cluster_options_fill(const struct options *options, struct cluster_options *
 {
     size_t count = 0;
     room->warning[0] = '\0';
+    if (options_given(options, OPTION_SHARD) && options_given(options, OPTION_CHANGES_STREAM) &&
+        !stream_name_suits_shards(
+            slice_of_string(options_string(options, OPTION_CHANGES_STREAM)))) {
+        (void)snprintf(error, error_size, "--changes-stream: " LOCAL_STREAM_RULE);
+        return KV_ERR_INVALID;
+    }
     if (options_given(options, OPTION_REQUIREPASS_FILE)) {
         if (!read_password(options, room->password, error, error_size)) {
             return KV_ERR_INVALID;

@@ -2,29 +2,28 @@
 #ifndef STATE_REDIS_REQUEST_SLOTS_H
 #define STATE_REDIS_REQUEST_SLOTS_H
 
+#include "base/local_keys.h"
 #include "base/slots.h"
 #include "state/redis/command_table.h"
 
 /* Iterates over the slots of a request's keys or shard channels. Keys outside database 0 have none,
- * and neither has the change stream, which every shard keeps. */
+ * and neither have local keys. */
 struct request_slots {
     const struct slice *arguments;
     struct key_places places;
     size_t next;
-    struct slice stream;
+    bool has_channels;
 };
 
-/* `stream` is the name of the change stream, or empty. */
 static inline void request_slots_begin(struct request_slots *slots, const struct command_row *row,
-                                       const struct resp_request *request, uint8_t database,
-                                       struct slice stream)
+                                       const struct resp_request *request, uint8_t database)
 {
     const bool has_channels = (row->flags & ROW_PUBSUB) != 0;
     slots->arguments = request->arguments;
     slots->places =
         database == 0 || has_channels ? redis_key_places(row, request) : (struct key_places){0};
     slots->next = 0;
-    slots->stream = has_channels ? slice_of(NULL, 0) : stream;
+    slots->has_channels = has_channels;
 }
 
 /* Returns false at the end. */
@@ -32,7 +31,7 @@ static inline bool request_slots_next(struct request_slots *slots, unsigned *ret
 {
     while (slots->next < key_places_count(&slots->places)) {
         const struct slice key = slots->arguments[key_places_at(&slots->places, slots->next++)];
-        if (slots->stream.size == 0 || !slice_equal(key, slots->stream)) {
+        if (slots->has_channels || !key_is_local(key)) {
             *ret_slot = key_slot(key);
             return true;
         }

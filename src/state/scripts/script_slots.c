@@ -12,7 +12,7 @@ bool script_slots_confine(struct script_slots *slots, const struct map *map, uns
         return true;
     }
     slots->is_confined = (flags & FUNCTION_ALLOW_CROSS_SLOT) == 0;
-    slots->has_slot = first_key.data != NULL && !changes_is_stream(map, 0, first_key);
+    slots->has_slot = first_key.data != NULL && !key_is_local(first_key);
     slots->slot = key_slot(first_key);
     return (flags & FUNCTION_NO_CLUSTER) == 0 ||
            WITH_ERROR(false, writer,
@@ -26,7 +26,7 @@ const char *script_slots_check(struct script_slots *slots, const struct map *map
         return "with shards, a script cannot change settings";
     }
     struct request_slots used;
-    request_slots_begin(&used, row, request, database, changes_name(map));
+    request_slots_begin(&used, row, request, database);
     for (unsigned slot; request_slots_next(&used, &slot); slots->has_slot = true) {
         if (!shard_state_owns(&map->shard, slot) && !MUTATION(ignore_ownership)) {
             return "Script attempted to access a non local key in a cluster node: give all its "

@@ -243,12 +243,13 @@ static int choose_shard(struct redis_link **redis, int owner)
 {
     struct kvapp_client *client = link_client(&(*redis)->channel);
     if (owner == SHARD_EACH || owner == SHARD_SEVERAL) {
-        client_explain(client, "%s",
-                       owner == SHARD_EACH
-                           ? "a script without keys would see only one of the shards: declare a "
-                             "key, or choose the shard with --shard"
-                           : "the keys belong to different shards: give them the same hash tag, as "
-                             "in {user1}:name and {user1}:mail");
+        client_explain(
+            client, "%s",
+            owner == SHARD_EACH
+                ? "the request would see only one of the shards: choose one with --shard, "
+                  "or declare the script's keys"
+                : "the keys belong to different shards: give them the same hash tag, as "
+                  "in {user1}:name and {user1}:mail");
         return KV_ERR_WRONG_SHARD;
     }
     struct redis_link **of_shard = &(*redis)->shards[owner];

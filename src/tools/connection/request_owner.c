@@ -1,5 +1,6 @@
 #include "tools/connection/request_owner.h"
 
+#include "base/local_keys.h"
 #include "base/number.h"
 #include "state/redis/command_table.h"
 
@@ -68,23 +69,30 @@ static struct key_places find_keys(struct queued_command command)
                : (struct key_places){0};
 }
 
-static int owner_of_places(struct queued_command command, struct key_places places,
+static int owner_of_key(struct slice key, const uint8_t *owners)
+{
+    return key_is_local(key) ? SHARD_EACH : owners[key_slot(key)];
+}
+
+static int owner_of_places(struct queued_command command, struct key_places places, bool are_keys,
                            const uint8_t *owners)
 {
     int owner = SHARD_ANY;
     for (size_t i = 0; i < key_places_count(&places); i++) {
-        owner = combine(owner, owners[key_slot(command.words[key_places_at(&places, i)])]);
+        const struct slice name = command.words[key_places_at(&places, i)];
+        owner = combine(owner, are_keys ? owner_of_key(name, owners) : owners[key_slot(name)]);
     }
     return owner;
 }
 
 int request_owner(struct queued_command command, const uint8_t *owners)
 {
-    const int of_channels = owner_of_places(command, find_channels(command), owners);
+    const int of_channels = owner_of_places(command, find_channels(command), false, owners);
     if (command.database != 0) {
         return combine(of_channels, owners[SLOT_OF_FIRST_SHARD]);
     }
-    const int owner = combine(of_channels, owner_of_places(command, find_keys(command), owners));
+    const int owner =
+        combine(of_channels, owner_of_places(command, find_keys(command), true, owners));
     return owner == SHARD_ANY && is_script(command.words[0]) ? SHARD_EACH : owner;
 }
 
@@ -93,8 +101,8 @@ int transaction_owner(const struct transaction *transaction, const uint8_t *owne
     int owner = transaction->database != 0 ? owners[SLOT_OF_FIRST_SHARD] : SHARD_ANY;
     for (struct reader keys = reader_of(buf_slice(&transaction->watched)); keys.left > 0;) {
         const struct watched_revision watched = transaction_next_watched(&keys);
-        const unsigned slot = watched.database != 0 ? SLOT_OF_FIRST_SHARD : key_slot(watched.key);
-        owner = combine(owner, owners[slot]);
+        owner = combine(owner, watched.database != 0 ? owners[SLOT_OF_FIRST_SHARD]
+                                                     : owner_of_key(watched.key, owners));
     }
     struct buf scratch = {0};
     for (struct reader queue = reader_of(buf_slice(&transaction->commands)); queue.left > 0;) {

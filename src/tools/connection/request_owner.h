@@ -8,8 +8,8 @@
 #include "state/commands/shards/scope.h"
 #include "tools/connection/transaction.h"
 
-/* Both return a shard's number, SHARD_ANY, SHARD_SEVERAL, or SHARD_EACH for a script that declares
- * no keys. `owners` is that of the directory. */
+/* Both return a shard's number, SHARD_ANY, SHARD_SEVERAL, or SHARD_EACH for local keys and for a
+ * script that declares no keys. `owners` is that of the directory. */
 int request_owner(struct queued_command command, const uint8_t *owners);
 int transaction_owner(const struct transaction *transaction, const uint8_t *owners);
 

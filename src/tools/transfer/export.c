@@ -18,6 +18,7 @@
 
 #include "base/address_list.h"
 #include "base/fixed_text.h"
+#include "base/local_keys.h"
 #include "io/io.h"
 #include "program/destination.h"
 #include "program/interrupt.h"
@@ -58,11 +59,21 @@ struct export
     uint64_t etcd_keys;
     uint64_t type_keys[VALUE_TYPES];
     bool has_indexes;
-    bool has_change_streams; /* which are left out */
+    bool has_local_keys; /* which are left out */
     char sentence[SENTENCE_SIZE];
 };
 
 /* ---- the state ---- */
+
+static bool has_local_key(const struct map *map)
+{
+    const struct items *items = &map->databases[0].items;
+    struct elements_place place;
+    struct item room;
+    items_seek(items, slice_of_string(LOCAL_KEY_PREFIX), &place);
+    const struct item *first = items_next(items, &place, &room);
+    return first != NULL && key_is_local(first->key);
+}
 
 struct loading {
     struct blocking_snapshot reading;
@@ -307,7 +318,7 @@ static bool add_state(struct export *export, struct export_file *file, const cha
     progress_end(&export->progress);
     export->etcd_keys += etcd_sizes(map).keys;
     export->has_indexes |= catalog_next(map, &(struct catalog_entry){0});
-    export->has_change_streams |= file->has_shards && changes_name(map).size > 0;
+    export->has_local_keys |= file->has_shards && has_local_key(map);
     for (unsigned type = LATER_TYPE_FIRST; type < VALUE_TYPES; type++) {
         export->type_keys[type] += kv_later_type_count(export->kv, type);
     }
@@ -370,10 +381,10 @@ static void report_losses(FILE *out, const char *prefix, const struct export *ex
                       "different code under the same name; export those shards with --shard\n",
                       prefix, counts->other_libraries);
     }
-    if (export->has_change_streams) {
+    if (export->has_local_keys) {
         (void)fprintf(out,
-                      "%sThe shards' change streams are left out, because they have the same key; "
-                      "--shard includes one\n",
+                      "%sKeys that begin with " LOCAL_KEY_PREFIX ", such as change streams, are "
+                      "left out, because each shard has its own; --shard includes them\n",
                       prefix);
     }
 }

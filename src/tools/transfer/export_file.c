@@ -42,7 +42,7 @@ bool export_file_add(struct export_file *export, const struct kv *kv, bool is_la
     dump->map = map;
     dump->version = export->version;
     dump->created_s = (uint64_t)time(NULL);
-    dump->omits_change_stream = export->has_shards;
+    dump->omits_local_keys = export->has_shards;
     dump->has_more_maps = !is_last;
     dump->write = write_chunk;
     dump->takes_library = export->has_shards ? takes_library : NULL;

@@ -22,7 +22,7 @@ struct export_file {
     unsigned version; /* RDB_VERSION_USUAL, _FIELDS or _VALKEY */
     export_goes_on_fn goes_on;
     void *context;
-    bool has_shards; /* Their change streams are left out, because all have the same key. */
+    bool has_shards; /* Their local keys are left out, because the names repeat. */
 
     struct export_counts counts;
     struct dump_file dump;

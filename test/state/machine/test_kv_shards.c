@@ -411,7 +411,8 @@ static void no_damaged_page_or_directory_harms_the_state(void **state)
     struct page page = {0};
     struct buf directory = {0};
     (void)run(&cluster->shards[0], SETUSER, "setuser bob on ~a +get");
-    (void)run(&cluster->shards[0], number_of("kv.config"), "maxmemory 1mb changes-stream c");
+    (void)run(&cluster->shards[0], number_of("kv.config"),
+              "maxmemory 1mb changes-stream __shard__:c");
     fetch(cluster, 0, &page);
     shard_directory_encode(&cluster->plan.directory, &directory);
     for (size_t at = 0; at < page.bytes.size + directory.size; at++) {

@@ -55,9 +55,7 @@ static enum redis_taken check_keys(const struct handler_call *call)
     bool has_slot = transaction->has_slot;
     bool spans = false;
     int foreign = -1;
-    const struct setting *stream = kv_setting(view_keys(call->front->node), SETTING_CHANGES_STREAM);
-    request_slots_begin(&slots, call->row, call->request, redis_database(redis),
-                        slice_of(stream->text, (size_t)stream->number));
+    request_slots_begin(&slots, call->row, call->request, redis_database(redis));
     for (unsigned slot; request_slots_next(&slots, &slot); has_slot = true) {
         first = has_slot ? first : slot;
         spans |= slot != first;

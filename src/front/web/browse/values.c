@@ -10,6 +10,7 @@
 #include "base/glob.h"
 #include "base/hash.h"
 #include "base/json.h"
+#include "base/local_keys.h"
 #include "base/number.h"
 #include "front/front.h"
 #include "front/web/browse/reply.h"
@@ -51,9 +52,8 @@ static void explain_missing(struct query *query, struct slice key)
 {
     const struct front *front = query->viewer.connection->front;
     const struct shards *shards = front->shards;
-    const struct slice stream = slice_of_string(view_setting(front->node, SETTING_CHANGES_STREAM));
-    const bool has_slot = shards->directory != NULL && query->viewer.database == 0 &&
-                          (stream.size == 0 || !slice_equal(key, stream));
+    const bool has_slot =
+        shards->directory != NULL && query->viewer.database == 0 && !key_is_local(key);
     const unsigned owner = has_slot ? shards->directory->owners[key_slot(key)] : shards->number;
     if (owner == shards->number) {
         reply_fail(query, 404, "this key does not exist");

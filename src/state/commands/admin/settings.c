@@ -1,5 +1,6 @@
 #include "state/commands/admin/settings.h"
 
+#include "base/local_keys.h"
 #include "state/access/user.h"
 #include "state/commands/admin/users.h"
 #include "state/commands/arguments.h"
@@ -162,7 +163,10 @@ static bool parse_setting(struct store *store, struct slice name, struct slice v
 /* Returns false after an error; then nothing has changed. */
 static bool name_change_stream(struct store *store, const char *name)
 {
-    const char *problem = changes_refuse_name(&store->map, slice_of_string(name));
+    const char *problem =
+        store->map.shard.is_set && !stream_name_suits_shards(slice_of_string(name))
+            ? LOCAL_STREAM_RULE
+            : changes_refuse_name(&store->map, slice_of_string(name));
     if (problem != NULL) {
         return fail_setting(store, slice_of_string(setting_name(SETTING_CHANGES_STREAM)), problem);
     }

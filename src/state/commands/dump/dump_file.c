@@ -1,6 +1,7 @@
 #include "state/commands/dump/dump_file.h"
 
 #include "base/amounts.h"
+#include "base/local_keys.h"
 #include "base/pause.h"
 #include "base/version.h"
 #include "state/commands/dump/dump.h"
@@ -97,6 +98,9 @@ static bool is_gone(const struct map *map, const struct item *item)
 
 static bool is_omitted(const struct dump_file *file, unsigned database, const struct item *item)
 {
+    if (file->omits_local_keys && database == 0 && key_is_local(item->key)) {
+        return true;
+    }
     if (file->omits_change_stream && (item->type & ITEM_TYPE) == TYPE_STREAM &&
         changes_is_stream(file->map, database, item->key)) {
         return true;

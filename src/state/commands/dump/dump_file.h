@@ -12,6 +12,7 @@ struct dump_file {
     bool omits_keys;
     bool omits_functions;
     bool omits_change_stream;
+    bool omits_local_keys;
     bool keeps_expired; /* The file also gets keys and fields that are stored, but have expired. */
     bool has_more_maps; /* The caller will write another map into the file, with this struct. */
     /* Takes the next bytes of the file. Returns false to stop. */

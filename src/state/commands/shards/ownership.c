@@ -1,5 +1,6 @@
 #include "state/commands/shards/ownership.h"
 
+#include "base/local_keys.h"
 #include "base/mutation.h"
 #include "state/commands/arguments.h"
 #include "state/commands/executor/fork_notes.h"
@@ -7,7 +8,7 @@
 
 bool shard_owns_key(const struct map *map, struct slice key)
 {
-    return shard_state_owns(&map->shard, key_slot(key)) || changes_is_stream(map, 0, key);
+    return shard_state_owns(&map->shard, key_slot(key)) || key_is_local(key);
 }
 
 bool shard_owns_command(struct store *store, const struct command *command, struct reply *reply)
@@ -19,7 +20,7 @@ bool shard_owns_command(struct store *store, const struct command *command, stru
         return true;
     }
     struct command_slots slots;
-    command_slots_begin(&slots, command, changes_name(map));
+    command_slots_begin(&slots, command);
     for (unsigned slot; command_slots_next(&slots, &slot);) {
         if (!shard_state_owns(&map->shard, slot) && !MUTATION(ignore_ownership)) {
             fork_note_limit(store, KV_ERR_WRONG_SHARD);

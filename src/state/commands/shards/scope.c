@@ -1,5 +1,6 @@
 #include "state/commands/shards/scope.h"
 
+#include "base/local_keys.h"
 #include "command/command_iterator.h"
 #include "state/commands/admin/trust.h"
 #include "state/commands/shards/records.h"
@@ -35,12 +36,10 @@ static bool has_no_effect(const struct command *command)
            command->expected_revision >= INT64_MAX;
 }
 
-void command_slots_begin(struct command_slots *slots, const struct command *command,
-                         struct slice stream)
+void command_slots_begin(struct command_slots *slots, const struct command *command)
 {
     command_keys_begin_without_position(&slots->keys, command);
     slots->keys.is_left[0] &= !has_no_effect(command);
-    slots->stream = stream;
     slots->needs_first_shard =
         (command->database != 0 && command->database != ALL_DATABASES) || changes_shared(command);
 }
@@ -57,7 +56,7 @@ bool command_slots_next(struct command_slots *slots, unsigned *ret_slot)
             *ret_slot = SLOT_OF_FIRST_SHARD;
             return true;
         }
-        if (slots->stream.size == 0 || !slice_equal(key, slots->stream)) {
+        if (!key_is_local(key)) {
             *ret_slot = key_slot(key);
             return true;
         }
@@ -76,7 +75,7 @@ static bool covers_shard(const struct command *command)
     return row->number != SHARDS_NUMBER && (row->flags & ROW_ADMIN) == 0;
 }
 
-int command_shard(const struct command *command, const uint8_t *owners, struct slice stream)
+int command_shard(const struct command *command, const uint8_t *owners)
 {
     struct command_iterator commands = command_iterator_of(command);
     int shard = SHARD_ANY;
@@ -84,7 +83,7 @@ int command_shard(const struct command *command, const uint8_t *owners, struct s
     for (struct command one; command_next(&commands, &one);) {
         struct command_slots slots;
         bool has_slots = false;
-        command_slots_begin(&slots, &one, stream);
+        command_slots_begin(&slots, &one);
         for (unsigned slot; command_slots_next(&slots, &slot); has_slots = true) {
             if (shard != SHARD_ANY && shard != owners[slot]) {
                 return SHARD_SEVERAL;

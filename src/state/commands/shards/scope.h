@@ -9,16 +9,13 @@
 #include "state/commands/call.h"
 
 /* Iterates over the slots that a checked command needs, which must not be a batch. Users, settings
- * and databases 1 to 15 have SLOT_OF_FIRST_SHARD. */
+ * and databases 1 to 15 have SLOT_OF_FIRST_SHARD, and local keys have none. */
 struct command_slots {
     struct command_keys keys;
-    struct slice stream;
     bool needs_first_shard;
 };
 
-/* `stream` names the change stream, which every shard has. It is empty if there is none. */
-void command_slots_begin(struct command_slots *slots, const struct command *command,
-                         struct slice stream);
+void command_slots_begin(struct command_slots *slots, const struct command *command);
 bool command_slots_next(struct command_slots *slots, unsigned *ret_slot); /* false at the end */
 
 /* Whether a command, or one in its batch, changes what all shards share: shared_items.h. */
@@ -26,12 +23,12 @@ bool command_changes_shared_items(const struct command *command);
 
 enum {
     SHARD_ANY = -1,     /* Every shard can execute it, with the same meaning. */
-    SHARD_EACH = -2,    /* It names no key, and would cover only the shard that executes it. */
+    SHARD_EACH = -2,    /* It needs no slot, and would cover only the shard that executes it. */
     SHARD_SEVERAL = -3, /* Its keys belong to different shards. */
 };
 
 /* Returns the shard of a checked command or batch, or one of the above. `owners` is that of the
  * directory. */
-int command_shard(const struct command *command, const uint8_t *owners, struct slice stream);
+int command_shard(const struct command *command, const uint8_t *owners);
 
 #endif

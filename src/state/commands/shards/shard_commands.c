@@ -2,6 +2,7 @@
  * KV.SHARD and KV.SHARDS, which change and return a shard's records, and the two commands of Redis
  * Cluster that look at the keys of a slot.
  */
+#include "base/local_keys.h"
 #include "base/number.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
@@ -14,19 +15,37 @@ enum { WORK_PER_KEY = 64 };
 
 /* ---- KV.SHARD ---- */
 
+/* Whether the state has keys that only shard 0 would serve. */
+static bool has_keys_of_first_shard(const struct map *map)
+{
+    bool has_keys = map_items_digest(map, ETCD_KEYS_DATABASE) != 0;
+    for (unsigned database = 1; database < DATABASES; database++) {
+        has_keys |= items_count(&map->databases[database].items) > 0;
+    }
+    return has_keys;
+}
+
+/* Returns why a state that has never been a shard cannot become this one, or NULL. */
+static const char *first_assignment_problem(const struct map *map, unsigned number)
+{
+    struct item room;
+    const uint64_t streams =
+        map_has_change_stream(map) && map_find_stored(map, 0, changes_name(map), &room) != NULL;
+    if (items_count(&map->databases[0].items) > streams ||
+        (number != 0 && has_keys_of_first_shard(map)) ||
+        map_items_digest(map, INDEXES_DATABASE) != 0 || map->followed != 0) {
+        return "a cluster with keys, search indexes or a migration cannot become a shard";
+    }
+    return stream_name_suits_shards(changes_name(map)) ? NULL : LOCAL_STREAM_RULE;
+}
+
 /* Returns why this state cannot become the shard, or NULL. `old` is NULL if it has never been one.
  */
 static const char *assignment_problem(const struct map *map, const struct shard_directory *old,
                                       const struct shard_directory *given, unsigned number)
 {
     if (old == NULL) {
-        struct item room;
-        const uint64_t streams =
-            map_has_change_stream(map) && map_find_stored(map, 0, changes_name(map), &room) != NULL;
-        return items_count(&map->databases[0].items) > streams ||
-                       map_items_digest(map, INDEXES_DATABASE) != 0 || map->followed != 0
-                   ? "a cluster with keys, search indexes or a migration cannot become a shard"
-                   : NULL;
+        return first_assignment_problem(map, number);
     }
     const struct shard_own own = shard_stored_own(map);
     const struct shard_row *row = &given->rows[number];
