@@ -20,6 +20,7 @@
 
 enum {
     LINKS_MAX = SHARDS_MAX * (MEMBERS_MAX + 1) * 2, /* leaves room for links that are closing */
+    REFUSING_MAX = 32,
     HANDSHAKE_SILENCES_MAX = 6,
     REFUSAL_LOG_MS = 60 * 1000,
 };
@@ -118,16 +119,20 @@ static bool names_a_member(const struct io_stream *stream, const struct shard_ro
     return false;
 }
 
+static const char *tls_distrust(const struct link *link)
+{
+    const struct node_tls *tls = link->server->host.tls;
+    if (!io_tls_is_on(link->stream)) {
+        return tls->mode == KVAPP_TLS_REQUIRE ? "TLS is required (--tls require)" : NULL;
+    }
+    return node_tls_distrust(tls, link->stream);
+}
+
 const char *link_distrust(const struct link *link)
 {
-    const struct shard_server *server = link->server;
-    if (!io_tls_is_on(link->stream)) {
-        return server->host.tls->mode == KVAPP_TLS_REQUIRE ? "TLS is required (--tls require)"
-                                                           : NULL;
-    }
-    const char *distrust = node_tls_distrust(server->host.tls, link->stream);
-    if (distrust == NULL && !link->is_outbound &&
-        !names_a_member(link->stream, &server->shared.directory->rows[link->shard])) {
+    const char *distrust = tls_distrust(link);
+    if (distrust == NULL && io_tls_is_on(link->stream) && !link->is_outbound &&
+        !names_a_member(link->stream, &link->server->shared.directory->rows[link->shard])) {
         return "the certificate does not match the host of any member of that shard";
     }
     return distrust;
@@ -138,6 +143,10 @@ static const char *check_hello(struct link *link, const struct shard_hello *hell
 {
     const struct shard_server *server = link->server;
     const struct shards *shards = &server->shared;
+    const char *distrust = tls_distrust(link);
+    if (distrust != NULL) {
+        return distrust;
+    }
     if (server->host.config->is_witness) {
         return "the server is a witness";
     }
@@ -308,8 +317,10 @@ void shards_accept(struct shards *shards, struct io_stream *stream, struct slice
     struct shard_server *server = server_of(shards);
     struct shard_hello hello;
     size_t count = 0;
+    size_t refusing = 0; /* Strangers must not use up the links of other shards. */
     EACH_LINK (server, link) {
-        count++;
+        count += link->state != LINK_REFUSING;
+        refusing += link->state == LINK_REFUSING;
     }
     if (server->is_closing || count >= LINKS_MAX || shard_hello_decode(payload, &hello) != 0) {
         io_stream_close(server->host.io, stream, NULL);
@@ -320,7 +331,9 @@ void shards_accept(struct shards *shards, struct io_stream *stream, struct slice
     io_stream_peer(stream, link->address);
     io_receive_start(server->host.io, stream, &link->receive);
     const char *refusal = check_hello(link, &hello);
-    if (refusal != NULL) {
+    if (refusal != NULL && refusing >= REFUSING_MAX) {
+        link_close(link, NULL);
+    } else if (refusal != NULL) {
         refuse(link, refusal);
     } else {
         send_hello(link, "");

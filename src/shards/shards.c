@@ -49,6 +49,12 @@ static void look(struct shard_server *server)
     }
 }
 
+/* A server without shards has only the links that it is refusing. */
+static bool has_work(const struct shards *shards)
+{
+    return shards->is_sharded || !list_empty(&server_of(shards)->links);
+}
+
 void shards_step(struct shards *shards)
 {
     struct shard_server *server = server_of(shards);
@@ -58,7 +64,7 @@ void shards_step(struct shards *shards)
                         map_items_digest(map, SHARDS_DATABASE) != server->records_digest)) {
         directory_read(server, map);
     }
-    if (!shards->is_sharded) {
+    if (!has_work(shards)) {
         return;
     }
     if (server->has_news || shard_now_ms(server) >= server->look_ms ||
@@ -84,7 +90,7 @@ void shards_flush(struct shards *shards)
 
 uint64_t shards_next_us(const struct shards *shards)
 {
-    return shards->is_sharded ? 1000 * server_of(shards)->look_ms : UINT64_MAX;
+    return has_work(shards) ? 1000 * server_of(shards)->look_ms : UINT64_MAX;
 }
 
 void shards_close(struct shards *shards)
