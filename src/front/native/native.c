@@ -268,9 +268,12 @@ static void submit(struct client_connection *connection, const struct request *r
     if (front->activity != NULL) {
         activity_note(connection, slice_of(NULL, 0), bytes);
     }
-    if (front->shards->is_sharded && command_changes_shared_items(command) &&
-        (request->is_traced || view_is_leader(front->node))) {
-        shards_submit_change(front->shards, request, bytes, connection->user);
+    if (front->shards->is_sharded && command_changes_shared_items(command)) {
+        if (request->is_traced || view_is_leader(front->node)) {
+            shards_submit_change(front->shards, request, bytes, connection->user);
+        } else { /* If it were queued, an election could let it skip the other shards. */
+            request_fail(request, KV_ERR_NOT_LEADER, NULL);
+        }
     } else if (request->is_traced && submit_has_route(request)) {
         submit_anywhere(*request, bytes); /* Any server shows the way of a request. */
     } else {
