@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/prng.h"
+#include "base/slots.h"
 #include "front/redis/connection.h"
 #include "state/redis/command_table.h"
 
@@ -54,7 +55,7 @@ static void use(const struct resp_request *request, const struct resp_writer *wr
     for (size_t i = 0; i < count; i++) {
         CHECK(places[i] > 0);
         CHECK(places[i] < request->count);
-        CHECK(redis_slot(request->arguments[places[i]]) < 16384);
+        CHECK(key_slot(request->arguments[places[i]]) < 16384);
     }
     /* The description of all commands is long and always the same. */
     bool is_about_commands = row->redis != NULL && row->redis->describe != NULL;

@@ -3,6 +3,7 @@
 #include "state/redis/command_table.h"
 
 #include "../../state/redis/all_rows.h"
+#include "base/slots.h"
 #include "state/access/command_set.h"
 
 #include <ctype.h>
@@ -342,7 +343,7 @@ static void slots_are_those_of_redis_cluster(void **state)
         {"}foo{", 8453},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        assert_int_equal(redis_slot(slice_of_string(cases[i].key)), cases[i].slot);
+        assert_int_equal(key_slot(slice_of_string(cases[i].key)), cases[i].slot);
     }
 }
 
