@@ -245,6 +245,52 @@ def a_bucket_keeps_the_newest_sets(env: Environment) -> None:
 
 
 @case(timeout=120)
+def failed_runs_displace_no_complete_set(env: Environment) -> None:
+    shards = Shards(env, 2).start()
+    place = Path(env.folder, "sets")
+    place.mkdir()
+
+    def take(count: int, *options: str, status: int = 0) -> None:
+        for _ in range(count):
+            shards.ask(0, "INCR", shards.key_of(0))
+            tool(env, "client", "--cluster", shards.text, *options, "backup", place, "--keep", "3",
+                 status=status)
+
+    take(3)
+    before = manifests_in(place)
+    shards.servers[1].kill()
+    take(2, "--timeout", "2s", status=3)
+    shards.servers[1].start()
+    shards.await_leader(1)
+    take(1)
+    expect_equal(manifests_in(place)[:-1], before[1:])
+    for manifest in manifests_in(place):
+        tool(env, "verify", manifest)
+    take(2)
+    listed = [file for manifest in manifests_in(place) for file in files_of(manifest)]
+    expect_equal(len(listed), 6)
+    expect_equal(sorted(place.glob("shard-*/*")), sorted(listed), "the files that remain")
+
+
+@case(timeout=120)
+def a_full_destination_keeps_its_newest_set(env: Environment) -> None:
+    shards = Shards(env, 2).start()
+    url = "s3://vault/main"
+    shards.ask(0, "SET", shards.key_of(0), os.urandom(100_000))
+    with Bucket() as bucket:
+        bucket.quota = 350_000  # for three files of shard 0
+        variables = bucket.variables()
+        words = ("client", "--cluster", shards.text, "--timeout", "2s", "backup", url, "--keep", "9")
+        for _ in range(2):
+            tool(env, *words, status=0, **variables)
+        shards.servers[1].kill()
+        outputs = [tool(env, *words, status=3, **variables) for _ in range(3)]
+        for output in outputs[1:]:
+            expect("deleted early" in output and ": OK" in output, "no room was made", output)
+        expect("all 2 shards" in tool(env, "verify", url, **variables), "the last set is lost")
+
+
+@case(timeout=120)
 def a_shard_that_is_replaced_during_the_backup_is_backed_up_again(env: Environment) -> None:
     shards = Shards(env, 2).start()
     place, url = back_up(shards), "s3://vault/main"

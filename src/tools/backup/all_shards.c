@@ -72,6 +72,7 @@ static enum exit_status back_up(struct shard_part *part, const struct backup_pla
                                     .keep = part->plan.keep,
                                     .claim = &part->claim,
                                     .may_make_room = true,
+                                    .set_place = set_place->name,
                                     .defers_trim = true};
     const enum exit_status exit_status = connect_part(part);
     return exit_status != EXIT_DONE ? exit_status : backup_job_run(&part->job);

@@ -21,7 +21,8 @@ struct backup_job {
     bool may_make_room; /* If the place is full, may keep fewer than `keep` backups. */
     struct backup_companion *companion; /* may be NULL */
     struct set_publisher *publisher;    /* may be NULL */
-    bool defers_trim; /* Old backups stay until the caller calls backup_job_trim. */
+    const char *set_place; /* has the manifests, if `place` is a shard's part of it; or NULL */
+    bool defers_trim;      /* Old backups stay until the caller calls backup_job_trim. */
 
     /* Results: */
     bool is_stored; /* even if deleting old backups failed afterwards */

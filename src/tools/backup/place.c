@@ -140,8 +140,7 @@ static void add_to_list(void *context, const char *name, uint64_t size)
     list->has_manifests |= read_name(name, MANIFEST_SUFFIX, &found);
     if (read_name(name, listing->suffix, &found)) {
         found.size = size;
-        list->at = memory_make_room(list->at, list->count, &list->capacity, sizeof *list->at);
-        list->at[list->count++] = found;
+        placed_backups_add(list, &found);
     }
 }
 
@@ -192,6 +191,22 @@ bool backup_place_list_with(struct backup_place *place, const char *suffix,
 bool backup_place_list(struct backup_place *place, struct placed_backups *ret_list)
 {
     return backup_place_list_with(place, BACKUP_SUFFIX, ret_list);
+}
+
+void placed_backups_add(struct placed_backups *list, const struct placed_backup *backup)
+{
+    list->at = memory_make_room(list->at, list->count, &list->capacity, sizeof *list->at);
+    list->at[list->count++] = *backup;
+}
+
+bool placed_backups_contain(const struct placed_backups *list, const char *name)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (strcmp(list->at[i].name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 const struct placed_backup *placed_backups_newest(const struct placed_backups *list, time_t until)

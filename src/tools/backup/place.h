@@ -82,6 +82,9 @@ bool backup_place_list(struct backup_place *place, struct placed_backups *ret_li
 bool backup_place_list_with(struct backup_place *place, const char *suffix,
                             struct placed_backups *ret_list);
 
+void placed_backups_add(struct placed_backups *list, const struct placed_backup *backup);
+bool placed_backups_contain(const struct placed_backups *list, const char *name);
+
 /* Returns the backup with the latest time that is not after `until`, or NULL. */
 const struct placed_backup *placed_backups_newest(const struct placed_backups *list, time_t until);
 

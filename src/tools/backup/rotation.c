@@ -96,6 +96,19 @@ static bool leave_bases(const struct backup_rotation *rotation, size_t kept,
     return true;
 }
 
+/* Removes the files that a manifest needs from the list, after the first `kept`. */
+static void leave_listed(const struct backup_rotation *rotation, size_t kept,
+                         struct placed_backups *list)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < list->count; i++) {
+        if (i < kept || !placed_backups_contain(&rotation->listed, list->at[i].name)) {
+            list->at[count++] = list->at[i];
+        }
+    }
+    list->count = count;
+}
+
 /* Deletes the backups from this position in the list on, the oldest first. If that is only done
  * `for_room`, it stops once the bucket shows that deleting frees nothing. */
 static int delete_from(struct backup_place *place, const struct placed_backups *list, size_t first,
@@ -141,6 +154,7 @@ int backup_rotation_trim(const struct backup_rotation *rotation, const char *new
     if (list.count > keep) {
         const bool is_read = choose_own(rotation, newest, &list);
         const size_t kept = count_kept(rotation, &list, newest, keep);
+        leave_listed(rotation, kept, &list);
         deleted = is_read && leave_bases(rotation, kept, &list)
                       ? delete_from(rotation->place, &list, kept, false)
                       : -1;
@@ -170,6 +184,7 @@ int backup_rotation_make_room(const struct backup_rotation *rotation, uint64_t s
         return -1;
     }
     int deleted = choose_own(rotation, "", &list) && leave_bases(rotation, 1, &list) ? 0 : -1;
+    leave_listed(rotation, 1, &list);
     if (deleted == 0 && list.count > 0) {
         const uint64_t wanted = size != 0 ? size : list.at[0].size;
         deleted =

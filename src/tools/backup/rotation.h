@@ -31,6 +31,7 @@ struct backup_rotation {
     struct cli *cli;      /* to look for an archived log; NULL if the caller is the archiver */
     uint64_t span_ms;     /* of the retention */
     uint64_t spare_count; /* backups to keep in addition to the retention */
+    struct placed_backups listed; /* files that a manifest needs (set.h), which are never deleted */
 };
 
 /*

@@ -13,6 +13,7 @@
 #include "program/clock.h"
 #include "tools/backup/job.h"
 #include "tools/backup/notes.h"
+#include "tools/backup/publisher.h"
 
 #include <stdlib.h>
 
@@ -92,6 +93,7 @@ static uint64_t run_round(struct schedule *schedule, struct backup_place *place)
         .may_make_room = began_ns >= schedule->make_room_ns,
         .companion = schedule->companion,
         .publisher = schedule->plan->publisher,
+        .set_place = schedule->plan->publisher == NULL ? NULL : schedule->plan->publisher->place,
     };
     if (backup_job_run(&job) == EXIT_NO_ANSWER && !schedule->has_explained) {
         schedule->has_explained = true;

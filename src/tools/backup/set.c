@@ -70,15 +70,9 @@ static bool decode_file(json_t *object, struct manifest_file *file)
     return is_valid;
 }
 
-static bool read_manifest(struct backup_place *place, const char *name, struct manifest *manifest)
+/* Sets *ret_format even if it fails. */
+static bool decode(struct slice bytes, struct manifest *manifest, json_int_t *ret_format)
 {
-    struct buf bytes = {0};
-    if (!backup_place_read(place, name, MANIFEST_SIZE_MAX, &bytes) || bytes.size == 0) {
-        buf_done(&bytes);
-        return EXPLAINED(false, place->error, sizeof place->error,
-                         "%.200s/%.200s is missing, empty or unreadable%s%.500s", place->name, name,
-                         place->is_bucket ? ": " : "", place->is_bucket ? place->s3.error : "");
-    }
     json_t *root = json_loadb((const char *)bytes.data, bytes.size, 0, NULL);
     json_t *shards = json_object_get(root, "shards");
     const json_int_t format = json_integer_value(json_object_get(root, "format"));
@@ -91,6 +85,21 @@ static bool read_manifest(struct backup_place *place, const char *name, struct m
         is_valid = decode_file(json_array_get(shards, i), &manifest->files[i]);
     }
     json_decref(root);
+    *ret_format = format;
+    return is_valid;
+}
+
+static bool read_manifest(struct backup_place *place, const char *name, struct manifest *manifest)
+{
+    struct buf bytes = {0};
+    if (!backup_place_read(place, name, MANIFEST_SIZE_MAX, &bytes) || bytes.size == 0) {
+        buf_done(&bytes);
+        return EXPLAINED(false, place->error, sizeof place->error,
+                         "%.200s/%.200s is missing, empty or unreadable%s%.500s", place->name, name,
+                         place->is_bucket ? ": " : "", place->is_bucket ? place->s3.error : "");
+    }
+    json_int_t format = 0;
+    const bool is_valid = decode(buf_slice(&bytes), manifest, &format);
     buf_done(&bytes);
     return is_valid ||
            EXPLAINED(false, place->error, sizeof place->error, "%.200s/%.200s %s", place->name,
@@ -301,6 +310,29 @@ bool backup_set_write(struct backup_place *place, const struct manifest *manifes
 
 /* ---- deleting ---- */
 
+bool backup_set_find_listed(struct backup_place *place, size_t shard, uint64_t cluster_id,
+                            uint64_t count, struct placed_backups *files)
+{
+    struct placed_backups manifests = {0};
+    struct buf bytes = {0};
+    bool is_read = backup_place_list_with(place, MANIFEST_SUFFIX, &manifests);
+    while (is_read && manifests.count > 0 && files->count < count) {
+        const struct placed_backup newest = placed_backups_take_newest(&manifests);
+        struct manifest manifest;
+        json_int_t format = 0;
+        buf_clear(&bytes);
+        is_read = backup_place_read(place, newest.name, MANIFEST_SIZE_MAX, &bytes);
+        if (is_read && decode(buf_slice(&bytes), &manifest, &format) && shard < manifest.count &&
+            manifest.files[shard].cluster_id == cluster_id &&
+            !placed_backups_contain(files, manifest.files[shard].backup.name)) {
+            placed_backups_add(files, &manifest.files[shard].backup);
+        }
+    }
+    buf_done(&bytes);
+    free(manifests.at);
+    return is_read;
+}
+
 static bool list_shard(struct backup_place *place, size_t shard, struct placed_backups *ret_list)
 {
     struct backup_place own;
@@ -316,9 +348,7 @@ static bool is_complete(const struct manifest *manifest, const struct placed_bac
 {
     size_t found = 0;
     for (size_t shard = 0; shard < manifest->count; shard++) {
-        for (size_t i = 0; i < lists[shard].count; i++) {
-            found += strcmp(lists[shard].at[i].name, manifest->files[shard].backup.name) == 0;
-        }
+        found += placed_backups_contain(&lists[shard], manifest->files[shard].backup.name);
     }
     return found == manifest->count;
 }

@@ -68,6 +68,11 @@ bool backup_set_prepare(struct backup_place *place, size_t count);
 bool backup_set_write(struct backup_place *place, const struct manifest *manifest,
                       char ret_name[BACKUP_NAME_SIZE]);
 
+/* Adds to `files` the `count` newest files of a shard's Raft cluster that manifests list. Ignores
+ * damaged manifests. The caller frees files->at, also after a failure. */
+bool backup_set_find_listed(struct backup_place *place, size_t shard, uint64_t cluster_id,
+                            uint64_t count, struct placed_backups *files);
+
 /* Deletes the manifests of this cluster that list a file which no longer exists. */
 bool backup_set_drop_incomplete(struct backup_place *place, uint64_t origin, size_t count);
 
