@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: b5f8abc123933b643ac3567045503f508491e6c9e9244e281293c7a433cfa9ed
+# Checksum of the chart: 3d23955aaa641151ef377096e00f28bc9480a0df478bd1024b0b6f13044cbe9e
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

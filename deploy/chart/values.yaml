@@ -7,6 +7,9 @@ replicas: 3
 # Divides the keys among 2 to 16 shards, each with its own `replicas`, witness and volumes.
 # Applications then need a Redis Cluster client. Read "Shards" first: this cannot be changed later.
 shards: 0
+# Omits the job that gives new shards their slots. Set it at installation to migrate from a Redis
+# Cluster, and run `kvapp client shard assemble --like URL` yourself.
+skipAssemble: false
 
 # One more server, which votes and stores the log but holds no keys in memory. Use it with
 # `replicas: 2`. Read "Witness" first. It has the servers' volume size, TLS secret, disruption

@@ -84,6 +84,14 @@ def long_names_stay_distinct_and_wrong_values_are_refused(_env: Environment) -> 
         expect(done.returncode != 0 and text in done.stderr, "a refusal", values, done.stderr)
 
 
+@case(timeout=60)
+def the_assemble_job_can_be_skipped(_env: Environment) -> None:
+    usual, skipped = (chart.objects({"shards": 2, **more}) for more in ({}, {"skipAssemble": True}))
+    job = chart.find(usual, "Job")
+    expect("assemble" in job["metadata"]["name"], "another job", job)
+    expect_equal(skipped, [one for one in usual if one is not job])
+
+
 @case(timeout=400)
 def shards_are_assembled_and_return_after_a_lost_volume_and_a_restore(env: Environment) -> None:
     def complete(component: str) -> str:

@@ -1,4 +1,4 @@
-{{- if int .Values.shards }}
+{{- if and (int .Values.shards) (not .Values.skipAssemble) }}
 {{- $pod := include "kvapp.clientPod" (dict "root" . "component" "assemble"
       "args" (list "--timeout" "60000" "shard" "assemble")
       "annotations" (.Values.users).annotations "spec" (dict "restartPolicy" "OnFailure")) }}
