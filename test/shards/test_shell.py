@@ -6,12 +6,16 @@ import re
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from threading import Timer
 from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import resp
-from cluster import Environment
+from cluster import Environment, Server
 from shards import Shards
 from tap import case, expect, expect_equal, run, wait_until
 from terminal import Terminal
@@ -316,6 +320,62 @@ def a_cluster_at_an_old_feature_level_is_not_taken_for_a_shard(env: Environment)
     out, error = client.run("upgrade")
     expect(error == "" and re.search(r"feature level [12]\n", out), "wrong level", out, error)
     expect_equal(client.run("leader", "transfer")[1], "")
+
+
+@contextmanager
+def silence(server: Server) -> Iterator[None]:
+    """The server is silent for longer than the first discovery waits."""
+    server.pause()
+    timer = Timer(2.5, server.resume)
+    timer.start()
+    try:
+        yield
+    finally:
+        timer.join()
+
+
+@case(timeout=120)
+def changes_wait_for_a_slow_discovery(env: Environment) -> None:
+    shards = Shards(env, 2).start()
+    server = shards.servers[0]
+    client = Client(env, shards.clusters[0].text, "--timeout", "20s")
+
+    def fill() -> None:
+        for number in range(2):
+            expect_equal(shards.ask(number, "SET", shards.key_of(number), "v"), b"OK")
+
+    def sizes() -> list[int]:
+        return [shards.ask(number, "DBSIZE") for number in range(2)]
+
+    for line in ("member remove 1", "leader transfer", "config set log-level warn --node-id 1"):
+        with silence(server):
+            client.refuses(*line.split(), because="--shard")
+    fill()
+    with silence(server):
+        client.run("flushall")
+    expect_equal(sizes(), [0, 0])
+    fill()
+    server.kill()
+    with ThreadPoolExecutor() as pool:
+        flush = pool.submit(env.run, "client", *client.options, "flushall", timeout=60)
+        time.sleep(0.1)
+        server.start()  # On a busy machine, the client gives up before the server listens.
+    done = flush.result()
+    expect_equal(sizes(), [0, 0] if done.returncode == 0 else [1, 1], done)
+
+
+@case(timeout=120)
+def changes_without_shards_outlast_a_slow_discovery(env: Environment) -> None:
+    cluster = env.cluster(1)
+    client = Client(env, cluster.text, "--timeout", "20s")
+    client.run("put", "key", "v")
+    with silence(cluster.servers[0]):
+        expect_equal(client.run("flushall"), ("OK\n", ""))
+    client.run("get", "key", status=1)
+    cluster.servers[0].kill()
+    for words in (["flushall"], ["member", "remove", "1"]):
+        error = Client(env, cluster.text, "--timeout", "2s").run(*words, status=3)[1]
+        expect(error.startswith("Error: no server could be reached"), "another message", error)
 
 
 @case(timeout=60, alone=True)

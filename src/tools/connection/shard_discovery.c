@@ -76,6 +76,12 @@ static int ask_endpoint(struct kvapp_client *client, size_t endpoint,
     return status;
 }
 
+/* A cluster at an older feature level refuses the command too. */
+static enum shard_presence presence_after_refusal(const struct kvapp_client *client)
+{
+    return strstr(kvapp_client_error(client), "shard ") != NULL ? SHARDS_UNASSEMBLED : SHARDS_NONE;
+}
+
 static void ask_member(struct search *search, struct listed_shard *list, size_t index)
 {
     struct shard_discovery *result = &search->result;
@@ -91,9 +97,7 @@ static void ask_member(struct search *search, struct listed_shard *list, size_t 
     } else if (result->presence == SHARDS_PRESENT) {
         return;
     } else if (status == KV_ERR_REFUSED) {
-        /* A cluster at an older feature level refuses the command too. */
-        const bool is_shard = strstr(kvapp_client_error(list->client), "shard ") != NULL;
-        result->presence = is_shard ? SHARDS_UNASSEMBLED : SHARDS_NONE;
+        result->presence = presence_after_refusal(list->client);
     } else if (status == 0) {
         result->presence = SHARDS_NONE;
     } else if (status == KV_ERR_STOPPED) {
@@ -179,6 +183,40 @@ struct shard_discovery shard_discover(struct kvapp_client *client)
     memcpy(client->error, error, sizeof error);
     const struct shard_discovery result = search->result;
     free(search);
+    return result;
+}
+
+/* The next request tries each server once more, without a pause. New retries could reach a server
+ * that has started meanwhile, and that nobody has asked whether it is a shard. */
+static void use_up_retries(struct kvapp_client *client)
+{
+    for (size_t i = 0; i < ROUTES; i++) {
+        struct route *route = &client->routes[i];
+        route->refused_by = 0;
+        route->moves_without_pause = 0;
+        route->failed_rounds = route->retries - 1;
+        client->resume_at_us[i] = 0;
+    }
+}
+
+struct shard_discovery shard_discover_patiently(struct kvapp_client *client)
+{
+    struct shard_discovery result = {.presence = SHARDS_UNKNOWN};
+    struct shard_report report = {0};
+    char error[sizeof client->error];
+    memcpy(error, client->error, sizeof error);
+    const int status = client_shard_report(client, false, &report);
+    if (report.directory != NULL) {
+        client_learn_shards(client, report.directory, report.number);
+        result = (struct shard_discovery){.presence = SHARDS_PRESENT, .responder = report.number};
+    } else if (status == KV_ERR_REFUSED) {
+        result.presence = presence_after_refusal(client);
+    } else if (status == 0) {
+        result.presence = SHARDS_NONE;
+    } else if (status == KV_ERR_CONNECTION) {
+        use_up_retries(client);
+    }
+    memcpy(client->error, error, sizeof error);
     return result;
 }
 

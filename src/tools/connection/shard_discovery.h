@@ -28,6 +28,10 @@ uint32_t shard_discovery_wait_ms(const struct kvapp_client *client);
 /* Leaves kvapp_client_error unchanged. */
 struct shard_discovery shard_discover(struct kvapp_client *client);
 
+/* For when shard_discover cannot tell: waits and retries as long as any other request. It also
+ * leaves kvapp_client_error unchanged. */
+struct shard_discovery shard_discover_patiently(struct kvapp_client *client);
+
 /* Returns the directory that the client has, without a request, or NULL. If the client lists
  * several shards, it has one from the start, with guessed owners and without rows. The result is
  * valid until the client's next call. */

@@ -14,6 +14,13 @@ enum scope {
     SCOPE_CHOSEN,  /* It needs --shard. */
 };
 
+/* What a command would damage if it took one shard for the whole cluster. */
+enum changes {
+    CHANGES_NOTHING, /* also the kill commands, which must not wait for the busy server */
+    CHANGES_SERVERS, /* It works without a leader, so it must not wait for one. */
+    CHANGES_CLUSTER,
+};
+
 /* ---- the table ---- */
 
 /* The ids of the members repeat between shards. */
@@ -51,6 +58,7 @@ static const struct row {
     const char *name;
     const char *subcommand; /* NULL: any arguments; "": none */
     enum scope scope;
+    enum changes changes;
     bool is_of_database; /* The row applies only in database 0. */
     enum scope (*choose)(const struct cli *cli, const struct cli_call *call); /* replaces `scope` */
 } rows[] = {
@@ -58,38 +66,41 @@ static const struct row {
     {"health", .scope = SCOPE_EACH},
     {"top", .scope = SCOPE_EACH},
     {"upgrade", "", .scope = SCOPE_EACH},
-    {"upgrade", "finish", .scope = SCOPE_EACH},
-    {"snapshot", "", .scope = SCOPE_EACH},
-    {"snapshot", "compact", .scope = SCOPE_EACH},
-    {"kv.backup", "forget", .scope = SCOPE_EACH},
-    {"quarantine", "void", .choose = of_void},
+    {"upgrade", "finish", .scope = SCOPE_EACH, .changes = CHANGES_CLUSTER},
+    {"snapshot", "", .scope = SCOPE_EACH, .changes = CHANGES_SERVERS},
+    {"snapshot", "compact", .scope = SCOPE_EACH, .changes = CHANGES_SERVERS},
+    {"kv.backup", "forget", .scope = SCOPE_EACH, .changes = CHANGES_CLUSTER},
+    {"quarantine", "void", .choose = of_void, .changes = CHANGES_SERVERS},
     {"config", "get", .choose = of_config},
-    {"config", "set", .choose = of_config},
-    {"config", "save", .choose = of_config},
+    {"config", "set", .choose = of_config, .changes = CHANGES_SERVERS},
+    {"config", "save", .choose = of_config, .changes = CHANGES_SERVERS},
     {"member", "list", .scope = SCOPE_EACH},
-    {"member", .scope = SCOPE_CHOSEN},
-    {"leader", .scope = SCOPE_CHOSEN},
-    {"failover", .scope = SCOPE_CHOSEN},
-    {"kv.follow", "stop", .scope = SCOPE_EACH},
-    {"kv.follow", .scope = SCOPE_CHOSEN},
+    {"member", .scope = SCOPE_CHOSEN, .changes = CHANGES_CLUSTER},
+    {"leader", .scope = SCOPE_CHOSEN, .changes = CHANGES_CLUSTER},
+    {"failover", .scope = SCOPE_CHOSEN, .changes = CHANGES_CLUSTER},
+    {"kv.follow", "stop", .scope = SCOPE_EACH, .changes = CHANGES_CLUSTER},
+    {"kv.follow", .scope = SCOPE_CHOSEN, .changes = CHANGES_CLUSTER},
     {"kv.following", .scope = SCOPE_EACH},
     {"outcome", .choose = of_session},
-    {"cancel", .choose = of_session},
+    {"cancel", .choose = of_session, .changes = CHANGES_CLUSTER},
 
     {"dbsize", .scope = SCOPE_EACH, .is_of_database = true},
-    {"flushdb", .scope = SCOPE_EACH, .is_of_database = true},
-    {"delete-range", .scope = SCOPE_EACH, .is_of_database = true},
-    {"flushall", .scope = SCOPE_EACH},
+    {"flushdb", .scope = SCOPE_EACH, .is_of_database = true, .changes = CHANGES_CLUSTER},
+    {"delete-range", .scope = SCOPE_EACH, .is_of_database = true, .changes = CHANGES_CLUSTER},
+    {"flushall", .scope = SCOPE_EACH, .changes = CHANGES_CLUSTER},
     {"swapdb", .scope = SCOPE_FIRST},
     {"keys", .scope = SCOPE_CHOSEN, .is_of_database = true},
     {"randomkey", .scope = SCOPE_CHOSEN, .is_of_database = true},
     {"function", "dump", .scope = SCOPE_CHOSEN},
     {"function", "kill", .scope = SCOPE_CHOSEN},
+    {"function", "list", .scope = SCOPE_EACH},
+    {"function", "stats", .scope = SCOPE_EACH},
     {"function", "help", .scope = SCOPE_ANY},
-    {"function", .scope = SCOPE_EACH},
+    {"function", .scope = SCOPE_EACH, .changes = CHANGES_CLUSTER},
     {"script", "kill", .scope = SCOPE_CHOSEN},
+    {"script", "exists", .scope = SCOPE_EACH},
     {"script", "help", .scope = SCOPE_ANY},
-    {"script", .scope = SCOPE_EACH},
+    {"script", .scope = SCOPE_EACH, .changes = CHANGES_CLUSTER},
 
     {"acl", "list", .scope = SCOPE_ANY},
     {"acl", "getuser", .scope = SCOPE_ANY},
@@ -111,19 +122,24 @@ static bool matches(const struct row *row, const struct cli_call *call)
                             : slice_is_word(call->arguments[0], row->subcommand);
 }
 
-static enum scope scope_of(const struct cli *cli, const struct cli_call *call)
+/* Returns NULL if no row applies. */
+static const struct row *row_of(const struct cli *cli, const struct cli_call *call)
 {
     if (cli->connection == NULL || scope_is_chosen(cli)) {
-        return SCOPE_DEFAULT;
+        return NULL;
     }
     for (const struct row *row = rows; row < rows + sizeof rows / sizeof rows[0]; row++) {
         if (matches(row, call)) {
-            return row->is_of_database && cli->keyspace != 0 ? SCOPE_DEFAULT
-                   : row->choose != NULL                     ? row->choose(cli, call)
-                                                             : row->scope;
+            return row->is_of_database && cli->keyspace != 0 ? NULL : row;
         }
     }
-    return SCOPE_DEFAULT;
+    return NULL;
+}
+
+static enum scope scope_of(const struct cli *cli, const struct cli_call *call)
+{
+    const struct row *row = row_of(cli, call);
+    return row == NULL ? SCOPE_DEFAULT : row->choose != NULL ? row->choose(cli, call) : row->scope;
 }
 
 /* ---- what the cluster is ---- */
@@ -163,13 +179,32 @@ struct kvapp_client *scope_serving_client(struct cli *cli)
                : NULL;
 }
 
+/* A command retries while the servers start or are slow. If it changes something, the discovery
+ * must wait as long, or the command would reach a shard that the discovery has missed. */
+static enum shard_presence discover_for(struct cli *cli, const struct cli_call *call)
+{
+    const enum shard_presence presence = scope_discover(cli);
+    const enum changes changes = row_of(cli, call)->changes;
+    struct shard_discovery *found = &cli->shards.found;
+    if (presence != SHARDS_UNKNOWN || changes == CHANGES_NOTHING ||
+        (changes == CHANGES_SERVERS && !found->has_timed_out)) {
+        return presence;
+    }
+    const struct shard_discovery second = shard_discover_patiently(cli->client);
+    if (second.presence != SHARDS_UNKNOWN) {
+        *found = second;
+    }
+    return second.presence;
+}
+
+static bool is_sharded(enum shard_presence presence)
+{
+    return presence == SHARDS_PRESENT || presence == SHARDS_UNASSEMBLED;
+}
+
 static bool has_shards(struct cli *cli)
 {
-    if (lists_shards(cli)) {
-        return true;
-    }
-    const enum shard_presence presence = scope_discover(cli);
-    return presence == SHARDS_PRESENT || presence == SHARDS_UNASSEMBLED;
+    return lists_shards(cli) || is_sharded(scope_discover(cli));
 }
 
 bool scope_change_is_spreading(struct cli *cli, const struct kvapp_reply *failure)
@@ -195,11 +230,8 @@ bool scope_change_is_spreading(struct cli *cli, const struct kvapp_reply *failur
 
 /* ---- running ---- */
 
-enum exit_status scope_require_shard(struct cli *cli, const char *what)
+static enum exit_status ask_for_shard(struct cli *cli, const char *what)
 {
-    if (cli->connection == NULL || scope_is_chosen(cli) || !has_shards(cli)) {
-        return EXIT_DONE;
-    }
     return output_usage(&cli->output,
                         "Error: the cluster has shards, and %s applies to only one of them: %s "
                         "--shard N; '%sshard list' shows the shards",
@@ -207,13 +239,34 @@ enum exit_status scope_require_shard(struct cli *cli, const char *what)
                         output_program(&cli->output));
 }
 
+enum exit_status scope_require_shard(struct cli *cli, const char *what)
+{
+    return cli->connection == NULL || scope_is_chosen(cli) || !has_shards(cli)
+               ? EXIT_DONE
+               : ask_for_shard(cli, what);
+}
+
 enum exit_status scope_admit_queued(struct cli *cli, const struct cli_call *call)
 {
     const enum scope scope = scope_of(cli, call);
     char what[64];
     (void)snprintf(what, sizeof what, "%s in a transaction", call->command->name);
-    return scope == SCOPE_EACH || scope == SCOPE_CHOSEN ? scope_require_shard(cli, what)
-                                                        : EXIT_DONE;
+    const bool needs_shard = (scope == SCOPE_EACH || scope == SCOPE_CHOSEN) &&
+                             (lists_shards(cli) || is_sharded(discover_for(cli, call)));
+    return needs_shard ? ask_for_shard(cli, what) : EXIT_DONE;
+}
+
+/* The servers may have returned just after the discovery gave up. */
+static enum exit_status check_afterwards(struct cli *cli, enum exit_status exit_status,
+                                         const char *advice)
+{
+    if (exit_status != EXIT_DONE || !has_shards(cli)) {
+        return exit_status;
+    }
+    notes_warn(cli,
+               "the servers were slow to reply, so this has covered only one of the shards; %s",
+               advice);
+    return EXIT_NO_ANSWER;
 }
 
 static enum exit_status run_chosen(struct cli *cli, const struct cli_call *call)
@@ -221,8 +274,19 @@ static enum exit_status run_chosen(struct cli *cli, const struct cli_call *call)
     char what[64];
     const bool has_id = options_typed(call->options, OPTION_NODE_ID);
     (void)snprintf(what, sizeof what, "this %s command", call->command->name);
-    const enum exit_status exit_status = scope_require_shard(cli, has_id ? "--node-id" : what);
-    return exit_status != EXIT_DONE ? exit_status : call->command->run(cli, call);
+    const enum shard_presence presence =
+        lists_shards(cli) ? SHARDS_PRESENT : discover_for(cli, call);
+    if (is_sharded(presence)) {
+        return ask_for_shard(cli, has_id ? "--node-id" : what);
+    }
+    if (presence == SHARDS_NONE || row_of(cli, call)->changes == CHANGES_NOTHING) {
+        return call->command->run(cli, call);
+    }
+    return cli_is_interrupted(cli)
+               ? EXIT_NO_ANSWER
+               : check_afterwards(
+                     cli, call->command->run(cli, call),
+                     "check that the servers in --cluster are the shard that you meant");
 }
 
 static enum exit_status run_on_any(struct cli *cli, const struct cli_call *call)
@@ -239,20 +303,21 @@ static enum exit_status run_on_any(struct cli *cli, const struct cli_call *call)
 static enum exit_status run_undecided(struct cli *cli, const struct cli_call *call)
 {
     const bool was_slow = cli->shards.found.has_timed_out;
+    const bool is_change = row_of(cli, call)->changes != CHANGES_NOTHING;
+    if (is_change && cli_is_interrupted(cli)) {
+        return EXIT_NO_ANSWER;
+    }
     cli->shards.waited_ms = was_slow ? shard_discovery_wait_ms(cli->client) : 0;
     const enum exit_status exit_status = call->command->run(cli, call);
     cli->shards.waited_ms = 0;
-    if (was_slow && exit_status == EXIT_DONE && has_shards(cli)) {
-        notes_warn(cli, "the servers were slow to reply, so this has covered only one of the "
-                        "shards; run it again, or list all shards in --cluster");
-        return EXIT_NO_ANSWER;
-    }
-    return exit_status;
+    return was_slow || is_change
+               ? check_afterwards(cli, exit_status, "run it again, or list all shards in --cluster")
+               : exit_status;
 }
 
 static enum exit_status run_on_each(struct cli *cli, const struct cli_call *call)
 {
-    switch (scope_discover(cli)) {
+    switch (discover_for(cli, call)) {
     case SHARDS_PRESENT:
         return each_shard_run(cli, call);
     case SHARDS_UNASSEMBLED:
