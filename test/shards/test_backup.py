@@ -6,6 +6,7 @@ import re
 import shutil
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -150,7 +151,7 @@ def a_missing_or_foreign_shard_is_refused_before_anything_changes(env: Environme
         ((files[0], "--shard", "1", *alone), "holds shard 0, not shard 1"),
         ((place, "--shard", "3", *alone), "has 3 shards"),
         ((place, *alone), "Restore needs --shard"),
-        ((manifests_in(place)[0], *alone), "takes with --shard"),
+        ((manifests_in(place)[0], *alone), "Restore needs --shard"),
     ]
     for arguments, reason in refusals:
         output = tool(env, "restore", *arguments, status=1)
@@ -159,6 +160,49 @@ def a_missing_or_foreign_shard_is_refused_before_anything_changes(env: Environme
     expect("restore it with --shard 0" in tool(env, "restore", files[0], *alone, status=1), "taken")
     manifests_in(place)[0].write_text("{}", encoding="ascii")
     expect("is damaged" in tool(env, "verify", place, status=1), "a damaged manifest passes")
+
+
+@case(timeout=90)
+def a_destination_with_both_kinds_never_gives_the_older_one(env: Environment) -> None:
+    shards, plain = Shards(env, 2).start(), env.cluster(1)
+    place, out = Path(env.folder, "both"), Path(env.folder, "out")
+    place.mkdir()
+
+    def take(cluster: str) -> None:
+        time.sleep(1.1)  # Names have whole seconds.
+        tool(env, "client", "--cluster", cluster, "backup", place, "--keep", "9")
+
+    def expect_refusal(status: int, *words: str | Path) -> None:
+        output = tool(env, *words, status=status)
+        expect(" is newer than " in output and manifests_in(place)[-1].name in output and
+               max(place.glob("*.backup")).name in output and not out.exists(),
+               "another refusal", output)
+
+    take(plain.text)
+    take(shards.text)
+    expect_refusal(1, "restore", place, "--data-dir", out)
+    expect_refusal(2, "export", "--backup", place, out)
+    expect("all 2 shards" in tool(env, "verify", place), "the newer set is refused")
+    tool(env, "export", "--backup", max(place.glob("*.backup")), f"{out}-old.rdb")
+    take(plain.text)
+    expect_refusal(1, "verify", place)
+    expect_refusal(1, "restore", place, "--shard", "0", "--data-dir", out)
+    expect_refusal(2, "rewind", place, "--to-end", "--output", out)
+    expect_refusal(2, "undo", place, "--cluster", shards.text, "--command", "flush")
+    expect("all 2 shards" in tool(env, "verify", manifests_in(place)[0]), "a named set is refused")
+    tool(env, "export", "--backup", place, f"{out}-new.rdb")
+    tool(env, "restore", place, "--data-dir", out)
+
+
+@case(timeout=60)
+def export_and_restore_give_their_own_advice_for_a_set(env: Environment) -> None:
+    place, out = back_up(Shards(env, 2).start()), Path(env.folder, "out")
+    for word in (place, manifests_in(place)[0]):
+        output = tool(env, "export", "--backup", word, out, status=2)
+        expect("shard-N" in output and "--shard" not in output, "wrong advice", output)
+    output = tool(env, "restore", place, "--data-dir", out, status=1)
+    expect("needs --shard" in output and "export" not in output, "wrong advice", output)
+    tool(env, "export", "--backup", place / "shard-1", out)
 
 
 @case(timeout=90)
@@ -280,7 +324,8 @@ def a_full_destination_keeps_its_newest_set(env: Environment) -> None:
     with Bucket() as bucket:
         bucket.quota = 350_000  # for three files of shard 0
         variables = bucket.variables()
-        words = ("client", "--cluster", shards.text, "--timeout", "2s", "backup", url, "--keep", "9")
+        words = ("client", "--cluster", shards.text, "--timeout", "2s", "backup", url,
+                 "--keep", "9")
         for _ in range(2):
             tool(env, *words, status=0, **variables)
         shards.servers[1].kill()

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "io/io.h"
 #include "tools/backup/place.h"
+#include "tools/common/storage_blocking.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -43,6 +44,7 @@ static bool download(struct backup_file *file, const char *url, char *error, siz
     if (file->spooled) {
         place.s3.progress = isatty(STDERR_FILENO) == 1 ? backup_progress_show : NULL;
         file->chosen = backup_place_download(&place, file->spool.file);
+        file->is_set = place.has_newer_set;
         if (place.s3.progress != NULL) {
             backup_progress_end();
         }
@@ -63,6 +65,7 @@ static bool choose_newest(struct backup_file *file, const char *folder, char *er
     struct backup_place place;
     if (backup_place_init(&place, folder)) {
         file->chosen = backup_place_find_newest(&place);
+        file->is_set = place.has_newer_set;
         backup_place_done(&place);
     }
     if (file->chosen == NULL) {
@@ -120,6 +123,15 @@ bool backup_file_open_in(struct backup_file *file, struct backup_place *place, c
     }
     backup_file_close(file);
     return false;
+}
+
+void backup_file_advise(const struct backup_file *file, const char *advice, char *error,
+                        size_t error_size)
+{
+    const size_t size = strlen(error);
+    if (file->is_set || strstr(error, BACKUP_IS_MANIFEST) != NULL) {
+        (void)snprintf(error + size, error_size - size, ". %s", advice);
+    }
 }
 
 void backup_file_close(struct backup_file *file)

@@ -132,15 +132,23 @@ struct listing {
     struct placed_backups list;
 };
 
+static bool is_newer(const struct placed_backup *one, const struct placed_backup *other)
+{
+    return one->time > other->time || (one->time == other->time && one->index > other->index);
+}
+
 static void add_to_list(void *context, const char *name, uint64_t size)
 {
     struct listing *listing = context;
     struct placed_backups *list = &listing->list;
     struct placed_backup found;
-    list->has_manifests |= read_name(name, MANIFEST_SUFFIX, &found);
     if (read_name(name, listing->suffix, &found)) {
         found.size = size;
         placed_backups_add(list, &found);
+    } else if ((read_name(name, BACKUP_SUFFIX, &found) ||
+                read_name(name, MANIFEST_SUFFIX, &found)) &&
+               (list->other_kind.name[0] == '\0' || is_newer(&found, &list->other_kind))) {
+        list->other_kind = found;
     }
 }
 
@@ -214,9 +222,7 @@ const struct placed_backup *placed_backups_newest(const struct placed_backups *l
     const struct placed_backup *newest = NULL;
     for (size_t i = 0; i < list->count; i++) {
         const struct placed_backup *one = &list->at[i];
-        const bool is_newer = newest == NULL || one->time > newest->time ||
-                              (one->time == newest->time && one->index > newest->index);
-        newest = is_newer && one->time <= until ? one : newest;
+        newest = (newest == NULL || is_newer(one, newest)) && one->time <= until ? one : newest;
     }
     return newest;
 }
@@ -230,6 +236,18 @@ struct placed_backup placed_backups_take_newest(struct placed_backups *list)
     return taken;
 }
 
+bool backup_place_check_kind(struct backup_place *place, const struct placed_backups *list,
+                             const struct placed_backup *newest)
+{
+    const struct placed_backup *other = &list->other_kind;
+    return other->name[0] == '\0' || other->time < newest->time ||
+           EXPLAINED(false, place->error, sizeof place->error,
+                     "%.200s has backups both with and without shards: %s is %s %s", place->name,
+                     other->name,
+                     other->time > newest->time ? "newer than" : "from the same second as",
+                     newest->name);
+}
+
 char *backup_place_find_newest(struct backup_place *place)
 {
     struct placed_backups list;
@@ -238,11 +256,16 @@ char *backup_place_find_newest(struct backup_place *place)
     }
     /* The clock of this machine may be a little behind that of the one which took the backup. */
     const struct placed_backup *newest = placed_backups_newest(&list, INT64_MAX);
-    if (newest == NULL && list.has_manifests) {
+    place->has_newer_set = newest == NULL ? list.other_kind.name[0] != '\0'
+                                          : !backup_place_check_kind(place, &list, newest);
+    if (place->has_newer_set && newest != NULL) {
+        const size_t size = strlen(place->error);
+        (void)snprintf(place->error + size, sizeof place->error - size,
+                       ". To use the backup without shards, specify its file");
+        newest = NULL;
+    } else if (place->has_newer_set) {
         (void)snprintf(place->error, sizeof place->error,
-                       "%.200s has the backups of a sharded cluster. Restore needs --shard, or a "
-                       "machine's --config. One shard's newest backup is in %.200s/shard-N",
-                       place->name, place->name);
+                       "%.200s has the backups of a sharded cluster", place->name);
     } else if (newest == NULL) {
         (void)snprintf(place->error, sizeof place->error, "%s: %s", place->name,
                        place->is_bucket ? "no such object, and no backups under this prefix"

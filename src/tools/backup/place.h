@@ -32,6 +32,7 @@ struct backup_place {
     size_t archived_count;              /* objects that backup_place_read found in cold storage */
     size_t unrelated_count;             /* backups of other clusters with the same id: rotation.h */
     size_t base_count;                  /* old backups that were left to an archiver: rotation.h */
+    bool has_newer_set;                 /* why backup_place_find_newest has failed */
     char unreadable[BACKUP_ERROR_SIZE]; /* the last error in reading an object, or empty */
     char error[BACKUP_ERROR_SIZE];
 };
@@ -48,7 +49,8 @@ struct placed_backups {
     struct placed_backup *at;
     size_t count;
     size_t capacity;
-    bool has_manifests; /* The place is that of a sharded cluster. */
+    /* The newest manifest in a list of backups, and vice versa. Without one, its name is empty. */
+    struct placed_backup other_kind;
 };
 
 /* Checks that the directory exists, or reads the settings of the bucket. There is nothing to
@@ -91,7 +93,13 @@ const struct placed_backup *placed_backups_newest(const struct placed_backups *l
 /* Removes the newest backup from a list that is not empty, and returns it. */
 struct placed_backup placed_backups_take_newest(struct placed_backups *list);
 
-/* Returns the path or URL of the newest backup, which the caller frees; or NULL. */
+/* Checks that `newest`, from this list, is newer than all files of the other kind. A name from the
+ * same second may be newer too. The message names both files, and gives no advice. */
+bool backup_place_check_kind(struct backup_place *place, const struct placed_backups *list,
+                             const struct placed_backup *newest);
+
+/* Returns the path or URL of the newest backup, which the caller frees; or NULL. Fails with
+ * `has_newer_set` if the newest backup there is that of a sharded cluster. */
 char *backup_place_find_newest(struct backup_place *place);
 
 /* Appends the first `size` bytes of a backup. A file that is short, missing or unreadable is not an

@@ -141,7 +141,16 @@ static enum set_result open_newest(struct backup_set *set, struct backup_place *
         return SET_NONE;
     }
     const struct placed_backup *newest = placed_backups_newest(&list, INT64_MAX);
-    const enum set_result result = newest == NULL ? SET_NONE : open_in(set, place, newest->name);
+    enum set_result result = SET_NONE;
+    if (newest != NULL && backup_place_check_kind(place, &list, newest)) {
+        result = open_in(set, place, newest->name);
+    } else if (newest != NULL) {
+        const size_t size = strlen(place->error);
+        (void)snprintf(place->error + size, sizeof place->error - size,
+                       ". To use the sharded backup, specify its manifest. To use the other, move "
+                       "the manifests elsewhere");
+        result = SET_FAILED;
+    }
     free(list.at);
     return result;
 }

@@ -45,9 +45,10 @@ struct backup_set {
 
 enum set_result { SET_NONE, SET_FOUND, SET_FAILED };
 
-/* Opens the manifest that the word names, or the newest one in a place. SET_FAILED has a message in
- * `error`. A bucket that cannot be listed is SET_NONE with a message, because the word may still
- * name an object. Call backup_set_close only after SET_FOUND. */
+/* Opens the manifest that the word names, or the newest one in a place, which fails if a backup
+ * without shards is newer. SET_FAILED has a message in `error`. A bucket that cannot be listed is
+ * SET_NONE with a message, because the word may still name an object. Call backup_set_close only
+ * after SET_FOUND. */
 enum set_result backup_set_open(struct backup_set *set, const char *word, char *error,
                                 size_t error_size);
 void backup_set_close(struct backup_set *set);

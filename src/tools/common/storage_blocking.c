@@ -59,10 +59,7 @@ static const char *describe_stranger(const uint8_t *bytes, size_t size)
         {{0x28, 0xb5, 0x2f, 0xfd},
          4,
          "is compressed with zstd; decompress it first, or pipe the decompressed data to \"-\""},
-        {{'{', '"', 'f', 'o'},
-         4,
-         "may be the manifest of a sharded cluster's backup, which `kvapp restore` takes with "
-         "--shard or a machine's --config"},
+        {{'{', '"', 'f', 'o'}, 4, BACKUP_IS_MANIFEST},
         {{0xfd, '7', 'z', 'X'},
          4,
          "is compressed with xz; decompress it first, or pipe the decompressed data to \"-\""},

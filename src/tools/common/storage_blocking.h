@@ -31,6 +31,9 @@ void blocking_snapshot_init(struct blocking_snapshot *reading, struct io *io, co
 void blocking_snapshot_init_in(struct blocking_snapshot *reading, struct io *io,
                                const char *directory, uint64_t index, uint64_t cluster_id);
 
+/* How the message of backup_header ends for a manifest. The remedy depends on the command. */
+#define BACKUP_IS_MANIFEST "may be the manifest of a sharded cluster's backup"
+
 /* Reads the header of a backup. Returns 0; or KV_ERR_IO, KV_ERR_INVALID (not a backup),
  * KV_ERR_DAMAGED or KV_ERR_VERSION, with a message that begins with the path. */
 int backup_header(const char *path, struct snapshot_header *ret_header, char *error,

@@ -66,11 +66,15 @@ struct restoring {
     bool is_unfinished; /* The directory has the files of an interrupted restore. */
 };
 
+static const char set_advice[] =
+    "Restore needs --shard, or a machine's --config, for a sharded backup";
+
 /* Reports an error in the backup. */
 static int refuse_backup(const struct restoring *restoring, char *sentence, size_t size)
 {
     char ignored[1024];
     backup_file_name_it(&restoring->file, sentence, size);
+    backup_file_advise(&restoring->file, set_advice, sentence, size);
     (void)tool_error("restore", EXIT_FAILED, "%s", sentence);
     if (backup_verify(restoring->file.path, ignored, sizeof ignored) == KV_ERR_DAMAGED) {
         later_log_suggest_fallback(restoring->file.name);
@@ -353,6 +357,7 @@ static int open_backup(struct restoring *restoring, const char *word, const stru
             ? backup_set_open_file(set, wanted.number, &restoring->file, error, sizeof error)
             : backup_file_open(&restoring->file, word, error, sizeof error);
     if (!restoring->has_file) {
+        backup_file_advise(&restoring->file, set_advice, error, sizeof error);
         return tool_error("restore", EXIT_FAILED, "%s", error);
     }
     if (set != NULL || !options_given(options, OPTION_SHARD)) {

@@ -274,16 +274,34 @@ static int load_from_cluster(struct export *export)
                                     options->shard);
 }
 
+static const char set_advice[] =
+    "To export a sharded backup, give --backup each subdirectory shard-N in turn, "
+    "or restore it and export from the cluster";
+
+/* The loader takes a manifest for a damaged backup. */
+static void explain_manifest(struct export *export, const char *path)
+{
+    struct snapshot_header header;
+    char sentence[SENTENCE_SIZE];
+    if (backup_header(path, &header, sentence, sizeof sentence) != 0 &&
+        strstr(sentence, BACKUP_IS_MANIFEST) != NULL) {
+        memcpy(export->sentence, sentence, sizeof sentence);
+    }
+}
+
 static int load_from_file(struct export *export, const char *word)
 {
     struct backup_file file;
     char *path = option_path(word);
     int exit_status = EXIT_DONE;
     if (!backup_file_open(&file, path, export->sentence, SENTENCE_SIZE)) {
+        backup_file_advise(&file, set_advice, export->sentence, SENTENCE_SIZE);
         exit_status = tool_error("export", EXIT_USAGE, "%s", export->sentence);
     } else {
         if (!load(export, file.path)) {
+            explain_manifest(export, file.path);
             backup_file_name_it(&file, export->sentence, SENTENCE_SIZE);
+            backup_file_advise(&file, set_advice, export->sentence, SENTENCE_SIZE);
             exit_status = tool_error("export", EXIT_USAGE, "%s", export->sentence);
         } else if (kv_map(export->kv)->shard.is_set) {
             (void)fprintf(
