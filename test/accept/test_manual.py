@@ -28,7 +28,7 @@ import npm
 import resp
 from cluster import Environment, Server, die_with_parent
 from manual import commands_of, program_of, with_addresses
-from shards import Shards
+from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
 from workstation import Terminal, client_address
 

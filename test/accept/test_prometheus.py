@@ -23,7 +23,7 @@ sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 import native
 import resp
 from cluster import HOST, die_with_parent
-from shards import Shards
+from sharded_cluster import Shards
 from small_disk import fill, make_room, small_disks
 from tap import case, expect, expect_equal, run, wait_until
 

@@ -19,7 +19,7 @@ import libraries
 import npm
 from cluster import Environment
 from queue_program import QUEUES, Program
-from shards import Shards
+from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
 
 KEYS = 12

@@ -26,7 +26,7 @@ import resp
 from cluster import CLIENT_OFFSET, Environment, Server
 from control_group import container, in_containers, oom_kills
 from machines import Machines
-from shards import SLOTS, slot_of
+from sharded_cluster import SLOTS, slot_of
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
 HOST_MIB = 1536
@@ -99,7 +99,7 @@ class Hosts(Machines):
         with self.leader_of(shard) as connection:
             for batch in batches(of_shard(keys, shard)):
                 replies = connection.pipeline([("SET", key, value_of(key)) for key in batch])
-                expect_equal(set(replies), {b"OK"}, shard, batch[0])
+                expect_equal(set(replies), {b"OK"}, f"the replies of shard {shard}")
 
     def compare(self, keys: list[str], shard: int) -> int:
         """Returns the number of keys in the shard."""

@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
 import resp
 from certificates import Authority
-from shards import Shards
+from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run
 
 # These are Prometheus's own.

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster import ELECTIONS, SMALL_SEGMENTS, Environment, Server
-from shards import SLOTS, slot_of
+from sharded_cluster import SLOTS, slot_of
 from tap import expect_equal, wait_until
 from workstation import WAIT_S, Terminal
 

@@ -4,7 +4,7 @@ import itertools
 from pathlib import Path
 
 from cluster import Environment
-from shards import Shards
+from sharded_cluster import Shards
 from tap import expect_equal
 
 

@@ -13,7 +13,7 @@ import markdown
 import resp
 from certificates import Authority
 from cluster import HOST, Cluster, Environment, Server
-from shards import Shards
+from sharded_cluster import Shards
 
 TABLES = pathlib.Path(__file__).resolve().parents[2] / "src/front/statistics"
 # The page lists the values of these labels. Those of other labels depend on the cluster.

@@ -18,7 +18,7 @@ from cluster import Environment
 from machines import Machines
 from regular_backups import RegularBackups
 from shard_backups import fill, keys_in, restore_all, restore_shard, tool
-from shards import Shards
+from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
 
 REVOKED = "ab" * 32

@@ -12,7 +12,7 @@ from browser import ENTER
 from cluster import Environment, Server
 from console import EDITABLE, admitted_console, console_with
 from editing import DIALOG, Editor
-from shards import Shards
+from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
 from web_pages import click_link, opened, take_pictures
 

@@ -10,7 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import resp
 from cluster import Environment, Server
-from shards import SLOTS, Shards
+from sharded_cluster import SLOTS, Shards
 from small_disk import frozen, own_volumes
 from tap import case, expect, expect_equal, run, wait_until
 

@@ -14,7 +14,7 @@ from bucket import Bucket
 from cluster import Environment
 from regular_backups import RegularBackups
 from shard_backups import fill, keys_in, restore_all, tool
-from shards import Shards
+from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
 
 ARCHIVING = ("--every", "1h", "--keep", "2", "--log-every", "200ms")

@@ -14,7 +14,7 @@ import resp
 from cluster import HOST, Environment
 from migrating import PATIENCE_S, Migrate, Redis, contents, redis_cluster, wait_committed
 from mock_source import MockSource
-from shards import Shards, slot_of
+from sharded_cluster import Shards, slot_of
 from sources import (CLIENT_PORT_OFFSET, LIBRARY, EtcdCluster, Load, RedisCluster, Relay,
                      redis_sets)
 from tap import case, expect, expect_equal, run, wait_until

@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import native
 import resp
 from cluster import Environment
-from shards import SLOTS, Shards, slot_of
+from sharded_cluster import SLOTS, Shards, slot_of
 from tap import case, expect, expect_equal, run, wait_until
 from workstation import start_and_wait
 

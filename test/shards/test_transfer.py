@@ -8,7 +8,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import resp
 from cluster import Environment
 from migrating import Redis, contents
-from shards import Shards
+from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run
 
 LIBRARY = "#!lua name=shop\nredis.register_function('seven', function() return 7 end)"

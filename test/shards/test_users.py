@@ -9,7 +9,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import resp
 from cluster import Environment
-from shards import Shards
+from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
 
 

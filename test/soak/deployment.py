@@ -26,7 +26,7 @@ from cluster import Environment, Server
 from control_group import container, oom_kills, peak_mib
 from machines import is_alive, process_of
 from namespaces import add_address
-from shards import SLOTS, slot_of
+from sharded_cluster import SLOTS, slot_of
 from small_disk import volume
 from tap import wait_until
 from timeline import Timeline

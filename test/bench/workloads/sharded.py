@@ -21,7 +21,7 @@ import cluster as library
 import resp
 from compare import Results, flush, positive, print_row, ratio
 from loads import LOADS, RANDOM, Command, run
-from shards import SLOTS
+from sharded_cluster import SLOTS
 from systems import PRODUCTION, Kvapp, Peer, System, configure, cpu_seconds, key_in
 from tap import wait_until
 

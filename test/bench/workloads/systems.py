@@ -9,7 +9,7 @@ from collections.abc import Sequence
 import cluster as library
 import resp
 from loads import TIMEOUT_S, run
-from shards import SLOTS, slot_of
+from sharded_cluster import SLOTS, slot_of
 from tap import expect_equal, wait_until
 
 # What hosted Redis services commonly set.
