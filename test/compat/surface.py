@@ -5,7 +5,9 @@ includes what the older ones answered, since this test held when it was released
 """
 
 import http.client
+import itertools
 import json
+import math
 import os
 import re
 
@@ -309,6 +311,25 @@ def read_protocol(text):
         elif re.match(r"-?\d+$|0x", cells[0]):
             tables.setdefault("%s: %s" % (header[0], header[1]), {})[cells[0]] = cells[1]
     return tables
+
+
+def as_released(table: dict[str, str], released_table: dict[str, str]) -> dict[str, str]:
+    """
+    Reserved bytes may get a meaning, since released programs send zeros there. Returns the layout
+    with such fields merged back, if they take exactly those bytes.
+    """
+    sizes = {"u8": 1, "u16": 2, "u32": 4, "u64": 8}
+    fields = [(place.partition(" ")[2], kind) for place, kind in table.items()]
+    for place, kind in released_table.items():
+        if place.endswith(" reserved") and kind.startswith("zero × "):
+            first = int(place.split()[0])
+            ends = list(itertools.accumulate(
+                int(new[7:]) if new.startswith("zero × ") else sizes.get(new, math.inf)
+                for _, new in fields[first:]))
+            if int(kind[7:]) in ends:
+                fields[first:first + ends.index(int(kind[7:])) + 1] = [("reserved", kind)]
+                table = {f"{number} {name}": kind for number, (name, kind) in enumerate(fields)}
+    return table
 
 
 def use_all(env, protocol):

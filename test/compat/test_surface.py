@@ -10,6 +10,7 @@ import pathlib
 import released  # puts test/lib into the path
 import surface
 
+from cluster import Environment
 from tap import case, expect, expect_equal, run
 
 
@@ -59,7 +60,19 @@ def commands_answer_as_they_did(env):
     protocol = "".join(pathlib.Path(released.ROOT, page).read_text(encoding="utf-8")
                        for page in surface.PROTOCOL)
     found = surface.use_all(env, protocol)
-    surface.check_holds(found, surface.record(), "this version")
+    wanted = surface.record()
+    found["protocol"] = {name: surface.as_released(table, wanted["protocol"].get(name, {}))
+                         for name, table in found["protocol"].items()}
+    surface.check_holds(found, wanted, "this version")
+
+
+@case()
+def new_fields_may_only_take_reserved_bytes(_: Environment) -> None:
+    old = {"0 reserved": "zero × 3", "1 rest": "bytes"}
+    fitting = {"0 new": "u8", "1 reserved": "zero × 2", "2 rest": "bytes"}
+    expect_equal(surface.as_released(fitting, old), old)
+    for changed in {"0 new": "u16"}, {"1 reserved": "zero × 1"}, {"2 rest": "sized"}:
+        expect(surface.as_released(fitting | changed, old) != old, "a break is hidden", changed)
 
 
 run()
