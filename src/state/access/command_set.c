@@ -91,7 +91,7 @@ uint32_t access_categories(const struct command_row *row)
     /* Users who may read or write keys may not manage the server or run scripts by that. */
     if ((flags & ROW_ADMIN) != 0) {
         flags &= ~(uint64_t)(ROW_READS | ROW_WRITES);
-    } else if (strcmp(row->group, "scripting") == 0) {
+    } else if (strcmp(row->group, "scripting") == 0 || strcmp(row->group, "cluster") == 0) {
         flags &= ~(uint64_t)ROW_READS;
     }
     for (size_t i = 0; i < OWN_CATEGORIES; i++) {
