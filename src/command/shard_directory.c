@@ -155,11 +155,13 @@ const struct shard_member *shard_row_member(const struct shard_row *row, uint64_
 void shard_row_put_cluster(const struct shard_row *row, struct buf *out)
 {
     const char *separator = "";
-    for (size_t i = 0; i < 2 * row->member_count; i++) {
-        const struct shard_member *member = &row->members[i % row->member_count];
-        if (member->is_witness == (i >= row->member_count)) {
-            buf_print(out, "%s%" PRIu64 "=%s", separator, member->id, member->address);
-            separator = ",";
+    for (int witnesses = 0; witnesses <= 1; witnesses++) {
+        for (size_t i = 0; i < row->member_count; i++) {
+            const struct shard_member *member = &row->members[i];
+            if (member->is_witness == (witnesses == 1)) {
+                buf_print(out, "%s%" PRIu64 "=%s", separator, member->id, member->address);
+                separator = ",";
+            }
         }
     }
     buf_put_u8(out, '\0');

@@ -197,7 +197,7 @@ def keys_of_other_databases_can_only_enter_shard_0(env: Environment) -> None:
 
 @case()
 def a_refused_link_is_closed_by_a_server_without_shards(env: Environment) -> None:
-    hello = native.frame(native.SHARD_HELLO, struct.pack("<IQIQ", 11, 77, 2, 99) + native.sized(b""))
+    hello = native.frame(native.SHARD_HELLO, struct.pack("<IQIQI", 11, 77, 2, 99, 0))
     with native.Connection(env.cluster(1).servers[0].address, timeout=20) as connection:
         connection.send(hello)
         said = b"".join(iter(lambda: connection.socket.recv(4096), b""))

@@ -115,7 +115,8 @@ class ShardedMember(Member):
         roles = ["\nwitness = " not in section for section in file.split("\n[shard ")[1:]]
         total_mib = sum(memory_mib if has_data else WITNESS_MIB for has_data in roles)
         super().__init__(env, number, total_mib, has_data=True)
-        self.servers = [ShardServer(self, shard, has_data) for shard, has_data in enumerate(roles)]
+        self.processes = [ShardServer(self, shard, is_data) for shard, is_data in enumerate(roles)]
+        self.servers = [*self.processes]
 
     def start(self, *more: str, **how: Any) -> None:
         super().start(*more, **how)
@@ -145,7 +146,7 @@ class ShardedMember(Member):
         self.send_to_all(signal.SIGCONT)
 
     def cause_of_restart(self) -> str:
-        for server in self.servers:
+        for server in self.processes:
             known, pid = server.process.pid, server.find_process()
             if pid != known and not (server.expected_end or self.expected_end or self.may_refuse):
                 cause = ("for lack of memory" if oom_kills(self.group)

@@ -221,6 +221,7 @@ static int spool_and_send(struct attempt *attempt, bool (*send)(struct attempt *
     } else if (err == 0 && !send(attempt, spool.file)) {
         err = KV_ERR_IO;
     }
+    attempt->temporary = NULL;
     spool_close(&spool);
     return err;
 }

@@ -326,6 +326,7 @@ static int write_set(struct rewinding *rewinding, struct history **histories,
     int exit_status = EXIT_DONE;
     rewinding->has_shard = true;
     for (size_t i = 0; i < manifest->count && exit_status == EXIT_DONE; i++) {
+        CHECK(histories[i] != NULL);
         CHECK(log_replay_init(&rewinding->replay, histories[i]->name, options, rewinding->error,
                               sizeof rewinding->error));
         rewinding->shard =

@@ -3,7 +3,7 @@
 
 const Redis = require('ioredis');
 
-const SCRIPT = "return redis.call('SISMEMBER', KEYS[1], ARGV[1])";
+const SCRIPT = 'return redis.call("SISMEMBER", KEYS[1], ARGV[1])';
 
 async function main() {
     const cluster = new Redis.Cluster([{ host: process.argv[2], port: Number(process.argv[3]) }]);

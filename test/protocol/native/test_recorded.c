@@ -917,7 +917,7 @@ static bool recorded_frame(char *text, const char *name, struct buf *out)
 static void recorded_bytes_still_decode(void **state)
 {
     const char *const files[] = {"client.txt", "peer.txt"};
-    uint64_t seen = 0;
+    bool seen[MESSAGE_KIND_COUNT] = {false};
     for (size_t i = 0; i < 2; i++) {
         char path[1024];
         path_of(*state, files[i], path);
@@ -936,7 +936,7 @@ static void recorded_bytes_still_decode(void **state)
                 assert_int_equal(frame_decode(buf_slice(&bytes), &frame, &size), 0);
                 assert_int_equal(size, bytes.size);
                 assert_int_equal(message_decode(&frame, &message), 0);
-                seen |= UINT64_C(1) << message.kind;
+                seen[message.kind] = true;
                 buf_clear(&bytes);
             }
         }
@@ -944,7 +944,7 @@ static void recorded_bytes_still_decode(void **state)
         buf_done(&text);
     }
     for (int kind = 0; kind < MESSAGE_KIND_COUNT; kind++) {
-        assert_int_equal(seen >> kind & 1, message_kind_is_known(kind));
+        assert_int_equal(seen[kind], message_kind_is_known(kind));
     }
 }
 
