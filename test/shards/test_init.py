@@ -138,6 +138,22 @@ def a_reload_starts_the_member_that_a_running_machine_has_gained(env: Environmen
 
 
 @case(timeout=300)
+def a_member_joins_the_machine_of_another_shard_and_is_revoked_later(env: Environment) -> None:
+    machines = Machines(env, 2)
+    machines.create(*map(machines.host, range(1, 7)), "--http-port", "7500")
+    machines.bring_up(*range(1, 7))
+    host = next(i for i in range(1, 7) if 0 in sections_of(machines.text(f"server-{i}.conf")))
+    said = machines.run("client", "--shard", "1", "member", "add", machines.host(host), "--learner")
+    expect("another shard on this host uses its http-port" in said, said)
+    machines.run("config", "check", machines.file(host))
+    machines.run("client", "--shard", "0", "member", "add", machines.host(9), "--learner")
+    added = sections_of(machines.text("server-7.conf"))[0]["node-id"]
+    machines.run("client", "--shard", "0", "member", "remove", added)
+    said = machines.run("client", "--shard", "0", "revoke", "server", added)
+    expect(machines.host(9) in said or "server-7.conf" in said, said)
+
+
+@case(timeout=300)
 def renewal_and_revocation_cover_all_shards(env: Environment) -> None:
     machines = with_witnesses(env, 2, "--days", "30")
     before = machines.contents()

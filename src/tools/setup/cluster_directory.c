@@ -197,6 +197,15 @@ struct config_file *cluster_directory_read_server(const struct cluster_directory
     return file;
 }
 
+/* The address of a removed member is unknown, but its shard's section still has its id. */
+static bool describes(const struct config_file *file, const struct listed_member *member,
+                      bool has_shard)
+{
+    return has_shard && member->address[0] == '\0'
+               ? file->settings[OPTION_NODE_ID].number == member->id
+               : slice_equal(file->settings[OPTION_BIND].text, slice_of_string(member->address));
+}
+
 uint64_t cluster_directory_find_server(const struct cluster_directory *directory,
                                        const struct listed_member *member)
 {
@@ -207,8 +216,7 @@ uint64_t cluster_directory_find_server(const struct cluster_directory *directory
     uint64_t found = 0;
     for (uint64_t id = 0; (id = next_server(directory->path, id)) != 0;) {
         struct config_file *file = cluster_directory_read_server(directory, id);
-        if (file != NULL &&
-            slice_equal(file->settings[OPTION_BIND].text, slice_of_string(member->address))) {
+        if (file != NULL && describes(file, member, directory->has_shard)) {
             found = id;
         }
         config_file_free(file);

@@ -79,10 +79,25 @@ static bool belongs_to_section(enum option_id id)
            id == OPTION_HTTP_PORT || id == OPTION_ETCD_PORT;
 }
 
+/* A new member inherits its ports from its own shard, where they belong to other machines. */
+static bool is_port_taken(const struct config_file *file, unsigned own, enum option_id id,
+                          struct slice value)
+{
+    const bool has_port = (id == OPTION_HTTP_PORT || id == OPTION_LISTEN) && value.size > 0 &&
+                          !slice_is_word(value, "0");
+    for (unsigned shard = 0; has_port && (shard = config_file_next_shard(file, shard)) < SHARDS_MAX;
+         shard++) {
+        if (shard != own && slice_equal(config_file_setting(file, shard, id)->text, value)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The section gets the options in which the member differs from the common lines. If the member
  * has the section already, the user may have edited it, so only its addresses and role change. */
 static int update_file(struct cluster_directory *directory, const struct config_file *file,
-                       const struct option_set *options)
+                       const struct option_set *options, struct buf *notes)
 {
     const bool is_same =
         slice_equal(config_file_setting(file, directory->shard, OPTION_NODE_ID)->text,
@@ -94,11 +109,17 @@ static int update_file(struct cluster_directory *directory, const struct config_
         const bool is_kept = is_same ? id != OPTION_BIND && id != OPTION_JOIN &&
                                            (id != OPTION_WITNESS || value.size == 0)
                                      : id == OPTION_DATA_DIR || id == OPTION_SHARD;
+        const bool is_taken = !is_kept && is_port_taken(file, directory->shard, id, value);
+        if (is_taken) {
+            buf_print(notes, "Note: another shard on this host uses its %s; choose a free one\n",
+                      option_table[id].name);
+        }
         if (!is_kept) {
-            changes[count++] = (struct config_change){
-                .option = &option_table[id],
-                .value = value,
-                .removes = value.size == 0 || slice_equal(value, file->settings[id].text)};
+            changes[count++] =
+                (struct config_change){.option = &option_table[id],
+                                       .value = value,
+                                       .removes = value.size == 0 || is_taken ||
+                                                  slice_equal(value, file->settings[id].text)};
         }
     }
     struct certificate_directory *errors = &directory->signer.directory;
@@ -154,7 +175,7 @@ int machine_files_put(struct cluster_directory *directory, const struct machine_
     struct config_file *file = find_file(directory, change, ret_number);
     *ret_is_new = file == NULL;
     if (file != NULL) {
-        const int err = update_file(directory, file, change->options);
+        const int err = update_file(directory, file, change->options, change->notes);
         config_file_free(file);
         return err;
     }

@@ -21,6 +21,7 @@ struct machine_change {
     const struct option_set *options; /* of the member, with node-id, bind and join */
     struct address_list staying;      /* the shard's other members, except one that leaves */
     const char *lists;                /* the members of all shards, or NULL */
+    struct buf *notes;                /* gets lines for the user */
 };
 
 /* Writes the member's section, and creates the file if the machine has none. Sets the number of the

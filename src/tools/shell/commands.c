@@ -487,7 +487,7 @@ static const struct cli_command own_commands[] = {
         .arguments = "list|assemble",
         .help = "Show the shards, or give new or restored shards their hash slots",
         .details = "    shard list       each shard's slots, keys, memory, leader and members\n"
-                   "    shard assemble   starts service; --cluster must list every shard\n"
+                   "    shard assemble   assigns the slots; --cluster must list every shard\n"
                    "status, health, config, upgrade and similar commands cover all shards. With "
                    "--shard N, any command applies to that shard only.",
         .arguments_min = 1,

@@ -264,9 +264,12 @@ enum exit_status new_member_prepare(struct cli *cli, struct new_member *new)
     }
     char file[CLUSTER_FILE_SIZE];
     const enum exit_status exit_status = open_directory(cli, new, path);
-    if (exit_status != EXIT_DONE || (!new->directory.has_shard &&cluster_directory_server_path(
-                                        &new->directory, new->member.id, file))) {
+    if (exit_status != EXIT_DONE) {
         return exit_status;
+    }
+    const struct cluster_directory *directory = &new->directory;
+    if (!directory->has_shard && cluster_directory_server_path(directory, new->member.id, file)) {
+        return EXIT_DONE;
     }
     status = inherit_options(cli, new, &new->peers);
     if (status == 0 && new->directory.has_shard) {
@@ -325,7 +328,7 @@ static enum exit_status refuse_file(struct cli *cli, const struct new_member *ne
 static enum exit_status write_section(struct cli *cli, struct new_member *new,
                                       const struct kvapp_peers *peers, bool has_data)
 {
-    struct machine_change change = {.options = &new->options};
+    struct machine_change change = {.options = &new->options, .notes = &new->notes};
     struct address_list members;
     host_list_of_peers(peers, &members);
     for (size_t i = 0; i < members.count; i++) {
