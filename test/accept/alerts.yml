@@ -137,6 +137,22 @@ tests:
               job="kvapp", namespace="ill", cluster="main"}
             value: 1
 
+  # The targets get the label `shard` after five minutes. Later, the pods of shard 1 are gone.
+  - interval: 30s
+    input_series:
+      - series: up{job="kvapp", cluster="main", instance="a"}
+        values: 1x10 stale
+      - series: up{job="kvapp", cluster="main", shard="0", instance="a"}
+        values: _x10 1x50
+      - series: up{job="kvapp", cluster="main", shard="1", instance="b"}
+        values: _x10 1x10 stale
+    promql_expr_test:
+      - expr: count by (shard) (ALERTS{alertname="KvappClusterGone", alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - labels: '{shard="1"}'
+            value: 1
+
   # Servers that run do not find a leader. One alone does: the others cannot reach it.
   - interval: 30s
     input_series:
