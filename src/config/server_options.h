@@ -213,7 +213,7 @@ SERVER_OPTION(REDIS_MODE, "redis-mode", OPTION_ENUM, "MODE", GROUP_REDIS,
     FIELD(redis_mode), .initial = "both", .choices = "both|cluster|standalone", .at_run_time = true,
     .help = "Whether Redis clients see a Redis Cluster with one shard, or standalone servers, "
             "where CLUSTER is an error. both: a cluster, except for clients that check redis_mode "
-            "in INFO, which would disable features in cluster mode.")
+            "in INFO, which would disable features in cluster mode. Shards ignore it.")
 
 SERVER_OPTION(REDIS_ROLE, "redis-role", OPTION_ENUM, "ROLE", GROUP_REDIS,
     FIELD(redis_role), .initial = "actual", .choices = "actual|master", .at_run_time = true,

@@ -21,7 +21,7 @@ NUTCRACKER = shutil.which("nutcracker") or "/usr/sbin/nutcracker"
 
 def start_proxy(env: Environment, port: int, shards: list[str]) -> subprocess.Popen:
     """Runs the documented configuration with the addresses of this test."""
-    text = program_of("SCALING.md", "Sharding a cache")
+    text = program_of("SCALING.md", "Spreading a cache with twemproxy")
     addresses = ["%s:%d" % (HOST, port), *shards]
     text = re.sub(r"127\.[\d.]+:\d+", lambda _: addresses.pop(0), text)
     expect_equal(addresses, [], "addresses that the configuration has no place for")
