@@ -135,6 +135,11 @@ struct shard_discovery shard_discover(struct kvapp_client *client)
     return (struct shard_discovery){.presence = SHARDS_NONE};
 }
 
+struct shard_discovery shard_discover_patiently(struct kvapp_client *client)
+{
+    return shard_discover(client);
+}
+
 const struct shard_directory *shard_known_directory(const struct kvapp_client *client)
 {
     return NULL;
