@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 3d23955aaa641151ef377096e00f28bc9480a0df478bd1024b0b6f13044cbe9e
+# Checksum of the chart: fe8602ff98c5281a489d15fd6af5a0a01b91e7ee005b70e576e1607924504da2
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -34,10 +34,12 @@ groups:
       - alert: KvappClusterGone
         # Pods that cannot start have no address, so Prometheus has no targets and no `up` for them.
         # This alert resolves after a day, since the cluster may have been removed on purpose.
+        # The last line ignores the old series of targets that have got the label `shard`.
         expr: |-
           group by (job, namespace, cluster, shard) (
             last_over_time(up{job="kvapp"}[1d]) or last_over_time(kvapp_build_info[1d])
           ) unless group by (job, namespace, cluster, shard) (up)
+          unless group by (job, namespace, cluster) (up)
         for: 2m
         labels:
           severity: critical
