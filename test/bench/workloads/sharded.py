@@ -2,6 +2,9 @@
 Compares three shards of three servers with one kvapp cluster, and with a Valkey or Redis Cluster of
 three primaries with two replicas each. All have production settings and appendfsync always. Each
 shard gets its own 50 connections. The systems take turns; figures are medians.
+
+CPU time is measured twice. With all shards under load, nine servers compete for the cores, which
+also slows down clusters without shards. Loading one shard at a time shows the cost of shards alone.
 """
 
 import argparse
@@ -63,10 +66,10 @@ def for_shard(load: Command, number: int) -> Command:
     return dataclasses.replace(load, words=words)
 
 
-def apply(shards: list[System], load: Command) -> float:
-    """Returns the seconds that it took to run the load on all shards at the same time."""
+def apply(shards: list[System], load: Command, concurrency: int = SHARDS) -> float:
+    """Returns the seconds that it took to run the load on all shards."""
     began = time.monotonic()
-    with ThreadPoolExecutor() as pool:
+    with ThreadPoolExecutor(concurrency) as pool:
         list(pool.map(lambda i: for_shard(load, i).throughput(shards[i].address),
                       range(len(shards))))
     seconds = time.monotonic() - began
@@ -75,14 +78,14 @@ def apply(shards: list[System], load: Command) -> float:
     return seconds
 
 
-def measure(shards: list[System], load: Command, results: Results) -> None:
+def measure(shards: list[System], load: Command, concurrency: int, results: Results) -> None:
     for shard in shards:
         flush(shard)
     if load.setup:
         apply(shards, load.setup)
     count = load.count * len(shards)
     before = sum(map(cpu_seconds, shards))
-    results.rate.append(count / apply(shards, load))
+    results.rate.append(count / apply(shards, load, concurrency))
     results.cpu_us.append((sum(map(cpu_seconds, shards)) - before) * 1e6 / count)
 
 
@@ -105,20 +108,25 @@ def main() -> None:
     with library.place_for_benchmarks() as (folder, ports), contextlib.ExitStack() as stack:
         single: list[System] = [Kvapp(stack, options.kvapp, folder, ports)]
         configure(single[0], PRODUCTION)
-        systems = [start_kvapp(stack, options.kvapp, folder, ports), single,
-                   start_peer(stack, options.peer, folder, ports)]
-        print_row("workload", "operations/s", f"relative to {systems[2][0].name}",
-                  "leaders' CPU µs per operation", "relative to one cluster")
-        print("|---" * 5 + "|")
+        shards = start_kvapp(stack, options.kvapp, folder, ports)
+        peer = start_peer(stack, options.peer, folder, ports)
+        print_row("workload", "operations/s", f"relative to {peer[0].name}",
+                  "leaders' CPU µs per operation", "relative to one cluster",
+                  "loading one shard at a time")
+        print("|---" * 6 + "|")
         for load in (LOADS[name] for name in options.shards or WORKLOADS):
             assert isinstance(load, Command)
-            found = ours, alone, theirs = Results(), Results(), Results()
-            for shards, results in [*zip(systems, found)] * options.rounds:
-                measure(shards, load, results)
+            ours, theirs, in_turn, alone = Results(), Results(), Results(), Results()
+            for _ in range(options.rounds):
+                measure(shards, load, SHARDS, ours)
+                measure(peer, load, SHARDS, theirs)
+                measure(shards, load, 1, in_turn)
+                measure(single, load, 1, alone)
             print_row(load.title, f"{statistics.median(ours.rate):,.0f}",
                       f"{ratio(ours.rate, theirs.rate):.2f}",
                       f"{statistics.median(ours.cpu_us):.1f}",
-                      f"{ratio(ours.cpu_us, alone.cpu_us):.2f}")
+                      f"{ratio(ours.cpu_us, alone.cpu_us):.2f}",
+                      f"{ratio(in_turn.cpu_us, alone.cpu_us):.2f}")
 
 
 if __name__ == "__main__":
