@@ -97,7 +97,7 @@ void client_apply_decision(struct kvapp_client *client, enum route_kind route,
                            struct route_decision decision)
 {
     if (decision.give_up || decision.pause_ms > 0) {
-        client_doubt_guess(client);
+        client_doubt_directory(client);
     }
     if (decision.give_up) {
         endpoint_explain_unreachable(client);

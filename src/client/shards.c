@@ -9,6 +9,8 @@
 
 #include <stdlib.h>
 
+enum { REFRESH_US = 1000 * 1000 };
+
 /* ---- the clients of the shards ---- */
 
 void client_shards_init(struct kvapp_client *client, const char *lists)
@@ -150,12 +152,17 @@ void client_learn_shards(struct kvapp_client *client, struct shard_directory *di
 {
     if (client->shards == NULL) {
         client->shards = memory_new(1, sizeof *client->shards);
+        client->shards->directory = memory_new(1, sizeof *directory);
         client->shards->home = source;
     }
     struct client_shards *shards = client->shards;
     const bool was_confirmed = shards->is_confirmed;
-    free(shards->directory);
-    shards->directory = directory;
+    if (was_confirmed && shard_directory_is_related(shards->directory, directory)) {
+        (void)shard_directory_merge(shards->directory, directory);
+    } else {
+        *shards->directory = *directory;
+    }
+    free(directory);
     shards->is_confirmed = true;
     for (size_t i = 0; i <= SHARDS_MAX && !was_confirmed; i++) {
         struct kvapp_client *from = i == SHARDS_MAX ? client : shards->clients[i];
@@ -250,16 +257,34 @@ static bool has_routed_request(const struct kvapp_client *client, const uint8_t 
     return false;
 }
 
-void client_doubt_guess(struct kvapp_client *client)
+static void add_data_members(struct kvapp_client *client, const struct shard_row *row)
+{
+    for (size_t i = 0; i < row->member_count; i++) {
+        const struct shard_member *member = &row->members[i];
+        char address[ADDRESS_SIZE_MAX];
+        if (!member->is_witness &&
+            address_add_port(member->address, client->port_offset, address) == 0) {
+            (void)endpoint_at(client, address, member->id);
+        }
+    }
+}
+
+void client_doubt_directory(struct kvapp_client *client)
 {
     struct kvapp_client *root = client->parent != NULL ? client->parent : client;
     struct client_shards *shards = root->shards;
-    if (shards == NULL || shards->is_confirmed || root->stopping ||
+    if (shards == NULL || root->stopping ||
         !has_routed_request(client, shards->directory->owners)) {
         return;
     }
-    const struct command call = command_call(call_row(SHARDS_NUMBER), 0, slice_of(NULL, 0));
     const unsigned own = client == root ? shards->home : client->addressed - 1U;
+    const uint64_t now_us = io_now_us(root->loop->io);
+    add_data_members(client, &shards->directory->rows[own]);
+    if (shards->is_confirmed && now_us < shards->next_refresh_us) {
+        return;
+    }
+    shards->next_refresh_us = shards->is_confirmed ? now_us + REFRESH_US : 0;
+    const struct command call = command_call(call_row(SHARDS_NUMBER), 0, slice_of(NULL, 0));
     for (unsigned i = 0; i < shards->directory->count; i++) {
         struct kvapp_client *asked = NULL;
         if (i != own && !shards->is_asked[i] && client_of_shard(root, i, &asked) == 0) {

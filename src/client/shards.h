@@ -18,7 +18,8 @@ struct client_shards {
     /* Until `is_confirmed`, this has no rows, and guesses that the slots are divided evenly. */
     struct shard_directory *directory;
     bool is_confirmed;
-    bool is_asked[SHARDS_MAX]; /* by client_doubt_guess, which awaits the reply */
+    bool is_asked[SHARDS_MAX]; /* by client_doubt_directory, which awaits the reply */
+    uint64_t next_refresh_us;  /* when it may ask again */
     unsigned home;             /* the shard to which the client itself is connected */
     struct kvapp_client *clients[SHARDS_MAX];
 };
@@ -39,9 +40,10 @@ void client_learn_shards(struct kvapp_client *client, struct shard_directory *di
 bool client_follow_shard(struct kvapp_client *client, struct pending_request *pending,
                          const struct reply *refusal);
 
-/* Call it when a client's shard does not serve. If requests are there only by the guess, asks the
- * other shards for the directory, so that the outage does not affect their keys. */
-void client_doubt_guess(struct kvapp_client *client);
+/* Call it when a client's shard does not serve. Asks the other shards for the directory, because
+ * the slots may have been guessed wrong, or the shard may have moved to other machines. Requests
+ * that the application has addressed to a shard do not count: it may mean a restored copy. */
+void client_doubt_directory(struct kvapp_client *client);
 
 /* Asks the cluster to which the client itself is connected. The caller frees the directory. With
  * `is_for_assembly`, the leader replies, even if the shard is not assembled. Otherwise any member

@@ -141,7 +141,7 @@ static void probe(struct kvapp_client *client, uint64_t now_us)
         return;
     }
     client->next_probe_us = now_us + probe_after_us(client);
-    client_doubt_guess(client);
+    client_doubt_directory(client);
     for (size_t i = 0; i < client->endpoint_count; i++) {
         if (&client->endpoints[i] != client_leader_endpoint(client)) {
             client->endpoints[i].status_wanted = true;

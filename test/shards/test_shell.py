@@ -208,6 +208,24 @@ def a_failover_is_followed_and_witnesses_are_shown(env: Environment) -> None:
     expect(shards.await_leader(0) is not leader, "the leader is the same")
 
 
+@case(timeout=90)
+def an_idle_client_finds_a_shard_whose_members_have_all_moved(env: Environment) -> None:
+    shards, client = start(env, 2)
+    key, old = shards.key_of(1), shards.servers[1]
+    client.run("put", key, "its-value")
+    with Terminal(env, shards.clusters[0], env.folder) as terminal:
+        terminal.type(f"get {key}\n")
+        terminal.wait_for("its-value")
+        new = env.joiner(shards.clusters[1], 2, "--shard", "1")
+        new.start()
+        Client(env, old.address).run("--shard", "1", "member", "replace", "1", f"2={new.address}")
+        old.wait()
+        wait_until(lambda: resp.ask(shards.servers[0].client_address, "GET", key).endswith(
+            new.client_address.encode()), 10, "shard 0 knows the new member")
+        terminal.type(f"get {key}\n")
+        terminal.wait_for("its-value")
+
+
 @case(timeout=60)
 def a_servers_file_does_not_choose_its_shard(env: Environment) -> None:
     shards, _ = start(env, 2)

@@ -105,7 +105,7 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
 /* ---- requests ---- */
 
 /* A session's id is a revision, so an emptied shard reuses the ids that applications still have.
- * They must restart, as after the restore of any cluster. */
+ * They must restart, as when any cluster loses all its data. */
 static void note_assignment(struct sharded *run, struct group *group)
 {
     if (!group->was_assigned && group->shard == run->renewed) {
