@@ -17,13 +17,13 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "lib"))
 
 import cluster as library
 import resp
+from loads import run
 from sharded_cluster import SLOTS, slot_of
 from tap import expect, expect_equal, wait_until
-from workloads.loads import run
 
 SHARDS = 3
 VALUE_BYTES = 1000
@@ -79,8 +79,8 @@ class Shard:
                          str(self.number), "--join", self.cluster.running[0].address]
         self.cluster.servers[self.cluster.servers.index(old)] = new
         new.start()
-        client(self.cluster.binary, self.cluster.text, "member", "replace", old.id,
-               f"4={new.address}")
+        client(self.cluster.binary, self.cluster.text, "--shard", self.number, "member", "replace",
+               old.id, f"4={new.address}")
         self.cluster.wait_equal(TIMEOUT_S)
 
 
