@@ -31,6 +31,17 @@ uint64_t io_resident_bytes(void)
     return pages * (uint64_t)getpagesize();
 }
 
+struct io_scheduling io_scheduling(void)
+{
+    char text[FILE_TEXT_MAX];
+    if (!posix_read_text("/proc/thread-self", "schedstat", text)) {
+        return (struct io_scheduling){0};
+    }
+    char *rest = NULL;
+    const uint64_t ran_ns = strtoull(text, &rest, 10);
+    return (struct io_scheduling){ran_ns / 1000, strtoull(rest, NULL, 10) / 1000};
+}
+
 /* Returns the time of the machine's start in seconds since 1970, or 0. */
 static uint64_t machine_start(void)
 {

@@ -27,6 +27,15 @@ bool io_disk_space(const char *path, uint64_t *ret_free, uint64_t *ret_size);
  * Returns false if that is not known. */
 bool io_port_owner(const struct io_address *address, char *ret_text, size_t size);
 
+/* How long a thread has run, and how long it was runnable but had to wait for a core. */
+struct io_scheduling {
+    uint64_t ran_us;
+    uint64_t waited_us;
+};
+
+/* Describes the calling thread. Returns zeros if the kernel does not count them. */
+struct io_scheduling io_scheduling(void);
+
 /* Blocks the calling thread for this time. */
 void io_block_us(uint32_t us);
 

@@ -3,6 +3,7 @@ server_lib = static_library(
     'admin_reset.c',
     'change_options.c',
     'configured_settings.c',
+    'cpu_contention.c',
     'defragment.c',
     'last_admin.c',
     'trust.c',

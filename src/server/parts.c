@@ -96,6 +96,9 @@ static void free_deleted(struct kvapp_node *node)
 static void step_shards(struct kvapp_node *node)
 {
     shards_step(node->front->shards);
+    if (node->front->shards->is_sharded) {
+        cpu_contention_step(node);
+    }
 }
 
 static uint64_t shards_wake_us(struct kvapp_node *node)

@@ -8,6 +8,7 @@
 #include "node/requests/request.h"
 #include "server/admin_reset.h"
 #include "server/configured_settings.h"
+#include "server/cpu_contention.h"
 #include "server/defragment.h"
 #include "server/readiness.h"
 #include "server/trust.h"
@@ -35,6 +36,7 @@ struct server_state {
     struct configured_settings configured;
     struct admin_reset admin_reset;
     struct trust trust;
+    struct cpu_contention cpu_contention;
     struct defragment defragment;
     struct readiness readiness;
 };

@@ -121,6 +121,20 @@ static void after_a_long_batch_the_wait_is_limited(void **state)
     assert_waits(&steps, 190000, 192000);
 }
 
+static void writes_wait_longer_while_cores_are_scarce(void **state)
+{
+    (void)state;
+    struct steps steps = {.delay.doublings = 1};
+    ask(&steps, 0, 3);
+    write_delay_batch_begun(&steps.delay, 5000);
+    ask(&steps, 10, 1);
+    assert_waits(&steps, 6500, 7000);
+    write_delay_batch_done(&steps.delay, 6800);
+    assert_waits(&steps, 6801, 6800 + 1800 + 2 * 3 * 24);
+    ask(&steps, 0, 3);
+    assert_goes(&steps, 6802);
+}
+
 static void a_batch_without_clients_causes_no_wait(void **state)
 {
     (void)state;
@@ -450,6 +464,16 @@ static void readers_wait_a_third_of_a_millisecond_for_others(void **state)
     assert_false(read_delay_is_active(&readers.delay, 4550 + 333));
 }
 
+static void readers_wait_longer_while_cores_are_scarce(void **state)
+{
+    (void)state;
+    struct readers readers = {.delay.doublings = 1};
+    see(&readers, 40);
+    ask_to_read(&readers, 5100, 2);
+    assert_true(read_delay_is_active(&readers.delay, 5100));
+    assert_false(read_delay_is_active(&readers.delay, 4550 + 2 * 333));
+}
+
 static void a_heartbeat_round_without_replies_delays_reads_only_briefly(void **state)
 {
     (void)state;
@@ -487,6 +511,7 @@ int main(void)
         cmocka_unit_test(the_next_batch_waits_for_the_clients_of_the_last_one),
         cmocka_unit_test(a_client_that_writes_again_early_is_not_waited_for),
         cmocka_unit_test(after_a_long_batch_the_wait_is_limited),
+        cmocka_unit_test(writes_wait_longer_while_cores_are_scarce),
         cmocka_unit_test(a_batch_without_clients_causes_no_wait),
         cmocka_unit_test(overlapping_batches_count_each_client_once),
         cmocka_unit_test(waits_in_vain_make_waits_rare),
@@ -502,6 +527,7 @@ int main(void)
         cmocka_unit_test(four_readers_do_not_wait_for_each_other),
         cmocka_unit_test(nearly_half_of_many_readers_share_a_round),
         cmocka_unit_test(readers_wait_a_third_of_a_millisecond_for_others),
+        cmocka_unit_test(readers_wait_longer_while_cores_are_scarce),
         cmocka_unit_test(a_heartbeat_round_without_replies_delays_reads_only_briefly),
         cmocka_unit_test(readers_that_are_gone_are_not_waited_for),
         cmocka_unit_test(questions_of_followers_do_not_wait_for_readers_that_are_gone),

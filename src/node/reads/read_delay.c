@@ -9,10 +9,15 @@ enum {
     FEW_CLIENTS = 4,     /* So few clients are not delayed, since that slows them by 25%. */
 };
 
+static uint64_t scaled(const struct read_delay *delay, uint64_t us)
+{
+    return us << delay->doublings;
+}
+
 static void window_move(struct read_delay *delay, uint64_t now_us)
 {
-    if (now_us >= delay->window_us + WINDOW_US) {
-        bool recent = now_us < delay->window_us + (uint64_t)2 * WINDOW_US;
+    if (now_us >= delay->window_us + scaled(delay, WINDOW_US)) {
+        bool recent = now_us < delay->window_us + 2 * scaled(delay, WINDOW_US);
         delay->seen = recent ? delay->seen_now : 0;
         delay->seen_now = 0;
         delay->window_us = now_us;
@@ -62,9 +67,9 @@ bool read_delay_is_active(struct read_delay *delay, uint64_t now_us)
                                    server has moved the window. */
     uint64_t until_us = 0;
     if (delay->under_way) {
-        until_us = delay->begun_us + UNDER_WAY_US;
+        until_us = delay->begun_us + scaled(delay, UNDER_WAY_US);
     } else if (read_delay_missing_clients(delay) > 0) {
-        until_us = delay->done_us + AFTER_US;
+        until_us = delay->done_us + scaled(delay, AFTER_US);
     }
     delay->until_us = now_us < until_us ? until_us : 0;
     return delay->until_us != 0;

@@ -17,6 +17,7 @@
 
 /* All zero: no round yet. */
 struct read_delay {
+    unsigned doublings; /* of all times, while cores are scarce: server/cpu_contention.h */
     bool under_way;
     uint64_t begun_us; /* when the last round began */
     uint64_t done_us;  /* when the last round was done */

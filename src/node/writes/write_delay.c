@@ -8,11 +8,18 @@
  */
 #include "node/writes/write_delay.h"
 
+#include "base/amounts.h"
+
 enum {
     RETURN_US =
         24, /* between two clients that return, since they get their replies one after the other */
     MISSES_MAX = 7, /* the highest value of `misses`: then 64 batches do not wait */
 };
+
+static uint64_t scaled(const struct write_delay *delay, uint64_t us)
+{
+    return us << delay->doublings;
+}
 
 size_t write_delay_missing_clients(const struct write_delay *delay)
 {
@@ -69,18 +76,17 @@ void write_delay_batch_done(struct write_delay *delay, uint64_t now_us)
         delay->skip--;
         return;
     }
-    uint64_t took_us = now_us - delay->begun_us;
-    uint64_t wait_us = (took_us < BATCH_WAIT_US ? took_us : BATCH_WAIT_US) +
-                       RETURN_US * write_delay_missing_clients(delay);
+    const uint64_t wait_us = least(now_us - delay->begun_us, scaled(delay, BATCH_WAIT_US)) +
+                             scaled(delay, RETURN_US) * write_delay_missing_clients(delay);
     delay->expects_clients = true;
-    delay->due_us = now_us + (wait_us < RETURN_WAIT_US ? wait_us : RETURN_WAIT_US);
+    delay->due_us = now_us + least(wait_us, scaled(delay, RETURN_WAIT_US));
 }
 
 bool write_delay_is_active(struct write_delay *delay, uint64_t now_us)
 {
     uint64_t until_us = 0;
     if (delay->under_way) {
-        until_us = delay->begun_us + BATCH_WAIT_US;
+        until_us = delay->begun_us + scaled(delay, BATCH_WAIT_US);
     } else if (delay->expects_clients && write_delay_missing_clients(delay) > 0) {
         until_us = delay->due_us;
     }

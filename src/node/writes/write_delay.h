@@ -34,6 +34,7 @@ enum {
 
 /* All zero: no batch yet. */
 struct write_delay {
+    unsigned doublings; /* of the longest waits, while cores are scarce: server/cpu_contention.h */
     bool under_way;
     uint64_t begun_us; /* when the last batch began */
     uint64_t batch;    /* the number of the last batch, from 1 */
