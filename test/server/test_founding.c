@@ -8,7 +8,9 @@ static void kill_server(struct cluster *cluster, size_t server)
     io_free(cluster->ios[server]);
 }
 
-static void restart(struct cluster *cluster, size_t server, bool holds_level)
+enum restart { PLAIN, HOLDS_LEVEL, AS_SHARD };
+
+static void restart(struct cluster *cluster, size_t server, enum restart how)
 {
     char error[256];
     struct kvapp_node_options options;
@@ -16,7 +18,8 @@ static void restart(struct cluster *cluster, size_t server, bool holds_level)
     options.node_id = server + 1;
     options.cluster = "10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000";
     options.data_dir = "/data";
-    options.hold_feature_level = holds_level;
+    options.hold_feature_level = how == HOLDS_LEVEL;
+    options.has_shard = how == AS_SHARD;
     kill_server(cluster, server);
     sim_host_boot(cluster->hosts[server], &cluster->ios[server]);
     assert_int_equal(
@@ -55,14 +58,14 @@ static bool has_led_for_two_heartbeats(struct cluster *cluster)
 }
 
 /* Two servers log a membership without the third. Then all three restart. */
-static void begin(struct cluster *cluster, bool holds_level)
+static void begin(struct cluster *cluster, enum restart how)
 {
     cluster_init(cluster);
     set_isolated(cluster, 2, true);
     run_until(cluster, has_committed_membership);
     assert_false(third_is_recorded(cluster));
     for (size_t i = 0; i < SERVERS; i++) {
-        restart(cluster, i, holds_level);
+        restart(cluster, i, how);
     }
     set_isolated(cluster, 2, false);
 }
@@ -78,7 +81,7 @@ static void a_cluster_is_still_new_after_a_restart(void **state)
 {
     struct cluster cluster;
     (void)state;
-    begin(&cluster, false);
+    begin(&cluster, PLAIN);
     end_at_level(&cluster, LEVEL_NEWEST);
 }
 
@@ -86,7 +89,7 @@ static void a_restart_that_holds_the_level_allows_a_rollback(void **state)
 {
     struct cluster cluster;
     (void)state;
-    begin(&cluster, true);
+    begin(&cluster, HOLDS_LEVEL);
     end_at_level(&cluster, LEVEL_FIRST);
 }
 
@@ -94,11 +97,11 @@ static void the_leader_waits_for_the_level_of_a_restarting_member(void **state)
 {
     struct cluster cluster;
     (void)state;
-    begin(&cluster, false);
+    begin(&cluster, PLAIN);
     set_isolated(&cluster, 1, true);
     run_until(&cluster, has_led_for_two_heartbeats);
     set_isolated(&cluster, 1, false);
-    restart(&cluster, 1, false);
+    restart(&cluster, 1, PLAIN);
     end_at_level(&cluster, LEVEL_NEWEST);
 }
 
@@ -106,9 +109,18 @@ static void the_third_server_is_recorded_although_a_member_stays_down(void **sta
 {
     struct cluster cluster;
     (void)state;
-    begin(&cluster, false);
+    begin(&cluster, PLAIN);
     set_isolated(&cluster, 1, true);
     end_at_level(&cluster, LEVEL_FIRST); /* That member may run an older version. */
+}
+
+static void a_new_shard_gets_its_level_although_a_member_stays_down(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    begin(&cluster, AS_SHARD);
+    set_isolated(&cluster, 1, true);
+    end_at_level(&cluster, LEVEL_SHARDS);
 }
 
 static bool all_store_the_redis_version(struct cluster *cluster)
@@ -136,7 +148,7 @@ static void a_later_leader_logs_the_redis_version_if_the_first_has_not(void **st
     assert_false(kv_setting(node_kv(leader), SETTING_REDIS_COMPATIBILITY)->is_stored);
     assert_true(view_is_redis_8(leader));
     for (size_t i = 0; i < SERVERS; i++) {
-        restart(&cluster, i, false);
+        restart(&cluster, i, PLAIN);
     }
     run_until(&cluster, all_store_the_redis_version);
     assert_true(view_is_redis_8(cluster.nodes[0]));
@@ -150,6 +162,7 @@ int main(void)
         cmocka_unit_test(a_restart_that_holds_the_level_allows_a_rollback),
         cmocka_unit_test(the_leader_waits_for_the_level_of_a_restarting_member),
         cmocka_unit_test(the_third_server_is_recorded_although_a_member_stays_down),
+        cmocka_unit_test(a_new_shard_gets_its_level_although_a_member_stays_down),
         cmocka_unit_test(a_later_leader_logs_the_redis_version_if_the_first_has_not),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

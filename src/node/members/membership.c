@@ -276,6 +276,9 @@ void membership_log_facts(struct kvapp_node *node)
     if (node->level.founding && found > 0 && unknown == 0) {
         /* The level never falls, even if a member that is away has not told its level. */
         uint32_t level = level_understood(node, &wanted);
+        if (level == 0 && node->options.has_shard) {
+            level = LEVEL_SHARDS; /* That member has the option too, which older versions lack. */
+        }
         wanted.level = level > LEVEL_FIRST && level > wanted.level ? level : wanted.level;
     }
     if (found + update_roles(node, &wanted) == 0) {
