@@ -56,7 +56,8 @@ def why_unhealthy(site: Deployment) -> str:
     # The drawn commands create indexes over keys of any kind.
     expected = {"index_invalid_keys"}
     if may_be_full(site):
-        expected |= {"memory_full", "memory_low"}
+        # shard_problem only repeats the problems of another shard, which are also in this list.
+        expected |= {"memory_full", "memory_low", "shard_problem"}
     return "; ".join(f"health reports {one['problem']}: {one['message']}"
                      for one in health["problems"] if one["problem"] not in expected)
 
