@@ -33,6 +33,7 @@ static void on_closed(struct io_close *close)
     frame_reader_done(&inbound->in);
     send_buffer_done(&inbound->out);
     buf_done(&inbound->protections);
+    buf_done(&inbound->introduced);
     free(inbound);
 }
 
@@ -139,6 +140,8 @@ static int take_frame(void *context, const struct frame *frame)
         }
     } else if (frame->type == FRAME_PROTECTIONS) {
         return protections_received(inbound, frame->payload);
+    } else if (frame->type == FRAME_INTRODUCTION) {
+        return introductions_received(inbound, frame->payload);
     } else if (frame->type > RAFT_APPEND_RESPONSE && !inbox_accepts(frame->type)) {
         return KV_ERR_MALFORMED;
     }

@@ -12,6 +12,7 @@ peers_lib = static_library(
     'handshake.c',
     'inbound.c',
     'inbox.c',
+    'introductions.c',
     'join.c',
     'large_responses.c',
     'outbound.c',

@@ -147,6 +147,8 @@ static void set_up(struct outbound *outbound, const struct peer_welcome *welcome
     snapshot_send_renew(transfer);
     protections_connected(outbound);
     revocations_send(outbound);
+    outbound->introduced_index = 0;
+    introductions_send(outbound);
     node->peers->events->on_connected(node->front, outbound->id);
 }
 

@@ -168,6 +168,7 @@ void peers_update(struct kvapp_node *node)
             add(node, member->id, member->address);
         } else if (!node->peers->outbounds[slot].is_leaving) {
             set_address(&node->peers->outbounds[slot], member->address);
+            introductions_send(&node->peers->outbounds[slot]);
         }
     }
 }

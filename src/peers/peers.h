@@ -70,9 +70,10 @@ struct outbound {
     uint64_t refusing_id;      /* be another server than the member */
     uint32_t level;            /* the feature level that it understands; 0: not known */
     bool is_witness;
-    uint32_t protocol;       /* of this connection */
-    uint64_t clock_sent_us;  /* when this server last sent its clock sample */
-    uint64_t memory_sent_us; /* when it made the memory report that it last sent */
+    uint32_t protocol;         /* of this connection */
+    uint64_t clock_sent_us;    /* when this server last sent its clock sample */
+    uint64_t memory_sent_us;   /* when it made the memory report that it last sent */
+    uint64_t introduced_index; /* of the membership that it last sent on this connection */
 
     struct io_timer retry; /* its meaning depends on the state: see on_timer */
     struct io_dial dial;
@@ -245,6 +246,9 @@ struct inbound {
     enum peer_purpose purpose;
 
     struct buf protections; /* the payload of the newest Protections message; empty: none */
+    /* From the newest Introduction. */
+    uint64_t introduced_index;
+    struct buf introduced;
 };
 
 int inbound_listen(struct kvapp_node *node, const struct io_addresses *addresses);
@@ -315,6 +319,14 @@ void protections_connected(struct outbound *outbound);
 int protections_received(struct inbound *inbound, struct slice payload);
 /* See node/callbacks.h. */
 struct slice protections_of(const struct peers *peers, uint64_t id);
+
+/* ---- introductions.c: members that a server does not know yet ---- */
+
+/* Sends the newest membership's addresses, unless this connection has carried them. */
+void introductions_send(struct outbound *outbound);
+int introductions_received(struct inbound *inbound, struct slice payload);
+/* Whether a peer with a newer membership has named a host in the stranger's certificate. */
+bool introductions_include(const struct inbound *stranger);
 
 /* ---- revocations.c: keys that are no longer trusted ---- */
 

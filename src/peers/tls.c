@@ -216,7 +216,8 @@ int inbound_check_tls(const struct inbound *inbound, const struct peer_hello *he
         return err;
     }
     /* A server that asks which cluster to join is no member yet. */
-    if (hello->purpose == PEER_JOIN || names_a_member(node, inbound->stream)) {
+    if (hello->purpose == PEER_JOIN || names_a_member(node, inbound->stream) ||
+        introductions_include(inbound)) {
         return 0;
     }
     (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,

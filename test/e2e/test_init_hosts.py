@@ -13,6 +13,7 @@ from hosts import PROTECTIONS, WAIT_S, Load, refusals, site_of, wait_for_new_cer
 from manual import commands_of
 from namespaces import enter_namespaces
 from tap import case, expect, expect_equal, run, wait_until
+from workstation import start_and_wait
 
 
 @case(timeout=120)
@@ -50,6 +51,26 @@ def a_server_with_the_file_of_another_host_says_so(env: Environment) -> None:
         expect("the address of node 2 (db2:8080)" in output and "--listen" not in output, output)
         output = warning_on("db4")
         expect("--listen 0.0.0.0:8080" in output and "another server's" not in output, output)
+
+
+@case(timeout=120)
+def a_member_that_was_down_accepts_a_leader_that_has_joined_meanwhile(env: Environment) -> None:
+    with site_of(env) as site:
+        site.wait_for_voters([1, 2, 3])
+        site.paste("kvapp client member add db4")
+        site.paste("scp -p ~/.config/kvapp/server-4.conf db4:kvapp.conf")
+        site.paste("kvapp server --config kvapp.conf")
+        site.wait_for_voters([1, 2, 3, 4])
+        site.servers["db3"].kill()
+        site.paste("kvapp client member add db5")
+        site.paste("scp -p ~/.config/kvapp/server-5.conf db5:kvapp.conf")
+        site.paste("kvapp server --config kvapp.conf")
+        wait_until(lambda: site.attempt("kvapp client leader transfer 5")[0] == 0, WAIT_S,
+                   "the new member leads")
+        start_and_wait(site.servers["db3"])
+        site.wait_for_voters([1, 2, 3, 4, 5])
+        wait_until(lambda: "follows leader 5" in site.servers["db3"].log(), WAIT_S,
+                   "the old member follows the new one")
 
 
 @case(timeout=180)

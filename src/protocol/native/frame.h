@@ -102,6 +102,7 @@ enum frame_type {
     FRAME_SHARD_PAGE = 63,
     FRAME_SHARD_RELAY = 64,
     FRAME_SHARD_RELAY_RESULT = 65,
+    FRAME_INTRODUCTION = 66, /* Between servers: protocol/peer/peer.h. */
 };
 
 struct frame {

@@ -179,6 +179,17 @@ static void revoked_keys_fields(struct codec *codec, struct revoked_keys *keys)
 
 DEFINE_MESSAGE(revoked_keys, FRAME_REVOKED_KEYS)
 
+static void introduction_fields(struct codec *codec, struct introduction *introduction)
+{
+    codec_u64(codec, &introduction->index);
+    codec_rest(codec, &introduction->addresses);
+    codec_require(codec,
+                  introduction->addresses.size > 0 &&
+                      introduction->addresses.size <= (size_t)MEMBERS_MAX * ADDRESS_SIZE_MAX);
+}
+
+DEFINE_MESSAGE(introduction, FRAME_INTRODUCTION)
+
 /* ---- digests ---- */
 
 static void state_digest_fields(struct codec *codec, struct state_digest *digest)

@@ -165,6 +165,15 @@ struct revoked_keys {
 void revoked_keys_encode(const struct revoked_keys *keys, struct buf *out);
 int revoked_keys_decode(struct slice payload, struct revoked_keys *ret_keys);
 
+/* The sender's newest membership: peers/introductions.c. */
+struct introduction {
+    uint64_t index;
+    struct slice addresses; /* separated by commas */
+};
+
+void introduction_encode(const struct introduction *introduction, struct buf *out);
+int introduction_decode(struct slice payload, struct introduction *ret_introduction);
+
 /* The digest of the leader's state (kv.h) after a committed entry. A follower whose digest differs
  * at that index has diverged. */
 struct state_digest {

@@ -671,6 +671,9 @@ static void notice_text(const struct message *message, struct buf *out)
     } else if (message->kind == MESSAGE_OBSTACLE_NOTICE) {
         NUMBER(&message->obstacle, is_stall);
         BYTES(&message->obstacle, text);
+    } else if (message->kind == MESSAGE_INTRODUCTION) {
+        NUMBER(&message->introduction, index);
+        BYTES(&message->introduction, addresses);
     } else {
         BYTES(&message->revoked, hashes);
     }
@@ -743,6 +746,7 @@ void message_text(const struct message *message, struct buf *out)
     case MESSAGE_DISPUTE_NOTICE:
     case MESSAGE_OBSTACLE_NOTICE:
     case MESSAGE_REVOKED_KEYS:
+    case MESSAGE_INTRODUCTION:
         notice_text(message, out);
         return;
     case MESSAGE_LOG_REQUEST:

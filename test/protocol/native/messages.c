@@ -771,6 +771,9 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
         message->obstacle.is_stall = any_bool(prng);
         message->obstacle.text = any_bytes(prng, arena, 0, 200);
         return;
+    case MESSAGE_INTRODUCTION:
+        message->introduction = (struct introduction){any_u64(prng), any_bytes(prng, arena, 2, 40)};
+        return;
     case MESSAGE_REVOKED_KEYS:
         message->revoked.hashes = any_bytes(prng, arena, 2 * KEY_HASH_SIZE, 2 * KEY_HASH_SIZE);
         return;
@@ -1000,6 +1003,8 @@ static void encode_newest(const struct message *message, struct buf *out)
         copy_response_encode(&message->copy_answer, out);
     } else if (message->kind == MESSAGE_OBSTACLE_NOTICE) {
         obstacle_notice_encode(&message->obstacle, out);
+    } else if (message->kind == MESSAGE_INTRODUCTION) {
+        introduction_encode(&message->introduction, out);
     } else if (message->kind == MESSAGE_REVOKED_KEYS) {
         revoked_keys_encode(&message->revoked, out);
     } else if (message->kind == MESSAGE_DISPUTE_NOTICE) {
@@ -1153,6 +1158,8 @@ static int decode_peer_message(const struct frame *frame, struct message *ret_me
         return copy_response_decode(frame->payload, &ret_message->copy_answer);
     case MESSAGE_OBSTACLE_NOTICE:
         return obstacle_notice_decode(frame->payload, &ret_message->obstacle);
+    case MESSAGE_INTRODUCTION:
+        return introduction_decode(frame->payload, &ret_message->introduction);
     case MESSAGE_REVOKED_KEYS:
         return revoked_keys_decode(frame->payload, &ret_message->revoked);
     case MESSAGE_DISPUTE_NOTICE:

@@ -92,6 +92,7 @@ enum message_kind {
     MESSAGE_SHARD_PAGE,
     MESSAGE_SHARD_RELAY,
     MESSAGE_SHARD_RELAY_RESULT,
+    MESSAGE_INTRODUCTION,
     MESSAGE_KIND_COUNT,
 };
 
@@ -141,6 +142,7 @@ struct message {
         struct dispute_notice dispute;
         struct obstacle_notice obstacle;
         struct revoked_keys revoked;
+        struct introduction introduction;
         struct shard_hello shard_hello;
         struct shard_status shard_status;
         struct shard_directory_notice shard_directory;
