@@ -237,7 +237,11 @@ static void await_shards(struct shard_server *server, struct change *change, boo
 {
     struct buf numbers = {0};
     const size_t count = list_missing(server, change, &numbers);
-    if (count == 0 || MUTATION(ack_users_early)) {
+    if (change->version < users_version_of_epoch(server->shared.directory->rows[0].epoch)) {
+        /* The versions of its successor are all higher, whether or not they have the change. */
+        fail_change(server, change, KV_ERR_OUTCOME_UNKNOWN,
+                    "shard 0 was restored or replaced before all shards had the change");
+    } else if (count == 0 || MUTATION(ack_users_early)) {
         finish(server, change);
     } else if (is_late) {
         char sentence[SHARD_SENTENCE_SIZE];
@@ -282,10 +286,6 @@ static void advance(struct shard_server *server, struct change *change)
         finish(server, change);
     } else if (change->phase == APPLYING) {
         await_own_state(server, change, is_late);
-    } else if (change->version < users_version_of_epoch(server->shared.directory->rows[0].epoch)) {
-        /* The versions of its successor are all higher, whether or not they have the change. */
-        fail_change(server, change, KV_ERR_OUTCOME_UNKNOWN,
-                    "shard 0 was restored or replaced before all shards had the change");
     } else {
         await_shards(server, change, is_late);
     }

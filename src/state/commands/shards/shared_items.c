@@ -213,7 +213,11 @@ void shared_items_update_version(struct map *map)
     }
     struct shard_directory *directory = shard_directory_decode(shard_stored_directory(map));
     const uint64_t first = users_version_of_epoch(directory->rows[0].epoch);
+    const bool is_replaced = directory->rows[0].identity != shard_stored_own(map).identity;
     free(directory);
+    if (is_replaced) {
+        return; /* The versions of that epoch belong to its successor. */
+    }
     const struct users_version old = shard_users_version(map);
     const uint64_t digest = map_items_digest(map, USERS_DATABASE) + trust_digest(map) +
                             map_items_digest(map, SETTINGS_DATABASE) + map->notify;
