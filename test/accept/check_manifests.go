@@ -15,6 +15,7 @@ import (
 	core "k8s.io/api/core/v1"
 	networking "k8s.io/api/networking/v1"
 	policy "k8s.io/api/policy/v1"
+	rbac "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apimachinery/pkg/util/yaml"
@@ -24,7 +25,7 @@ func main() {
 	known := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{
 		apps.AddToScheme, batch.AddToScheme, core.AddToScheme, policy.AddToScheme,
-		networking.AddToScheme, monitoring.AddToScheme,
+		networking.AddToScheme, rbac.AddToScheme, monitoring.AddToScheme,
 	} {
 		if err := add(known); err != nil {
 			panic(err)
