@@ -241,6 +241,9 @@ static void await_shards(struct shard_server *server, struct change *change, boo
         /* The versions of its successor are all higher, whether or not they have the change. */
         fail_change(server, change, KV_ERR_OUTCOME_UNKNOWN,
                     "shard 0 was restored or replaced before all shards had the change");
+    } else if (server->shared.directory->rows[server->shared.number].identity != server->identity) {
+        fail_change(server, change, KV_ERR_OUTCOME_UNKNOWN,
+                    "another cluster has replaced this shard, and may not have the change yet");
     } else if (count == 0 || MUTATION(ack_users_early)) {
         finish(server, change);
     } else if (is_late) {
