@@ -211,6 +211,7 @@ tools_lib = static_library(
     'shell/status/overview.c',
     'shell/status/status.c',
     'shell/status/unlisted.c',
+    'shell/start_advice.c',
     'shell/steps.c',
     'shell/top/top.c',
     'shell/top/top_output.c',

@@ -1,0 +1,10 @@
+/* Tells how to start a new member of a cluster that has no files of `kvapp init`. */
+#ifndef TOOLS_SHELL_START_ADVICE_H
+#define TOOLS_SHELL_START_ADVICE_H
+
+#include "tools/shell/new_member.h"
+
+/* If the cluster knows the member's data directory (`has_data`), it accepts no other one. */
+void start_advice_print(struct cli *cli, struct new_member *new, bool has_data);
+
+#endif
