@@ -91,7 +91,7 @@ def other_shards_report_a_missing_member_and_a_missing_leader(env: Environment) 
 @case(timeout=90)
 def other_shards_report_that_one_is_full(env: Environment) -> None:
     shards = Shards(env, 2, arguments=["--memory-max", "256M"]).start()
-    shards.succeed("config", "set", "maxmemory", "32mb")
+    shards.succeed("config", "set", "maxmemory", "64mb")
     with shards.connect(1) as connection:
         for key in shards.keys_of(1):
             if isinstance(connection.ask("SET", key, b"x" * 500_000), resp.Error):

@@ -1,5 +1,6 @@
 """`kvapp init --shards`, and the later changes to its files: members and certificates."""
 
+import itertools
 import re
 import shutil
 import subprocess
@@ -144,13 +145,15 @@ def a_member_joins_the_machine_of_another_shard_and_is_revoked_later(env: Enviro
     machines.bring_up(*range(1, 7))
     host = next(i for i in range(1, 7) if 0 in sections_of(machines.text(f"server-{i}.conf")))
     said = machines.run("client", "--shard", "1", "member", "add", machines.host(host), "--learner")
-    expect("another shard on this host uses its http-port" in said, said)
+    expect("another shard on this host uses its http-port" in said, "no note", said)
     machines.run("config", "check", machines.file(host))
     machines.run("client", "--shard", "0", "member", "add", machines.host(9), "--learner")
     added = sections_of(machines.text("server-7.conf"))[0]["node-id"]
     machines.run("client", "--shard", "0", "member", "remove", added)
     said = machines.run("client", "--shard", "0", "revoke", "server", added)
-    expect(machines.host(9) in said or "server-7.conf" in said, said)
+    expect("Revoked 1 key" in said, said)
+    for shard in range(2):
+        machines.await_voters(shard, [1 + 3 * shard, 2 + 3 * shard, 3 + 3 * shard])
 
 
 @case(timeout=300)
@@ -189,12 +192,12 @@ def a_lost_directory_is_recreated_from_the_files_of_the_machines(env: Environmen
     machines.run("cert", "--dir", directory / "certs")
     with open(directory / "certs/ca.pem", "a", encoding="utf-8") as file:
         file.write(old)
-    for step in ("--renew", "--drop-old-ca"):
-        earlier = {machine: len(machine.log()) for machine in machines.servers.values()}
-        machines.run("cert", step)
-        for machine, size in earlier.items():
-            for shard in range(2):
-                machines.await_line(machine, f"shard {shard}: .*certificate", size)
+    machines.run("cert", "--renew")
+    for machine, shard in itertools.product(machines.servers.values(), "01"):
+        machines.await_line(machine, f"shard {shard}: .*reloaded the certificate")
+    machines.run("cert", "--drop-old-ca")
+    wait_until(lambda: [machines.run("client", "--shard", shard, "kv.trusted").count("(key ")
+                        for shard in "01"] == [1, 1], WAIT_S, "only the new CA is trusted")
     expect(old not in machines.text("server-3.conf"), "the old CA is still trusted")
     for shard in range(2):
         machines.await_voters(shard, [1, 2, 3])

@@ -189,6 +189,7 @@ def servers_that_would_share_a_port_are_refused(env: Environment) -> None:
 
 
 def fill_a_cgroup(env: Environment, writers: int) -> None:
+    env.threads = ["--network-threads", "0"]  # Their buffers would take a part of each share.
     machines, machine = one_machine(env)
 
     def fill(shard: int) -> int:
