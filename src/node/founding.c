@@ -25,7 +25,8 @@ void founding_note_members(struct kvapp_node *node)
     uint64_t raised = raft_membership(raft)->index;
     node->founding.is_logged = false;
     /* A restored cluster also awaits its members, but it starts with a snapshot. */
-    if ((before > 0 && !node->level.founding) || level_of(newest_members(node)) < LEVEL_REDIS_8 ||
+    if ((before > 0 && !node->level.founding && !node->options.has_shard) ||
+        level_of(newest_members(node)) < LEVEL_REDIS_8 ||
         level_of(raft_membership_at(raft, before)) != LEVEL_FIRST) {
         return;
     }

@@ -113,10 +113,16 @@ bool level_is_rising(const struct kvapp_node *node)
     return node->level.used != LEVEL_NEWEST && node->level.used < level_of(newest_members(node));
 }
 
+bool level_is_founding(const struct kvapp_node *node)
+{
+    return node->level.founding ||
+           (node->options.has_shard && level_of(newest_members(node)) == LEVEL_FIRST);
+}
+
 const struct raft_member *level_awaited_founder(const struct kvapp_node *node)
 {
     const struct raft_membership *membership = newest_members(node);
-    if (!node->level.founding || level_of(membership) != LEVEL_FIRST) {
+    if (!level_is_founding(node) || level_of(membership) != LEVEL_FIRST) {
         return NULL;
     }
     for (size_t i = 0; i < membership->count; i++) {

@@ -58,6 +58,10 @@ int level_raise_unless_held(struct kvapp_node *node, uint32_t level, char *sente
  * an entry that raises the cluster to the command's level.
  */
 
+/* Whether the cluster is new. Older versions have no shards, so a shard without a level always is,
+ * whatever this server's log held at its start. */
+bool level_is_founding(const struct kvapp_node *node);
+
 /* A new cluster gets its level as soon as every member has connected, without `upgrade finish`.
  * Until then, returns a member that the log has not recorded as connected; afterwards NULL. */
 const struct raft_member *level_awaited_founder(const struct kvapp_node *node);

@@ -97,11 +97,8 @@ static int start_raft(struct kvapp_node *node, const struct storage_recovered *r
 static bool is_founding(const struct kvapp_node *node, const struct storage_recovered *restored,
                         const struct restored_memberships *memberships)
 {
-    /* Older versions have no shards, so a shard's snapshot without a level is not from them. */
-    const bool has_old_snapshot =
-        restored->snapshot_index != 0 &&
-        !(node->options.has_shard && level_of(&memberships->snapshot) == LEVEL_FIRST);
-    if (restored->initial_members.size == 0 || has_old_snapshot || restored->lost_until != 0) {
+    if (restored->initial_members.size == 0 || restored->snapshot_index != 0 ||
+        restored->lost_until != 0) {
         return false;
     }
     if (memberships->count == 0) {

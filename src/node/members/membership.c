@@ -273,7 +273,7 @@ void membership_log_facts(struct kvapp_node *node)
     if (is_incomplete && now_ms < node->core.led_since_ms + wait_ms) {
         return;
     }
-    if (node->level.founding && found > 0 && unknown == 0) {
+    if (level_is_founding(node) && found > 0 && unknown == 0) {
         /* The level never falls, even if a member that is away has not told its level. */
         uint32_t level = level_understood(node, &wanted);
         if (level == 0 && node->options.has_shard) {
