@@ -355,9 +355,9 @@ bool shards_are_drained(const struct shards *shards)
 void shards_stop(struct shards *shards)
 {
     struct shard_server *server = server_of(shards);
-    while (!list_empty(&server->changes)) {
-        fail_change(server, CONTAINER_OF(server->changes.next, struct change, at),
-                    KV_ERR_OUTCOME_UNKNOWN, "the server stopped before all shards had the change");
+    for (struct list *at; (at = list_pop(&server->changes)) != NULL;) {
+        fail_change(server, CONTAINER_OF(at, struct change, at), KV_ERR_OUTCOME_UNKNOWN,
+                    "the server stopped before all shards had the change");
     }
 }
 

@@ -28,9 +28,11 @@ static unsigned database_of(uint8_t kind)
 
 static struct shared_item item_named(struct slice name)
 {
-    return name.size == 0 ? (struct shared_item){0}
-                          : (struct shared_item){.kind = name.data[0],
-                                                 .key = slice_of(name.data + 1, name.size - 1)};
+    if (name.size == 0) {
+        return (struct shared_item){0};
+    }
+    return (struct shared_item){.kind = name.data[0],
+                                .key = slice_of(name.data + 1, name.size - 1)};
 }
 
 static int compare(const struct shared_item *a, const struct shared_item *b)
