@@ -16,7 +16,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from cluster import Environment, Server
 from control_group import container, oom_kills
 from machines import Machines, is_alive, process_of
-from tap import Skip, case, expect, expect_equal, run, wait_until
+from tap import Skip, case, expect, expect_equal, release_of, run, wait_until
 from workstation import WAIT_S
 
 
@@ -189,7 +189,7 @@ def servers_that_would_share_a_port_are_refused(env: Environment) -> None:
 
 
 def fill_a_cgroup(env: Environment, writers: int) -> None:
-    env.threads = ["--network-threads", "0"]  # Their buffers would take a part of each share.
+    env.binary = release_of(env)  # The sanitizers would take a part of each share.
     machines, machine = one_machine(env)
 
     def fill(shard: int) -> int:
