@@ -18,6 +18,12 @@ def process_of(machine: Server, shard: int) -> int:
     return int(re.findall(rf"shard {shard}: started process (\d+)", machine.log())[-1])
 
 
+def sections_of(text: str) -> dict[int, dict[str, str]]:
+    parts = re.split(r"(?m)^\[shard (\d+)\]$", text)
+    return {int(shard): dict(re.findall(r"(?m)^([a-z-]+) = (.*)$", lines))
+            for shard, lines in zip(parts[1::2], parts[2::2])}
+
+
 def is_alive(process: int) -> bool:
     try:
         return Path(f"/proc/{process}/stat").read_text(encoding="utf-8").split(") ")[1][0] != "Z"

@@ -11,15 +11,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 from cluster import Environment
-from machines import Machines, process_of
+from machines import Machines, process_of, sections_of
 from tap import case, expect, expect_equal, run, wait_until
 from workstation import WAIT_S, Terminal
-
-
-def sections_of(text: str) -> dict[int, dict[str, str]]:
-    parts = re.split(r"(?m)^\[shard (\d+)\]$", text)
-    return {int(shard): dict(re.findall(r"(?m)^([a-z-]+) = (.*)$", lines))
-            for shard, lines in zip(parts[1::2], parts[2::2])}
 
 
 def with_witnesses(env: Environment, shard_count: int, *options: str) -> Machines:
@@ -145,7 +139,7 @@ def a_member_joins_the_machine_of_another_shard_and_is_revoked_later(env: Enviro
     machines.bring_up(*range(1, 7))
     host = next(i for i in range(1, 7) if 0 in sections_of(machines.text(f"server-{i}.conf")))
     said = machines.run("client", "--shard", "1", "member", "add", machines.host(host), "--learner")
-    expect("another shard on this host uses its http-port" in said, "no note", said)
+    expect("already has http-port = 7500" in said, "no note", said)
     machines.run("config", "check", machines.file(host))
     machines.run("client", "--shard", "0", "member", "add", machines.host(9), "--learner")
     added = sections_of(machines.text("server-7.conf"))[0]["node-id"]
