@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: fe8602ff98c5281a489d15fd6af5a0a01b91e7ee005b70e576e1607924504da2
+# Checksum of the chart: f8285a1de65cc6d2241aaf556b3717eb29d2199761d847dc125266b07aab7c66
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

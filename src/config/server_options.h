@@ -317,6 +317,12 @@ SERVER_OPTION(JSON_EMPTY_DOCUMENTS, "json-empty-documents", OPTION_ENUM, "ACTION
     .help = "What JSON.DEL does with a document whose last member or element it removes. Redis 8 "
             "deletes the key. Redis Stack and Valkey keep it.")
 
+SERVER_OPTION(CHECK_SLOTS, "check-slots", OPTION_ENUM, "MODE", GROUP_REDIS,
+    CLUSTER_WIDE, .initial = "off", .choices = "off|count|enforce",
+    .help = "Prepares a cluster for shards. count: record the requests that would fail with "
+            "shards, for `kvapp client shard check`. enforce: also treat Redis clients as a "
+            "cluster with one shard does. Shards ignore it.")
+
 SERVER_OPTION(REQUIREPASS, "requirepass", OPTION_TEXT, "PASSWORD", GROUP_SECURITY,
     CLUSTER_WIDE,
     .help = "The password of the default user. An empty value removes it. Other users of the "

@@ -55,6 +55,7 @@ void front_free(struct front *front)
     log_slots_done(front);
     native_stats_done(&front->native_stats);
     audit_done(&front->audit);
+    slot_check_done(&front->slot_check);
     activity_free(front->activity);
     sample_history_free(front->history);
     buf_done(&front->counters_at_reset);

@@ -11,6 +11,7 @@
 #include "front/native/backup.h"
 #include "front/native/log.h"
 #include "front/native/native_stats.h"
+#include "front/slot_check.h"
 #include "node/config.h"
 #include "node/interface/observe.h"
 #include "node/interface/submit.h"
@@ -98,6 +99,7 @@ struct front {
     struct client_index client_index;
     struct client_buffers buffers;
     struct audit audit;
+    struct slot_check slot_check;
     struct activity *activity;      /* NULL while the activity report is not being polled */
     struct sample_history *history; /* NULL before the first turn */
     const struct statistics_table *statistics;

@@ -96,6 +96,7 @@ static void free_deleted(struct kvapp_node *node)
 static void step_shards(struct kvapp_node *node)
 {
     shards_step(node->front->shards);
+    slot_check_step(node->front);
     if (node->front->shards->is_sharded) {
         cpu_contention_step(node);
     }

@@ -19,7 +19,7 @@ SETTINGS = {
     "notify-keyspace-events": ("Ex", "xE"), "changes-stream": ("log", "log"),
     "changes-stream-length": ("50", "50"), "search-default-dialect": ("2", "2"),
     "search-timeout": ("900", "900"), "redis-compatibility": ("7.0", "7.0"),
-    "json-empty-documents": ("keep", "keep"),
+    "json-empty-documents": ("keep", "keep"), "check-slots": ("count", "count"),
 }
 REDIS_CONF = """# Redis configuration file
 bind 0.0.0.0 -::1

@@ -268,6 +268,9 @@ static void submit(struct client_connection *connection, const struct request *r
     if (front->activity != NULL) {
         activity_note(connection, slice_of(NULL, 0), bytes);
     }
+    if (front->slot_check.is_on) {
+        slot_check_native(connection, command);
+    }
     if (front->shards->is_sharded && command_changes_shared_items(command)) {
         if (request->is_traced || view_is_leader(front->node)) {
             shards_submit_change(front->shards, request, bytes, connection->user);

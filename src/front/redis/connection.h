@@ -76,6 +76,8 @@ struct redis_transaction {
     bool has_new_rules;    /* The rules of the user have changed since MULTI. */
     bool has_slot;         /* With shards: a queued request has a key, */
     uint16_t slot;         /* and this is its hash slot. */
+    bool has_watched_slot; /* With check-slots: the same for the first watched key. */
+    uint16_t watched_slot;
 };
 
 /* Returns the bytes of the queue, which has each request as text and as commands. */
@@ -152,6 +154,8 @@ struct redis_connection {
     uint64_t behind_since_ms;         /* for output_limit_is_broken */
     bool sees_sentinel;     /* ROLE has told the client that this is a sentinel: sentinel_role.c. */
     bool may_span_slots;    /* KV.SPANSLOTS: shards/routing.c */
+    uint16_t slot_problems; /* of the newest request: shards/slot_report.h */
+    uint32_t slot_period;   /* of struct slot_check, in which it has last used a slot */
     bool has_awaited_shard; /* It has waited in vain for this shard to serve. */
     bool is_delay_over;     /* The delay before the next AUTH reply has passed: login_redis.c. */
 };

@@ -60,7 +60,9 @@ bool members_is_master(const struct front *front)
 
 enum kvapp_redis_mode members_mode(const struct front *front)
 {
-    return front->shards->is_sharded ? KVAPP_REDIS_CLUSTER : front->options->redis_mode;
+    return front->shards->is_sharded || slot_check_mode(front) == SLOT_CHECK_ENFORCE
+               ? KVAPP_REDIS_CLUSTER
+               : front->options->redis_mode;
 }
 
 const char *members_redis_mode(const struct front *front)

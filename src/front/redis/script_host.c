@@ -5,6 +5,7 @@
 #include "front/redis/connection.h"
 #include "front/redis/execute.h"
 #include "front/redis/info.h"
+#include "front/redis/shards/slot_report.h"
 #include "front/users/login.h"
 
 static void info(void *front, const struct resp_request *request, const struct resp_writer *writer)
@@ -47,7 +48,8 @@ struct script_host script_host_of(struct front *front)
                      .subscriptions = &front->redis->pubsub.subscriptions,
                      .context = front,
                      .info = info,
-                     .on_refused = on_refused},
+                     .on_refused = on_refused,
+                     .on_slot_problems = slot_report_script},
         .update_users = login_update,
         .peers_take_parts = pubsub_peers_take_parts,
         .on_call = monitor_script_called,

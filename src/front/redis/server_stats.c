@@ -1,5 +1,6 @@
 #include "front/redis/server_stats.h"
 
+#include "base/amounts.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "front/statistics.h"
@@ -18,13 +19,16 @@ void server_stats_step(struct front *front)
     if (samples == 0) {
         return;
     }
+    const struct command_counts commands = front_count_commands(front);
     const uint64_t counters[RATE_COUNT] = {
         [RATE_REQUESTS] = front->redis->request_count,
         [RATE_RECEIVED] = front->clients->counts.received_bytes,
         [RATE_SENT] = front->clients->counts.sent_bytes,
+        [RATE_COMMANDS] = commands.reads + commands.writes,
+        [RATE_CPU] = front->redis->busy_us == NULL ? 0 : front->redis->busy_us(),
     };
     for (size_t i = 0; i < RATE_COUNT; i++) {
-        const uint64_t rate = (counters[i] - stats->sampled[i]) * 1000000 / passed_us;
+        const uint64_t rate = minus(counters[i], stats->sampled[i]) * 1000000 / passed_us;
         for (size_t n = 0; n < samples && n < RATE_SAMPLES; n++) {
             stats->rates[i][(stats->next_rate + n) % RATE_SAMPLES] = rate;
         }

@@ -15,6 +15,8 @@ enum server_rate {
     RATE_REQUESTS,
     RATE_RECEIVED, /* bytes */
     RATE_SENT,     /* bytes */
+    RATE_COMMANDS, /* reads and writes, in all protocols */
+    RATE_CPU,      /* microseconds of the main thread */
     RATE_COUNT,
 };
 

@@ -190,6 +190,8 @@ static void stats_rows(struct front *front, struct renderer *renderer)
          "Keys evicted to free memory. Every server removes and counts them.", .json = "evictions",
          .value = keys.evicted, .is_reset = true},
         {"instantaneous_ops_per_sec", .value = server_stats_rate(front, RATE_REQUESTS)},
+        {"kvapp_commands_per_sec", .value = server_stats_rate(front, RATE_COMMANDS)},
+        {"kvapp_main_thread_cpu_percent", .value = server_stats_rate(front, RATE_CPU) / 10000},
         {"instantaneous_input_kbps", .value = server_stats_rate(front, RATE_RECEIVED),
          .divisor = 1024},
         {"instantaneous_output_kbps", .value = server_stats_rate(front, RATE_SENT),
@@ -525,6 +527,9 @@ static void cluster_rows(struct front *front, struct renderer *renderer)
 {
     const struct statistic rows[] = {
         {"cluster_enabled", .value = members_mode(front) != KVAPP_REDIS_STANDALONE},
+        {"kvapp_slot_violations", "kvapp_slot_violations_total", COUNTER,
+         "Requests that would fail with shards. They are counted unless check-slots is off.",
+         .value = front->slot_check.failure_count, .is_reset = true},
     };
     RENDER(renderer, rows);
     shard_statistics_rows(front, renderer);

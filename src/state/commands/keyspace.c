@@ -9,6 +9,7 @@
 #include "state/commands/call.h"
 #include "state/commands/operations.h"
 #include "state/commands/rendering.h"
+#include "state/commands/shards/ownership.h"
 #include "state/values/victims.h"
 
 /* RANDOM looks at this many items for one that has not expired, which takes about 10 µs. If all of
@@ -119,7 +120,7 @@ static void execute_swapdb(struct store *store, struct reader *arguments, struct
             return;
         }
     }
-    if (store->map.shard.is_set && (numbers[0] == 0 || numbers[1] == 0)) {
+    if (shard_rules_apply(&store->map) && (numbers[0] == 0 || numbers[1] == 0)) {
         reply_put_error(&store->page,
                         "ERR SWAPDB cannot move database 0, because it is divided among shards");
         return;

@@ -12,6 +12,7 @@ redis_lib = static_library(
     'pattern_index.c',
     'refused_rows.c',
     'secrets.c',
+    'slot_problems.c',
     'subscriptions.c',
     'syntax.c',
     'translate.c',

@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/assert.h"
+#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/prefault.h"
@@ -379,21 +380,20 @@ static bool read_header(struct script_state *state, struct lua_script *script,
     struct script_header header;
     (void)script_header_read(script->text, NULL, &header);
     state->may_fill = false;
-    state->slots.is_confined = false;
     return header.size == 0 ||
            apply_flags(state, script, header.flags | (script->read_only ? FUNCTION_NO_WRITES : 0),
                        writer);
 }
 
 /* Copies the name that the log gets for a script, since a pause may invalidate the request. Returns
- * an empty name if the log needs none. */
+ * an empty name if neither the log nor check-slots needs one. */
 static struct slice copy_logged_name(struct lua_interpreter *interpreter,
                                      const struct script_state *state,
                                      const struct script_request *request,
                                      uint8_t room[ORIGIN_NAME_SIZE_MAX])
 {
     STATIC_CHECK((int)FUNCTION_NAME_SIZE_MAX <= (int)ORIGIN_NAME_SIZE_MAX, "every name fits");
-    if (request->caller.read_only || state->level < LEVEL_ORIGINS) {
+    if ((request->caller.read_only && !state->slots.is_counted) || state->level < LEVEL_ORIGINS) {
         return slice_of(NULL, 0);
     }
     const struct slice name = request->caller.calls_function
@@ -415,6 +415,21 @@ static bool answer_script(struct lua_interpreter *interpreter, struct script_sta
     const bool may_run = caller->calls_function ? find_function(state, script, writer)
                                                 : read_header(state, script, writer);
     return !may_run || lua_interpreter_run(interpreter, script, state, writer);
+}
+
+static void report_slot_problems(const struct script_state *state, const char *user,
+                                 bool is_function, struct slice name)
+{
+    if (state->slots.is_counted && state->slots.problems != 0 &&
+        state->services.on_slot_problems != NULL) {
+        const struct script_findings findings = {
+            .problems = state->slots.problems,
+            .is_function = is_function,
+            .name = name,
+            .user = user,
+        };
+        state->services.on_slot_problems(state->services.context, &findings);
+    }
 }
 
 bool script_answer(struct lua_interpreter *interpreter, struct script_state *state,
@@ -443,16 +458,21 @@ bool script_answer(struct lua_interpreter *interpreter, struct script_state *sta
     state->running = bytes;
     state->begun_us = state->clock_us == NULL ? 0 : state->clock_us(state);
     script_calls_next(&state->calls);
+    script_slots_begin(&state->slots, kv_map(state->kv), state->database, script.keys,
+                       script.key_count);
     const struct raw_request words = script_words(&bytes);
     subject_set_words(&words);
     uint8_t room[ORIGIN_NAME_SIZE_MAX];
     const struct slice name = copy_logged_name(interpreter, state, &request, room);
+    char user[ORIGIN_NAME_SIZE_MAX];
+    text_copy(user, sizeof user, state->slots.is_counted ? request.caller.user : slice_of(NULL, 0));
     const uint64_t first_effect = kv_fork_effects_count(state->kv);
     const bool done = answer_script(interpreter, state, &request.caller, &script, &writer);
     if (done && name.size > 0 && kv_fork_effects_count(state->kv) > first_effect) {
         origin_runs_add(&state->runs, first_effect, kv_fork_effects_count(state->kv),
                         request.caller.calls_function ? ORIGIN_FUNCTION : ORIGIN_SCRIPT, name);
     }
+    report_slot_problems(state, user, request.caller.calls_function, name);
     subject_set_words(NULL);
     state->running = slice_of(NULL, 0);
     state->steps += STEPS_PER_SCRIPT;

@@ -457,10 +457,10 @@ static bool check_shard(struct script_state *state, const struct command_row *ro
                         const struct resp_request *request, const struct resp_writer *writer)
 {
     const struct map *map = &kv_store(state->kv)->map;
-    if (!map->shard.is_set) {
+    if (!map->shard.is_set && !state->slots.is_counted) {
         return true;
     }
-    if (redis_id(row) == REDIS_SELECT) {
+    if (map->shard.is_set && redis_id(row) == REDIS_SELECT) {
         return request_may_select(map->shard.number, request, writer);
     }
     const char *problem = script_slots_check(&state->slots, map, state->database, row, request);

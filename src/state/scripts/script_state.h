@@ -36,13 +36,15 @@ enum script_stop {
 struct script_services {
     const struct accounts *accounts;     /* NULL: scripts have no users */
     struct subscriptions *subscriptions; /* NULL: nobody has subscribed to anything */
-    void *context;                       /* for the two functions */
+    void *context;                       /* for the functions */
     /* Answers INFO and PUBSUB; NULL: scripts cannot use them. */
     void (*info)(void *context, const struct resp_request *request,
                  const struct resp_writer *writer);
     /* Notes that a script's user was not allowed to do something. */
     void (*on_refused)(void *context, const struct account *account, const char *reason,
                        struct slice object);
+    /* Notes what would not work with shards, for the setting check-slots. */
+    void (*on_slot_problems)(void *context, const struct script_findings *findings);
 };
 
 struct script_state {

@@ -40,6 +40,8 @@ static const struct setting_row {
                                      .stores_initial = true},
     [SETTING_JSON_EMPTY_DOCUMENTS] = {"json-empty-documents", "delete", KIND_CHOICE,
                                       .choices = "delete, keep", .level = LEVEL_EMPTY_JSON},
+    [SETTING_CHECK_SLOTS] = {"check-slots", "off", KIND_CHOICE, .choices = "off, count, enforce",
+                             .level = LEVEL_SHARDS},
 };
 
 enum setting_id setting_find(struct slice name)

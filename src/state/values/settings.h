@@ -27,6 +27,7 @@ enum setting_id {
     SETTING_SEARCH_TIMEOUT,      /* in ms; 0: none */
     SETTING_REDIS_COMPATIBILITY, /* New clusters set it: node/founding.h. */
     SETTING_JSON_EMPTY_DOCUMENTS,
+    SETTING_CHECK_SLOTS, /* front/slot_check.h */
     SETTINGS,
 };
 
@@ -35,6 +36,9 @@ enum redis_compatibility { COMPATIBLE_WITH_7_0, COMPATIBLE_WITH_8_4 };
 
 /* The values of SETTING_JSON_EMPTY_DOCUMENTS. */
 enum empty_documents { EMPTY_DOCUMENTS_DELETED, EMPTY_DOCUMENTS_KEPT };
+
+/* The values of SETTING_CHECK_SLOTS. */
+enum slot_check_mode { SLOT_CHECK_OFF, SLOT_CHECK_COUNT, SLOT_CHECK_ENFORCE };
 
 /* The values of SETTING_MAXMEMORY_POLICY. */
 enum eviction_policy {

@@ -186,7 +186,8 @@ static bool find_leader(struct target *target, char ret_leader[ADDRESS_SIZE_MAX]
     return (is_plain && target->shard_count == 0) || find_shard_leader(target, reply, ret_leader);
 }
 
-/* Any server works, but the leader saves a network hop. */
+/* Any server works, but the leader saves a network hop. Without shards, only check-slots needs
+ * KV.SPANSLOTS, which older servers lack. */
 static bool open_server(struct target *target, const char *address)
 {
     struct channel *channel = &target->channel;
@@ -196,7 +197,8 @@ static bool open_server(struct target *target, const char *address)
            (strcmp(leader, channel->address) == 0 ||
             address_list_find_address(&target->servers, leader) == NULL ||
             channel_open(channel, leader)) &&
-           (target->shard_count == 0 || channel_demand(channel, WORDS("KV.SPANSLOTS"), &reply));
+           (target->shard_count == 0 ? channel_call
+                                     : channel_demand)(channel, WORDS("KV.SPANSLOTS"), &reply);
 }
 
 static bool try_servers(struct target *target)

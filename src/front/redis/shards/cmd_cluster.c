@@ -2,6 +2,7 @@
 #include "base/amounts.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
+#include "front/redis/shards/slot_report.h"
 #include "front/redis/shards/topology.h"
 #include "shards/shards.h"
 
@@ -87,6 +88,7 @@ static void put_node_line(const struct front *front, unsigned number,
 static void cmd_cluster_nodes(const struct handler_call *call)
 {
     struct buf text = {0};
+    slot_report_asked(call);
     for (unsigned number = 0; number < topology_count(call->front); number++) {
         struct topology_shard shard;
         topology_describe(call->front, number, &shard);
@@ -189,6 +191,7 @@ static size_t count_ranges(const struct front *front, unsigned number)
 
 static void cmd_cluster_slots(const struct handler_call *call)
 {
+    slot_report_asked(call);
     if (!check_primary(call)) {
         return;
     }
@@ -231,6 +234,7 @@ static void put_shard(const struct handler_call *call, unsigned number)
 
 static void cmd_cluster_shards(const struct handler_call *call)
 {
+    slot_report_asked(call);
     if (!check_primary(call)) {
         return;
     }

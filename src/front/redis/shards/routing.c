@@ -1,9 +1,13 @@
 /*
  * Sends the clients of a sharded cluster to the shard that owns their keys, as Redis Cluster does.
  * The check comes before a request is queued or executed, so MOVED means that nothing happened.
+ *
+ * With the setting check-slots, a cluster without shards makes the same checks. It has no
+ * directory, and slot_report_refuses decides whether a broken rule is an error.
  */
 #include "front/redis/execute.h"
 #include "front/redis/members.h"
+#include "front/redis/shards/slot_report.h"
 #include "shards/shards.h"
 #include "state/redis/request_slots.h"
 
@@ -59,11 +63,14 @@ static enum redis_taken check_keys(const struct handler_call *call)
     for (unsigned slot; request_slots_next(&slots, &slot); has_slot = true) {
         first = has_slot ? first : slot;
         spans |= slot != first;
-        if (foreign < 0 && shards->directory->owners[slot] != shards->number) {
+        if (foreign < 0 && shards->is_sharded &&
+            shards->directory->owners[slot] != shards->number) {
             foreign = (int)slot;
         }
     }
-    if (spans && !redis->may_span_slots) {
+    const enum slot_problem problem =
+        redis->mode == REDIS_MODE_MULTI ? SLOT_CROSS_TRANSACTION : SLOT_CROSS_REQUEST;
+    if (spans && !redis->may_span_slots && slot_report_refuses(call, problem)) {
         return WITH_ERROR(REDIS_REJECTED, call->writer,
                           "CROSSSLOT Keys in request don't hash to the same slot");
     }
@@ -94,7 +101,7 @@ static bool needs_shard(const struct command_row *row)
 /* A change of the users goes to shard 0 on its own: submit.c. */
 static enum redis_taken check_change(const struct handler_call *call)
 {
-    if (call->redis->mode == REDIS_MODE_MULTI) {
+    if (call->redis->mode == REDIS_MODE_MULTI && slot_report_refuses(call, SLOT_SHARED_CHANGE)) {
         return WITH_ERROR(REDIS_REJECTED, call->writer,
                           "ERR with shards, users and settings cannot change in a transaction: "
                           "send the command on its own");
@@ -105,7 +112,7 @@ static enum redis_taken check_change(const struct handler_call *call)
 static enum redis_taken check_local(const struct handler_call *call)
 {
     const struct shards *shards = call->front->shards;
-    if (strcmp(call->row->group, "sentinel") == 0) {
+    if (strcmp(call->row->group, "sentinel") == 0 && slot_report_refuses(call, SLOT_SENTINEL)) {
         return WITH_ERROR(REDIS_REJECTED, call->writer,
                           "ERR Sentinel does not work with shards: use a Redis Cluster client");
     }
@@ -120,7 +127,10 @@ static enum redis_taken before(struct handler_call *call)
 {
     const struct shards *shards = call->front->shards;
     if (!shards->is_sharded) {
-        return REDIS_NOT_HANDLED;
+        if (slot_check_mode(call->front) == SLOT_CHECK_OFF) {
+            return REDIS_NOT_HANDLED;
+        }
+        slot_report_begin(call);
     }
     if (shards->obstacle != NULL && needs_shard(call->row)) {
         return wait_or_refuse(call);
@@ -136,7 +146,8 @@ static enum redis_taken before(struct handler_call *call)
 
 static bool watches(const struct redis_connection *redis)
 {
-    return redis->connection->front->shards->is_sharded;
+    const struct front *front = redis->connection->front;
+    return front->shards->is_sharded || slot_check_mode(front) != SLOT_CHECK_OFF;
 }
 
 static void reset(struct client_connection *connection)
@@ -145,7 +156,7 @@ static void reset(struct client_connection *connection)
 }
 
 const struct redis_feature shard_routing_feature = {
-    .reset = reset, .watches = watches, .before = before};
+    .reset = reset, .watches = watches, .before = before, .taken = slot_report_taken};
 
 /* ---- rows ---- */
 

@@ -5,6 +5,7 @@
 #include "state/commands/admin/users.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
+#include "state/commands/shards/ownership.h"
 
 #include <stdio.h>
 
@@ -164,7 +165,7 @@ static bool parse_setting(struct store *store, struct slice name, struct slice v
 static bool name_change_stream(struct store *store, const char *name)
 {
     const char *problem =
-        store->map.shard.is_set && !stream_name_suits_shards(slice_of_string(name))
+        shard_rules_apply(&store->map) && !stream_name_suits_shards(slice_of_string(name))
             ? LOCAL_STREAM_RULE
             : changes_refuse_name(&store->map, slice_of_string(name));
     if (problem != NULL) {

@@ -31,8 +31,7 @@ bool shard_owns_command(struct store *store, const struct command *command, stru
     return true;
 }
 
-/* Whether all keys that a pattern can name are in the slot of `key`. */
-static bool stays_in_slot(struct slice pattern, struct slice key)
+bool pattern_stays_in_slot(struct slice pattern, struct slice key)
 {
     const uint8_t *star = pattern.size == 0 ? NULL : memchr(pattern.data, '*', pattern.size);
     const struct slice tag = key_hash_tag(pattern);
@@ -43,12 +42,12 @@ static bool stays_in_slot(struct slice pattern, struct slice key)
 bool shard_admits_patterns(struct store *store, struct slice key, struct slice by,
                            struct slice gets)
 {
-    if (!store->map.shard.is_set || map_selected(&store->map) != 0) {
+    if (!shard_rules_apply(&store->map) || map_selected(&store->map) != 0) {
         return true;
     }
-    bool stays = stays_in_slot(by, key);
+    bool stays = pattern_stays_in_slot(by, key);
     for (struct reader patterns = reader_of(gets); patterns.left > 0;) {
-        stays = stays_in_slot(reader_sized(&patterns), key) && stays;
+        stays = pattern_stays_in_slot(reader_sized(&patterns), key) && stays;
     }
     return stays || fail(store, "ERR with shards, the patterns of SORT need the hash tag of its "
                                 "key before their *, as in {user1}:weight_*");

@@ -20,6 +20,15 @@ static inline bool shard_admits(struct store *store, const struct command *comma
            shard_owns_command(store, command, reply);
 }
 
+/* Whether the commands that cannot work with shards are refused. */
+static inline bool shard_rules_apply(const struct map *map)
+{
+    return map->shard.is_set || map->settings[SETTING_CHECK_SLOTS].number == SLOT_CHECK_ENFORCE;
+}
+
+/* Whether all keys that a pattern of SORT can name are in the slot of `key`. */
+bool pattern_stays_in_slot(struct slice pattern, struct slice key);
+
 /* Checks the patterns of a SORT, which name keys that its row does not know. `gets` has each with
  * its size. Returns false after it has put an error. */
 bool shard_admits_patterns(struct store *store, struct slice key, struct slice by,
