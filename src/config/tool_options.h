@@ -73,7 +73,7 @@ OPTION(TTL, "ttl", OPTION_MS, "MS", OWNER_PUT | OWNER_PUT_IF,
 OPTION(IF_ABSENT, "if-absent", OPTION_FLAG, NULL, OWNER_PUT,
     .help = "Store the value only if the key does not exist.")
 
-OPTION(DRY_RUN, "dry-run", OPTION_FLAG, NULL, OWNER_MEMBER | OWNER_QUARANTINE,
+OPTION(DRY_RUN, "dry-run", OPTION_FLAG, NULL, OWNER_MEMBER | OWNER_QUARANTINE | OWNER_SHARD,
     .help = "Show how the change would affect the quorum, without making it.",
     .other_owners = OWNER_QUARANTINE,
     .other_help = "Show which entries would be voided and what could be lost, and change nothing.")
@@ -92,7 +92,8 @@ OPTION(EVEN_IF_APPLIED, "even-if-applied", OPTION_FLAG, NULL, OWNER_QUARANTINE,
 OPTION(FORCE, "force", OPTION_FLAG, NULL,
     OWNER_MEMBER | OWNER_BACKUP | OWNER_EXPORT | OWNER_MIGRATE | OWNER_REWIND | OWNER_SHARD,
     .help = "Make the change even if the cluster would lose its quorum, if a shard would lose its "
-            "keys, or if a migration's rollback would lose writes or cannot copy some users.",
+            "keys, if a machine would be too small or have two members of a shard, or if a "
+            "migration's rollback would lose writes or cannot copy some users.",
     .other_owners = OWNER_BACKUP | OWNER_EXPORT | OWNER_REWIND,
     .other_help = "Overwrite an existing file.")
 

@@ -1,11 +1,13 @@
 # Sharded clusters of real servers.
 foreach file : [
     'test_backup.py',
+    'test_check_slots.py',
     'test_console.py',
     'test_health.py',
     'test_history.py',
     'test_init.py',
     'test_migration.py',
+    'test_move.py',
     'test_routing.py',
     'test_shell.py',
     'test_supervisor.py',

@@ -37,7 +37,7 @@ FOR_TOOLS = [
     "state/rdb", "state/tree", "state/types", "state/values", "storage", "io/address.h",
     "io/background_thread.h", "io/crash.h", "io/io.h", "io/request_file.h", "io/tls.h",
     "io/tls_check.h", "kvapp/raft.h", "state/scripts/library.h", "state/search",
-    "state/redis/syntax.h",
+    "state/redis/slot_problems.h", "state/redis/syntax.h",
     "state/redis/command_table.h"]
 HISTORY_USERS = ["tools/inspect", "tools/recovery", "tools/rewind", "tools/undo"]
 

@@ -484,14 +484,17 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "shard",
-        .arguments = "list|assemble",
-        .help = "Show the shards, or give new or restored shards their hash slots",
-        .details = "    shard list       each shard's slots, keys, memory, leader and members\n"
-                   "    shard assemble   assigns the slots; --cluster must list every shard\n"
-                   "status, health, config, upgrade and similar commands cover all shards. With "
-                   "--shard N, any command applies to that shard only.",
+        .arguments = "list|assemble|check|move ...",
+        .help = "Show, assemble and move shards, or check whether applications are ready",
+        .details =
+            "    shard list           each shard's slots, keys, memory, load and members\n"
+            "    shard assemble       assigns the slots; --cluster must list every shard\n"
+            "    shard check [reset]  what would fail with shards, as check-slots counts it\n"
+            "    shard move N FROM TO moves the member of shard N to another host\n"
+            "status, health, config, upgrade and similar commands cover all shards. With "
+            "--shard N, any command applies to that shard only.",
         .arguments_min = 1,
-        .arguments_max = 1,
+        .arguments_max = 4,
         .has_subcommands = true,
         .options = OWNER_SHARD,
         .run = commands_shard,

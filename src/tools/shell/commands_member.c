@@ -50,18 +50,24 @@ static bool has_flag(const struct cli_call *call, enum option_id id)
     return options_number(call->options, id) != 0;
 }
 
+struct flags {
+    bool dry_run;
+    bool force;
+};
+
+static struct flags flags_of(const struct cli_call *call)
+{
+    return (struct flags){has_flag(call, OPTION_DRY_RUN), has_flag(call, OPTION_FORCE)};
+}
+
 /* ---- changes ---- */
 
 /* Makes one change of the membership and prints its result or its plan. */
-static enum exit_status change(struct cli *cli, const struct cli_call *call,
-                               const struct kvapp_edit *edits, size_t count)
+static enum exit_status change(struct cli *cli, struct flags flags, const struct kvapp_edit *edits,
+                               size_t count)
 {
     const struct kvapp_change change = {
-        .edits = edits,
-        .edit_count = count,
-        .dry_run = has_flag(call, OPTION_DRY_RUN),
-        .force = has_flag(call, OPTION_FORCE),
-    };
+        .edits = edits, .edit_count = count, .dry_run = flags.dry_run, .force = flags.force};
     struct kvapp_change_result result;
     int status = kvapp_change(cli->client, &change, &result);
     bool shows_plan = result.has_plan && (status == 0 || !cli->output.json);
@@ -81,13 +87,12 @@ static enum exit_status change(struct cli *cli, const struct cli_call *call,
 }
 
 /* Makes a change that adds or moves the member, and prints how to start it. */
-static enum exit_status change_and_advise(struct cli *cli, const struct cli_call *call,
+static enum exit_status change_and_advise(struct cli *cli, struct flags flags,
                                           struct new_member *new, const struct kvapp_edit *edits,
                                           size_t count)
 {
-    const enum exit_status exit_status = count == 0 ? EXIT_DONE : change(cli, call, edits, count);
-    return exit_status != EXIT_DONE || has_flag(call, OPTION_DRY_RUN) ? exit_status
-                                                                      : new_member_advise(cli, new);
+    const enum exit_status exit_status = count == 0 ? EXIT_DONE : change(cli, flags, edits, count);
+    return exit_status != EXIT_DONE || flags.dry_run ? exit_status : new_member_advise(cli, new);
 }
 
 static enum exit_status run_add(struct cli *cli, const struct cli_call *call)
@@ -106,7 +111,7 @@ static enum exit_status run_add(struct cli *cli, const struct cli_call *call)
         member_output_changed(&cli->output, &new.peers);
     }
     if (exit_status == EXIT_DONE) {
-        exit_status = change_and_advise(cli, call, &new, &edit, new.is_added ? 0 : 1);
+        exit_status = change_and_advise(cli, flags_of(call), &new, &edit, new.is_added ? 0 : 1);
     }
     new_member_done(&new);
     return exit_status;
@@ -119,7 +124,7 @@ static enum exit_status run_one(struct cli *cli, const struct cli_call *call,
     if (!commands_member_parse_id(cli, call->arguments[1], &edit.id)) {
         return EXIT_USAGE;
     }
-    return change(cli, call, &edit, 1);
+    return change(cli, flags_of(call), &edit, 1);
 }
 
 static enum exit_status run_remove(struct cli *cli, const struct cli_call *call)
@@ -140,7 +145,7 @@ static enum exit_status run_move(struct cli *cli, const struct cli_call *call)
         return EXIT_USAGE;
     }
     if (!new_member_has_directory(cli)) {
-        return change(cli, call, &edit, 1);
+        return change(cli, flags_of(call), &edit, 1);
     }
     /* The server's file has its old address and certificate. */
     char error[OPTIONS_ERROR_SIZE];
@@ -153,7 +158,7 @@ static enum exit_status run_move(struct cli *cli, const struct cli_call *call)
     edit.address = moved.member.address;
     enum exit_status exit_status = new_member_prepare(cli, &moved);
     if (exit_status == EXIT_DONE) {
-        exit_status = change_and_advise(cli, call, &moved, &edit, 1);
+        exit_status = change_and_advise(cli, flags_of(call), &moved, &edit, 1);
     }
     new_member_done(&moved);
     return exit_status;
@@ -173,7 +178,7 @@ static enum exit_status run_move_list(struct cli *cli, const struct cli_call *ca
         edits[i] = (struct kvapp_edit){
             .kind = KVAPP_MOVE, .id = moved.at[i].id, .address = moved.at[i].address};
     }
-    return change(cli, call, edits, moved.count);
+    return change(cli, flags_of(call), edits, moved.count);
 }
 
 static enum exit_status run_list(struct cli *cli, const struct cli_call *call)
@@ -364,7 +369,7 @@ static bool needs_no_wait(const struct new_member *new)
 }
 
 /* The leader later promotes the new member, unless it replaces a permanent learner. */
-static enum exit_status swap(struct cli *cli, const struct cli_call *call, struct new_member *new)
+static enum exit_status swap(struct cli *cli, struct flags flags, struct new_member *new)
 {
     const struct kvapp_peer *old = member_output_find(&new->peers, new->leaving);
     const struct kvapp_edit edits[] = {
@@ -373,12 +378,12 @@ static enum exit_status swap(struct cli *cli, const struct cli_call *call, struc
          .id = new->member.id,
          .address = new->member.address},
     };
-    return change_and_advise(cli, call, new, edits, 2);
+    return change_and_advise(cli, flags, new, edits, 2);
 }
 
 /* The old member is gone, and the address has a member. Succeeds only if that can be the result of
  * the same command. */
-static enum exit_status repeat(struct cli *cli, const struct cli_call *call, struct new_member *new)
+static enum exit_status repeat(struct cli *cli, struct flags flags, struct new_member *new)
 {
     const struct kvapp_peer *there = member_output_find(&new->peers, new->member.id);
     if (there->keep_learner || (there->incarnation != 0 && !there->connected)) {
@@ -389,11 +394,10 @@ static enum exit_status repeat(struct cli *cli, const struct cli_call *call, str
                                 : "down: to replace it, specify its id");
     }
     member_output_changed(&cli->output, &new->peers);
-    return change_and_advise(cli, call, new, NULL, 0);
+    return change_and_advise(cli, flags, new, NULL, 0);
 }
 
-static enum exit_status replace(struct cli *cli, const struct cli_call *call,
-                                struct new_member *successor)
+static enum exit_status replace(struct cli *cli, struct flags flags, struct new_member *successor)
 {
     const struct kvapp_peers peers = successor->peers;
     const struct listed_member *new = &successor->member;
@@ -419,7 +423,7 @@ static enum exit_status replace(struct cli *cli, const struct cli_call *call,
         member_output_changed(&cli->output, &peers);
         return EXIT_DONE;
     }
-    if (has_flag(call, OPTION_DRY_RUN)) {
+    if (flags.dry_run) {
         return plan_replacement(cli, &peers, old, new);
     }
     enum exit_status exit_status = EXIT_DONE;
@@ -429,14 +433,29 @@ static enum exit_status replace(struct cli *cli, const struct cli_call *call,
     if (exit_status == EXIT_DONE && (there == NULL || successor->has_chosen_id)) {
         exit_status = new_member_advise(cli, successor);
     }
-    if (exit_status == EXIT_DONE && !has_flag(call, OPTION_FORCE)) {
+    if (exit_status == EXIT_DONE && !flags.force) {
         exit_status = wait_for(cli, successor);
     }
     if (exit_status != EXIT_DONE) {
         return exit_status;
     }
     size_t count = edits_left(&peers, old, new, edits);
-    return change(cli, call, edits, count);
+    return change(cli, flags, edits, count);
+}
+
+static enum exit_status choose_replacement(struct cli *cli, struct flags flags,
+                                           struct new_member *new)
+{
+    if (needs_no_wait(new)) {
+        return swap(cli, flags, new);
+    }
+    const bool is_gone = member_output_find(&new->peers, new->leaving) == NULL;
+    return is_gone && new->is_added ? repeat(cli, flags, new) : replace(cli, flags, new);
+}
+
+enum exit_status commands_member_replace(struct cli *cli, struct new_member *new)
+{
+    return choose_replacement(cli, (struct flags){0}, new);
 }
 
 static enum exit_status run_replace(struct cli *cli, const struct cli_call *call)
@@ -452,10 +471,7 @@ static enum exit_status run_replace(struct cli *cli, const struct cli_call *call
     }
     enum exit_status exit_status = new_member_prepare(cli, &new);
     if (exit_status == EXIT_DONE) {
-        const bool is_gone = member_output_find(&new.peers, new.leaving) == NULL;
-        exit_status = needs_no_wait(&new)      ? swap(cli, call, &new)
-                      : new.is_added &&is_gone ? repeat(cli, call, &new)
-                                               : replace(cli, call, &new);
+        exit_status = choose_replacement(cli, flags_of(call), &new);
     }
     new_member_done(&new);
     return exit_status;

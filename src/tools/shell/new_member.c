@@ -136,6 +136,10 @@ static void choose_id(struct new_member *new)
         }
         highest = peer->id > highest && peer->id <= CHOSEN_ID_MAX ? peer->id : highest;
     }
+    if (!new->has_directory) {
+        new->member.id = highest + 1;
+        return;
+    }
     if (new->directory.has_shard) {
         new->member.id =
             larger(highest, machine_files_highest_id(&new->directory, CHOSEN_ID_MAX)) + 1;
@@ -183,8 +187,7 @@ static enum exit_status open_directory(struct cli *cli, struct new_member *new, 
     return EXIT_DONE;
 }
 
-/* Only the leader knows which members are dead, so `needs_leader` waits for an election. */
-static int get_members(struct cli *cli, bool needs_leader, struct kvapp_peers *ret_peers)
+int new_member_get_members(struct cli *cli, bool needs_leader, struct kvapp_peers *ret_peers)
 {
     const uint64_t deadline_ns = clock_now_ns() + cli->timeout_ms * 1000000ULL;
     int status = kvapp_members(cli->client, ret_peers);
@@ -225,9 +228,16 @@ static bool is_witness_in_file(const struct new_member *new, const struct kvapp_
 static void inherit_priority(struct new_member *new)
 {
     const struct kvapp_peer *old = member_output_find(&new->peers, new->leaving);
-    struct config_file *file = old == NULL ? NULL : read_file_of(new, old);
-    option_set_put(&new->options, OPTION_PRIORITY,
-                   file == NULL ? NULL : (const char *)file->settings[OPTION_PRIORITY].text.data);
+    struct config_file *file = old == NULL || !new->has_directory ? NULL : read_file_of(new, old);
+    char running[16];
+    const char *priority = NULL;
+    if (file != NULL) {
+        priority = (const char *)file->settings[OPTION_PRIORITY].text.data;
+    } else if (old != NULL && old->connected && !old->witness) {
+        (void)snprintf(running, sizeof running, "%u", old->priority);
+        priority = strcmp(running, option_table[OPTION_PRIORITY].initial) == 0 ? NULL : running;
+    }
+    option_set_put(&new->options, OPTION_PRIORITY, priority);
     config_file_free(file);
 }
 
@@ -252,12 +262,15 @@ static bool replaces_witness(const struct new_member *new)
 enum exit_status new_member_prepare(struct cli *cli, struct new_member *new)
 {
     char path[CLUSTER_PATH_SIZE];
-    int status = get_members(cli, new->member.id == 0, &new->peers);
+    int status = new_member_get_members(cli, new->member.id == 0, &new->peers);
     if (status != 0) {
         return cli_show_error(cli, status);
     }
     new->has_directory = cluster_directory_find(cli_config_path(cli), path);
     if (!new->has_directory) {
+        if (new->member.id == 0) {
+            choose_id(new);
+        }
         return EXIT_DONE;
     }
     char file[CLUSTER_FILE_SIZE];
@@ -479,6 +492,9 @@ enum exit_status new_member_advise(struct cli *cli, struct new_member *new)
                   "ones, especially tls-clients and audit\n",
                   kvapp_client_error(cli->client));
     }
+    if (!new->has_directory &&new->needs_section) {
+        inherit_priority(new);
+    }
     if (!new->is_witness && replaces_witness(new)) {
         new->is_witness = true;
         buf_print(&new->notes,
@@ -493,6 +509,10 @@ enum exit_status new_member_advise(struct cli *cli, struct new_member *new)
     if (new->has_directory) {
         return (new->directory.has_shard ? write_section : write_file)(cli, new, &peers, has_data);
     }
-    start_advice_print(cli, new, has_data);
+    if (new->needs_section) {
+        start_advice_print_section(cli, new);
+    } else {
+        start_advice_print(cli, new, has_data);
+    }
     return EXIT_DONE;
 }

@@ -9,11 +9,13 @@
 #include "tools/setup/cluster_directory.h"
 #include "tools/shell/commands.h"
 
-/* The caller sets the first three fields, and leaves the others zero. */
+/* The caller sets the first four fields, and leaves the others zero. If it has found the member of
+ * an earlier run, it also sets `has_chosen_id` and `is_added`. */
 struct new_member {
-    struct listed_member member; /* An id of 0 asks for an unused one, and needs the directory. */
+    struct listed_member member; /* An id of 0 asks for an unused one. */
     uint64_t leaving;            /* the member that it replaces, or 0 */
     bool is_witness;             /* The successor of a witness becomes one in any case. */
+    bool needs_section;          /* Without the directory, print a section for a machine's file. */
     struct kvapp_peers peers;    /* before the change */
     bool has_chosen_id;
     bool is_added; /* A member with this id and address exists: this is a rerun. */
@@ -33,6 +35,9 @@ bool new_member_check_address(struct cli *cli, const char *address);
 
 /* Parses "4=host:port". Without "4=", the port is optional and the id is 0. */
 bool new_member_parse(struct cli *cli, struct slice word, struct listed_member *ret_member);
+
+/* Only the leader knows which members are dead, so `needs_leader` waits for an election. */
+int new_member_get_members(struct cli *cli, bool needs_leader, struct kvapp_peers *ret_peers);
 
 /* Runs all steps that can fail, before the membership changes. Prints an error on failure. Call
  * new_member_done even after a failure. */

@@ -61,12 +61,11 @@ static void print_command(FILE *out, struct new_member *new, bool has_data)
     buf_done(&flags);
 }
 
-static void print_service_lines(FILE *out, const struct new_member *new)
+static void print_lines(FILE *out, const struct new_member *new)
 {
     struct buf text = {0};
     option_set_write_lines(&new->options, &text);
     buf_put_u8(&text, '\0');
-    (void)fputs("As a service, it needs these lines in /etc/kvapp/kvapp.conf instead:\n", out);
     for (const char *at = (const char *)text.data; *at != '\0'; at += strcspn(at, "\n") + 1) {
         (void)fprintf(out, "    %.*s\n", (int)strcspn(at, "\n"), at);
     }
@@ -103,7 +102,8 @@ void start_advice_print(struct cli *cli, struct new_member *new, bool has_data)
     if (has_tls) {
         put_certificate_files(new, "/etc/kvapp");
     }
-    print_service_lines(out, new);
+    (void)fputs("As a service, it needs these lines in /etc/kvapp/kvapp.conf instead:\n", out);
+    print_lines(out, new);
     if (has_data) {
         (void)fputs(
             "If it is already running, the cluster rejects it because its data directory is "
@@ -111,4 +111,25 @@ void start_advice_print(struct cli *cli, struct new_member *new, bool has_data)
             out);
     }
     free(certificates);
+}
+
+void start_advice_print_section(struct cli *cli, struct new_member *new)
+{
+    char host[ADDRESS_SIZE_MAX];
+    FILE *out = cli->output.out;
+    address_host(new->member.address, host);
+    (void)fprintf(out,
+                  "\nAdd this section to the file on %s, and start or reload kvapp there:\n\n    "
+                  "[shard %u]\n",
+                  host, cli->connection->options.shard);
+    option_set_put(&new->options, OPTION_SHARD, NULL);
+    print_lines(out, new);
+    if (cli->connection->options.tls || new->options.at[OPTION_TLS] != NULL) {
+        (void)fputs(
+            "\nA new machine also needs tls-ca, tls-cert and tls-key before the first section. "
+            "Create\nits certificate where the CA's key is:\n\n    kvapp cert --cluster",
+            out);
+        shell_quote_print(out, new->member.address);
+        (void)fputc('\n', out);
+    }
 }

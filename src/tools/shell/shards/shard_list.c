@@ -1,14 +1,17 @@
 #include "tools/shell/shards/shard_list.h"
 
+#include "base/memory.h"
 #include "client/shards.h"
 #include "tools/common/text_table.h"
 #include "tools/shell/shards/scope.h"
+#include "tools/shell/status/info.h"
 #include "tools/shell/status/overview.h"
 #include "tools/shell/status/status.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
-enum { STATUS_WAIT_MS = 1000, COLUMN_COUNT = 7 };
+enum { STATUS_WAIT_MS = 1000, COLUMN_COUNT = 9 };
 
 enum state { SERVING, UNASSEMBLED, NO_LEADER, UNREACHABLE };
 
@@ -31,9 +34,28 @@ struct shard {
     const struct kvapp_member *newest; /* the data member that has applied most, or NULL */
     struct overview overview;          /* of that member */
     uint64_t keys;
+    bool has_load;
+    uint64_t commands_per_s; /* at all members, because followers serve clients too */
+    bool has_cpu;
+    uint64_t cpu_percent; /* of the leader's main thread */
 };
 
 /* ---- asking ---- */
+
+static void ask_for_load(struct cli *cli, const struct kvapp_member *member, struct shard *shard)
+{
+    struct redis_link *link = redis_link_new(cli->client, member->address, STATUS_WAIT_MS);
+    struct kvapp_reply info;
+    if (info_ask(link, "stats", &info) && info_text(&info, "kvapp_commands_per_sec").size > 0) {
+        shard->has_load = true;
+        shard->commands_per_s += info_number(&info, "kvapp_commands_per_sec");
+        if (member == shard->leader) {
+            shard->has_cpu = true;
+            shard->cpu_percent = info_number(&info, "kvapp_main_thread_cpu_percent");
+        }
+    }
+    redis_link_free(link);
+}
 
 /* cli->client is the shard's. */
 static void ask(struct cli *cli, struct shard *shard)
@@ -48,6 +70,9 @@ static void ask(struct cli *cli, struct shard *shard)
         }
         shard->state = NO_LEADER;
         shard->leader = leader != 0 && member->id == leader ? member : shard->leader;
+        if (!member->witness) {
+            ask_for_load(cli, member, shard);
+        }
         if (!member->witness &&
             (shard->newest == NULL || member->applied_index > shard->newest->applied_index)) {
             shard->newest = member;
@@ -65,6 +90,53 @@ static void ask(struct cli *cli, struct shard *shard)
                                                                  : UNREACHABLE;
         free(report.directory);
     }
+}
+
+static bool has_all_members(const struct shard *shard, const struct shard_row *row)
+{
+    size_t found = 0;
+    for (size_t i = 0; i < shard->member_count; i++) {
+        const struct kvapp_member *member = &shard->members[i];
+        const struct shard_member *known = shard_row_member(row, member->id);
+        found +=
+            known != NULL && (member->reachable || strcmp(known->address, member->address) == 0);
+    }
+    return found == row->member_count && found == shard->member_count;
+}
+
+/* --cluster may list only some members of a shard, former ones, or none with their ids. It still
+ * comes first, because the directory's addresses may be unreachable from here. Returns the better
+ * description, and frees the other one. */
+static struct shard *ask_directory_members(struct cli *cli, struct shard *listed)
+{
+    struct kvapp_client *const root = cli->client;
+    const struct shard_directory *directory = shard_known_directory(root);
+    if (listed->state == UNASSEMBLED || !shard_directory_is_confirmed(root) ||
+        listed->number >= directory->count ||
+        has_all_members(listed, &directory->rows[listed->number])) {
+        return listed;
+    }
+    struct buf members = {0};
+    shard_row_put_cluster(&directory->rows[listed->number], &members);
+    const struct kvapp_client_options options = {
+        .cluster = (const char *)members.data,
+        .timeout_ms = cli->timeout_ms,
+        .client_port_offset = directory->rows[listed->number].client_port_offset,
+        .share_loop_with = root,
+        .has_shard = true,
+        .shard = listed->number,
+    };
+    struct shard *known = memory_new(1, sizeof *known);
+    *known = (struct shard){.number = listed->number, .state = UNREACHABLE};
+    if (kvapp_client_new(&options, &cli->client) == 0) {
+        ask(cli, known);
+        kvapp_client_free(cli->client);
+    }
+    cli->client = root;
+    buf_done(&members);
+    const bool is_better = known->state != UNASSEMBLED && known->state <= listed->state;
+    free(is_better ? listed : known);
+    return is_better ? known : listed;
 }
 
 /* ---- printing ---- */
@@ -108,6 +180,14 @@ static void add_row(const struct cli *cli, const struct shard *shard, struct tex
                    !shard->overview.has_info
                        ? "-"
                        : overview_describe_size(shard->overview.numbers[OVERVIEW_MEMORY], size));
+    if (shard->has_load) {
+        buf_print(&text, "%" PRIu64, shard->commands_per_s);
+    }
+    add_list(table, &text);
+    if (shard->has_cpu) {
+        buf_print(&text, "%" PRIu64 "%%", shard->cpu_percent);
+    }
+    add_list(table, &text);
     text_table_add(table, shard->leader == NULL ? "-" : shard->leader->address);
     for (size_t i = 0; i < shard->member_count; i++) {
         const struct kvapp_member *member = &shard->members[i];
@@ -140,21 +220,24 @@ static json_t *shard_json(const struct cli *cli, const struct shard *shard)
                              member->reachable ? json_boolean(member->witness) : json_null()));
     }
     return json_pack(
-        "{s:i, s:s, s:o, s:o, s:o, s:o, s:o}", "shard", (int)shard->number, "state",
+        "{s:i, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "shard", (int)shard->number, "state",
         states[shard->state].name, "slots", slots, "leader",
         shard->leader == NULL ? json_null() : json_integer((json_int_t)shard->leader->id),
         "members", members, "keys", number_or_null(shard->newest != NULL, shard->keys),
         "memory_bytes",
-        number_or_null(shard->overview.has_info, shard->overview.numbers[OVERVIEW_MEMORY]));
+        number_or_null(shard->overview.has_info, shard->overview.numbers[OVERVIEW_MEMORY]),
+        "commands_per_second", number_or_null(shard->has_load, shard->commands_per_s),
+        "leader_cpu_percent", number_or_null(shard->has_cpu, shard->cpu_percent));
 }
 
 /* ---- the command ---- */
 
 static enum exit_status list(struct cli *cli, unsigned first, size_t end)
 {
-    static const char *const titles[COLUMN_COUNT] = {"SHARD",  "STATE",  "SLOTS",  "KEYS",
-                                                     "MEMORY", "LEADER", "MEMBERS"};
-    static const bool is_number[COLUMN_COUNT] = {true, false, false, true, true, false, false};
+    static const char *const titles[COLUMN_COUNT] = {"SHARD", "STATE", "SLOTS",  "KEYS",   "MEMORY",
+                                                     "OPS/S", "CPU",   "LEADER", "MEMBERS"};
+    static const bool is_number[COLUMN_COUNT] = {true, false, false, true, true,
+                                                 true, true,  false, false};
     struct kvapp_client *const root = cli->client;
     struct text_table table;
     json_t *array = json_array();
@@ -162,17 +245,20 @@ static enum exit_status list(struct cli *cli, unsigned first, size_t end)
     struct buf problems = {0};
     text_table_init(&table, titles, is_number, COLUMN_COUNT);
     for (unsigned number = first; number < end; number++) {
-        struct shard shard = {.number = number, .state = UNREACHABLE};
+        struct shard *shard = memory_new(1, sizeof *shard);
+        *shard = (struct shard){.number = number, .state = UNREACHABLE};
         if (kvapp_shard_client(root, number, &cli->client) == 0) {
-            ask(cli, &shard);
+            ask(cli, shard);
         }
         cli->client = root;
-        if (shard.state == UNREACHABLE || shard.state == UNASSEMBLED) {
+        shard = ask_directory_members(cli, shard);
+        if (shard->state == UNREACHABLE || shard->state == UNASSEMBLED) {
             buf_print(&problems, "Shard %u: %s\n", number, kvapp_client_error(root));
         }
-        add_row(cli, &shard, &table);
-        output_add(array, shard_json(cli, &shard));
-        worst = states[shard.state].exit_status > worst ? states[shard.state].exit_status : worst;
+        add_row(cli, shard, &table);
+        output_add(array, shard_json(cli, shard));
+        worst = states[shard->state].exit_status > worst ? states[shard->state].exit_status : worst;
+        free(shard);
     }
     if (cli->output.json) {
         buf_done(&table.cells);

@@ -1,4 +1,4 @@
-/* The command `shard list`: a line for each shard, with its slots, members and size. */
+/* The command `shard list`: a line for each shard, with its slots, members, size and load. */
 #ifndef TOOLS_SHELL_SHARDS_SHARD_LIST_H
 #define TOOLS_SHELL_SHARDS_SHARD_LIST_H
 

@@ -1,0 +1,10 @@
+/* The command `shard check`: what would fail with shards, as all servers have counted it. */
+#ifndef TOOLS_SHELL_SHARDS_SHARD_CHECK_H
+#define TOOLS_SHELL_SHARDS_SHARD_CHECK_H
+
+#include "tools/shell/commands.h"
+
+/* With `resets`, the servers first forget their findings. */
+enum exit_status shard_check_run(struct cli *cli, bool resets);
+
+#endif

@@ -1,0 +1,272 @@
+"""The setting check-slots and `kvapp client shard check`, in a cluster without shards."""
+
+import json
+import sys
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+
+import native
+import resp
+from cluster import Cluster, Environment, Server
+from sharded_cluster import Shards
+from tap import case, expect, expect_equal, run, wait_until
+
+Requests = list[tuple[Any, ...]]
+TWO_KEYS = "redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])"
+
+
+def transaction(*requests: tuple[Any, ...]) -> Requests:
+    return [("MULTI",), *requests, ("EXEC",)]
+
+
+# The reason, the beginning of the reported command, and the requests. The keys b and f have
+# different slots, which belong to the same one of two shards.
+REFUSED: list[tuple[str, str, Requests]] = [
+    ("cross-slot", "mset", [("MSET", "b", 1, "f", 1)]),
+    ("cross-slot-transaction", "incr", transaction(("SET", "b", 1), ("INCR", "f"))),
+    ("cross-slot-script", "evalsha ", [("EVAL", "#!lua\n" + TWO_KEYS, 1, "b", "f")]),
+    ("no-cluster", "evalsha ", [("EVAL", "#!lua flags=no-cluster\nreturn 1", 0)]),
+    ("sort-pattern", "sort", [("SORT", "{b}list", "LIMIT", 0, 1, "BY", "weight_*")]),
+    ("sort-pattern", "evalsha ",
+     [("EVAL", "return redis.call('SORT', KEYS[1], 'GET', 'o_*')", 1, "{b}list")]),
+    ("swapdb", "swapdb", [("SWAPDB", 1, 0)]),
+    ("change-in-transaction", "acl|setuser", transaction(("ACL", "SETUSER", "u"))),
+    ("change-in-transaction", "config|set", transaction(("CONFIG", "SET", "lfu-log-factor", 9))),
+    ("sentinel", "sentinel|masters", [("SENTINEL", "MASTERS")]),
+]
+# These fail only with a second shard.
+COUNTED: list[tuple[str, str, Requests]] = [
+    ("undeclared-key", "evalsha ", [("EVAL", TWO_KEYS, 1, "b", "f")]),
+    ("undeclared-key", "evalsha ", [("EVAL_RO", "return redis.call('GET', 'b')", 0)]),
+    ("cross-slot-watch", "set", [("WATCH", "b"), *transaction(("SET", "f", 1))]),
+    ("cross-database", "move", [("MOVE", "b", 2)]),
+    ("cross-database", "copy", [("COPY", "b", "b", "DB", 3)]),
+    ("cross-database", "select", transaction(("GET", "b"), ("SELECT", 1))),
+    ("per-shard", "keys", [("KEYS", "*")]),
+    ("per-shard", "scan", [("SCAN", 0)]),
+    ("per-shard", "flushall", [("FLUSHALL",)]),
+]
+ORDINARY: Requests = [
+    ("SET", "b", 1), ("GET", "f"), ("MSET", "{u}1", 1, "{u}2", 2), ("WATCH", "{u}1"),
+    *transaction(("INCR", "{u}1"), ("INCR", "{u}2")), *transaction(("INCR", "b")),
+    ("WATCH", "b"), ("UNWATCH",), *transaction(("INCR", "f")),
+    ("EVAL", TWO_KEYS, 1, "{u}1", "{u}2"), ("EVAL", "#!lua\n" + TWO_KEYS, 1, "{u}1", "{u}2"),
+    ("SORT", "{u}list", "BY", "{u}w*", "GET", "#"), ("SORT", "list", "BY", "nosort"),
+    ("ACL", "SETUSER", "v"), ("CONFIG", "SET", "lfu-log-factor", 8), ("SWAPDB", 2, 3),
+    ("PUBLISH", "news", 1), ("SELECT", 1), ("MSET", "b", 1, "f", 2), ("KEYS", "*"),
+    ("MOVE", "b", 4), ("EVAL", TWO_KEYS, 1, "b", "f"), ("FLUSHDB",),
+]
+
+
+def start(env: Environment, mode: str, size: int = 1) -> Cluster:
+    cluster: Cluster = env.cluster(size)
+    cluster.wait_settled()
+    set_mode(cluster, mode)
+    return cluster
+
+
+def set_mode(cluster: Cluster, mode: str) -> None:
+    expect_equal(ask(cluster.wait_leader(), "CONFIG", "SET", "check-slots", mode), b"OK")
+    cluster.wait_equal()
+
+
+def ask(server: Server, *words: Any) -> Any:
+    return resp.ask(server.client_address, *words)
+
+
+def send(server: Server, requests: Requests, name: str = "app") -> list[Any]:
+    """Sends requests as a cluster client does, and returns the errors."""
+    with resp.Connection(server.client_address) as connection:
+        connection.pipeline([("CLIENT", "SETNAME", name), ("CLUSTER", "SLOTS")])
+        return [reply for reply in connection.pipeline(requests) if isinstance(reply, resp.Error)]
+
+
+def check(env: Environment, cluster: Cluster, status: int, *words: str) -> Any:
+    done = env.client(cluster, "--json", "shard", "check", *words)
+    expect_equal(done.returncode, status, done)
+    return json.loads(done.stdout)
+
+
+def counts(report: Any) -> list[tuple[str, str, int]]:
+    return [(one["reason"], one["name"], one["count"]) for one in report["findings"]]
+
+
+def expect_counted(env: Environment, cluster: Cluster, reason: str, command: str) -> None:
+    findings = check(env, cluster, int(reason != "per-shard"))["findings"]
+    expect_equal([(one["reason"], one["command"][:len(command)], one["user"], one["count"])
+                  for one in findings], [(reason, command, "default", 1)])
+    expect_equal(check(env, cluster, 0, "reset")["findings"], [])
+
+
+@case(timeout=90)
+def each_reason_is_counted_at_a_follower_and_the_request_still_works(env: Environment) -> None:
+    cluster = start(env, "count", 3)
+    for reason, command, requests in REFUSED + COUNTED:
+        expect_equal(send(cluster.followers()[0], requests), [], requests)
+        expect_counted(env, cluster, reason, command)
+
+
+@case(timeout=90)
+def enforce_gives_the_errors_of_a_sharded_cluster(env: Environment) -> None:
+    cluster = start(env, "enforce", 3)
+    shard = Shards(env, 2).start().servers[0]
+    follower = cluster.followers()[0]
+    for reason, command, requests in REFUSED:
+        errors = send(follower, requests)
+        expect(errors, "not refused", requests)
+        expect_equal(errors, send(shard, requests))
+        expect_counted(env, cluster, reason, command)
+    expect_equal(ask(follower, "MGET", "{b}1", "b"), [None, None])
+    rename = [("CONFIG", "SET", "changes-stream", "changes")]
+    expect_equal(send(follower, rename), send(shard, rename))
+    check(env, cluster, 0, "reset")
+    for reason, command, requests in COUNTED:
+        expect_equal(send(follower, requests), [], requests)
+        expect_counted(env, cluster, reason, command)
+
+
+@case()
+def ordinary_requests_pass_and_are_not_counted(env: Environment) -> None:
+    cluster = start(env, "count")
+    for mode, advice in ("count", "check-slots enforce"), ("enforce", "ready"):
+        set_mode(cluster, mode)
+        expect_equal(send(cluster.servers[0], ORDINARY), [])
+        expect_equal(env.client(cluster, "put", "k", "v").returncode, 0)
+        report = check(env, cluster, 0)
+        expect_equal((report["mode"], report["findings"], report["obstacles"]), (mode, [], []))
+        expect(advice in report["next"], "wrong advice", report)
+    expect(b"kvapp_slot_violations:0\r" in ask(cluster.servers[0], "INFO"), "something is counted")
+
+
+@case()
+def enforce_shows_cluster_mode_and_off_undoes_everything(env: Environment) -> None:
+    cluster = env.cluster(1, arguments=["--redis-mode", "standalone"])
+    server = cluster.servers[0]
+    for mode in "off", "enforce", "count", "enforce", "off":
+        set_mode(cluster, mode)
+        shown = b"cluster" if mode == "enforce" else b"standalone"
+        expect(b"redis_mode:" + shown in ask(server, "INFO"), "another mode in INFO", mode)
+        expect(shown in ask(server, "HELLO"), "another mode in HELLO", mode)
+        expect_equal([isinstance(ask(server, *words), resp.Error)
+                      for words in (("CLUSTER", "SLOTS"), ("MGET", "b", "f"))],
+                     [mode != "enforce", mode == "enforce"], mode)
+    expect(b"kvapp_slot_violations:3\r" in ask(server, "INFO"), "another count")
+    report = check(env, cluster, 1)
+    expect(report["findings"] == [] and "check-slots count" in report["next"], "", report)
+    expect(b"off, count, enforce" in ask(server, "CONFIG", "SET", "check-slots", "on"), "accepted")
+
+
+@case()
+def a_request_is_counted_once_even_if_it_waits_for_the_next_batch(env: Environment) -> None:
+    cluster = start(env, "off")
+    send(cluster.servers[0], [("CONFIG", "SET", "check-slots", "count"),
+                              *[("SET", "b", 1), ("KEYS", "*"), ("BLPOP", "x", "y", 0.001)] * 5])
+    expect_equal(counts(check(env, cluster, 1)),
+                 [("cross-slot", "app", 5), ("per-shard", "app", 5)])
+
+
+@case()
+def a_client_that_never_asks_any_server_for_the_slots_is_reported(env: Environment) -> None:
+    cluster = start(env, "off", 3)
+    first, second, _ = cluster.servers
+    send(first, [], "early")
+    send(first, [], "ioredis-cluster(refresher)")
+    set_mode(cluster, "count")
+    for name, host, database in (("early", 1, 0), ("any", 1, 0), ("plain", 2, 0), ("plain", 2, 0),
+                                 ("other", 2, 1)):
+        with resp.Connection(second.client_address, source=f"127.0.0.{host}") as connection:
+            connection.pipeline([("CLIENT", "SETNAME", name), ("SELECT", database),
+                                 ("CLIENT", "SETINFO", "LIB-NAME", "lib"), ("GET", "b"),
+                                 ("GET", "f")])
+    report = check(env, cluster, 1)
+    expect_equal([(one["reason"], one["name"], one["library"], one["host"], one["count"])
+                  for one in report["findings"]],
+                 [("plain-client", "plain", "lib", "127.0.0.2", 2)])
+    text = env.client(cluster, "shard", "check").stdout.decode()
+    expect(all(word in text for word in ("plain-client: ", "127.0.0.2", "Next: Fix")), text)
+
+
+@case()
+def native_batches_and_listings_are_counted_but_never_refused(env: Environment) -> None:
+    cluster = start(env, "enforce")
+    expect_equal(env.client(cluster, "mset", "{u}1", "1", "{u}2", "2").returncode, 0)
+    expect_equal(check(env, cluster, 0)["findings"], [])
+    expect_equal(env.client(cluster, "mset", "b", "1", "f", "2").returncode, 0)
+    with native.Connection(cluster.servers[0].client_address) as connection:
+        expect_equal(connection.ask(native.command(native.LIST, prefix=b"")).status, 0)
+    expect_equal([(one["reason"], one["library"]) for one in check(env, cluster, 1)["findings"]],
+                 [("cross-slot-batch", "native"), ("per-shard", "native")])
+
+
+@case()
+def the_number_of_findings_is_bounded_and_no_request_is_lost(env: Environment) -> None:
+    cluster = start(env, "count")
+    send(cluster.servers[0], [request for i in range(1500) for request in (
+        ("CLIENT", "SETNAME", f"client{i}"), ("CLUSTER", "SLOTS"), ("MGET", "b", "f"))])
+    findings = [one for one in check(env, cluster, 1)["findings"] if one["reason"] == "cross-slot"]
+    expect(len(findings) < 500 and findings[0]["command"] == "(others)", "", len(findings))
+    expect_equal(sum(one["count"] for one in findings), 1500)
+    expect(len(ask(cluster.servers[0], "KV.SLOTCHECK")[3]) < 1500, "all clients are remembered")
+
+
+@case()
+def a_change_stream_and_a_migration_are_obstacles(env: Environment) -> None:
+    cluster = start(env, "count")
+    server = cluster.servers[0]
+    expect_equal(ask(server, "CONFIG", "SET", "changes-stream", "changes"), b"OK")
+    expect_equal(["__shard__:" in one for one in check(env, cluster, 1)["obstacles"]], [True])
+    expect_equal(ask(server, "CONFIG", "SET", "changes-stream", "__shard__:changes"), b"OK")
+    check(env, cluster, 0)
+    expect_equal(send(server, [("KV.FOLLOW", "START", "link", "REDIS", "old:6379")]), [])
+    expect_equal(["migration" in one for one in check(env, cluster, 1)["obstacles"]], [True])
+
+
+@case(timeout=90)
+def the_setting_survives_a_failover_and_a_restart(env: Environment) -> None:
+    cluster = start(env, "enforce", 3)
+    leader = cluster.wait_leader()
+    for server in cluster.servers:
+        send(server, [("MGET", "b", "f")])
+    expect_equal(counts(check(env, cluster, 1)), [("cross-slot", "app", 3)])
+    expect_equal(env.client(cluster, "snapshot").returncode, 0)
+    leader.kill()
+    successor = cluster.wait_leader()
+    expect(send(successor, REFUSED[2][2]), "the script ran")
+    report = check(env, cluster, 3)
+    expect_equal((counts(report), [one["address"] for one in report["missing"]]),
+                 ([("cross-slot", "app", 2), ("cross-slot-script", "", 1)], [leader.address]))
+    for server in cluster.running:
+        server.kill()
+    cluster.start()
+    cluster.wait_equal()
+    expect_equal(check(env, cluster, 0)["mode"], "enforce")
+    expect_equal(ask(leader, "MGET", "b", "f").code, "CROSSSLOT")
+
+
+@case()
+def an_older_feature_level_refuses_the_setting(env: Environment) -> None:
+    cluster = env.cluster(3, start=False)
+    for server in cluster.servers[:2]:
+        server.start()  # Without the third member, the feature level stays low.
+    leader = cluster.wait_leader()
+    refusal = ask(leader, "CONFIG", "SET", "check-slots", "count")
+    expect(isinstance(refusal, resp.Error), "accepted", refusal)
+    expect_equal(refusal, ask(leader, "CONFIG", "SET", "json-empty-documents", "keep"))
+    expect_equal(ask(leader, "CONFIG", "SET", "check-slots", "off"), b"OK")
+    cluster.servers[2].start()
+    wait_until(lambda: ask(leader, "CONFIG", "SET", "check-slots", "count") == b"OK", 15, "is set")
+
+
+@case()
+def shards_ignore_the_setting(env: Environment) -> None:
+    shards = Shards(env, 2).start()
+    shards.succeed("config", "set", "check-slots", "count")
+    expect_equal(shards.ask(0, "MGET", "b", "f").code, "CROSSSLOT")
+    expect(b"has shards already" in shards.run("shard", "check").stderr, "no reason")
+    expect(b"Usage: kvapp client shard check" in shards.run("shard", "check", "x").stderr, "usage")
+
+
+if __name__ == "__main__":
+    run()

@@ -1,0 +1,248 @@
+"""`kvapp client shard move`, and the load and the members in `shard list`."""
+
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+
+import resp
+from cluster import Environment, environment_of
+from control_group import RESERVED_MIB
+from machines import Machines, sections_of
+from sharded_cluster import Shards
+from tap import case, expect, expect_equal, run, wait_until
+from workstation import WAIT_S
+
+
+class Move:
+    """A running `shard move`."""
+
+    def __init__(self, process: "subprocess.Popen[bytes]", log: Path) -> None:
+        self.process, self.log = process, log
+
+    def said(self) -> str:
+        return self.log.read_text(encoding="utf-8")
+
+    def end(self, status: int = 0) -> str:
+        expect_equal(self.process.wait(WAIT_S), status, self.said())
+        return self.said()
+
+
+@contextmanager
+def moving(env: Environment, words: list[str], variables: dict[str, str]) -> Iterator[Move]:
+    """Runs `kvapp client` until it waits for the new member."""
+    log = Path(env.folder, "move.log")
+    with open(log, "wb") as out, subprocess.Popen(
+            [env.binary, "client", *words], stdin=subprocess.DEVNULL, stdout=out, stderr=out,
+            env=environment_of(**variables)) as process:
+        move = Move(process, log)
+        try:
+            wait_until(lambda: "Waiting" in move.said() or process.poll() is not None, WAIT_S,
+                       "the command waits")
+            expect("Waiting" in move.said(), "it does not wait", move.said())
+            yield move
+        finally:
+            process.kill()
+
+
+def words_for(machines: Machines, shard: int, source: int, target: int) -> list[str]:
+    return ["shard", "move", str(shard), machines.host(source), machines.host(target)]
+
+
+def move_member(machines: Machines, shard: int, source: int, target: int) -> str:
+    with moving(machines.env, words_for(machines, shard, source, target),
+                machines.variables) as move:
+        if target in machines.servers and machines.servers[target].running:
+            machines.servers[target].process.send_signal(signal.SIGHUP)
+        else:
+            machines.boot(machines.servers.get(target) or machines.machine(target))
+        return move.end()
+
+
+def sections(machines: Machines, number: int) -> dict[int, dict[str, str]]:
+    found: dict[int, dict[str, str]] = sections_of(machines.text(f"server-{number}.conf"))
+    return found
+
+
+def files_of(machines: Machines) -> dict[Path, bytes]:
+    return {path: path.read_bytes() for path in machines.directory.glob("*.conf")}
+
+
+@case(timeout=200)
+def a_cluster_shrinks_to_one_machine_and_grows_again(env: Environment) -> None:
+    machines = Machines(env, 2)
+    machines.create(machines.host(1), "--http-port", "7500")
+    machines.bring_up(1)
+    machines.write_all("first")
+    said = move_member(machines, 1, 1, 2)
+    expect("Deleted its section" in said and "shard-1" in said, said)
+    expect_equal((list(sections(machines, 1)), list(sections(machines, 2))), ([0], [1]))
+    machines.run("config", "check", machines.file(1))
+    said = move_member(machines, 0, 1, 2)
+    expect("Stop and disable" in said and "revoke server 1" in said, said)
+    machines.servers[1].kill()
+    expect("Revoked 1 key" in machines.run("client", "revoke", "server", "1"), "not revoked")
+    machines.expect_all("first")
+    expect_equal({shard: (one["bind"], one["http-port"])
+                  for shard, one in sections(machines, 2).items()},
+                 {0: (machines.host(2) + ":8081", "7500"), 1: (machines.host(2) + ":8080", "7501")})
+    shutil.rmtree(machines.directory / "data-server-1")
+    move_member(machines, 1, 2, 1)
+    expect_equal([(shard, one["node-id"]) for shard, one in sections(machines, 1).items()],
+                 [(1, "3")])
+    expect("Retired" not in machines.text("server-1.conf"), "the file is still retired")
+    machines.expect_all("first")
+
+
+@case(timeout=200)
+def roles_and_priorities_move_also_from_a_dead_machine(env: Environment) -> None:
+    machines = Machines(env, 3)
+    machines.create(machines.host(1), machines.host(2), "--witness", machines.host(3))
+    machines.bring_up(1, 2, 3)
+    machines.write_all("first")
+    before = sections(machines, 2)
+    move_member(machines, 0, 2, 4)
+    machines.servers[2].kill()
+    for shard in 1, 2:
+        move_member(machines, shard, 2, 4)
+    for shard, section in sections(machines, 4).items():
+        expect_equal([section.get(name) for name in ("witness", "priority")],
+                     [before[shard].get(name) for name in ("witness", "priority")])
+        machines.await_voters(shard, [1, 3, 4])
+    machines.servers[1].kill()
+    machines.expect_all("first")
+
+
+@case(timeout=120)
+def an_interrupted_move_continues_and_a_finished_one_changes_nothing(env: Environment) -> None:
+    machines = Machines(env, 2)
+    machines.create(machines.host(1))
+    machines.bring_up(1)
+    machines.write_all("first")
+    words = words_for(machines, 1, 1, 2)
+    before = files_of(machines)
+    expect("would move" in machines.run("client", *words, "--dry-run"), "no plan")
+    expect_equal(files_of(machines), before)
+    for _ in range(2):
+        with moving(env, words, machines.variables) as move:
+            move.process.kill()
+        expect_equal([one["id"] for one in machines.members(1)["members"]], [1, 2])
+    machines.boot(machines.machine(2))
+    result = json.loads(machines.run("client", "--json", *words))
+    expect_equal((result["from"]["file"], result["to"]["file"], result["to"]["id"]),
+                 (str(machines.file(1)), str(machines.file(2)), 2))
+    after = files_of(machines)
+    machines.file(1).write_bytes(before[machines.file(1)])  # as if it had stopped before that step
+    expect("Deleted its section" in machines.run("client", *words), "the section is left")
+    expect("has no member on" in machines.run("client", *words), "no explanation")
+    expect_equal(files_of(machines), after)
+    machines.expect_all("first")
+
+
+@case(timeout=120)
+def mistakes_are_refused_and_change_nothing(env: Environment) -> None:
+    machines = Machines(env, 2)
+    machines.create(machines.host(1), machines.host(2))
+    machines.bring_up(1, 2)
+    first, second, other = map(machines.host, (1, 2, 3))
+    before = files_of(machines)
+    for words, status, reason in [
+            (["0", first, second], 1, "--force"),
+            (["0", other, machines.host(4)], 1, "members are"),
+            (["0", first, first], 1, "already"), (["2", first, other], 1, "no shard 2"),
+            (["x", first, other], 2, "number"), (["0", first], 2, "FROM-HOST TO-HOST"),
+            (["0", first, f"{second},{other}"], 2, "one host"),
+            (["0", first, second + ":8081", "--force"], 1, "share a port")]:
+        said = machines.run("client", "shard", "move", *words, status=status)
+        expect(reason in said, "another reason", words, said)
+    said = machines.run("client", "shard", "move", "0", first, second, "--force", "--dry-run")
+    expect(f"to {second}:8082 (node 3)" in said, said)
+    expect_equal((files_of(machines), len(machines.members(0)["members"])), (before, 2))
+    done = env.client(env.cluster(1), "shard", "move", "0", first, other)
+    expect(b"has no shards" in done.stderr, "another reason", done)
+
+
+@case(timeout=120)
+def a_machine_without_room_is_refused(env: Environment) -> None:
+    machines = Machines(env, 2)
+    machines.create(machines.host(1))
+    machines.bring_up(1)
+    small = machines.machine(2)
+    small.binary = str(Path(env.folder, "limited"))
+    Path(small.binary).write_text(f'#!/bin/sh\nulimit -d {(100 + RESERVED_MIB) << 10}\n'
+                                  f'exec "{env.binary}" "$@"\n', encoding="utf-8")
+    Path(small.binary).chmod(0o700)
+    move_member(machines, 1, 1, 2)
+    words = [*words_for(machines, 0, 1, 2), "--dry-run"]
+    machines.run("client", *words)
+    done = env.run("client", "put", machines.key_of(0), "--stdin", stdin=os.urandom(50 << 20),
+                   environment=machines.variables, timeout=WAIT_S)
+    expect_equal(done.returncode, 0, done.stderr)
+    said = machines.run("client", *words, status=1)
+    expect("would have room for" in said, said)
+    machines.run("client", *words, "--force")
+
+
+@case(timeout=90)
+def without_the_directory_the_section_is_printed(env: Environment) -> None:
+    shards = Shards(env, 2, arguments=["--priority", "5"]).start()
+    key, old = shards.key_of(1), shards.servers[1]
+    shards.succeed("put", key, "value")
+    address = f"127.0.0.2:{env.ports.take()}"
+    with moving(env, ["--cluster", shards.text, "shard", "move", "1", old.address, address],
+                {}) as move:
+        lines = re.findall(r"(?m)^    (.*)$", move.said())
+        expect(lines[0] == "[shard 1]" and "priority = 5" in lines, "another section", lines)
+        path = Path(env.folder, "new.conf")
+        path.write_text("\n".join(lines) + "\n", encoding="utf-8")
+        new = env.lone_server(["--config", str(path)])
+        new.start("--data-dir", new.data)
+        expect("delete the section [shard 1]" in move.end(), move.said())
+    old.expected_end = True
+
+    def has_moved() -> bool:
+        row = json.loads(shards.run("--json", "shard", "list").stdout)["shards"][1]
+        return (row["keys"], [member["address"] for member in row["members"]]) == (1, [address])
+
+    wait_until(has_moved, 10, "the list has only the new member")
+
+
+@case(timeout=90)
+def the_list_has_the_load_of_all_members_whatever_the_client_names(env: Environment) -> None:
+    shards = Shards(env, 2)
+    shards.clusters.append(env.cluster(3, [101, 102, 103], ["--shard", "2"], start=False))
+    shards.start()
+    key, large = shards.key_of(2), shards.clusters[2]
+    firsts = [cluster.servers[0].address for cluster in shards.clusters]
+
+    def listed(cluster: str) -> Any:
+        return json.loads(env.run("client", "--cluster", cluster, "--json", "shard", "list").stdout)
+
+    def shows_load() -> bool:
+        with resp.Connection(large.followers()[0].client_address) as connection:
+            connection.pipeline([("INCR", key)] * 5000)
+        loads = [one["commands_per_second"] for one in listed(shards.text)["shards"]]
+        return bool(loads[2] > 1000 and loads[0] + loads[1] < 100)
+
+    wait_until(shows_load, WAIT_S, "the load is in shard 2")
+    for cluster in shards.text, firsts[0], "/".join(firsts[:2]), "/".join(firsts):
+        rows = listed(cluster)["shards"]
+        expect_equal([[member["id"] for member in one["members"]] for one in rows],
+                     [[1], [1], [101, 102, 103]], cluster)
+        expect_equal((rows[2]["leader"], rows[2]["keys"]), (large.wait_leader().id, 1), cluster)
+        expect(all(0 <= one["leader_cpu_percent"] <= 100 for one in rows), "no CPU time", rows)
+    table = shards.succeed("shard", "list")
+    expect(re.search(r"OPS/S +CPU .*\n.* \d+ +\d+% ", table), "no columns for the load", table)
+
+
+if __name__ == "__main__":
+    run()
