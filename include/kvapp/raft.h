@@ -91,7 +91,10 @@ struct raft_member {
 
     /* These fields belong to the driver. The core stores them and treats a difference as a
      * membership change. */
-    bool witness;         /* it stores the log, but not the state */
+    bool witness; /* it stores the log, but not the state */
+    /* If not 0, this permanent learner is a new server of a split, and will vote in the shard with
+     * this number. */
+    uint8_t child;
     uint64_t incarnation; /* the random id of its data directory; 0: not known yet */
     char address[RAFT_ADDRESS_SIZE];
 };
@@ -200,6 +203,18 @@ enum raft_event_type {
      * committed up to an entry. The term in which it learned that must be durable. */
     RAFT_COMMIT_RECALLED,
     RAFT_HEARTBEAT_ASKED, /* send heartbeats now, so that the followers learn the commit index */
+    RAFT_CUT,             /* the new servers of a split continue the log as their own cluster */
+};
+
+/* A split gives the child terms above all of its parent's: those of the next generation. */
+enum { RAFT_GENERATION_SHIFT = 32 };
+
+/* A new server's log ends at `index`, and the parent has committed that the child begins there. The
+ * core appends the child's first membership, which is the same entry on every new server. */
+struct raft_cut {
+    uint64_t index;
+    uint64_t time_ms; /* for the driver, which creates the entry */
+    bool campaigns;   /* start an election immediately */
 };
 
 struct raft_compacted {
@@ -240,6 +255,7 @@ struct raft_event {
         struct raft_compacted compacted;
         struct raft_snapshot_ended snapshot_ended;
         struct raft_installed installed;
+        struct raft_cut cut;
         /* RAFT_TRANSFER_ASKED: the new leader; 0: the most up-to-date voter. */
         uint64_t transfer_to;
         /* RAFT_MEMBERSHIP_PROPOSED: the desired members, in any order, not joint. A voter can
@@ -364,6 +380,10 @@ struct raft_config {
     void *fit_context;
 
     const struct trace *trace; /* receives trace events, at TRACE_DEBUG and above; may be NULL */
+
+    /* Returns the last entry that the new servers of this child may be sent. It gets fit_context.
+     * NULL: there is no limit. */
+    uint64_t (*send_limit)(void *context, uint8_t child);
 };
 
 /* What the driver recovered from the disk. For a new server all fields are zero, except that
@@ -412,6 +432,7 @@ void raft_free(struct raft *raft);
  *                      snapshot. Or the membership is impossible, changes nothing, or needs a joint
  *                      one with too many members. Or the transfer's target is not another voter.
  *                      Or a recalled commit index is not new, not in the log, or comes too late.
+ *                      Or this is no new server whose log ends where it should be cut.
  *   KV_ERR_NO_MEMORY
  */
 int raft_step(struct raft *raft, const struct raft_event *event, struct raft_effects *ret_effects);

@@ -97,6 +97,13 @@ enum mutation {
     MUTATION_keep_deleted_users = 83,     /* a copy of the users deletes nothing */
     MUTATION_serve_without_users = 84,    /* an emptied shard serves before it has the users */
     MUTATION_serve_when_replaced = 85,    /* a shard serves although another one has its row */
+    MUTATION_send_unapplied = 86,         /* new servers of a split get unapplied entries */
+    MUTATION_release_early = 87,          /* log RELEASE before a majority of them has FREEZE */
+    MUTATION_announce_unapplied = 88,     /* announce RELEASE as soon as it is logged */
+    MUTATION_shared_terms = 89,           /* the child continues with its parent's terms */
+    MUTATION_late_snapshot = 90,          /* new servers get snapshots from after FREEZE */
+    MUTATION_write_while_frozen = 91,
+    MUTATION_both_outcomes = 92, /* obey an ABORT that follows RELEASE */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

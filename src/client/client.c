@@ -160,6 +160,7 @@ int client_new_on(struct io *io, const struct kvapp_client_options *options,
     session_init(&client->session);
     requests_init(&client->requests);
     list_init(&client->rejected);
+    list_init(&client->parked);
     client->addressed = (uint8_t)(options->has_shard ? 1 + shard : 0);
     if (address_list_count_shards(options->cluster) > 1) {
         client_shards_init(client, options->cluster);
@@ -300,6 +301,8 @@ struct pending_request *client_submit_read(struct kvapp_client *client,
     if (client_check_request(client, pending) != 0) {
         list_remove(&pending->queue_link);
         list_push(&client->rejected, &pending->queue_link);
+    } else if (client->has_stranded_write) {
+        client_park_if_moved(client, pending);
     }
     loop_mark(client->loop, &client->user);
     return pending;

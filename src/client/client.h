@@ -76,6 +76,8 @@ struct kvapp_client {
     struct pending_request *opening; /* the request for a session; NULL: none */
     struct requests requests;
     struct list rejected; /* invalid requests, which fail without being sent */
+    struct list parked;   /* requests that wait for a stranded write: shards.h */
+    bool has_stranded_write;
 
     uint8_t addressed;            /* 1 plus the option `shard`, or 0 */
     struct client_shards *shards; /* NULL: the client knows of no shards */

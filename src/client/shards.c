@@ -110,45 +110,107 @@ static int shard_of_session(const struct kvapp_client *client, uint64_t session)
     return found[1] != SHARD_ANY ? found[1] : found[0];
 }
 
+static struct kvapp_client *root_of(struct kvapp_client *client)
+{
+    return client->parent != NULL ? client->parent : client;
+}
+
+static unsigned shard_of_client(const struct kvapp_client *root, const struct kvapp_client *client)
+{
+    return client == root ? root->shards->home : client->addressed - 1U;
+}
+
+/* Returns a shard, or a negative number if the command stays where it is. */
+static int find_owner(const struct kvapp_client *root, const struct command *command)
+{
+    if (root->shards == NULL || root->addressed != 0 || root->stopping ||
+        command_check_large(command) != 0) {
+        return SHARD_ANY;
+    }
+    return command->session != 0 ? shard_of_session(root, command->session)
+                                 : command_shard(command, root->shards->directory->owners);
+}
+
+static bool descends(const struct kvapp_client *root, int shard, const struct kvapp_client *from)
+{
+    return shard >= 0 && shard_directory_descends(root->shards->directory, (unsigned)shard,
+                                                  shard_of_client(root, from));
+}
+
 struct kvapp_client *client_route(struct kvapp_client *client, const struct command *command)
 {
-    const struct client_shards *shards = client->shards;
-    if (shards == NULL || client->addressed != 0 || client->stopping ||
-        command_check_large(command) != 0) {
-        return client;
-    }
-    const int shard = command->session != 0 ? shard_of_session(client, command->session)
-                                            : command_shard(command, shards->directory->owners);
+    const int shard = find_owner(client, command);
     struct kvapp_client *target = client;
-    if (shard >= 0 && (shard != (int)shards->home || command->session != 0)) {
+    for (size_t i = 0; shard >= 0 && command->session == 0 && i <= SHARDS_MAX; i++) {
+        struct kvapp_client *former = i == SHARDS_MAX ? client : client->shards->clients[i];
+        if (former != NULL && former->has_stranded_write && descends(client, shard, former)) {
+            return former;
+        }
+    }
+    if (shard >= 0 && (shard != (int)client->shards->home || command->session != 0)) {
         (void)client_of_shard(client, (unsigned)shard, &target);
     }
     return target;
 }
 
-static void move_requests(struct kvapp_client *client, struct kvapp_client *from)
+/* ---- moving requests ---- */
+
+static bool has_moved(struct kvapp_client *from, const struct pending_request *pending)
 {
-    const struct list *all = &from->requests.all;
-    struct list moved;
-    list_init(&moved);
-    /* `all` is sorted by deadline, which may differ from the order of submission. */
-    for (struct list *at = all->next; at != all; at = at->next) {
-        struct pending_request *pending = CONTAINER_OF(at, struct pending_request, all_link);
-        if (pending->is_routed && client_route(client, &pending->command) != from) {
-            requests_sort_into(&moved, pending);
-        }
+    const struct kvapp_client *root = root_of(from);
+    const int owner = pending->is_routed ? find_owner(root, &pending->command) : SHARD_ANY;
+    return owner >= 0 && owner != (int)shard_of_client(root, from) &&
+           client_check_request(from, pending) == 0;
+}
+
+static bool is_stranded(struct kvapp_client *from, const struct pending_request *pending)
+{
+    const struct kvapp_client *root = root_of(from);
+    return request_is_write(pending) && (pending->request_id != 0 || pending->maybe_applied) &&
+           descends(root, find_owner(root, &pending->command), from);
+}
+
+static void park(struct kvapp_client *from, struct pending_request *pending)
+{
+    if (pending->request_id != 0) {
+        requests_requeue(&from->requests, pending);
     }
-    while (!list_empty(&moved)) {
-        struct pending_request *pending =
-            CONTAINER_OF(moved.next, struct pending_request, queue_link);
-        (void)client_submit_read(client, &pending->command, pending->reads, pending->done,
-                                 pending->context);
-        requests_remove(&from->requests, pending);
+    session_release(&pending->write);
+    pending->maybe_applied = false;
+    requests_sort_into(&from->parked, pending);
+}
+
+void client_park_if_moved(struct kvapp_client *client, struct pending_request *pending)
+{
+    if (has_moved(client, pending)) {
+        park(client, pending);
     }
 }
 
-void client_learn_shards(struct kvapp_client *client, struct shard_directory *directory,
-                         unsigned source)
+void client_move_parked(struct kvapp_client *client)
+{
+    const struct list *all = &client->requests.all;
+    client->has_stranded_write = false;
+    for (struct list *at = all->next; at != all; at = at->next) {
+        struct pending_request *pending = CONTAINER_OF(at, struct pending_request, all_link);
+        if (has_moved(client, pending) && is_stranded(client, pending)) {
+            client->has_stranded_write = true;
+        } else {
+            client_park_if_moved(client, pending);
+        }
+    }
+    while (!client->has_stranded_write && !list_empty(&client->parked)) {
+        struct pending_request *pending =
+            CONTAINER_OF(client->parked.next, struct pending_request, queue_link);
+        (void)client_submit_read(root_of(client), &pending->command, pending->reads, pending->done,
+                                 pending->context);
+        requests_remove(&client->requests, pending);
+    }
+}
+
+/* Returns whether slots have moved, as far as the client knew. */
+static bool take_directory(struct kvapp_client *client, struct shard_directory *directory,
+                           unsigned source)
 {
     if (client->shards == NULL) {
         client->shards = memory_new(1, sizeof *client->shards);
@@ -156,53 +218,87 @@ void client_learn_shards(struct kvapp_client *client, struct shard_directory *di
         client->shards->home = source;
     }
     struct client_shards *shards = client->shards;
-    const bool was_confirmed = shards->is_confirmed;
-    if (was_confirmed && shard_directory_is_related(shards->directory, directory)) {
+    const size_t count = shards->is_confirmed ? shards->directory->count : 0;
+    if (shards->is_confirmed && shard_directory_is_related(shards->directory, directory)) {
         (void)shard_directory_merge(shards->directory, directory);
     } else {
         *shards->directory = *directory;
     }
     free(directory);
     shards->is_confirmed = true;
-    for (size_t i = 0; i <= SHARDS_MAX && !was_confirmed; i++) {
-        struct kvapp_client *from = i == SHARDS_MAX ? client : shards->clients[i];
+    return shards->directory->count != count;
+}
+
+static void move_all_requests(struct kvapp_client *root)
+{
+    for (size_t i = 0; i <= SHARDS_MAX; i++) {
+        struct kvapp_client *from = i == SHARDS_MAX ? root : root->shards->clients[i];
         if (from != NULL) {
-            move_requests(client, from);
+            client_move_parked(from);
         }
+    }
+}
+
+void client_learn_shards(struct kvapp_client *client, struct shard_directory *directory,
+                         unsigned source)
+{
+    if (take_directory(client, directory, source)) {
+        move_all_requests(client);
     }
 }
 
 bool client_follow_shard(struct kvapp_client *client, struct pending_request *pending,
                          const struct reply *refusal)
 {
-    struct kvapp_client *root = client->parent != NULL ? client->parent : client;
-    const uint64_t request_id = pending->request_id;
+    struct kvapp_client *root = root_of(client);
     struct shard_directory *directory =
         root->addressed == 0 ? shard_directory_decode(refusal->data) : NULL;
     if (directory == NULL) {
         return false;
     }
-    client_learn_shards(root, directory, (unsigned)refusal->revision);
+    const uint64_t request_id = pending->request_id;
+    const bool have_slots_moved = take_directory(root, directory, (unsigned)refusal->revision);
+    /* The refusal of the right server also covers earlier attempts: src/shards/admission.c. */
+    if (refusal->revision == shard_of_client(root, client) && has_moved(client, pending)) {
+        park(client, pending);
+        client->has_stranded_write = true; /* The next turn checks that. */
+        loop_mark(client->loop, &client->user);
+    }
+    if (have_slots_moved) {
+        move_all_requests(root);
+    }
     return requests_find(&client->requests, request_id) == NULL;
 }
 
 /* ---- asking ---- */
 
-static bool decode_report(struct slice bytes, struct shard_report *report)
+bool shard_report_decode(struct slice bytes, struct shard_report *ret_report)
 {
+    enum { VALUES = 10 };
     struct reader reader = reader_of(bytes);
-    struct reply_value values[6] = {0};
+    struct reply_value values[VALUES] = {0};
     size_t count = 0;
-    while (count < 6 && reader.left > 0 && reply_value_next(&reader, &values[count])) {
+    while (count < VALUES && reader.left > 0 && reply_value_next(&reader, &values[count])) {
         count++;
     }
+    struct shard_report *report = ret_report;
     *report = (struct shard_report){
         .number = (unsigned)values[1].integer,
         .identity = (uint64_t)values[2].integer,
         .users_complete = (uint64_t)values[3].integer,
         .users_newest = (uint64_t)values[4].integer,
         .directory = shard_directory_decode(values[5].bytes),
+        .ticket = (uint64_t)values[6].integer,
+        .is_sweeping = values[7].integer != 0,
     };
+    struct shard_directory *after = shard_directory_decode(values[9].bytes);
+    if (after != NULL) {
+        report->phase = (enum split_phase)((uint64_t)values[8].integer % SPLIT_PHASES);
+        report->child = (unsigned)after->count - 1;
+        report->child_slot_count = shard_directory_count_slots(after, report->child);
+        report->child_row = after->rows[report->child];
+        free(after);
+    }
     if (report->directory != NULL && report->number >= report->directory->count) {
         free(report->directory);
         report->directory = NULL;
@@ -225,7 +321,7 @@ int client_shard_report(struct kvapp_client *client, bool is_for_assembly,
         *ret_report = (struct shard_report){0};
         return 0;
     }
-    if (status == 0 && !decode_report(slice_of(reply.data, reply.size), ret_report)) {
+    if (status == 0 && !shard_report_decode(slice_of(reply.data, reply.size), ret_report)) {
         client_explain(client, "the directory of the shards is malformed");
         return KV_ERR_MALFORMED;
     }
@@ -238,7 +334,7 @@ static void on_directory(void *context, const struct kvapp_reply *reply)
     struct kvapp_client *root = asked->parent;
     struct shard_report report = {0};
     root->shards->is_asked[asked->addressed - 1] = false;
-    if (reply->status == 0 && decode_report(slice_of(reply->data, reply->size), &report) &&
+    if (reply->status == 0 && shard_report_decode(slice_of(reply->data, reply->size), &report) &&
         report.directory != NULL) {
         client_learn_shards(root, report.directory, report.number);
     }
@@ -271,13 +367,13 @@ static void add_data_members(struct kvapp_client *client, const struct shard_row
 
 void client_doubt_directory(struct kvapp_client *client)
 {
-    struct kvapp_client *root = client->parent != NULL ? client->parent : client;
+    struct kvapp_client *root = root_of(client);
     struct client_shards *shards = root->shards;
     if (shards == NULL || root->stopping ||
         !has_routed_request(client, shards->directory->owners)) {
         return;
     }
-    const unsigned own = client == root ? shards->home : client->addressed - 1U;
+    const unsigned own = shard_of_client(root, client);
     const uint64_t now_us = io_now_us(root->loop->io);
     add_data_members(client, &shards->directory->rows[own]);
     if (shards->is_confirmed && now_us < shards->next_refresh_us) {
@@ -318,7 +414,7 @@ static int ask_for_directory(struct kvapp_client *client)
 int client_shard_directory(struct kvapp_client *client,
                            const struct shard_directory **ret_directory)
 {
-    struct kvapp_client *root = client->parent != NULL ? client->parent : client;
+    struct kvapp_client *root = root_of(client);
     const int err =
         root->shards != NULL && root->shards->is_confirmed ? 0 : ask_for_directory(root);
     if (err == 0) {
@@ -330,7 +426,7 @@ int client_shard_directory(struct kvapp_client *client,
 
 int kvapp_shard_count(struct kvapp_client *client, uint32_t *ret_count)
 {
-    struct kvapp_client *root = client->parent != NULL ? client->parent : client;
+    struct kvapp_client *root = root_of(client);
     const int err = root->shards != NULL ? 0 : ask_for_directory(root);
     if (err == 0) {
         *ret_count = root->shards == NULL ? 0 : (uint32_t)root->shards->directory->count;
@@ -342,12 +438,13 @@ int kvapp_shard_client(struct kvapp_client *client, uint32_t shard,
                        struct kvapp_client **ret_client)
 {
     uint32_t count = 0;
-    const int err = kvapp_shard_count(client, &count);
+    int err = kvapp_shard_count(client, &count);
+    if (err == 0 && count > 0 && shard >= count && ask_for_directory(root_of(client)) == 0) {
+        err = kvapp_shard_count(client, &count); /* A split may have created the shard. */
+    }
     if (err == 0 && shard >= count) {
         client_explain(client, "there is no shard %u: the cluster has %u shards", shard, count);
         return KV_ERR_INVALID;
     }
-    return err != 0 ? err
-                    : client_of_shard(client->parent != NULL ? client->parent : client, shard,
-                                      ret_client);
+    return err != 0 ? err : client_of_shard(root_of(client), shard, ret_client);
 }

@@ -4,8 +4,10 @@
  * cluster without shards costs no extra request.
  *
  * When it learns where the slots are, the client moves all pending requests to their owners, also
- * those that it has sent. A shard never executes a foreign key, so that is safe, and the requests
- * for one key keep their order.
+ * those that it has sent, so the requests for one key keep their order. A shard never executes a
+ * foreign key, so that is safe, unless a split has moved the key from there. Such a write is
+ * *stranded*: it stays until that shard has applied or refused it, and the other requests for the
+ * moved slots are parked meanwhile.
  */
 #ifndef CLIENT_SHARDS_H
 #define CLIENT_SHARDS_H
@@ -32,6 +34,11 @@ void client_shards_free(struct kvapp_client *client);
 /* Returns the client that should send a command: `client` itself, or that of a shard. */
 struct kvapp_client *client_route(struct kvapp_client *client, const struct command *command);
 
+/* Takes a request that was just added to the client that client_route has chosen. */
+void client_park_if_moved(struct kvapp_client *client, struct pending_request *pending);
+/* Moves a client's parked requests if it has no stranded write left. */
+void client_move_parked(struct kvapp_client *client);
+
 /* Takes over the directory that a member of the shard `source` has sent. */
 void client_learn_shards(struct kvapp_client *client, struct shard_directory *directory,
                          unsigned source);
@@ -44,6 +51,9 @@ bool client_follow_shard(struct kvapp_client *client, struct pending_request *pe
  * the slots may have been guessed wrong, or the shard may have moved to other machines. Requests
  * that the application has addressed to a shard do not count: it may mean a restored copy. */
 void client_doubt_directory(struct kvapp_client *client);
+
+/* Decodes the reply to KV.SHARDS. The caller frees the directory. */
+bool shard_report_decode(struct slice bytes, struct shard_report *ret_report);
 
 /* Asks the cluster to which the client itself is connected. The caller frees the directory. With
  * `is_for_assembly`, the leader replies, even if the shard is not assembled. Otherwise any member

@@ -7,6 +7,7 @@ command_sources = files(
     'reply.c',
     'shard_assembly.c',
     'shard_directory.c',
+    'shard_split.c',
 )
 command_lib = static_library(
     'command',

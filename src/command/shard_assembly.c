@@ -35,15 +35,16 @@ static bool take_candidate(const struct shard_candidate *candidate, size_t numbe
 {
     const struct shard_directory *own = candidate->report.directory;
     struct shard_directory *directory = &plan->directory;
-    if (own->origin != directory->origin || own->count != directory->count ||
-        memcmp(own->owners, directory->owners, sizeof own->owners) != 0 ||
+    if (own->origin != directory->origin || own->count > directory->count ||
         (is_assembled(candidate) && own->id != directory->id)) {
         return REFUSE(plan,
                       "shard %zu has the data of another cluster than shard %zu: check the "
                       "addresses, and restore all shards from backups of one cluster",
                       number, reference);
     }
-    if (candidate->report.number != number) {
+    /* A backup from before a split has the keys of both sides. */
+    if (!shard_directory_covers(own, candidate->report.number, directory, (unsigned)number) ||
+        (is_assembled(candidate) && candidate->report.number != number)) {
         return REFUSE(plan,
                       "the servers of shard %zu have the data of shard %u: list the shards in "
                       "order, and restore each from its own backup",
@@ -88,7 +89,10 @@ static void replace_row(const struct shard_candidate *candidates, size_t number,
             larger(epoch, report->directory == NULL ? 0 : report->directory->rows[number].epoch);
         epoch = larger(epoch, number == 0 ? report->users_newest >> 32 : 0);
     }
+    const struct shard_row old = *row;
     *row = candidates[number].row;
+    row->has_parent = old.has_parent;
+    row->parent = old.parent;
     row->epoch = epoch + 1;
     row->identity = prng_next(chance);
     row->revision = 0;
@@ -148,12 +152,19 @@ bool shard_assembly_plan(const struct shard_candidate *candidates, size_t count,
                 owners != NULL ? owners[slot] : (uint8_t)slot_even_owner(slot, count);
         }
     }
+    for (size_t i = 0; i < count; i++) { /* The reference may not know of the last splits. */
+        const struct shard_directory *other = candidates[i].report.directory;
+        if (other != NULL && other->origin == directory->origin &&
+            (!is_running || other->id == directory->id)) {
+            shard_directory_extend(directory, other);
+        }
+    }
     if (directory->count != count) {
         return REFUSE(plan, "the cluster has %zu shards, but %zu are listed: list all in --cluster",
                       directory->count, count);
     }
     if (owners != NULL && memcmp(owners, directory->owners, SLOTS) != 0) {
-        return REFUSE(plan, "the shards already have other slots, and slots cannot move");
+        return REFUSE(plan, "the shards already have other slots, and only a split moves slots");
     }
     for (size_t i = 0; i < count; i++) {
         if (candidates[i].report.directory != NULL &&

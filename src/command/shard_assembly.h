@@ -16,6 +16,13 @@ struct shard_report {
     uint64_t identity;
     uint64_t users_complete;
     uint64_t users_newest;
+    uint64_t ticket;  /* command/shard_split.h */
+    bool is_sweeping; /* It still stores keys that a split has moved. */
+    enum split_phase phase;
+    /* Unless the phase is SPLIT_NONE, the shard that the split creates: */
+    unsigned child;
+    unsigned child_slot_count;
+    struct shard_row child_row;
 };
 
 /* The cluster that the operator has listed for a shard. */

@@ -43,6 +43,8 @@ static void row_fields(struct codec *codec, struct shard_row *row)
     codec_u64(codec, &row->revision);
     codec_u64(codec, &row->cluster_id);
     codec_u64(codec, &row->users_min);
+    codec_flags(codec, &row->has_parent, NULL, NULL);
+    codec_u32(codec, &row->parent);
     codec_u32(codec, &row->client_port_offset);
     codec_count(codec, &row->member_count, MEMBERS_MAX);
     bool has_data_member = false;
@@ -78,7 +80,9 @@ struct shard_directory *shard_directory_decode(struct slice bytes)
     codec_u64(&codec, &directory->id);
     codec_count(&codec, &directory->count, SHARDS_MAX);
     for (size_t i = 0; i < directory->count; i++) {
-        row_fields(&codec, &directory->rows[i]);
+        struct shard_row *row = &directory->rows[i];
+        row_fields(&codec, row);
+        codec_require(&codec, row->has_parent ? row->parent < i : row->parent == 0);
     }
     for (unsigned first = 0; first < SLOTS && !codec.in.failed;) {
         const unsigned end = reader_u16(&codec.in);
@@ -100,8 +104,7 @@ struct shard_directory *shard_directory_decode(struct slice bytes)
 
 bool shard_directory_is_related(const struct shard_directory *a, const struct shard_directory *b)
 {
-    return a->origin == b->origin && a->id == b->id && a->count == b->count &&
-           memcmp(a->owners, b->owners, sizeof a->owners) == 0;
+    return a->origin == b->origin && a->id == b->id;
 }
 
 /* The identity breaks the tie if two operators have replaced a shard at the same time, and
@@ -114,11 +117,24 @@ static bool is_newer(const struct shard_row *row, const struct shard_row *other)
                                               : row->users_min > other->users_min;
 }
 
+void shard_directory_extend(struct shard_directory *directory, const struct shard_directory *other)
+{
+    for (unsigned slot = 0; other->count > directory->count && slot < SLOTS; slot++) {
+        if (other->owners[slot] >= directory->count) {
+            directory->owners[slot] = other->owners[slot];
+        }
+    }
+    for (; directory->count < other->count; directory->count++) {
+        directory->rows[directory->count] = other->rows[directory->count];
+    }
+}
+
 bool shard_directory_merge(struct shard_directory *directory, const struct shard_directory *other)
 {
     CHECK(shard_directory_is_related(directory, other));
-    bool has_changed = false;
-    for (size_t i = 0; i < directory->count; i++) {
+    bool has_changed = other->count > directory->count;
+    shard_directory_extend(directory, other);
+    for (size_t i = 0; i < other->count; i++) {
         if (is_newer(&other->rows[i], &directory->rows[i])) {
             directory->rows[i] = other->rows[i];
             has_changed = true;
@@ -140,6 +156,35 @@ bool shard_directory_next_range(const struct shard_directory *directory, struct 
         range->end++;
     }
     return true;
+}
+
+bool shard_directory_descends(const struct shard_directory *directory, unsigned shard,
+                              unsigned ancestor)
+{
+    const struct shard_row *row = &directory->rows[shard];
+    while (row->has_parent && row->parent != ancestor) {
+        row = &directory->rows[row->parent];
+    }
+    return row->has_parent;
+}
+
+bool shard_directory_covers(const struct shard_directory *data, unsigned owner,
+                            const struct shard_directory *directory, unsigned shard)
+{
+    bool covers = data->origin == directory->origin;
+    for (unsigned slot = 0; covers && slot <= SLOT_OF_FIRST_SHARD; slot++) {
+        covers = directory->owners[slot] != shard || data->owners[slot] == owner;
+    }
+    return covers;
+}
+
+unsigned shard_directory_count_slots(const struct shard_directory *directory, unsigned shard)
+{
+    unsigned count = 0;
+    for (unsigned slot = 0; slot < SLOTS; slot++) {
+        count += directory->owners[slot] == shard;
+    }
+    return count;
 }
 
 const struct shard_member *shard_row_member(const struct shard_row *row, uint64_t id)

@@ -3,8 +3,9 @@
  * shard replicates a copy, and servers and clients exchange whole directories, so that slots never
  * have gaps. docs/reference/disk-formats.md has the encoding.
  *
- * Only `kvapp client shard assemble` creates a row. After that, only the shard itself changes it.
- * So two copies are merged by taking the newer version of each row.
+ * An assembly or a split creates a row. After that, only the shard itself changes it. Slots move
+ * only to the new shard of a split, and splits happen one at a time. So two copies are merged by
+ * taking the newer version of each row, and the slots of the shards that one of them lacks.
  */
 #ifndef COMMAND_SHARD_DIRECTORY_H
 #define COMMAND_SHARD_DIRECTORY_H
@@ -24,6 +25,8 @@ struct shard_row {
     uint64_t revision;   /* counts the shard's own changes of the row */
     uint64_t cluster_id; /* A restored or recovered copy of the shard has another one. */
     uint64_t users_min;  /* The shard serves once it has this version of the users. */
+    bool has_parent;     /* A split has created the shard, */
+    uint32_t parent;     /* from the slots of this one. */
     uint32_t client_port_offset;
     size_t member_count;
     struct shard_member members[MEMBERS_MAX]; /* sorted by id */
@@ -46,8 +49,21 @@ struct shard_directory *shard_directory_decode(struct slice bytes);
 /* Whether both describe the same cluster, so that they can be merged. */
 bool shard_directory_is_related(const struct shard_directory *a, const struct shard_directory *b);
 
-/* Takes the newer rows of a related directory. Returns whether there were any. */
+/* Takes what is newer in a related directory. Returns whether there was any such thing. */
 bool shard_directory_merge(struct shard_directory *directory, const struct shard_directory *other);
+
+/* Takes only the shards that `other` has in addition, with their slots. */
+void shard_directory_extend(struct shard_directory *directory, const struct shard_directory *other);
+
+/* Whether `ancestor` has owned the slots of `shard` before one or more splits. */
+bool shard_directory_descends(const struct shard_directory *directory, unsigned shard,
+                              unsigned ancestor);
+
+/* Whether the shard `owner` of `data` has all slots that `directory` gives to `shard`. */
+bool shard_directory_covers(const struct shard_directory *data, unsigned owner,
+                            const struct shard_directory *directory, unsigned shard);
+
+unsigned shard_directory_count_slots(const struct shard_directory *directory, unsigned shard);
 
 /* Consecutive slots with one owner. */
 struct slot_range {

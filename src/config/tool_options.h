@@ -265,6 +265,10 @@ OPTION(SHARDS, "shards", OPTION_U64, "N", OWNER_INIT | OWNER_SIM,
     .other_owners = OWNER_SIM,
     .other_help = "Simulate a cluster of 2 to 4 shards. --nodes then applies to each shard, and "
                   "--duration defaults to 10.")
+OPTION(SPLITS, "splits", OPTION_U64, "N", OWNER_SIM,
+    RANGE(1, 3),
+    .help = "Split a shard this many times during the faults. Without --shards, the run begins "
+            "with a cluster that has no shards.")
 
 OPTION(LIKE, "like", OPTION_TEXT, "URL", OWNER_SHARD,
     .help = "Give the shards the slots of the masters of this Redis Cluster, so that `kvapp "

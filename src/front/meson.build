@@ -154,6 +154,7 @@ front_redis_lib = static_library(
     'redis/server/kept_parameters.c',
     'redis/server/parameters.c',
     'redis/shards/cmd_cluster.c',
+    'redis/shards/moved.c',
     'redis/shards/routing.c',
     'redis/shards/topology.c',
     include_directories: inc,

@@ -38,6 +38,7 @@
 #include "node/machine/state_machine.h"
 #include "node/members/leadership_transfer.h"
 #include "node/members/membership.h"
+#include "node/members/new_servers.h"
 #include "node/members/other_cluster.h"
 #include "node/memory/account.h"
 #include "node/memory/eviction.h"
@@ -56,6 +57,7 @@
 #include "node/snapshots/compaction.h"
 #include "node/snapshots/retention.h"
 #include "node/snapshots/snapshots.h"
+#include "node/split/split.h"
 #include "node/staging/stage.h"
 #include "node/step.h"
 #include "node/tls.h"
@@ -118,6 +120,7 @@ struct kvapp_node {
     struct leadership_transfer transfer;
     struct level level;
     struct founding founding;
+    struct new_servers new_servers;
 
     struct disk_full disk_full;
     struct compaction compaction;
@@ -157,12 +160,26 @@ struct kvapp_node {
     struct waits waits;
     struct user_changes user_changes;
     struct admin admin;
+    struct split split;
 };
 
 /* Returns the newest membership in the log, which may not be committed. */
-static inline const struct raft_membership *newest_members(const struct kvapp_node *node)
+static inline const struct raft_membership *logged_members(const struct kvapp_node *node)
 {
     return &raft_membership(node->core.raft)->membership;
+}
+
+/* The same without the new servers of a split, unless this server is one of them. They get the log,
+ * but must never delay, limit or alarm the cluster. */
+static inline const struct raft_membership *newest_members(const struct kvapp_node *node)
+{
+    return node->core.hides_new_servers ? &node->core.own_members : logged_members(node);
+}
+
+/* A cluster without the option --shard is shard 0 if it is ever split. */
+static inline uint32_t own_shard_option(const struct kvapp_node *node)
+{
+    return node->options.has_shard ? node->options.shard : 0;
 }
 
 /* Returns the state; NULL until recovered. */

@@ -40,7 +40,7 @@ static void stage_received(struct kvapp_node *node, struct decisions *decisions,
 }
 
 /* Creates and stages the entry that the core asks for: a no-op or a membership. */
-static void stage_made(struct kvapp_node *node)
+static void stage_made(struct kvapp_node *node, const struct raft_event *event)
 {
     const struct raft_store *store = &node->core.effects.store;
     bool is_membership = (store->flags & RAFT_STORE_MEMBERSHIP) != 0;
@@ -50,8 +50,8 @@ static void stage_made(struct kvapp_node *node)
     }
     const struct entry entry = {
         .index = store->append_first,
-        .term = store->term,
-        .time_ms = cluster_clock_now_ms(node),
+        .term = raft_term_at(node->core.raft, store->append_first),
+        .time_ms = event->type == RAFT_CUT ? event->cut.time_ms : cluster_clock_now_ms(node),
         .kind = is_membership ? ENTRY_MEMBERSHIP : ENTRY_NOOP,
         .payload = buf_slice(&payload),
     };
@@ -77,7 +77,7 @@ static void stage(struct kvapp_node *node, struct decisions *decisions,
         decisions_truncate(decisions, store->truncate_from);
     }
     if ((store->flags & (RAFT_STORE_NOOP | RAFT_STORE_MEMBERSHIP)) != 0) {
-        stage_made(node);
+        stage_made(node, event);
     } else if ((store->flags & RAFT_STORE_ENTRIES) != 0 && event->type == RAFT_RECEIVED) {
         stage_received(node, decisions, entries, store->append_first, store->append_count);
     }
@@ -155,6 +155,20 @@ static void limit_commit_indexes(struct raft_effects *effects, const struct deci
     }
 }
 
+void step_note_members(struct core *core, uint64_t own_id)
+{
+    const struct raft_membership *logged = &raft_membership(core->raft)->membership;
+    const struct raft_member *self = raft_find_member(logged, own_id);
+    core->own_members = (struct raft_membership){.joint = logged->joint, .level = logged->level};
+    for (size_t i = 0; i < logged->count; i++) {
+        if (logged->members[i].child == 0) {
+            core->own_members.members[core->own_members.count++] = logged->members[i];
+        }
+    }
+    core->hides_new_servers =
+        core->own_members.count < logged->count && (self == NULL || self->child == 0);
+}
+
 int step_handle(struct kvapp_node *node, const struct raft_event *event, struct slice entries)
 {
     int err = raft_step(node->core.raft, event, &node->core.effects);
@@ -162,6 +176,9 @@ int step_handle(struct kvapp_node *node, const struct raft_event *event, struct 
         return err;
     }
     const struct raft_effects *effects = &node->core.effects;
+    if (effects->membership_changed) {
+        step_note_members(&node->core, node->config.id);
+    }
     stage(node, node->core.decisions, event, entries);
     if (node->core.decisions->count > 0) {
         limit_commit_indexes(&node->core.effects, node->core.decisions);
@@ -246,8 +263,19 @@ int step_transfer(struct kvapp_node *node, uint64_t to)
 
 int step_change_members(struct kvapp_node *node, const struct raft_membership *wanted)
 {
-    /* An operator may promote a learner before membership_log_facts has seen it. */
     struct raft_membership known = *wanted;
+    const struct raft_membership *logged = logged_members(node);
+    for (size_t i = 0; i < logged->count; i++) {
+        const struct raft_member *kept = raft_find_member(wanted, logged->members[i].id);
+        if (logged->members[i].child == 0 || (kept != NULL && kept->child != 0)) {
+            continue;
+        }
+        if (kept != NULL || known.count == RAFT_MEMBERS_MAX) {
+            return KV_ERR_REFUSED;
+        }
+        known.members[known.count++] = logged->members[i];
+    }
+    /* An operator may promote a learner before membership_log_facts has seen it. */
     for (size_t i = 0; i < known.count; i++) {
         struct raft_member *member = &known.members[i];
         const struct raft_member *before = node_member(&node->core, member->id);

@@ -24,6 +24,9 @@ struct core {
     struct storage *storage; /* Raft's log on the disk; NULL once closed */
     struct tickets tickets;
     struct raft_effects effects; /* of the last event */
+    /* During a split, the newest membership without the new servers: newest_members. */
+    bool hides_new_servers;
+    struct raft_membership own_members;
     enum raft_role role;
     uint64_t leader;        /* the id of the leader; 0: none is known, or a witness leads */
     uint64_t leaderless_ms; /* when this server last lost its leader */
@@ -55,8 +58,11 @@ void step_flush(struct kvapp_node *node);
 /* Transfers leadership to a voter, 0: the most up-to-date one, even a witness. Returns the core's
  * error. */
 int step_transfer(struct kvapp_node *node, uint64_t to);
-/* Proposes a new membership. Returns the core's error. */
+/* Proposes a new membership, in which the new servers of a split stay. Returns the core's error,
+ * or KV_ERR_REFUSED if one of them has a wanted id, or leaves no room. */
 int step_change_members(struct kvapp_node *node, const struct raft_membership *wanted);
+/* Call it when the newest membership has changed. */
+void step_note_members(struct core *core, uint64_t own_id);
 /* Ends this server's leadership, if it still leads. */
 void step_down(struct kvapp_node *node);
 /* Tells Raft that a newer snapshot is durable, and removes the log up to `index`, which the

@@ -34,12 +34,21 @@ static bool has_lost_its_id(const struct kvapp_node *node, const struct peer_hel
 int handshake_check_member(const struct kvapp_node *node, const struct peer_hello *hello,
                            char ret_text[REFUSAL_TEXT_SIZE])
 {
+    const struct raft_member *member = node_member(&node->core, hello->from);
+    if (!new_servers_admit(node, hello->from, hello->shard)) {
+        return EXPLAINED(member != NULL ? KV_ERR_FOREIGN : KV_ERR_WRONG_SHARD, ret_text,
+                         REFUSAL_TEXT_SIZE,
+                         "node %" PRIu64 " belongs to shard %" PRIu32 ", and node %" PRIu64
+                         " to shard %" PRIu32 ": %s",
+                         hello->from, hello->shard, node->config.id, own_shard_option(node),
+                         member != NULL ? "check the option --shard"
+                                        : "their split has ended, or has not begun");
+    }
     if (membership_is_removed(&node->core, hello->from, hello->membership_index)) {
         return EXPLAINED(KV_ERR_REMOVED, ret_text, REFUSAL_TEXT_SIZE,
                          "node %" PRIu64 " was removed from the cluster by entry %" PRIu64,
                          hello->from, raft_membership(node->core.raft)->index);
     }
-    const struct raft_member *member = node_member(&node->core, hello->from);
     if (member != NULL && member->incarnation != 0 && member->incarnation != hello->incarnation) {
         return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,
                          "node %" PRIu64
@@ -156,7 +165,7 @@ static void note_refusal(struct kvapp_node *node, const struct peer_hello *hello
                          const char *text)
 {
     struct refusal *refusal = find_slot(node, hello);
-    if (refusal->err != err) {
+    if (refusal->err != err && err != KV_ERR_WRONG_SHARD) {
         TRACE(&node->trace, TRACE_WARN, "refused a server: %s", text);
     }
     refusal->err = err;
@@ -206,6 +215,7 @@ static void accept_peer(struct inbound *inbound, const struct peer_hello *hello)
     inbound->last_index = hello->last_index;
     inbound->purpose = hello->purpose;
     inbound->priority = hello->priority;
+    inbound->shard = hello->shard;
     if (hello->purpose == PEER_MESSAGES) {
         io_timer_cancel(node->io, &inbound->deadline);
         char address[ADDRESS_SIZE_MAX];

@@ -109,12 +109,15 @@ void inbound_recheck_members(struct kvapp_node *node)
             .from = inbound->from,
             .incarnation = inbound->incarnation,
             .membership_index = inbound->membership_index,
+            .shard = inbound->shard,
         };
+        if (inbound->from == 0 || inbound->closing) {
+            continue;
+        }
         char text[REFUSAL_TEXT_SIZE];
-        if (inbound->from != 0 && !inbound->closing &&
-            (handshake_check_member(node, &hello, text) != 0 ||
-             inbound_check_trust(inbound, inbound->from, text) != 0)) {
-            TRACE(&node->trace, TRACE_WARN,
+        const int err = handshake_check_member(node, &hello, text);
+        if (err != 0 || inbound_check_trust(inbound, inbound->from, text) != 0) {
+            TRACE(&node->trace, err == KV_ERR_WRONG_SHARD ? TRACE_DEBUG : TRACE_WARN,
                   "closing the connection from a server that is no longer accepted: %s", text);
             start_close(inbound);
         }

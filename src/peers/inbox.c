@@ -113,6 +113,7 @@ static message_taker *const takers[UINT8_MAX + 1] = {
     [FRAME_COPY_REQUEST] = copies_take_request,
     [FRAME_COPY_RESPONSE] = copies_take_response,
     [FRAME_STATE_DIGEST] = state_digest_receive,
+    [FRAME_SPLIT_NOTICE] = split_received,
     [FRAME_DISPUTE_NOTICE] = dispute_received,
     [FRAME_OBSTACLE_NOTICE] = write_obstacle_received,
     [FRAME_REVOKED_KEYS] = revocations_received,

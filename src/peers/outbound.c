@@ -109,8 +109,10 @@ static int take_refusal(struct outbound *outbound, const struct peer_welcome *we
     if (outbound->refused != welcome->status) {
         outbound->refused = welcome->status;
         outbound->is_failure_logged = true;
-        TRACE(&node->trace, TRACE_WARN, "the server at %s refused this server: %.*s",
-              outbound->address, (int)welcome->text.size, (const char *)welcome->text.data);
+        /* After a split, the two sides part like this. */
+        TRACE(&node->trace, welcome->status == KV_ERR_WRONG_SHARD ? TRACE_INFO : TRACE_WARN,
+              "the server at %s refused this server: %.*s", outbound->address,
+              (int)welcome->text.size, (const char *)welcome->text.data);
     }
     outbound->refusing_cluster = welcome->cluster_id;
     outbound->refusing_id = welcome->id;
@@ -251,6 +253,7 @@ static void send_hello(struct outbound *outbound)
         .unheard = !inbound_is_connected(node->peers, outbound->id),
         .lost = !joins && raft_is_repairing(node->core.raft),
         .witness = node->config.is_witness,
+        .shard = own_shard_option(node),
         .term = joins ? 0 : raft_term(node->core.raft),
         .last_index = joins ? 0 : raft_last_index(node->core.raft),
         .address = slice_of_string(node->config.address),

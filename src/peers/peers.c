@@ -156,7 +156,7 @@ void peers_update(struct kvapp_node *node)
             leave(node, i);
         }
     }
-    const struct raft_membership *membership = newest_members(node);
+    const struct raft_membership *membership = logged_members(node);
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
         size_t slot = find_slot(node->peers, member->id);

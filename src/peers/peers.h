@@ -243,6 +243,7 @@ struct inbound {
     uint64_t membership_index; /* of the newest membership with the peer, as the peer reports */
     uint64_t last_index;       /* of its log */
     uint32_t priority;         /* the peer's --priority */
+    uint32_t shard;            /* its --shard */
     enum peer_purpose purpose;
 
     struct buf protections; /* the payload of the newest Protections message; empty: none */

@@ -167,7 +167,7 @@ bool inbound_is_at(const struct inbound *inbound, const char *address)
 
 static bool names_a_member(const struct kvapp_node *node, const struct io_stream *stream)
 {
-    const struct raft_membership *members = newest_members(node);
+    const struct raft_membership *members = logged_members(node);
     const struct address_list *listed = &node->config.members;
     for (size_t i = 0; i < members->count; i++) {
         if (is_for_host_of(stream, members->members[i].address)) {

@@ -31,6 +31,7 @@ protocol_lib = static_library(
     'peer/quarantine.c',
     'peer/report.c',
     'peer/shards.c',
+    'peer/split.c',
     'peer/waits.c',
     'resp/resp_client.c',
     'resp/resp_decode.c',

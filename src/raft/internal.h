@@ -20,6 +20,7 @@
 struct peer {
     uint64_t id;
     bool voter;     /* votes; while the membership is joint: votes in the new set */
+    uint8_t child;  /* as in struct raft_member */
     bool voter_old; /* votes in the old set; only while the membership is joint */
     bool granted;   /* the peer granted its (pre-)vote in the current election */
     struct progress progress;
@@ -258,6 +259,13 @@ void leader_probe(struct raft *raft, struct peer *peer, uint64_t next);
 void leader_send_heartbeats(struct raft *raft);
 /* Appends an entry with a new membership. */
 void leader_append_membership(struct raft *raft, const struct raft_membership *membership);
+
+/* ---- split.c ---- */
+
+int split_check_cut(const struct raft *raft, const struct raft_cut *cut);
+void split_cut(struct raft *raft, const struct raft_cut *cut);
+/* Returns the last entry that a leader may send to the peer. */
+uint64_t split_last_to_send(const struct raft *raft, const struct peer *peer);
 
 /* ---- repair.c: a server that lost its log ---- */
 

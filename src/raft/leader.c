@@ -78,7 +78,7 @@ static void send_entries(struct raft *raft, struct peer *peer)
     const struct raft_config *config = &raft->config;
     struct progress *progress = &peer->progress;
     uint64_t first = progress->next;
-    uint64_t last = raft->log.last;
+    uint64_t last = split_last_to_send(raft, peer);
     CHECK(first <= last);
     if (last - first >= config->append_entries_max) {
         last = first + config->append_entries_max - 1;
@@ -100,7 +100,7 @@ static void send_entries(struct raft *raft, struct peer *peer)
 /* Sends missing entries to the follower, as many as its window and `appends` allow. */
 static void replicate(struct raft *raft, struct peer *peer, size_t appends)
 {
-    while (appends > 0 && peer->progress.next <= raft->log.last &&
+    while (appends > 0 && peer->progress.next <= split_last_to_send(raft, peer) &&
            progress_may_send(&peer->progress) &&
            raft->effects->message_count + OTHER_MESSAGES_MAX < RAFT_MESSAGES_MAX) {
         send_entries(raft, peer);
@@ -157,6 +157,9 @@ static void notify_removed(struct raft *raft)
     const struct raft_logged_membership *newest = memberships_newest(memberships);
     CHECK(memberships->count > 1);
     const struct raft_membership *before = &memberships->at[memberships->count - 2].membership;
+    if (membership_is_child(before, &newest->membership)) {
+        return; /* The parent's servers continue in their own cluster. */
+    }
     for (size_t i = 0; i < before->count; i++) {
         uint64_t id = before->members[i].id;
         if (id == raft->config.id || raft_find_member(&newest->membership, id) != NULL) {

@@ -53,7 +53,8 @@ bool membership_is_valid(const struct raft_membership *membership)
     size_t voters_old = 0;
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
-        if (member->id <= id || (member->voter && member->keep_learner)) {
+        if (member->id <= id || (member->voter && member->keep_learner) ||
+            (member->child != 0 && (!member->keep_learner || member->voter_old))) {
             return false;
         }
         id = member->id;
@@ -66,7 +67,7 @@ bool membership_is_valid(const struct raft_membership *membership)
 static bool member_equal(const struct raft_member *a, const struct raft_member *b)
 {
     return a->id == b->id && a->voter == b->voter && a->voter_old == b->voter_old &&
-           a->keep_learner == b->keep_learner && a->witness == b->witness &&
+           a->keep_learner == b->keep_learner && a->witness == b->witness && a->child == b->child &&
            a->incarnation == b->incarnation &&
            strncmp(a->address, b->address, sizeof a->address) == 0;
 }
@@ -147,10 +148,34 @@ void membership_leave(const struct raft_membership *joint, struct raft_membershi
     *ret_left = left;
 }
 
+void membership_of_child(const struct raft_membership *parent, struct raft_membership *ret_child)
+{
+    *ret_child = (struct raft_membership){.level = parent->level};
+    for (size_t i = 0; i < parent->count; i++) {
+        if (parent->members[i].child != 0) {
+            struct raft_member *member = &ret_child->members[ret_child->count++];
+            *member = parent->members[i];
+            member->voter = true;
+            member->keep_learner = false;
+            member->child = 0;
+        }
+    }
+}
+
+bool membership_is_child(const struct raft_membership *before, const struct raft_membership *next)
+{
+    struct raft_membership child;
+    membership_of_child(before, &child);
+    return membership_equal(&child, next);
+}
+
 bool membership_may_follow(const struct raft_membership *before, const struct raft_membership *next)
 {
     if (next->level < before->level) {
         return false;
+    }
+    if (membership_is_child(before, next)) {
+        return true;
     }
     if (before->joint) {
         struct raft_membership left;

@@ -48,6 +48,10 @@ bool membership_enter(const struct raft_membership *present, const struct raft_m
  * immediately. */
 void membership_leave(const struct raft_membership *joint, struct raft_membership *ret_left);
 
+/* Makes the first membership of a split's child, in which the parent's new servers vote. */
+void membership_of_child(const struct raft_membership *parent, struct raft_membership *ret_child);
+bool membership_is_child(const struct raft_membership *before, const struct raft_membership *next);
+
 /* Whether a leader may log `next` after `before`. */
 bool membership_may_follow(const struct raft_membership *before,
                            const struct raft_membership *next);

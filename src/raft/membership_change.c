@@ -70,6 +70,7 @@ static void update_peers(struct raft *raft)
         peers[i].id = member->id;
         peers[i].voter = member->voter;
         peers[i].voter_old = member->voter_old;
+        peers[i].child = member->child;
     }
     uint64_t next = raft->log.last == 0 ? 1 : raft->log.last;
     for (size_t i = 0; i < membership->count; i++) {

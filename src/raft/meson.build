@@ -18,6 +18,7 @@ raft_lib = static_library(
     'repair.c',
     'role.c',
     'snapshot.c',
+    'split.c',
     'transfer.c',
     include_directories: inc,
     dependencies: base,

@@ -225,6 +225,8 @@ static int event_check(const struct raft *raft, const struct raft_event *event)
         return snapshot_check_installed(raft, &event->installed);
     case RAFT_COMMIT_RECALLED:
         return recalled_commit_check(raft, event->commit_index);
+    case RAFT_CUT:
+        return split_check_cut(raft, &event->cut);
     case RAFT_TICKED:
     case RAFT_ABSTAINED:
     case RAFT_STORED:
@@ -312,6 +314,9 @@ static void dispatch(struct raft *raft, const struct raft_event *event)
     case RAFT_COMMIT_RECALLED:
         commit_to(raft, event->commit_index);
         raft->verified = raft->commit_index;
+        break;
+    case RAFT_CUT:
+        split_cut(raft, &event->cut);
         break;
     }
 }

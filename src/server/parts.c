@@ -158,6 +158,7 @@ static const struct part parts[] = {
     {.step = apply},
     {.step = write_phases_step},
     {.step = level_step},
+    {.step = split_step, .wake_us = split_next_us},
     {.step = memory_update_limit},
     {.step = key_uses_step},
     {.step = eviction_applied},
@@ -236,6 +237,7 @@ static const struct part witness_parts[] = {
     {.step = disk_full_step},
     {.step = level_step},
     {.step = replay_step_witness},
+    {.step = split_step},
     /* Refuse all requests. Empty read batches tell the witness whether it has caught up. */
     {.step = propose_batch, .stop = propose_stop},
     {.step = reads_request_index},

@@ -30,6 +30,12 @@ static uint64_t fit(void *context, uint64_t first, uint64_t last)
     return fits == known ? last : fits;
 }
 
+static uint64_t send_limit(void *context, uint8_t child)
+{
+    const struct kvapp_node *node = context;
+    return new_servers_limit(&node->new_servers, child);
+}
+
 static int start_raft(struct kvapp_node *node, const struct storage_recovered *restored,
                       const struct restored_memberships *memberships)
 {
@@ -50,6 +56,7 @@ static int start_raft(struct kvapp_node *node, const struct storage_recovered *r
         .fit = fit,
         .fit_context = node,
         .trace = &node->trace,
+        .send_limit = send_limit,
     };
     config.membership = memberships->initial;
     const struct log_terms *terms = restored->terms;

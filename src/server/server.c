@@ -358,6 +358,7 @@ static void free_parts(struct kvapp_node *node)
     write_phases_done(&node->write_phases);
     reads_done(&node->reads);
     waits_done(&node->waits);
+    split_done(&node->split);
     eviction_done(&node->eviction);
     key_uses_done(&node->uses);
     latency_monitor_done(&node->latency);

@@ -85,6 +85,10 @@ bool shard_health_check(const struct kvapp_node *node, struct health *health)
     if (!shards->is_sharded || node->config.is_witness) {
         return true;
     }
+    char sentence[HEALTH_SENTENCE_SIZE];
+    if (split_explain(node, sentence, sizeof sentence)) {
+        health_add(health, HEALTH_SPLIT_WAITS, node->config.id, "%s", sentence);
+    }
     const bool is_explained = shards->is_obstacle_brief &&
                               (health->has[HEALTH_STARTING] || health->has[HEALTH_NO_LEADER] ||
                                health->has[HEALTH_NO_MEMBER]);

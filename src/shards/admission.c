@@ -43,6 +43,18 @@ static bool redirect(const struct shards *shards, int shard, const char *what,
                   shard, shards_view(shards, (unsigned)shard).primary->address, shards->number);
 }
 
+void shards_explain_move(struct shards *shards, struct shard_refusal *ret_refusal)
+{
+    shards_refresh(shards);
+    ret_refusal->result.reply = (struct reply){.revision = shards->number, .count = UINT64_MAX};
+    if (shards->directory != NULL) {
+        shard_directory_encode(shards->directory, &ret_refusal->directory);
+        ret_refusal->result.reply.data = buf_slice(&ret_refusal->directory);
+    }
+    (void)refuse(ret_refusal, KV_ERR_WRONG_SHARD, "shard %u does not have these keys any more",
+                 shards->number);
+}
+
 /* Without a directory, only what no slot is needed for works: sessions, and assembling. */
 static bool admit_unassembled(const struct shards *shards, const struct command *command,
                               struct shard_refusal *refusal)
@@ -84,7 +96,12 @@ bool shards_admit(const struct shards *shards, const struct command *command, un
     }
     const int shard = command_shard(command, shards->directory->owners);
     if (shard == (int)shards->number || shard == SHARD_ANY ||
-        (shard == SHARD_EACH && addressed != 0)) {
+        (shard == SHARD_EACH && (addressed != 0 || shards->directory->count == 1))) {
+        return true;
+    }
+    /* It may be the retry of a write that was applied before the split. Only its session knows. */
+    if (command->session != 0 && shard >= 0 &&
+        shard_directory_descends(shards->directory, (unsigned)shard, shards->number)) {
         return true;
     }
     return redirect(shards, shard,

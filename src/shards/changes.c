@@ -235,13 +235,17 @@ static size_t list_missing(const struct shard_server *server, const struct chang
 
 static void await_shards(struct shard_server *server, struct change *change, bool is_late)
 {
+    if (server->shared.directory == NULL) { /* The first split was cancelled. */
+        finish(server, change);
+        return;
+    }
     struct buf numbers = {0};
     const size_t count = list_missing(server, change, &numbers);
     if (change->version < users_version_of_epoch(server->shared.directory->rows[0].epoch)) {
         /* The versions of its successor are all higher, whether or not they have the change. */
         fail_change(server, change, KV_ERR_OUTCOME_UNKNOWN,
                     "shard 0 was restored or replaced before all shards had the change");
-    } else if (server->shared.directory->rows[server->shared.number].identity != server->identity) {
+    } else if (shard_is_replaced(server)) {
         fail_change(server, change, KV_ERR_OUTCOME_UNKNOWN,
                     "another cluster has replaced this shard, and may not have the change yet");
     } else if (count == 0 || MUTATION(ack_users_early)) {

@@ -31,27 +31,30 @@ set_obstacle(struct shard_server *server, bool is_brief, const char *format, ...
 static void judge(struct shard_server *server)
 {
     struct shards *shards = &server->shared;
-    const struct kvapp_node_options *options = server->host.options;
     const unsigned number = shards->number;
     const bool had_obstacle = shards->obstacle != NULL;
     const struct shard_row *row =
         shards->directory == NULL ? NULL : &shards->directory->rows[number];
     if (row == NULL && !view_freshness(server->host.node).is_replayed) {
         set_obstacle(server, true, "%s", replay_sentence);
-    } else if (options->has_shard && options->shard != number) {
-        set_obstacle(server, false,
-                     "this server has the data of shard %u, but was started with --shard %" PRIu32
-                     ": correct its options",
-                     number, options->shard);
+    } else if (server->data_number != number && server->is_splitting) {
+        set_obstacle(server, true,
+                     "this server is copying shard %u, and serves as shard %u when the split ends",
+                     server->data_number, number);
     } else if (row == NULL && !view_lag(server->host.node).is_caught_up) {
         /* A member that is new or has been down may only lack the entry that assembled its shard.
          */
         set_obstacle(server, true, "this server has not caught up with a leader of shard %u",
                      number);
+    } else if (server->data_number != number) {
+        set_obstacle(server, false,
+                     "this server has the data of shard %u, but was started with --shard %u: "
+                     "correct its options",
+                     server->data_number, number);
     } else if (row == NULL) {
         set_obstacle(server, false, "shard %u %s, and serves no keys until you " ASSEMBLE, number,
                      server->records_digest == 0 ? "is new" : "was restored or recovered");
-    } else if (row->identity != server->identity && !MUTATION(serve_when_replaced)) {
+    } else if (shard_is_replaced(server) && !MUTATION(serve_when_replaced)) {
         set_obstacle(server, false,
                      "another cluster has replaced this one as shard %u: stop these servers",
                      number);
@@ -70,13 +73,28 @@ static void judge(struct shard_server *server)
 
 /* ---- the replicated records ---- */
 
+/* Merges another directory into the server's. Returns whether that has changed. */
+static bool learn(struct shard_server *server, const struct shard_directory *other)
+{
+    struct shards *shards = &server->shared;
+    const size_t count = shards->directory->count;
+    const bool has_changed = shard_directory_merge(shards->directory, other);
+    for (size_t shard = count; shard < shards->directory->count; shard++) {
+        const struct shard_row *row = &shards->directory->rows[shard];
+        TRACE(server->host.trace, TRACE_INFO, "shard %zu has taken %u slots of shard %" PRIu32,
+              shard, shard_directory_count_slots(shards->directory, (unsigned)shard), row->parent);
+        shards->slot_losses += row->parent == shards->number;
+    }
+    return has_changed;
+}
+
 /* Takes over the directory of the state. */
 static void take_stored(struct shard_server *server, struct shard_directory *stored)
 {
     struct shards *shards = &server->shared;
     struct shard_directory *known = shards->directory;
     const bool is_related = known != NULL && shard_directory_is_related(known, stored);
-    const bool has_changed = !is_related || shard_directory_merge(known, stored);
+    const bool has_changed = !is_related || learn(server, stored);
     server->is_directory_stored = !is_related || !shard_directory_merge(stored, known);
     server->directory_version += has_changed;
     shards->directory = stored;
@@ -96,9 +114,10 @@ static void read_records(struct shard_server *server, const struct map *map)
     server->identity = own.identity;
     server->users = shard_users_version(map);
     server->users.cursor = slice_of(NULL, 0);
+    server->data_number = own.number;
+    server->is_splitting = map->shard.phase != SPLIT_NONE;
     shards->is_sharded = true;
-    shards->number = own.number;
-    if (is_assembled) {
+    if (is_assembled && own.number == shards->number) {
         take_stored(server, stored);
     } else {
         free(stored);
@@ -106,10 +125,25 @@ static void read_records(struct shard_server *server, const struct map *map)
     server->has_news = true;
 }
 
+/* The first split of a cluster was cancelled. */
+static void forget_records(struct shard_server *server)
+{
+    struct shards *shards = &server->shared;
+    free(shards->directory);
+    shards->directory = NULL;
+    shards->obstacle = NULL;
+    shards->is_sharded = server->host.options->has_shard;
+    server->records_digest = 0;
+    server->is_splitting = false;
+    server->users = (struct users_version){0};
+}
+
 void directory_read(struct shard_server *server, const struct map *map)
 {
     if (map->shard.is_set && map_items_digest(map, SHARDS_DATABASE) != server->records_digest) {
         read_records(server, map);
+    } else if (!map->shard.is_set && server->records_digest != 0) {
+        forget_records(server);
     }
     if (server->shared.is_sharded) {
         judge(server);
@@ -142,7 +176,7 @@ int directory_received(struct link *link, struct slice payload)
                                         : NULL;
     const bool is_related =
         other != NULL && shard_directory_is_related(server->shared.directory, other);
-    if (is_related && shard_directory_merge(server->shared.directory, other)) {
+    if (is_related && learn(server, other)) {
         server->is_directory_stored = false;
         server->directory_version++;
         judge(server);
@@ -204,8 +238,8 @@ void directory_step(struct shard_server *server)
     /* The changed row is only a proposal until it is applied. */
     struct shard_row *own = &directory->rows[server->shared.number];
     const struct shard_row known = *own;
-    const bool is_due = (own->identity == server->identity && update_members(server, own)) ||
-                        !server->is_directory_stored;
+    const bool is_due =
+        (!shard_is_replaced(server) && update_members(server, own)) || !server->is_directory_stored;
     struct buf bytes = {0};
     if (is_due) {
         shard_directory_encode(directory, &bytes);
@@ -228,7 +262,7 @@ void directory_init(struct shard_server *server)
     server->directory_caller.has_many_clients = true;
     server->directory_caller.needs_no_login = true;
     server->shared.is_sharded = options->has_shard;
-    server->shared.number = options->has_shard ? options->shard : 0;
+    server->shared.number = server->data_number = options->has_shard ? options->shard : 0;
     if (options->has_shard) {
         set_obstacle(server, true, "%s", replay_sentence);
     }

@@ -69,6 +69,8 @@ struct shard_server {
     /* From the replicated state. They stay valid while a snapshot is loaded. */
     uint64_t records_digest;
     uint64_t identity;
+    unsigned data_number; /* the shard whose data the state has */
+    bool is_splitting;
     struct users_version users; /* without its cursor */
     bool is_directory_stored;   /* The directory has no rows that the state lacks. */
     uint64_t directory_version; /* counts the changes of `shared.directory` */
@@ -104,6 +106,12 @@ static inline struct shard_server *server_of(const struct shards *shards)
 static inline uint64_t shard_now_ms(const struct shard_server *server)
 {
     return io_now_us(server->host.io) / 1000;
+}
+
+/* Whether `shard assemble` has given this shard's row to another cluster. */
+static inline bool shard_is_replaced(const struct shard_server *server)
+{
+    return server->shared.directory->rows[server->shared.number].identity != server->identity;
 }
 
 /* The time between two statuses, and the time after which a silent link counts as broken. */

@@ -25,6 +25,8 @@ enum {
     REFUSAL_LOG_MS = 60 * 1000,
 };
 
+static const char unknown_shard[] = "the server has not heard of the split that made this shard";
+
 /* ---- closing ---- */
 
 static void link_free(struct link *link)
@@ -153,8 +155,11 @@ static const char *check_hello(struct link *link, const struct shard_hello *hell
     if (shards->directory == NULL) {
         return shards->is_sharded ? shards->obstacle : "the server belongs to no shard";
     }
-    if (hello->directory_id != shards->directory->id || hello->shard >= shards->directory->count) {
+    if (hello->directory_id != shards->directory->id) {
         return "the servers belong to different clusters";
+    }
+    if (hello->shard >= shards->directory->count) {
+        return unknown_shard;
     }
     if (hello->shard == shards->number || (link->is_outbound && hello->shard != link->shard)) {
         return "the address belongs to another shard now";
@@ -305,7 +310,8 @@ static void refuse(struct link *link, const char *refusal)
     const uint64_t now_ms = shard_now_ms(server);
     link->state = LINK_REFUSING;
     send_hello(link, refusal);
-    if (server->shared.obstacle == NULL && now_ms >= server->refusal_logged_ms) {
+    if (server->shared.obstacle == NULL && refusal != unknown_shard &&
+        now_ms >= server->refusal_logged_ms) {
         server->refusal_logged_ms = now_ms + REFUSAL_LOG_MS;
         TRACE(server->host.trace, TRACE_WARN, "refused a link from the shard at %s: %s",
               link->address, refusal);

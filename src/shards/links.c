@@ -158,8 +158,7 @@ void links_step(struct shard_server *server)
     const struct shard_directory *directory = server->shared.directory;
     const uint64_t now_ms = shard_now_ms(server);
     check_links(server, now_ms);
-    if (directory == NULL || !view_is_serving(server->host.node) ||
-        directory->rows[server->shared.number].identity != server->identity) {
+    if (directory == NULL || !view_is_serving(server->host.node) || shard_is_replaced(server)) {
         return;
     }
     for (unsigned shard = 0; shard < directory->count; shard++) {

@@ -49,21 +49,29 @@ static void look(struct shard_server *server)
     }
 }
 
-/* A server without shards has only the links that it is refusing. */
+/* A server without shards has only the links that it is refusing, and after a cancelled first split
+ * the changes that were under way. */
 static bool has_work(const struct shards *shards)
 {
-    return shards->is_sharded || !list_empty(&server_of(shards)->links);
+    return shards->is_sharded || !list_empty(&server_of(shards)->links) ||
+           !shards_are_drained(shards);
+}
+
+void shards_refresh(struct shards *shards)
+{
+    struct shard_server *server = server_of(shards);
+    const struct map *map = view_map(server->host.node);
+    if (map != NULL && (shards->obstacle != NULL ||
+                        map_items_digest(map, SHARDS_DATABASE) != server->records_digest)) {
+        directory_read(server, map);
+    }
 }
 
 void shards_step(struct shards *shards)
 {
     struct shard_server *server = server_of(shards);
     const struct kvapp_node *node = server->host.node;
-    const struct map *map = view_map(node);
-    if (map != NULL && (shards->obstacle != NULL ||
-                        map_items_digest(map, SHARDS_DATABASE) != server->records_digest)) {
-        directory_read(server, map);
-    }
+    shards_refresh(shards);
     if (!has_work(shards)) {
         return;
     }

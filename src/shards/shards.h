@@ -39,6 +39,7 @@ struct shards {
     bool is_obstacle_brief;
     /* NULL unless this cluster was assembled. It may be newer than the replicated one. */
     struct shard_directory *directory;
+    uint64_t slot_losses; /* how often a split has taken slots from this shard since the start */
 };
 
 /* ---- src/server ---- */
@@ -48,6 +49,8 @@ void shards_free(struct shards *shards);
 
 /* Follows the replicated state. Call it in each turn, after entries were applied. */
 void shards_step(struct shards *shards);
+/* Reads the directory of the state now, for a request that a split has overtaken. */
+void shards_refresh(struct shards *shards);
 /* Sends what the turn has produced. */
 void shards_flush(struct shards *shards);
 uint64_t shards_next_us(const struct shards *shards);
@@ -78,6 +81,9 @@ struct shard_refusal {
  * zeroed. */
 bool shards_admit(const struct shards *shards, const struct command *command, unsigned addressed,
                   struct shard_refusal *ret_refusal);
+
+/* Fills a zeroed refusal for a request that was admitted, but has ended with KV_ERR_WRONG_SHARD. */
+void shards_explain_move(struct shards *shards, struct shard_refusal *ret_refusal);
 
 /* As submit_anywhere, for a client's command that changes the users or settings of an assembled
  * cluster. It ends when all shards have the change. `user` is for the log, and may be NULL. */

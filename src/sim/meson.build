@@ -83,6 +83,8 @@ sim_lib = static_library(
     'shards/library_clients.c',
     'shards/servers.c',
     'shards/sharded.c',
+    'shards/splits.c',
+    'shards/splitter.c',
     'shards/subscribers.c',
     'shards/users.c',
     'uploads/job_client.c',

@@ -210,7 +210,7 @@ void simulation_end(struct simulation *simulation)
 
 void simulation_run(const struct simulation_options *options, struct simulation_result *ret_result)
 {
-    if (options->shards != 0) {
+    if (options->shards != 0 || options->splits != 0) {
         sharded_simulate(options, ret_result);
         return;
     }

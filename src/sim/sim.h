@@ -199,7 +199,15 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(SHARD_REPLANNED, "an interrupted assembly of the shards that was planned again")             \
     X(SHARD_EMPTIED, "a shard that lost all its disks")                                            \
     X(SHARD_REPLACED, "a running shard replaced by other servers")                                 \
-    X(SHARD_OUTAGE, "shards that served while another one was down")
+    X(SHARD_OUTAGE, "shards that served while another one was down")                               \
+    X(SPLIT, "a completed split")                                                                  \
+    X(SPLIT_ABORTED, "a split whose freeze was aborted")                                           \
+    X(SPLIT_CANCELLED, "a split that the operator cancelled")                                      \
+    X(SPLIT_FAILOVER, "a split that a later leader committed")                                     \
+    X(SPLIT_SNAPSHOT, "a split whose new server loaded a snapshot")                                \
+    X(SPLIT_STRAGGLER, "a split whose new server lacked the last entries")                         \
+    X(SPLIT_LOSS, "a split whose new server was destroyed")                                        \
+    X(SPLIT_IN_FLIGHT, "a request that a split overtook")
 
 enum reached_branch {
 #define REACHED_ENUM(name, words) REACHED_##name,
@@ -226,6 +234,7 @@ struct simulation_options {
     uint64_t seed;
     uint32_t servers;     /* 1, 3 or 5; 0: the seed decides */
     uint32_t shards;      /* 2 to SIMULATED_SHARDS_MAX (src/sim/shards); 0: no shards */
+    uint32_t splits;      /* each adds a shard; without `shards`, the first one makes two */
     uint32_t duration_s;  /* simulated seconds with faults; recovery takes additional time */
     uint32_t faults;      /* kinds that the seed may choose: a set of 1 << enum simulation_fault */
     bool beyond;          /* damage any number of disks; then the cluster need not recover */

@@ -36,6 +36,8 @@ NEED_PRESSURE = ["execute_writes_again", "freeze_whole_store", "unaccounted_lua"
 NEED_WITNESSES = ["witness_takes_snapshot", "witness_keeps_leading", "witness_serves_reads"]
 NEED_SHARDS = ["ignore_ownership", "ack_users_early", "keep_deleted_users", "serve_without_users",
                "serve_when_replaced"]
+NEED_SPLITS = ["send_unapplied", "release_early", "announce_unapplied", "shared_terms",
+               "late_snapshot", "write_while_frozen", "both_outcomes"]
 # Simulated searches are small, so they pause only when memory faults shorten the slices.
 NEED_SHORT_SLICES = ["ignore_cancellation", "log_waits_for_task"]
 # What an end-to-end case catches instead of the simulator.
@@ -137,6 +139,8 @@ def hunt(name: str, number: int, seconds: int) -> Catch | None:
         return simulate(number, seconds, ["--witnesses"])
     if name in NEED_SHARDS:
         return simulate(number, seconds, ["--shards", "2"])
+    if name in NEED_SPLITS:
+        return simulate(number, seconds, ["--splits", "2"])
     if name in NEED_SHORT_SLICES:
         return simulate(number, seconds, ["--faults", "memory", "--nodes", "1"])
     pressure = ["--pressure", "--nodes", "1"] if name in NEED_PRESSURE else []

@@ -24,6 +24,7 @@ LAYERS = [
     ["propose"],
     ["apply"],
     ["inputs"],
+    ["split"],
     ["interface"],
     ["health"],
     ["admin"],

@@ -70,7 +70,7 @@ ARROWS = {
         "state/values/modules.h"],
     "state/scripts": [
         "protocol", "state/commands", "state/machine", "state/rdb", "state/redis",
-        "command/origin.h"],
+        "command/command_iterator.h", "command/origin.h", "state/values/shard_state.h"],
     "protocol": ["command", "kvapp/raft.h", "storage/entry.h"],
     "node": [
         "command", "io", "protocol", "raft", "state/commands", "state/machine", "state/tree",

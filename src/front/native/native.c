@@ -149,6 +149,11 @@ static void reply(struct client_connection *connection, const struct request *re
         admin_response_encode(result->admin, out);
     } else if (result->reply.status == KV_ERR_NOT_LEADER) {
         put_redirect(connection->front, request->id, out);
+    } else if (result->reply.status == KV_ERR_WRONG_SHARD && result->reply.data.size == 0) {
+        struct shard_refusal refusal = {0};
+        shards_explain_move(connection->front->shards, &refusal);
+        put_reply(request->id, &refusal.result, out);
+        buf_done(&refusal.directory);
     } else if (result->is_stale) {
         put_stale(connection->front, request->id, result, out);
     } else {

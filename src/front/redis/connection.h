@@ -220,6 +220,7 @@ struct redis_server {
     uint64_t limits_check_ms;   /* when client_limits.c looks at the clients again */
     uint64_t asleep_until_ms;   /* DEBUG SLEEP; 0: the server is not sleeping */
     uint64_t index_warnings_ms; /* limits the rate of the warnings in server/cmd_search.c */
+    uint64_t slot_losses;       /* that shards/moved.c has told the clients of */
     struct pubsub pubsub;
     struct sentinel sentinel;
     struct replicas replicas;

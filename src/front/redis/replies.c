@@ -302,6 +302,7 @@ bool redis_is_from_store(int status)
     case KV_ERR_FULL:
     case KV_ERR_REFUSED:
     case KV_ERR_STOPPED:
+    case KV_ERR_WRONG_SHARD:
     case KV_ERR_UPLOAD_GONE: /* Nothing of the batch was executed. */
         return false;
     default:

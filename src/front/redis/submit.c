@@ -17,6 +17,7 @@
 #include "front/front.h"
 #include "front/redis/blocking_batch.h"
 #include "front/redis/large/large.h"
+#include "front/redis/shards/moved.h"
 #include "peers/messages.h"
 #include "shards/shards.h"
 #include "state/commands/call.h"
@@ -76,15 +77,19 @@ static void on_result(struct client_connection *connection, const struct request
 {
     struct redis_connection *redis = redis_of(connection);
     const int status = result->reply.status;
+    /* A follower may hear of a split from the leader's refusal before it has applied the split. */
+    const int cause = status == KV_ERR_WRONG_SHARD ? KV_ERR_BUSY : status;
     if (status == KV_ERR_CONNECTION) {
         connection_abort(connection); /* The client left while it waited: it gets no error. */
     }
     if (!connection_is_open(connection)) {
         continuation_drop(connection->front->loans, &result->reply);
         pipeline_batch_clear(&redis->batch);
-    } else if (status != 0 && retry_after(&redis->sent.retry, request, status) == RETRY_AGAIN) {
+    } else if (status == KV_ERR_WRONG_SHARD && moved_redirect_batch(connection)) {
+        redis->sent.found_count = 0; /* The rest of the batch is sent again. */
+    } else if (status != 0 && retry_after(&redis->sent.retry, request, cause) == RETRY_AGAIN) {
         redis->sent.obstacle = view_outage(connection->front->node);
-        redis->sent.was_refused = status == KV_ERR_BUSY && redis->sent.obstacle == NULL;
+        redis->sent.was_refused = cause == KV_ERR_BUSY && redis->sent.obstacle == NULL;
         redis_wait_for_leader(connection);
     } else if ((status == KV_ERR_FULL || status == KV_ERR_REFUSED ||
                 (status == KV_ERR_BUSY && view_of(connection->front->node).has_stalled)) &&

@@ -24,12 +24,11 @@
 
 static void fill_members(const struct kvapp_node *node, struct admin_response *response)
 {
-    const struct raft_logged_membership *newest = raft_membership(node->core.raft);
     response->has_membership = true;
-    response->index = newest->index;
-    response->membership = newest->membership;
-    for (size_t i = 0; i < newest->membership.count; i++) {
-        uint64_t id = newest->membership.members[i].id;
+    response->index = raft_membership(node->core.raft)->index;
+    response->membership = *newest_members(node);
+    for (size_t i = 0; i < response->membership.count; i++) {
+        uint64_t id = response->membership.members[i].id;
         response->members[i] = (struct admin_member){
             .connected = peer_is_reachable(node, id),
             .priority = peer_priority(&node->shared, id),
@@ -154,6 +153,11 @@ static void follow_proposal(struct kvapp_node *node, struct admin_wait *wait, in
         answer(node, wait, err,
                "a membership change or leadership transfer is in progress: try again when it has "
                "finished",
+               NULL);
+    } else if (err == KV_ERR_REFUSED) {
+        answer(node, wait, err,
+               "the new servers of a split have that id, or the remaining places: wait for the "
+               "split, or run `kvapp client shard cancel`",
                NULL);
     } else {
         answer(node, wait, err,

@@ -101,6 +101,9 @@ static int check_entries(struct kvapp_node *node, const struct raft_append_reque
 int inputs_message(struct kvapp_node *node, const struct raft_message *message,
                    struct slice entries)
 {
+    if (new_servers_ignore(node, message)) {
+        return 0;
+    }
     if (message->type == RAFT_APPEND_REQUEST) {
         discard_note_commit(snapshot_discard(&node->snapshot),
                             message->append_request.commit_index);
@@ -139,6 +142,19 @@ int inputs_message(struct kvapp_node *node, const struct raft_message *message,
         replay_note_append(node, message);
     }
     return err;
+}
+
+bool inputs_cut(struct kvapp_node *node, struct raft_cut cut)
+{
+    if (catch_up_awaits_snapshot(node) || disk_full_ignores(node, STORAGE_MEMBERSHIP_SIZE_MAX)) {
+        return false;
+    }
+    cut.campaigns = cut.campaigns && !cannot_lead(node);
+    if (step_event(node, (struct raft_event){.type = RAFT_CUT, .cut = cut}) != 0) {
+        return false;
+    }
+    cluster_clock_reach(&node->clock, io_now_us(node->io), cut.time_ms);
+    return true;
 }
 
 void inputs_on_leadership_lost(struct kvapp_node *node)

@@ -20,4 +20,7 @@ int inputs_message(struct kvapp_node *node, const struct raft_message *message,
 /* For node_callbacks. */
 void inputs_on_leadership_lost(struct kvapp_node *node);
 
+/* Makes the cut of a split. Returns false if this server's log does not allow it now. */
+bool inputs_cut(struct kvapp_node *node, struct raft_cut cut);
+
 #endif

@@ -191,7 +191,7 @@ struct members view_members(const struct kvapp_node *node)
     if (core->raft == NULL) {
         return members;
     }
-    const struct raft_membership *newest = &raft_membership(core->raft)->membership;
+    const struct raft_membership *newest = newest_members(node);
     for (size_t i = 0; i < newest->count; i++) {
         members.at[members.count++] = view_of_member(node, newest->members[i].id);
         members.voter_count += newest->members[i].voter;

@@ -140,6 +140,7 @@ static void note_own(struct kvapp_node *node, uint64_t index,
 void membership_start(struct kvapp_node *node, const struct restored_memberships *memberships,
                       uint64_t snapshot_index)
 {
+    step_note_members(&node->core, node->config.id);
     node->membership.own_index = PEER_NO_MEMBERSHIP;
     note_own(node, 0, &memberships->initial);
     note_own(node, snapshot_index, &memberships->snapshot);
@@ -246,7 +247,7 @@ static size_t update_roles(const struct kvapp_node *node, struct raft_membership
 
 void membership_log_facts(struct kvapp_node *node)
 {
-    const struct raft_membership *present = newest_members(node);
+    const struct raft_membership *present = logged_members(node);
     if (node->core.role != RAFT_LEADER || present->joint) {
         return;
     }
@@ -277,7 +278,7 @@ void membership_log_facts(struct kvapp_node *node)
         /* The level never falls, even if a member that is away has not told its level. */
         uint32_t level = level_understood(node, &wanted);
         if (level == 0 && node->options.has_shard) {
-            level = LEVEL_SHARDS; /* That member has the option too, which older versions lack. */
+            level = LEVEL_SHARDS; /* All members have --shard, so none runs an older version. */
         }
         wanted.level = level > LEVEL_FIRST && level > wanted.level ? level : wanted.level;
     }

@@ -71,6 +71,7 @@ void propose_stop(struct kvapp_node *node)
         request_fail(&request, KV_ERR_STOPPED, NULL);
     }
     write_queue_tidy(&node->queue);
+    buf_done(&node->proposer.first_command);
 }
 
 /*
@@ -99,7 +100,7 @@ static uint64_t stage_expiry(struct kvapp_node *node, uint64_t first, uint64_t c
 
 uint64_t propose_expiry_us(struct kvapp_node *node)
 {
-    if (node->config.timing.paced || !node_leads(node) ||
+    if (node->config.timing.paced || !node_leads(node) || node->proposer.holds_writes ||
         node->proposer.purge_index > kv_applied_index(node_kv(node))) {
         return UINT64_MAX;
     }
@@ -262,11 +263,50 @@ static uint64_t stage_founding(struct kvapp_node *node, uint64_t index, uint64_t
     return is_staged;
 }
 
+void propose_first(struct kvapp_node *node, const struct command *command)
+{
+    CHECK(!propose_has_first(node));
+    command_encode(command, &node->proposer.first_command);
+    node->shared.more_work = true;
+}
+
+bool propose_has_first(const struct kvapp_node *node)
+{
+    return node->proposer.first_command.size > 0 ||
+           node->proposer.first_index > kv_applied_index(node_kv(node));
+}
+
+/* Returns the number of staged entries. */
+static uint64_t stage_first(struct kvapp_node *node, uint64_t index, uint64_t time_ms)
+{
+    struct buf *command = &node->proposer.first_command;
+    if (command->size == 0 || !disk_full_has_room(&node->disk_full, command->size)) {
+        return 0;
+    }
+    stage_command(node, index, time_ms, buf_slice(command), slice_of(NULL, 0), NULL);
+    buf_done(command);
+    node->proposer.first_index = index;
+    node->shared.more_work = true; /* for the queued writes */
+    return 1;
+}
+
+static bool skips_queue(const struct kvapp_node *node)
+{
+    const struct proposer *proposer = &node->proposer;
+    return (proposer->holds_writes ||
+            (proposer->first_command.size > 0 &&
+             disk_full_has_room(&node->disk_full, proposer->first_command.size))) &&
+           !node->shared.is_script_running;
+}
+
 /* Stages as many queued writes as there is room for; returns their number. */
 static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
 {
     const uint64_t first = raft_last_index(node->core.raft) + 1;
     const uint64_t time_ms = cluster_clock_now_ms(node);
+    if (skips_queue(node)) {
+        return room > 0 ? stage_first(node, first, time_ms) : 0;
+    }
     if (founding_is_due(node) && !node->shared.is_script_running) {
         return room > 0 ? stage_founding(node, first, time_ms) : 0;
     }
@@ -419,7 +459,7 @@ void propose_batch(struct kvapp_node *node)
         reject_writes(node, KV_ERR_BUSY,
                       "the leader is held at an entry that crashes servers: try again, or see "
                       "`kvapp client health`");
-    } else if (!is_delayed(node) &&
+    } else if ((node->proposer.holds_writes || !is_delayed(node)) &&
                (write_queue_scripts_size(&node->queue) == 0 || scripts_see_all(node))) {
         propose(node);
     }

@@ -2,6 +2,7 @@
 #ifndef NODE_PROPOSE_PROPOSE_H
 #define NODE_PROPOSE_PROPOSE_H
 
+#include "command/command.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -21,6 +22,10 @@ struct proposer {
         uint64_t end_index;
         uint64_t time_ms;
     } duty_room;
+    /* The steps of a split do not queue: see propose_first. */
+    struct buf first_command;
+    uint64_t first_index; /* of the last such entry */
+    bool holds_writes;
     bool was_full;         /* The last batch had no room for duties. */
     uint64_t scripts_term; /* the last term in which this leader has had scripts to run */
 };
@@ -30,6 +35,24 @@ void propose_batch(struct kvapp_node *node);
 static inline void propose_lose_leadership(struct proposer *proposer)
 {
     proposer->purge_index = 0;
+    proposer->first_index = 0;
+    buf_done(&proposer->first_command);
+}
+
+/* Leader: logs a small write of the server itself, before all queued ones. There must be no other
+ * such write that is not applied yet: see propose_has_first. */
+void propose_first(struct kvapp_node *node, const struct command *command);
+bool propose_has_first(const struct kvapp_node *node);
+
+/* While writes are held, they stay in the queue, and only propose_first logs anything. */
+static inline void propose_hold(struct proposer *proposer, bool holds_writes)
+{
+    proposer->holds_writes = holds_writes;
+}
+
+static inline bool propose_is_holding(const struct proposer *proposer)
+{
+    return proposer->holds_writes;
 }
 
 /* Whether the first write waits until the entries before it are applied. */

@@ -237,7 +237,8 @@ void quarantine_note_membership(struct kvapp_node *node, uint64_t index)
     const struct raft_membership *before = raft_membership_at(node->core.raft, index - 1);
     const struct raft_membership *after = raft_membership_at(node->core.raft, index);
     for (size_t i = 0; i < before->count; i++) {
-        if (raft_find_member(after, before->members[i].id) == NULL) {
+        if (before->members[i].child == 0 &&
+            raft_find_member(after, before->members[i].id) == NULL) {
             doubt_removed(node);
         }
     }

@@ -38,7 +38,9 @@ struct testimony voiding_testimony(const struct kvapp_node *node, uint64_t index
     for (uint64_t at = index; at == index || at <= newest; at++) {
         const struct raft_membership *members = raft_membership_at(raft, at);
         for (size_t i = 0; members != heard && i < members->count; i++) {
-            hear(node, members->members[i].id, index, hold_index, &testimony);
+            if (members->members[i].child == 0) { /* A new server gets only applied entries. */
+                hear(node, members->members[i].id, index, hold_index, &testimony);
+            }
         }
         heard = members;
     }

@@ -54,6 +54,18 @@ bool script_commands_rejected(struct kvapp_node *node, const struct request *req
     return false;
 }
 
+bool script_slots_rejected(struct kvapp_node *node, const struct request *request,
+                           struct slice bytes)
+{
+    const struct shard_state *shard = &kv_map_unchecked(node_kv(node))->shard;
+    if (!shard->is_set || !shard->has_children || script_request_foreign_slot(bytes, shard) < 0) {
+        return false;
+    }
+    request_queue_take(write_queue_scripts(&node->queue));
+    request_fail(request, KV_ERR_WRONG_SHARD, NULL);
+    return true;
+}
+
 bool script_suspects_rejected(struct kvapp_node *node, const struct request *request,
                               struct slice bytes)
 {

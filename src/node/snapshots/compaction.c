@@ -93,7 +93,7 @@ static uint64_t unneeded_by_members(struct kvapp_node *node, uint64_t index)
         return index;
     }
     uint64_t lowest = index;
-    const struct raft_membership *membership = newest_members(node);
+    const struct raft_membership *membership = logged_members(node);
     for (size_t i = 0; i < membership->count; i++) {
         const uint64_t id = membership->members[i].id;
         const uint64_t reached = reached_by(node, id);

@@ -103,6 +103,7 @@ enum frame_type {
     FRAME_SHARD_RELAY = 64,
     FRAME_SHARD_RELAY_RESULT = 65,
     FRAME_INTRODUCTION = 66, /* Between servers: protocol/peer/peer.h. */
+    FRAME_SPLIT_NOTICE = 67, /* Between servers: protocol/peer/split.h. */
 };
 
 struct frame {

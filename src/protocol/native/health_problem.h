@@ -56,6 +56,7 @@ enum health_problem {
     HEALTH_SHARD_UNAVAILABLE, /* Another shard does not serve its keys. */
     HEALTH_SHARD_USERS,       /* A shard lacks a change of the users or settings. */
     HEALTH_SHARD_PROBLEM,     /* Another shard serves, but reports problems. */
+    HEALTH_SPLIT_WAITS,       /* leader: a split cannot continue without the operator */
     HEALTH_PROBLEM_COUNT,
 };
 

@@ -38,11 +38,17 @@ void membership_address_field(struct codec *codec, char address[RAFT_ADDRESS_SIZ
 
 static void member_fields(struct codec *codec, uint32_t level, struct raft_member *member)
 {
+    bool is_new_server = member->child != 0;
     bool *const flags[] = {&member->voter, &member->voter_old, &member->keep_learner,
-                           level >= LEVEL_ROLES ? &member->witness : NULL};
+                           level >= LEVEL_ROLES ? &member->witness : NULL,
+                           level >= LEVEL_SHARDS ? &is_new_server : NULL};
     codec_u64(codec, &member->id);
     codec_u64(codec, &member->incarnation);
     codec_many_flags(codec, flags, sizeof flags / sizeof flags[0]);
+    if (is_new_server) {
+        codec_u8(codec, &member->child);
+        codec_require(codec, member->child != 0 && member->child < SHARDS_MAX);
+    }
     membership_address_field(codec, member->address);
     codec_require(codec, member->address[0] != '\0');
 }

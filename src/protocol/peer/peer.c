@@ -7,7 +7,8 @@
  *
  *     PeerHello       protocol_min u16 │ protocol_max u16 │ purpose u32 │ cluster_id u64 │ from u64
  *                     │ to u64 │ incarnation u64 │ membership_index u64 │ priority u32
- *                     │ flags u32 (1: unheard, 2: lost) │ term u64 │ last_index u64
+ *                     │ flags u32 (1: unheard, 2: lost, 4: witness, 8: has shard)
+ *                     │ shard u32, with flag 8 │ term u64 │ last_index u64
  *                     │ address (size u32, bytes)
  *     PeerWelcome     status i32 │ protocol u16 │ zero u16 │ cluster_id u64 │ id u64
  *                     │ text (size u32, bytes)
@@ -64,7 +65,13 @@ static void peer_hello_fields(struct codec *codec, struct peer_hello *hello)
     codec_u64(codec, &hello->incarnation);
     codec_u64(codec, &hello->membership_index);
     codec_u32(codec, &hello->priority);
-    codec_flags(codec, &hello->unheard, &hello->lost, &hello->witness);
+    bool has_shard = hello->shard != 0;
+    bool *const flags[] = {&hello->unheard, &hello->lost, &hello->witness, &has_shard};
+    codec_many_flags(codec, flags, sizeof flags / sizeof flags[0]);
+    if (has_shard) {
+        codec_u32(codec, &hello->shard);
+        codec_require(codec, hello->shard != 0 && hello->shard < SHARDS_MAX);
+    }
     codec_u64(codec, &hello->term);
     codec_u64(codec, &hello->last_index);
     codec_sized(codec, &hello->address);
@@ -89,7 +96,8 @@ static void peer_welcome_fields(struct codec *codec, struct peer_welcome *welcom
     codec_sized(codec, &welcome->text);
     const int status = welcome->status;
     codec_require(codec, status == 0 || status == KV_ERR_VERSION || status == KV_ERR_FOREIGN ||
-                             status == KV_ERR_REMOVED || status == KV_ERR_OUTDATED);
+                             status == KV_ERR_REMOVED || status == KV_ERR_OUTDATED ||
+                             status == KV_ERR_WRONG_SHARD);
     CODEC_CHECK(codec, (status == 0) == (welcome->protocol != 0));
     CODEC_CHECK(codec, welcome->id != 0);
 }

@@ -42,13 +42,14 @@ struct peer_hello {
     bool unheard;              /* the receiver is not connected to the sender */
     bool lost;                 /* the sender lost its log and has not repaired it yet */
     bool witness;              /* the sender is a witness */
+    uint32_t shard;            /* its option --shard, or 0 */
     uint64_t term;             /* the sender's term */
     uint64_t last_index;       /* the last index in the sender's log */
     struct slice address;      /* the sender's address, in case the receiver does not know it */
 };
 
 struct peer_welcome {
-    int status;        /* 0, KV_ERR_VERSION, KV_ERR_FOREIGN, KV_ERR_REMOVED or KV_ERR_OUTDATED */
+    int status;        /* 0 or KV_ERR_VERSION, _FOREIGN, _REMOVED, _OUTDATED or _WRONG_SHARD */
     uint16_t protocol; /* the highest feature level that both sides support */
     uint64_t cluster_id;
     uint64_t id;

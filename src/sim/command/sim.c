@@ -73,15 +73,18 @@ static const char *choose_shards(const struct options *options, struct sim_plan 
 {
     struct simulation_options *chosen = &plan->options;
     chosen->shards = (uint32_t)options_number(options, OPTION_SHARDS);
+    chosen->splits = (uint32_t)options_number(options, OPTION_SPLITS);
     if (!options_given(options, OPTION_DURATION)) {
         chosen->duration_s = SHARDED_DURATION_S;
     }
-    if (chosen->shards > SIMULATED_SHARDS_MAX || chosen->servers > 3) {
-        return "the simulator runs 2 to 4 shards, each with --nodes 1 or 3";
+    if (chosen->shards + chosen->splits > SIMULATED_SHARDS_MAX || chosen->servers > 3) {
+        return "the simulator runs 2 to 4 shards, counting those from --splits, each with --nodes "
+               "1 or 3";
     }
     if (chosen->beyond || chosen->has_pressure || chosen->crash_point != 0 || plan->crash_points ||
         options_number(options, OPTION_WATCH) != 0) {
-        return "--beyond, --pressure, crash points and --watch do not work with --shards";
+        return "--beyond, --pressure, crash points and --watch do not work with --shards or "
+               "--splits";
     }
     return NULL;
 }
@@ -190,7 +193,8 @@ int sim_main(const struct options *options)
 {
     struct sim_plan plan;
     const char *wrong = fill_plan(options, &plan);
-    if (wrong == NULL && options_given(options, OPTION_SHARDS)) {
+    if (wrong == NULL &&
+        (options_given(options, OPTION_SHARDS) || options_given(options, OPTION_SPLITS))) {
         wrong = choose_shards(options, &plan);
     }
     if (wrong != NULL) {

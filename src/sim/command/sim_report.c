@@ -115,6 +115,9 @@ void sim_print_failure(const struct simulation_options *options,
     if (options->shards != 0) {
         printf(" --shards %u", options->shards);
     }
+    if (options->splits != 0) {
+        printf(" --splits %u", options->splits);
+    }
     if (options->servers != 0) {
         printf(" --nodes %u", options->servers);
     }

@@ -7,8 +7,6 @@
 
 #include "base/memory.h"
 #include "client/client.h"
-#include "command/reply_value.h"
-#include "node/interface/view.h"
 #include "state/commands/call.h"
 #include "state/commands/shards/records.h"
 
@@ -64,27 +62,8 @@ static void describe(struct assembler *assembler, struct slice reply)
 {
     const struct group *group = assembler->run->current[assembler->shard];
     struct shard_candidate *candidate = &assembler->candidates[assembler->shard];
-    struct reader reader = reader_of(reply);
-    struct reply_value values[6] = {0};
-    for (size_t i = 0; i < 6 && reader.left > 0; i++) {
-        CHECK(reply_value_next(&reader, &values[i]));
-    }
-    *candidate = (struct shard_candidate){
-        .report = {shard_directory_decode(values[5].bytes), (unsigned)values[1].integer,
-                   (uint64_t)values[2].integer, (uint64_t)values[3].integer,
-                   (uint64_t)values[4].integer},
-        .row = {.client_port_offset = assembler->client->port_offset, .member_count = group->count},
-    };
-    for (size_t i = 0; i < group->count; i++) {
-        const struct shard_node *server = &group->nodes[i];
-        struct shard_member *member = &candidate->row.members[i];
-        member->id = server->id;
-        member->is_witness = server->is_witness;
-        text_copy(member->address, sizeof member->address, slice_of_string(server->address));
-        if (server->node != NULL && view_is_leader(server->node)) {
-            candidate->row.cluster_id = view_of(server->node).cluster_id;
-        }
-    }
+    CHECK(shard_report_decode(reply, &candidate->report));
+    candidate->row = group_describe(group, assembler->client->port_offset);
     if (candidate->row.cluster_id == 0) {
         give_up(assembler, "its leader has just changed");
     }
@@ -232,6 +211,7 @@ void assembler_new(struct sharded *run)
     struct assembler *assembler = run->assembler = memory_new(1, sizeof *assembler);
     assembler->run = run;
     assembler->next.run = on_next;
+    assembler->phase = FINISHED;
     assembler->host = sim_host_new(run->simulation.world, "10.1.0.1");
     (void)snprintf(assembler->problem, sizeof assembler->problem, "the assembly does not end");
     sharded_add_process(run, assembler->host, (struct process){.turn = turn, .context = assembler});

@@ -7,6 +7,8 @@
 #include "state/commands/shards/records.h"
 #include "state/values/map.h"
 
+#include <stdlib.h>
+
 /* ---- after each turn ---- */
 
 static void check_slots(const struct shard_node *server, const struct map *map)
@@ -17,13 +19,31 @@ static void check_slots(const struct shard_node *server, const struct map *map)
         simulation_fail(&run->simulation, "ownership", "%s owns slots without an assembly",
                         server->name);
     }
+    struct shard_directory *directory = shard_directory_decode(shard_stored_directory(map));
+    const uint8_t *owners = run->owners_with[directory->count];
+    free(directory);
     /* Comparing all slots after each change of the users would take most of a run's time. */
     for (unsigned slot = (unsigned)(run->simulation.step % 61); slot < SLOTS; slot += 61) {
-        if (shard_state_owns(&map->shard, slot) != (run->owners[slot] == group->shard)) {
+        if (shard_state_owns(&map->shard, slot) != (owners[slot] == group->shard)) {
             simulation_fail(&run->simulation, "ownership", "%s is wrong about slot %u of shard %u",
-                            server->name, slot, run->owners[slot]);
+                            server->name, slot, owners[slot]);
         }
     }
+}
+
+/* A new server has the keys of its parent, and both have each other's until they have swept. */
+static bool may_store(const struct shard_node *server, const struct map *map, unsigned slot)
+{
+    const struct group *group = server->group;
+    if (!map->shard.is_set) {
+        return group->lacks_option || group->parent != NULL;
+    }
+    if (!map->shard.is_ready) {
+        return group->run->simulation.options->splits > 0 ||
+               group->run->owners[slot] == group->shard;
+    }
+    return map->shard.has_foreign_keys || (shard_state_owns(&map->shard, slot) &&
+                                           splits_has_owned(group->run, map->shard.number, slot));
 }
 
 static void check_keys(const struct shard_node *server, const struct map *map)
@@ -32,7 +52,7 @@ static void check_keys(const struct shard_node *server, const struct map *map)
     struct item room;
     for (const struct item *item = map_next_stored(map, 0, slice_of(NULL, 0), &room); item != NULL;
          item = map_next_stored(map, 0, item->key, &room)) {
-        if (run->owners[keys_slot(item->key)] != server->group->shard || !map->shard.is_set) {
+        if (!may_store(server, map, keys_slot(item->key))) {
             simulation_fail(&run->simulation, "ownership", "%s stores the foreign key %.*s",
                             server->name, (int)item->key.size, (const char *)item->key.data);
         }
@@ -56,9 +76,12 @@ static void end_renewal(struct sharded *run)
 static void take_records(struct shard_node *server, const struct map *map)
 {
     struct group *group = server->group;
-    const bool is_ready = map->shard.is_set && map->shard.is_ready;
+    const bool is_ready = map->shard.is_set
+                              ? map->shard.is_ready && map->shard.number == group->shard
+                              : group->lacks_option;
     const uint64_t applied_index = view_of(server->node).applied_index;
-    if (is_ready) {
+    splits_observe(server, map);
+    if (is_ready && map->shard.is_set && !simulation_failed(&group->run->simulation)) {
         check_slots(server, map);
     }
     if (applied_index <= group->applied_index) {
@@ -144,6 +167,10 @@ static const char *find_difference(const struct shard_node *server, const struct
     if (shards->obstacle != NULL) {
         return shards->obstacle;
     }
+    if (map->shard.phase != SPLIT_NONE || map->shard.has_foreign_keys ||
+        logged_members(server->node)->count != group->count) {
+        return "a shard still has the keys or the servers of a split";
+    }
     if (!have_same_items(map, first, USERS_DATABASE) ||
         !have_same_items(map, first, SETTINGS_DATABASE) ||
         shard_users_version(map).complete != shard_users_version(first).complete) {
@@ -161,13 +188,14 @@ static const char *find_difference(const struct shard_node *server, const struct
 const char *checks_find_disorder(struct sharded *run)
 {
     const struct kvapp_node *first = run->current[0]->nodes[0].node;
-    const char *problem = assembler_problem(run);
+    const char *problem =
+        assembler_problem(run) != NULL ? assembler_problem(run) : splitter_problem(run);
     if (problem != NULL || first == NULL || view_map(first) == NULL) {
         return problem != NULL ? problem : "a server has no state";
     }
     for (const struct group *group = run->groups; group < run->groups + run->group_count; group++) {
         for (size_t i = 0; problem == NULL && i < group->count; i++) {
-            problem = group->nodes[i].is_witness
+            problem = group->nodes[i].is_witness || group->nodes[i].is_destroyed
                           ? NULL
                           : find_difference(&group->nodes[i], view_map(first));
         }

@@ -204,15 +204,16 @@ static bool is_unknown(const struct redis_reply *reply)
     return reply->kind == '-' && redis_reply_starts_with(reply, "UNKNOWN");
 }
 
-/* Takes an address that a server has given for a slot. Returns false if it is not the owner's. */
+/* Takes an address that a server has given for a slot. Returns false unless it is the owner's, or
+ * that of an earlier owner, which will redirect the client. */
 static bool learn_address(struct cluster_client *client, unsigned slot, struct slice address)
 {
     struct sharded *run = client->run;
     const struct group *group = group_at(run, address);
-    if (group == NULL || group->shard != run->owners[slot]) {
+    if (group == NULL || !splits_has_owned(run, group->shard, slot)) {
         return false;
     }
-    text_copy(client->addresses[group->shard], sizeof client->addresses[0], address);
+    text_copy(client->addresses[run->owners[slot]], sizeof client->addresses[0], address);
     return true;
 }
 
@@ -226,7 +227,9 @@ static void take_redirection(struct cluster_client *client, const struct key_req
         return;
     }
     simulation_reached(&client->run->simulation, REACHED_SHARD_MOVED);
-    if (client->group->shard == request->shard ||
+    if (client->group->shard == client->run->owners[request->slot] ||
+        group_at(client->run, slice_of(reply->text.data + size, reply->text.size - size)) ==
+            client->group ||
         !slice_has_prefix(reply->text, slice_of_string(start)) ||
         !learn_address(client, request->slot,
                        slice_of(reply->text.data + size, reply->text.size - size))) {
@@ -243,11 +246,14 @@ static void take_key_reply(struct cluster_client *client, const struct key_reque
                            const struct redis_reply *reply)
 {
     struct sharded *run = client->run;
-    const bool is_owner = client->group->shard == request->shard;
+    /* A split may have moved the key while the request was under way. */
+    const unsigned shard = client->group->shard;
+    const bool is_owner = shard >= request->shard && splits_has_owned(run, shard, request->slot);
+    const bool may_be_foreign = !is_owner || shard != run->owners[request->slot];
     take_redirection(client, request, reply);
     if (is_refusal(reply)) {
         keys_refused(run, request, reply->text);
-    } else if (reply->kind == '-' && (!is_owner || client->group == run->replaced) &&
+    } else if (reply->kind == '-' && (may_be_foreign || client->group == run->replaced) &&
                (contains(reply->text, "non local key") || contains(reply->text, "another shard"))) {
         simulation_reached(&run->simulation, REACHED_SHARD_FOREIGN);
         keys_refused(run, request, reply->text);
@@ -299,7 +305,6 @@ static void take_transaction(struct cluster_client *client, struct slice bytes)
 static int64_t take_range(struct cluster_client *client, struct slice bytes, size_t *used,
                           int64_t expected)
 {
-    const uint8_t *owners = client->run->owners;
     struct redis_reply range;
     struct redis_reply values[6]; /* the range, its slots, and its master with host and port */
     size_t size = 0;
@@ -313,8 +318,12 @@ static int64_t take_range(struct cluster_client *client, struct slice bytes, siz
     char address[64];
     (void)snprintf(address, sizeof address, "%.*s:%d", (int)values[4].text.size,
                    (const char *)values[4].text.data, (int)values[5].number);
-    const bool has_one_owner = memcmp(owners + expected, owners + expected + 1,
-                                      (size_t)(values[2].number - expected)) == 0;
+    const struct group *group = group_at(client->run, slice_of_string(address));
+    bool has_one_owner = group != NULL;
+    for (int64_t slot = expected; has_one_owner && slot <= values[2].number; slot++) {
+        has_one_owner = client->run->owners[slot] == group->shard ||
+                        splits_has_owned(client->run, group->shard, (unsigned)slot);
+    }
     return has_one_owner && learn_address(client, (unsigned)expected, slice_of_string(address))
                ? values[2].number + 1
                : 0;
@@ -328,7 +337,9 @@ static void take_map(struct cluster_client *client, struct slice bytes)
     for (int64_t i = 0; ranges.kind == '*' && i < ranges.number && (i == 0 || end > 0); i++) {
         end = take_range(client, bytes, &used, end);
     }
-    if (end != SLOTS && !is_refusal(&ranges)) {
+    /* Without shards, a server that knows no leader lists no slots. */
+    if (end != SLOTS && !is_refusal(&ranges) &&
+        !(client->group->lacks_option && ranges.number == 0)) {
         fail(client, "redirection", "CLUSTER SLOTS does not give each slot to its owner", &ranges);
     }
 }
@@ -397,6 +408,15 @@ void cluster_clients_new(struct sharded *run)
             forget_address(client, shard);
         }
         sharded_add_link(run, &client->link);
+    }
+}
+
+void cluster_clients_split(struct sharded *run, unsigned parent)
+{
+    for (size_t i = 0; i < CLUSTER_CLIENTS; i++) {
+        struct cluster_client *client = &run->cluster_clients[i];
+        memcpy(client->addresses[run->count - 1], client->addresses[parent],
+               sizeof client->addresses[0]);
     }
 }
 

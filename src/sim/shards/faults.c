@@ -16,6 +16,7 @@ enum {
     TROUBLE_US_MIN = 20 * 1000,
     TROUBLE_US_MAX = 6 * SECOND_US,
     DELAY_US_MAX = 400 * 1000,
+    STRIKE_US_MAX = 20 * 1000,
     JUMP_MS_MAX = 3600 * 1000,
     RATE_PPM_MAX = 200 * 1000,
 };
@@ -32,6 +33,7 @@ struct shard_faults {
     struct fault_kind kinds[FAULT_COUNT];
     struct sim_event reconnect; /* ends all partitions and delays */
     struct sim_link healthy;
+    bool aims_at_split;
 };
 
 struct servers {
@@ -54,12 +56,17 @@ static struct servers draw_victims(struct sharded *run)
 {
     const struct servers all = all_servers(run);
     const struct shard_node *one = all.at[sharded_draw(run, 0, all.count - 1)];
+    if (run->faults->aims_at_split && run->child->parent != NULL) {
+        const struct group *side = sharded_chance(run, 50) ? run->child : run->child->parent;
+        one = &side->nodes[sharded_draw(run, 0, side->count - 1)];
+    }
+    run->faults->aims_at_split = false;
     const uint64_t scope = sharded_draw(run, 0, 3);
     struct servers victims = {0};
     for (size_t i = 0; i < all.count; i++) {
         struct shard_node *server = all.at[i];
         if (server == one || (scope == 0 && server->group == one->group) ||
-            (scope == 1 && server->id == one->id)) {
+            (scope == 1 && server->id % 100 == one->id % 100)) {
             victims.at[victims.count++] = server;
         }
     }
@@ -126,8 +133,8 @@ static void renew_shard(struct sharded *run, bool keeps_addresses)
             return;
         }
     }
-    if (run->renewed != NO_SHARD || assembler_problem(run) != NULL ||
-        (!keeps_addresses && run->replaced != NULL)) {
+    if (run->renewed != NO_SHARD || assembler_problem(run) != NULL || run->count == 1 ||
+        splitter_is_busy(run) || (!keeps_addresses && run->replaced != NULL)) {
         return;
     }
     SIMULATION_TRACE(&run->simulation, "faults", "shard %u %s", shard,
@@ -140,7 +147,7 @@ static void renew_shard(struct sharded *run, bool keeps_addresses)
     } else {
         simulation_reached(&run->simulation, REACHED_SHARD_REPLACED);
         run->replaced = run->current[shard];
-        group_add(run, shard);
+        (void)group_add(run, shard, NULL);
     }
     assembler_begin(run);
 }
@@ -201,6 +208,19 @@ static void inject(struct sim_event *event)
                           sharded_draw(run, 1, 2 * fault->interval_us));
 }
 
+void shard_faults_strike(struct sharded *run)
+{
+    static const enum simulation_fault kinds[] = {FAULT_POWER,     FAULT_KILL,  FAULT_PAUSE,
+                                                  FAULT_PARTITION, FAULT_RESET, FAULT_STALL};
+    const enum simulation_fault kind =
+        kinds[sharded_draw(run, 0, sizeof kinds / sizeof kinds[0] - 1)];
+    if (!run->simulation.healed && (run->simulation.result->faults & 1u << kind) != 0) {
+        run->faults->aims_at_split = true;
+        sim_world_schedule_in(run->simulation.world, &run->faults->kinds[kind].inject,
+                              simulation_draw_wide(&run->simulation, 1, STRIKE_US_MAX));
+    }
+}
+
 /* ---- creation and end ---- */
 
 void shard_faults_new(struct sharded *run)
@@ -213,7 +233,8 @@ void shard_faults_new(struct sharded *run)
     struct shard_faults *faults = run->faults = memory_new(1, sizeof *faults);
     faults->run = run;
     faults->reconnect.run = reconnect;
-    faults->healthy = *sim_link_get(run->groups[0].nodes[0].host, run->groups[1].nodes[0].host);
+    faults->healthy =
+        *sim_link_get(run->groups[0].nodes[0].host, run->processes[run->process_count - 1].host);
     const uint32_t percent = (uint32_t)sharded_draw(run, 10, 70);
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         struct fault_kind *fault = &faults->kinds[kinds[i]];

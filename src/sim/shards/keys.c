@@ -25,6 +25,8 @@ struct key {
     bool is_abandoned;
     struct buf value;    /* the longest one so far */
     size_t replied_size; /* the longest one that a reply has shown */
+    size_t stored_size;  /* the longest one in a server's state, */
+    uint64_t revision;   /* and its revision, which applications use as a fencing token */
 };
 
 struct operation_record {
@@ -103,8 +105,18 @@ void keys_observe(struct sharded *run, const struct item *item)
     const uint8_t *digits = (const uint8_t *)memchr(item->key.data, '}', item->key.size) + 1;
     uint64_t number = 0;
     CHECK(number_parse_digits(slice_of(digits, (size_t)(slice_end(item->key) - digits)), &number));
-    if (!key_at(run->keys, number)->is_abandoned) {
-        take_value(run, number, item->value);
+    struct key *key = key_at(run->keys, number);
+    if (key->is_abandoned) {
+        return;
+    }
+    take_value(run, number, item->value);
+    if (item->value.size > key->stored_size) {
+        if (item->facts.modify <= key->revision) {
+            simulation_fail(&run->simulation, "fencing", "the revision of %s has not risen",
+                            key->name);
+        }
+        key->stored_size = item->value.size;
+        key->revision = item->facts.modify;
     }
 }
 
@@ -133,6 +145,9 @@ void keys_appended(struct sharded *run, const struct key_request *request, uint6
     struct operation_record *write = operation_at(run->keys, request->number);
     if (take_reply(run, request, minus(size, TOKEN_SIZE))) {
         write->replied_size = larger(size, 1);
+    }
+    if (run->owners[request->slot] != request->shard) {
+        simulation_reached(&run->simulation, REACHED_SPLIT_IN_FLIGHT);
     }
     if (write->began_step > run->probe_step) {
         run->written[write->writer] |= 1u << request->shard;
@@ -214,7 +229,7 @@ static void add_keys(struct sharded *run, unsigned shard, bool is_abandoned)
     struct key key = {.shard = shard, .is_abandoned = is_abandoned};
     unsigned tag;
     do {
-        tag = (unsigned)sharded_draw(run, 0, 9999);
+        tag = (unsigned)sharded_draw(run, 0, run->simulation.options->splits == 0 ? 9999 : 999999);
         (void)snprintf(key.name, sizeof key.name, "{%u}", tag);
     } while (run->owners[keys_slot(slice_of_string(key.name))] != shard);
     keys->present[shard] = key_count(keys);
@@ -274,6 +289,23 @@ void keys_abandon(struct sharded *run, unsigned shard)
 void keys_renew(struct sharded *run, unsigned shard)
 {
     add_keys(run, shard, false);
+}
+
+unsigned keys_present_slot(const struct sharded *run, unsigned shard)
+{
+    return keys_slot(slice_of_string(key_at(run->keys, run->keys->present[shard])->name));
+}
+
+void keys_split(struct sharded *run, unsigned parent)
+{
+    struct keys *keys = run->keys;
+    const unsigned child = run->count - 1;
+    for (size_t i = 0; i < key_count(keys); i++) {
+        struct key *key = key_at(keys, i);
+        key->shard = run->owners[keys_slot(slice_of_string(key->name))];
+    }
+    keys->present[child] = keys->present[parent];
+    add_keys(run, key_at(keys, keys->present[child])->shard == child ? parent : child, false);
 }
 
 void keys_new(struct sharded *run)

@@ -192,7 +192,8 @@ void library_clients_new(struct sharded *run)
         for (size_t n = 0; n < WINDOW; n++) {
             owner->slots[n].owner = owner;
         }
-        sharded_add_process(run, owner->host, (struct process){turn, die, owner});
+        sharded_add_process(run, owner->host,
+                            (struct process){.turn = turn, .kill = die, .context = owner});
         sim_world_schedule(run->simulation.world, &owner->next, sharded_draw(run, 0, SECOND_US));
     }
 }

@@ -2,7 +2,7 @@
 #ifndef SIM_SHARDS_RUN_H
 #define SIM_SHARDS_RUN_H
 
-#include "base/slots.h"
+#include "command/shard_directory.h"
 #include "kvapp/node.h"
 #include "sim/run.h"
 
@@ -32,6 +32,7 @@ struct shard_node {
     struct group *group;
     unsigned id;
     bool is_witness;
+    bool is_destroyed; /* It never starts again. */
     char name[32];
     char address[24];
     char client_address[24];
@@ -52,6 +53,8 @@ struct group {
     size_t count;
     struct shard_node nodes[GROUP_SIZE_MAX];
     char list[LIST_SIZE];
+    bool lacks_option;    /* It began without shards, so its servers have no --shard. */
+    struct group *parent; /* that its servers join; NULL: they found a cluster */
 
     /* Since its disks were last empty: */
     bool was_assigned;         /* The operator has sent KV.SHARD ASSIGN. */
@@ -65,12 +68,15 @@ struct process {
     void (*turn)(void *context);
     void (*kill)(void *context); /* NULL unless it is a client */
     void *context;
+    struct sim_host *host;
 };
 
 struct sharded {
     struct simulation simulation; /* without its cluster and its other parts */
     unsigned count;               /* of the shards */
-    uint8_t owners[SLOTS + 1];
+    uint8_t owners[SLOTS + 1];    /* by the newest RELEASE that any server has applied */
+    /* The same when there were this many shards. */
+    uint8_t owners_with[SIMULATED_SHARDS_MAX + 1][SLOTS + 1];
     struct kvapp_timing timing;
     uint64_t snapshot_entries;
     struct group groups[GROUPS_MAX];
@@ -91,7 +97,14 @@ struct sharded {
     bool has_broadcast; /* All subscribers have received one message. */
     unsigned down;      /* the shard that the probe keeps down, or NO_SHARD */
 
+    /* The last split. */
+    struct group *child; /* NULL: there has been none */
+    uint64_t freeze_index;
+    uint64_t freeze_term;
+    uint64_t release_ms; /* cluster time */
+
     struct assembler *assembler;
+    struct splitter *splitter;
     struct shard_faults *faults;
     struct keys *keys;
     struct users *users;
@@ -118,7 +131,7 @@ static inline bool sharded_chance(struct sharded *run, uint32_t percent)
 /* ---- sharded.c ---- */
 
 /* Call it for each host, directly after creating it. */
-void sharded_add_process(struct sharded *run, const struct sim_host *host, struct process process);
+void sharded_add_process(struct sharded *run, struct sim_host *host, struct process process);
 /* Prepares and starts the process of a link that was just initialized. */
 void sharded_add_link(struct sharded *run, struct redis_link *link);
 /* Runs a turn of a client of the C library. */
@@ -126,12 +139,15 @@ void sharded_run_client(struct kvapp_client *client, struct sim_host *host);
 
 /* ---- servers.c ---- */
 
-/* Adds servers for a shard, which start soon, and makes them its current group. */
-void group_add(struct sharded *run, unsigned shard);
+/* Adds servers for a shard, which start soon, and makes them its current group. With a `parent`,
+ * they are the new servers of its split. */
+struct group *group_add(struct sharded *run, unsigned shard, struct group *parent);
 void groups_free(struct sharded *run);
 /* Cuts the power of all members, and empties their disks. */
 void group_wipe(struct group *group);
 struct shard_node *group_draw_data_member(struct group *group);
+/* Returns the group as a row of the directory. Without a leader, its cluster id is 0. */
+struct shard_row group_describe(const struct group *group, uint32_t client_port_offset);
 /* Returns the group with a data member at this client address, or NULL. */
 struct group *group_at(struct sharded *run, struct slice address);
 /* Writes the current members of all shards, as --cluster takes them. */
@@ -145,6 +161,8 @@ void shard_node_stop(struct shard_node *server);
 /* ---- faults.c ---- */
 
 void shard_faults_new(struct sharded *run);
+/* Makes the next fault come soon, and hit the two sides of the split. */
+void shard_faults_strike(struct sharded *run);
 void shard_faults_heal(struct sharded *run);
 void shard_faults_free(struct sharded *run);
 
@@ -156,6 +174,21 @@ void assembler_free(struct sharded *run);
 void assembler_begin(struct sharded *run);
 /* Returns why the operator has not finished, or NULL. */
 const char *assembler_problem(const struct sharded *run);
+
+/* ---- splitter.c ---- */
+
+void splitter_new(struct sharded *run);
+void splitter_free(struct sharded *run);
+/* Whether the operator is busy with a split, and whether all splits have ended. */
+bool splitter_is_busy(const struct sharded *run);
+const char *splitter_problem(const struct sharded *run);
+
+/* ---- splits.c ---- */
+
+/* Follows the splits in a server's state, whose records have changed. */
+void splits_observe(struct shard_node *server, const struct map *map);
+/* Whether a shard owns a slot now, or did before a split. */
+bool splits_has_owned(const struct sharded *run, unsigned shard, unsigned slot);
 
 /* ---- checks.c ---- */
 
@@ -195,6 +228,9 @@ void keys_observe(struct sharded *run, const struct item *item);
 /* Stops checking the keys that a shard has had so far. keys_renew gives it new ones. */
 void keys_abandon(struct sharded *run, unsigned shard);
 void keys_renew(struct sharded *run, unsigned shard);
+/* The last shard has just taken its slots from `parent`. */
+void keys_split(struct sharded *run, unsigned parent);
+unsigned keys_present_slot(const struct sharded *run, unsigned shard);
 /* Whether the map has all committed writes of the shard. */
 bool keys_are_complete(const struct sharded *run, unsigned shard, const struct map *map);
 void keys_check_end(struct sharded *run);
@@ -209,12 +245,16 @@ size_t users_begin(struct sharded *run, bool may_configure, struct buf *words);
 void users_acknowledged(struct sharded *run, size_t number);
 void users_refused(struct sharded *run, size_t number);
 struct shared_view users_view(const struct sharded *run, const struct map *map);
+/* A new shard begins with the users of this state. */
+void users_inherit(struct sharded *run, unsigned shard, const struct map *map);
 /* Checks the newest state of a group against the replies so far. */
 void users_check(struct sharded *run, const struct group *group);
 
 /* ---- cluster_clients.c, library_clients.c, subscribers.c ---- */
 
 void cluster_clients_new(struct sharded *run);
+/* The clients take the last shard to be at its parent's address. */
+void cluster_clients_split(struct sharded *run, unsigned parent);
 void cluster_clients_free(struct sharded *run);
 
 void library_clients_new(struct sharded *run);
@@ -222,6 +262,7 @@ void library_clients_free(struct sharded *run);
 void library_clients_restart(struct sharded *run);
 
 void subscribers_new(struct sharded *run);
+void subscribers_add(struct sharded *run, unsigned shard);
 void subscribers_free(struct sharded *run);
 /* Appends the words of a new PUBLISH, which is sent to a member of `shard`. */
 void subscribers_put_publish(struct sharded *run, unsigned shard, struct buf *words);

@@ -1,6 +1,7 @@
 /* The servers of all shards. A supervisor restarts each one that is down. */
 #include "sim/shards/run.h"
 
+#include "base/fixed_text.h"
 #include "node/node.h"
 #include "server/server.h"
 
@@ -29,7 +30,7 @@ void shard_node_start(struct shard_node *server)
 {
     const struct group *group = server->group;
     struct simulation *simulation = &group->run->simulation;
-    if (server->node != NULL) {
+    if (server->node != NULL || server->is_destroyed) {
         return;
     }
     sim_world_cancel(simulation->world, &server->supervisor);
@@ -39,8 +40,10 @@ void shard_node_start(struct shard_node *server)
     options.node_id = server->id;
     options.bind = server->address;
     options.witness = server->is_witness;
-    options.cluster = group->list;
-    options.has_shard = true;
+    options.cluster = group->parent == NULL ? group->list : NULL;
+    options.join = group->parent == NULL ? NULL : group->parent->nodes[0].address;
+    options.has_shard = !group->lacks_option;
+    options.redis_mode = group->lacks_option ? KVAPP_REDIS_CLUSTER : options.redis_mode;
     options.shard = group->shard;
     options.data_dir = "/data";
     options.timing = group->run->timing;
@@ -124,7 +127,7 @@ static void add_member(struct group *group, bool is_witness)
     struct sharded *run = group->run;
     struct shard_node *server = &group->nodes[group->count++];
     const unsigned network = (unsigned)(group - run->groups);
-    const unsigned id = (unsigned)group->count;
+    const unsigned id = (unsigned)group->count + (group->parent == NULL ? 0 : 100 * group->shard);
     char host[16];
     *server = (struct shard_node){
         .group = group, .id = id, .is_witness = is_witness, .supervisor.run = supervise};
@@ -134,8 +137,8 @@ static void add_member(struct group *group, bool is_witness)
                    CLIENT_PORT);
     (void)snprintf(server->name, sizeof server->name, "server %u.%u", network, id);
     const size_t size = strlen(group->list);
-    (void)snprintf(group->list + size, sizeof group->list - size, "%s%u=%s:%d", id == 1 ? "" : ",",
-                   id, host, RAFT_PORT);
+    (void)snprintf(group->list + size, sizeof group->list - size, "%s%u=%s:%d",
+                   size == 0 ? "" : ",", id, host, RAFT_PORT);
     server->host = sim_host_new(run->simulation.world, host);
     CHECK(sim_disk_make_path(server->host, "/data") == 0);
     sharded_add_process(run, server->host, (struct process){.turn = turn, .context = server});
@@ -144,19 +147,23 @@ static void add_member(struct group *group, bool is_witness)
     run->simulation.result->servers++;
 }
 
-void group_add(struct sharded *run, unsigned shard)
+struct group *group_add(struct sharded *run, unsigned shard, struct group *parent)
 {
     const struct simulation_options *options = run->simulation.options;
     CHECK(run->group_count < GROUPS_MAX);
     struct group *group = run->current[shard] = &run->groups[run->group_count++];
     group->run = run;
     group->shard = shard;
+    group->parent = parent;
+    group->lacks_option = run->count == 1 && parent == NULL;
+    group->was_assigned = group->lacks_option || parent != NULL;
     const bool is_alone = sharded_chance(run, 40) && !options->has_witnesses;
     const bool has_witness = sharded_chance(run, 40) || options->has_witnesses;
     const size_t count = options->servers != 0 ? options->servers : is_alone ? 1 : GROUP_SIZE_MAX;
     for (size_t i = 0; i < count; i++) {
         add_member(group, has_witness && i == GROUP_SIZE_MAX - 1);
     }
+    return group;
 }
 
 void groups_free(struct sharded *run)
@@ -180,16 +187,35 @@ void group_wipe(struct group *group)
         struct shard_node *server = &group->nodes[i];
         shard_node_crash(server, SIM_CRASH_POWER, sharded_draw(group->run, 0, FIRST_START_US));
         sim_disk_wipe(server->host);
+        server->is_destroyed = false;
         CHECK(sim_disk_make_path(server->host, "/data") == 0);
     }
-    group->was_assigned = group->is_ready = false;
+    group->was_assigned = group->is_ready = group->lacks_option = false;
+    group->parent = NULL;
     group->applied_index = 0;
 }
 
 struct shard_node *group_draw_data_member(struct group *group)
 {
     const size_t count = group->count - group->nodes[group->count - 1].is_witness;
-    return &group->nodes[sharded_draw(group->run, 0, count - 1)];
+    const size_t place = sharded_draw(group->run, 0, count - 1);
+    return &group->nodes[(place + group->nodes[place].is_destroyed) % count];
+}
+
+struct shard_row group_describe(const struct group *group, uint32_t client_port_offset)
+{
+    struct shard_row row = {.client_port_offset = client_port_offset, .member_count = group->count};
+    for (size_t i = 0; i < group->count; i++) {
+        const struct shard_node *server = &group->nodes[i];
+        struct shard_member *member = &row.members[i];
+        member->id = server->id;
+        member->is_witness = server->is_witness;
+        text_copy(member->address, sizeof member->address, slice_of_string(server->address));
+        if (server->node != NULL && view_is_leader(server->node)) {
+            row.cluster_id = view_of(server->node).cluster_id;
+        }
+    }
+    return row;
 }
 
 struct group *group_at(struct sharded *run, struct slice address)

@@ -22,9 +22,10 @@ enum {
 
 /* ---- processes ---- */
 
-void sharded_add_process(struct sharded *run, const struct sim_host *host, struct process process)
+void sharded_add_process(struct sharded *run, struct sim_host *host, struct process process)
 {
     CHECK(sim_host_number(host) == run->process_count);
+    process.host = host;
     run->processes[run->process_count++] = process;
 }
 
@@ -43,7 +44,8 @@ void sharded_add_link(struct sharded *run, struct redis_link *link)
 {
     link->is_directed = true;
     link->pause_us_max = LINK_PAUSE_US_MAX;
-    sharded_add_process(run, link->host, (struct process){run_link, restart_link, link});
+    sharded_add_process(run, link->host,
+                        (struct process){.turn = run_link, .kill = restart_link, .context = link});
     redis_link_start(link);
 }
 
@@ -174,7 +176,7 @@ static void begin(struct sharded *run)
     prng_init(&simulation->chance, simulation->options->seed);
     simulation->world = sim_world_new(prng_next(&simulation->chance));
     sim_world_trace(simulation->world, simulation->options->trace);
-    run->count = simulation->options->shards;
+    run->count = simulation->options->shards == 0 ? 1 : simulation->options->shards;
     run->renewed = run->down = NO_SHARD;
     run->probe_step = UINT64_MAX;
     const uint32_t heartbeat_ms = (uint32_t)sharded_draw(run, 8, 15) * 10;
@@ -188,8 +190,9 @@ static void begin(struct sharded *run)
     run->snapshot_entries =
         sharded_chance(run, 60) ? simulation_draw_wide(simulation, 10, 200) : UINT32_MAX;
     draw_slots(run);
+    memcpy(run->owners_with[run->count], run->owners, sizeof run->owners);
     for (unsigned shard = 0; shard < run->count; shard++) {
-        group_add(run, shard);
+        (void)group_add(run, shard, NULL);
     }
     keys_new(run);
     users_new(run);
@@ -198,7 +201,10 @@ static void begin(struct sharded *run)
     library_clients_new(run);
     subscribers_new(run);
     shard_faults_new(run);
-    assembler_begin(run);
+    splitter_new(run);
+    if (run->count > 1) {
+        assembler_begin(run);
+    }
 }
 
 static void end(struct sharded *run)
@@ -214,6 +220,7 @@ static void end(struct sharded *run)
     subscribers_free(run);
     library_clients_free(run);
     cluster_clients_free(run);
+    splitter_free(run);
     assembler_free(run);
     groups_free(run);
     users_free(run);

@@ -103,16 +103,21 @@ static void on_lost(struct redis_link *link)
     sim_world_schedule_in(link->simulation->world, &link->next, 2 * link->pause_us_max);
 }
 
+void subscribers_add(struct sharded *run, unsigned shard)
+{
+    struct redis_link *link = &run->subscribers->at[shard].link;
+    char address[32];
+    (void)snprintf(address, sizeof address, "10.1.3.%u", shard + 1);
+    redis_link_init_alone(link, &run->simulation, address, on_next, on_received, on_lost);
+    link->number = shard;
+    sharded_add_link(run, link);
+}
+
 void subscribers_new(struct sharded *run)
 {
     run->subscribers = memory_new(1, sizeof *run->subscribers);
     for (unsigned shard = 0; shard < run->count; shard++) {
-        struct redis_link *link = &run->subscribers->at[shard].link;
-        char address[32];
-        (void)snprintf(address, sizeof address, "10.1.3.%u", shard + 1);
-        redis_link_init_alone(link, &run->simulation, address, on_next, on_received, on_lost);
-        link->number = shard;
-        sharded_add_link(run, link);
+        subscribers_add(run, shard);
     }
 }
 

@@ -186,6 +186,11 @@ static bool may_have_setting(const struct users *users, int64_t setting)
            (change->acknowledged_step == 0 || change->acknowledged_step >= users->configured_step);
 }
 
+void users_inherit(struct sharded *run, unsigned shard, const struct map *map)
+{
+    run->users->seen[shard] |= run->users->seen[map->shard.number] | users_view(run, map).users;
+}
+
 void users_check(struct sharded *run, const struct group *group)
 {
     struct users *users = run->users;

@@ -15,6 +15,7 @@ commands_row_sources = files(
     'admin/users.c',
     'dump/restore.c',
     'shards/shard_commands.c',
+    'shards/split.c',
 )
 commands_sources = commands_row_sources + files(
     'arguments.c',

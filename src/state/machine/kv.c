@@ -19,12 +19,14 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "base/mutation.h"
 #include "command/command_iterator.h"
 #include "state/commands/admin/follow.h"
 #include "state/commands/check.h"
 #include "state/commands/effects/effects.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/operations.h"
+#include "state/commands/shards/ownership.h"
 #include "state/machine/state.h"
 #include "state/values/item_digest.h"
 #include "state/values/usage.h"
@@ -125,7 +127,10 @@ static void apply_to_map(struct kv *kv, const struct command *command, struct re
 
 static void apply_write(struct kv *kv, const struct command *command, struct reply *reply)
 {
-    if (command->operation == OPERATION_OPEN_SESSION) {
+    if (kv->store.map.shard.phase == SPLIT_FROZEN && !shard_passes_freeze(command) &&
+        !MUTATION(write_while_frozen)) {
+        reply->status = KV_ERR_BUSY; /* Only a new leader logs writes before it knows of FREEZE. */
+    } else if (command->operation == OPERATION_OPEN_SESSION) {
         sessions_open(&kv->sessions, kv->store.map.revision);
         reply->revision = kv->store.map.revision;
     } else if (command->operation == OPERATION_CLOSE_SESSION) {

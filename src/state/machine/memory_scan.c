@@ -154,7 +154,10 @@ static bool visit(struct step *step, enum tree tree)
         verdict = scan->filter(scan->context, cursor->key, type, &bound);
         step->work += FILTER_WORK;
     }
-    const bool counts = verdict == SCAN_COUNT && !map_is_expired(step->map, cursor->item);
+    const bool counts =
+        verdict == SCAN_COUNT &&
+        !map_is_expired_in(step->map, scan->keyspace == 0 ? step->map->databases : NULL,
+                           cursor->item);
     if (verdict == SCAN_STOP || (counts && !count(step, cursor, type))) {
         return false;
     }

@@ -1,4 +1,6 @@
 #include "state/scripts/script.h"
+#include "command/command_iterator.h"
+#include "state/commands/shards/ownership.h"
 
 #include "base/amounts.h"
 #include "base/assert.h"
@@ -153,6 +155,36 @@ struct slice script_expand(struct script_expansion *expansion, struct slice scri
     }
     buf_append_slice(bytes, request.strings);
     return buf_slice(bytes);
+}
+
+static int find_foreign_slot(struct slice part, const struct shard_state *shard)
+{
+    struct script_request script;
+    struct command command;
+    int slot = -1;
+    if (!script_is_request(part) && command_decode(part, &command) == 0) {
+        struct command_iterator commands = command_iterator_of(&command);
+        for (struct command one; slot < 0 && command_next(&commands, &one);) {
+            slot = shard_find_foreign_slot(shard, &one);
+        }
+    } else if (decode(part, &script) == 0 && script.caller.database == 0) {
+        struct reader keys = reader_of(script.strings);
+        for (uint32_t i = 0; slot < 0 && i < script.key_count; i++) {
+            const struct slice key = reader_sized(&keys);
+            slot = shard_state_owns_key(shard, key) ? -1 : (int)key_slot(key);
+        }
+    }
+    return slot;
+}
+
+int script_request_foreign_slot(struct slice request, const struct shard_state *shard)
+{
+    struct script_parts parts = script_parts_of(request);
+    int slot = -1;
+    for (struct slice part; slot < 0 && script_parts_next(&parts, &part);) {
+        slot = find_foreign_slot(part, shard);
+    }
+    return slot;
 }
 
 struct slice script_request_keys(struct slice request, uint8_t *ret_database)

@@ -9,6 +9,7 @@
 
 #include "base/pause.h"
 #include "state/scripts/lua_interpreter.h"
+#include "state/values/shard_state.h"
 
 /*
  * A script request goes to the leader in place of a command of the store. For a single script it is
@@ -109,6 +110,10 @@ struct slice script_expand(struct script_expansion *expansion, struct slice scri
 /* Returns the keys that the client has named for a single script, each sized, and their database.
  * There are none if the script may only read. */
 struct slice script_request_keys(struct slice request, uint8_t *ret_database);
+
+/* Returns a slot that the shard does not own, among those of the request's commands and of the
+ * declared keys of its scripts; or -1. The request may also be a plain command or batch. */
+int script_request_foreign_slot(struct slice request, const struct shard_state *shard);
 
 /* Returns the feature level that a leader needs to decode the request's commands; 0: any does. */
 uint32_t script_request_level(struct slice request);

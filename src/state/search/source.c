@@ -24,7 +24,8 @@ bool source_open(struct source *source, enum value_type type, struct slice key)
 {
     const struct map *map = &source->matcher.store->map;
     const struct item *item = map_find_stored(map, 0, key, &source->item);
-    if (item == NULL || map_is_expired(map, item) || (item->type & ITEM_TYPE) != type) {
+    if (item == NULL || map_is_expired_in(map, map->databases, item) ||
+        (item->type & ITEM_TYPE) != type) {
         return false;
     }
     source->key = item->key;

@@ -51,6 +51,9 @@ static uint64_t purge_database(struct map *map, uint64_t count_max)
 uint64_t map_purge(struct map *map, uint64_t count_max)
 {
     uint64_t count = 0;
+    if (map->shard.phase == SPLIT_FROZEN) {
+        return 0; /* Otherwise both sides of the split could report the same expiry. */
+    }
     for (unsigned i = first_to_purge(map); i < map->database_count; i++) {
         map_select(map, i);
         count += purge_database(map, count_max - count);

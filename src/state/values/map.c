@@ -97,6 +97,12 @@ bool map_may_evict(const struct map *map, unsigned database, struct slice key)
     return database < DATABASES && !changes_is_stream(map, database, key);
 }
 
+bool map_is_foreign(const struct map *map, const struct database *database, struct slice key)
+{
+    return map->shard.has_foreign_keys && database == map->databases &&
+           !shard_state_owns_key(&map->shard, key);
+}
+
 uint64_t map_count(const struct map *map)
 {
     uint64_t count = 0;

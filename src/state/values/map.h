@@ -152,10 +152,22 @@ static inline bool map_is_past(const struct map *map, uint64_t expires_ms)
     return expires_ms <= map_expiry_time(map);
 }
 
-/* Whether the item's expiry has been reached: it is stored, but its key does not exist. */
+/* Whether a split has moved this key to another shard, so that it only waits to be swept. */
+bool map_is_foreign(const struct map *map, const struct database *database, struct slice key);
+
+/* Whether the item is stored, but its key does not exist: it has expired, or is foreign. */
+static inline bool map_is_expired_in(const struct map *map, const struct database *database,
+                                     const struct item *item)
+{
+    return (item->facts.expires_ms != 0 && map_is_past(map, item->facts.expires_ms)) ||
+           (__builtin_expect(map->shard.has_foreign_keys, 0) &&
+            map_is_foreign(map, database, item->key));
+}
+
+/* The same for an item of the selected database. */
 static inline bool map_is_expired(const struct map *map, const struct item *item)
 {
-    return item->facts.expires_ms != 0 && map_is_past(map, item->facts.expires_ms);
+    return map_is_expired_in(map, map->database, item);
 }
 
 /* Returns the item of a key, or NULL if the key does not exist. The result is in `room`; its slices

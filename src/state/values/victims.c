@@ -27,7 +27,8 @@ struct sample {
 
 bool victim_is_allowed(const struct map *map, unsigned database, const struct item *item)
 {
-    return map_policy(map) != POLICY_NOEVICTION && !map_is_expired(map, item) &&
+    return map_policy(map) != POLICY_NOEVICTION &&
+           !map_is_expired_in(map, &map->databases[database], item) &&
            (item->facts.expires_ms != 0 || !policy_needs_expiry(map_policy(map))) &&
            map_may_evict(map, database, item->key);
 }

@@ -674,6 +674,10 @@ static void notice_text(const struct message *message, struct buf *out)
     } else if (message->kind == MESSAGE_INTRODUCTION) {
         NUMBER(&message->introduction, index);
         BYTES(&message->introduction, addresses);
+    } else if (message->kind == MESSAGE_SPLIT_NOTICE) {
+        NUMBER(&message->split, kind);
+        NUMBER(&message->split, index);
+        NUMBER(&message->split, value);
     } else {
         BYTES(&message->revoked, hashes);
     }
@@ -747,6 +751,7 @@ void message_text(const struct message *message, struct buf *out)
     case MESSAGE_OBSTACLE_NOTICE:
     case MESSAGE_REVOKED_KEYS:
     case MESSAGE_INTRODUCTION:
+    case MESSAGE_SPLIT_NOTICE:
         notice_text(message, out);
         return;
     case MESSAGE_LOG_REQUEST:

@@ -774,6 +774,11 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
     case MESSAGE_INTRODUCTION:
         message->introduction = (struct introduction){any_u64(prng), any_bytes(prng, arena, 2, 40)};
         return;
+    case MESSAGE_SPLIT_NOTICE:
+        message->split.kind = (enum split_notice_kind)prng_below(prng, SPLIT_NOTICE_KINDS);
+        message->split.index = any_u64(prng);
+        message->split.value = any_u64(prng);
+        return;
     case MESSAGE_REVOKED_KEYS:
         message->revoked.hashes = any_bytes(prng, arena, 2 * KEY_HASH_SIZE, 2 * KEY_HASH_SIZE);
         return;
@@ -1005,6 +1010,8 @@ static void encode_newest(const struct message *message, struct buf *out)
         obstacle_notice_encode(&message->obstacle, out);
     } else if (message->kind == MESSAGE_INTRODUCTION) {
         introduction_encode(&message->introduction, out);
+    } else if (message->kind == MESSAGE_SPLIT_NOTICE) {
+        split_notice_encode(&message->split, out);
     } else if (message->kind == MESSAGE_REVOKED_KEYS) {
         revoked_keys_encode(&message->revoked, out);
     } else if (message->kind == MESSAGE_DISPUTE_NOTICE) {
@@ -1160,6 +1167,8 @@ static int decode_peer_message(const struct frame *frame, struct message *ret_me
         return obstacle_notice_decode(frame->payload, &ret_message->obstacle);
     case MESSAGE_INTRODUCTION:
         return introduction_decode(frame->payload, &ret_message->introduction);
+    case MESSAGE_SPLIT_NOTICE:
+        return split_notice_decode(frame->payload, &ret_message->split);
     case MESSAGE_REVOKED_KEYS:
         return revoked_keys_decode(frame->payload, &ret_message->revoked);
     case MESSAGE_DISPUTE_NOTICE:

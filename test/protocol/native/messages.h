@@ -23,6 +23,7 @@
 #include "protocol/peer/quarantine.h"
 #include "protocol/peer/report.h"
 #include "protocol/peer/shards.h"
+#include "protocol/peer/split.h"
 #include "protocol/peer/waits.h"
 
 enum message_kind {
@@ -93,6 +94,7 @@ enum message_kind {
     MESSAGE_SHARD_RELAY,
     MESSAGE_SHARD_RELAY_RESULT,
     MESSAGE_INTRODUCTION,
+    MESSAGE_SPLIT_NOTICE,
     MESSAGE_KIND_COUNT,
 };
 
@@ -143,6 +145,7 @@ struct message {
         struct obstacle_notice obstacle;
         struct revoked_keys revoked;
         struct introduction introduction;
+        struct split_notice split;
         struct shard_hello shard_hello;
         struct shard_status shard_status;
         struct shard_directory_notice shard_directory;

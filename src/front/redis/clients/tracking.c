@@ -128,7 +128,7 @@ void tracking_tell_key(struct tracking_client *client, struct slice key)
     tracking_tell(client, buf_slice(&tracking->room));
 }
 
-static void tell_all_to_forget(struct tracking *tracking)
+void tracking_forget_all(struct tracking *tracking)
 {
     tracked_keys_clear(&tracking->keys);
     buf_clear(&tracking->unchecked);
@@ -162,7 +162,7 @@ static void invalidate(struct front *front, struct slice name, uint64_t revision
     struct tracking *tracking = tracking_of(front);
     struct tracked_key *key = tracked_keys_find(&tracking->keys, name);
     if (key != NULL && tracking->work > WORK_MAX) {
-        tell_all_to_forget(tracking);
+        tracking_forget_all(tracking);
         return;
     }
     uint64_t kept = 0;
@@ -207,7 +207,7 @@ void tracking_tell_readers(struct front *front, const struct caller *writer)
         if (!is_all) {
             invalidate(front, key, tracking->told_revision, writer);
         } else if (!has_cleared) {
-            tell_all_to_forget(tracking);
+            tracking_forget_all(tracking);
             has_cleared = true;
         }
     }
@@ -374,7 +374,7 @@ static void check_contact(struct front *front)
     tracking->is_cut_off = tracking->is_cut_off && !has_leader;
     if (!tracking->is_cut_off &&
         now_ms >= view_leader_deadline_ms(front->node, tracking->fresh_ms)) {
-        tell_all_to_forget(tracking);
+        tracking_forget_all(tracking);
         tracking->fresh_ms = now_ms;
         tracking->is_cut_off = !has_leader;
     }
@@ -391,7 +391,7 @@ static void step(struct front *front)
     }
     if (tracking->kv != view_keys(front->node)) { /* A snapshot was loaded. */
         note_written(tracking, front, true);
-        tell_all_to_forget(tracking);
+        tracking_forget_all(tracking);
     }
     check_contact(front);
     ask_for_commits(front);

@@ -87,6 +87,8 @@ void tracking_off(struct redis_connection *redis);
  * keys. */
 void tracking_tell(struct tracking_client *client, struct slice keys);
 void tracking_tell_key(struct tracking_client *client, struct slice key);
+/* Tells every client to flush its cache. */
+void tracking_forget_all(struct tracking *tracking);
 
 /* Invalidates the keys that the entry has written, for readers and for BCAST clients. `writer` may
  * be NULL. */

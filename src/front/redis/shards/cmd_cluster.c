@@ -23,11 +23,11 @@ static void cmd_cluster_info(const struct handler_call *call)
     const struct front *front = call->front;
     struct topology_shard shard;
     size_t node_count = 0;
-    uint64_t newest_term = 0;
+    uint64_t newest_epoch = 0;
     for (unsigned i = 0; i < topology_count(front); i++) {
         topology_describe(front, i, &shard);
         node_count += shard.count;
-        newest_term = larger(newest_term, shard.term);
+        newest_epoch = larger(newest_epoch, shard.epoch);
     }
     describe_own(front, &shard);
     const bool is_ok = has_primary(&shard);
@@ -38,8 +38,8 @@ static void cmd_cluster_info(const struct handler_call *call)
               "cluster_slots_ok:%d\r\ncluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\n"
               "cluster_known_nodes:%zu\r\ncluster_size:%zu\r\ncluster_current_epoch:%" PRIu64
               "\r\ncluster_my_epoch:%" PRIu64 "\r\n",
-              is_ok ? SLOTS : 0, is_ok ? 0 : SLOTS, node_count, topology_count(front), newest_term,
-              shard.term);
+              is_ok ? SLOTS : 0, is_ok ? 0 : SLOTS, node_count, topology_count(front), newest_epoch,
+              shard.epoch);
     put_text_and_free(call->writer, &text);
 }
 
@@ -73,7 +73,7 @@ static void put_node_line(const struct front *front, unsigned number,
               node->address.port, node->address.port - shard->client_port_offset,
               node->is_self ? "myself," : "", leads ? "master" : "slave",
               leads || node->is_reachable ? "" : ",fail",
-              leads || !has_primary(shard) ? "-" : shard->nodes[shard->primary].id, shard->term,
+              leads || !has_primary(shard) ? "-" : shard->nodes[shard->primary].id, shard->epoch,
               node->is_reachable ? "connected" : "disconnected");
     for (struct slot_range range = {0}; leads && topology_next_range(front, &range);) {
         if (range.shard == number && range.end == range.first + 1) {

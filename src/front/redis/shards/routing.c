@@ -3,7 +3,7 @@
  * The check comes before a request is queued or executed, so MOVED means that nothing happened.
  */
 #include "front/redis/execute.h"
-#include "front/redis/members.h"
+#include "front/redis/shards/moved.h"
 #include "shards/shards.h"
 #include "state/redis/request_slots.h"
 
@@ -35,14 +35,8 @@ static enum redis_taken wait_or_refuse(const struct handler_call *call)
 
 static enum redis_taken redirect(const struct handler_call *call, unsigned slot)
 {
-    const struct shard_directory *directory = call->front->shards->directory;
-    const unsigned shard = directory->owners[slot];
-    struct member_address primary;
-    CHECK(members_split_address(shards_view(call->front->shards, shard).primary->address,
-                                directory->rows[shard].client_port_offset, &primary));
-    /* Clients split the address at its last colon, and do not remove brackets. */
-    return WITH_ERROR(REDIS_REJECTED, call->writer, "MOVED %u %s:%u", slot, primary.host,
-                      primary.port);
+    moved_put_error(call->front, slot, call->writer);
+    return REDIS_REJECTED;
 }
 
 static enum redis_taken check_keys(const struct handler_call *call)
@@ -145,7 +139,7 @@ static void reset(struct client_connection *connection)
 }
 
 const struct redis_feature shard_routing_feature = {
-    .reset = reset, .watches = watches, .before = before};
+    .step = moved_step, .reset = reset, .watches = watches, .before = before};
 
 /* ---- rows ---- */
 

@@ -22,7 +22,7 @@ static void describe_only_shard(const struct front *front, struct topology_shard
     const struct group_view view = view_of(front->node);
     struct member_address members[MEMBERS_MAX];
     shard->client_port_offset = front->config->client_port_offset;
-    shard->term = view.term;
+    shard->epoch = view.term;
     shard->commit_index = view.commit_index;
     shard->primary = shard->count = members_list(front, 0, members);
     members_format_id(view.cluster_id, 0, shard->id); /* No member has the id 0. */
@@ -42,10 +42,13 @@ static void describe_row(const struct front *front, unsigned number, struct topo
     const struct shard_row *row = &front->shards->directory->rows[number];
     const struct shard_view view = shards_view(front->shards, number);
     shard->client_port_offset = row->client_port_offset;
-    shard->term = view.status.term;
+    /* GLIDE notices a split by a higher epoch. */
+    shard->epoch = view.status.term + front->shards->directory->count;
+    /* A child has its parent's cluster id. */
+    const uint64_t name = row->has_parent ? row->identity : row->cluster_id;
     shard->commit_index = view.status.commit_index;
     shard->count = 0;
-    members_format_id(row->cluster_id, 0, shard->id);
+    members_format_id(name, 0, shard->id);
     for (size_t i = 0; i < row->member_count; i++) {
         const struct shard_member *member = &row->members[i];
         if (member->is_witness) {
@@ -54,7 +57,7 @@ static void describe_row(const struct front *front, unsigned number, struct topo
         shard->primary = member == view.primary ? shard->count : shard->primary;
         struct topology_node *node = &shard->nodes[shard->count++];
         CHECK(members_split_address(member->address, row->client_port_offset, &node->address));
-        members_format_id(row->cluster_id, member->id, node->id);
+        members_format_id(name, member->id, node->id);
         node->is_self = number == front->shards->number && member->id == front->config->id;
         node->is_reachable = view.is_linked && shard_status_reaches(&view.status, member->id);
     }

@@ -18,7 +18,7 @@ struct topology_node {
 struct topology_shard {
     char id[MEMBER_ID_SIZE];
     uint32_t client_port_offset;
-    uint64_t term;
+    uint64_t epoch;
     uint64_t commit_index;
     /* The index of the master in `nodes`; `count`: there is none. With shards there always is one,
      * because some clients do not start unless every slot has an address. */

@@ -176,8 +176,8 @@ static bool visit(struct walk *walk, const struct item *item)
 {
     struct query *query = walk->query;
     struct glob *glob = query->scan.glob;
-    if (map_is_expired(query->map, item) || !has_wanted_type(query, item) ||
-        (glob != NULL && !glob_fits(glob, item->key))) {
+    if (map_is_expired_in(query->map, &query->map->databases[query->viewer.database], item) ||
+        !has_wanted_type(query, item) || (glob != NULL && !glob_fits(glob, item->key))) {
         return false;
     }
     /* The tree cannot count a folder's keys by type, so a filtered list is flat. */
@@ -259,7 +259,9 @@ static void put_redis_entry(struct query *query, struct slice key)
 {
     struct item room;
     const struct item *item = map_find_stored(query->map, query->viewer.database, key, &room);
-    if (item != NULL && !map_is_expired(query->map, item) && has_wanted_type(query, item)) {
+    if (item != NULL &&
+        !map_is_expired_in(query->map, &query->map->databases[query->viewer.database], item) &&
+        has_wanted_type(query, item)) {
         json_next_object(&query->out);
         put_key(query, item);
         buf_put_u8(&query->out, '}');

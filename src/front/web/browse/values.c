@@ -69,7 +69,9 @@ const struct item *values_find(struct query *query, struct item *room)
     const struct viewer *viewer = &query->viewer;
     const struct slice key = query_text(query, PARAMETER_KEY);
     const struct item *item = map_find_stored(query->map, viewer->database, key, room);
-    const bool exists = item != NULL && !map_is_expired(query->map, item);
+    const bool exists =
+        item != NULL &&
+        !map_is_expired_in(query->map, &query->map->databases[viewer->database], item);
     /* A user who can read no type of value here must not learn whether the key exists. */
     bool may_read_some = false;
     for (size_t type = 0; type < VALUE_TYPES && !may_read_some; type++) {

@@ -87,10 +87,11 @@ static bool put_indexes(struct dump_file *file)
 }
 
 /* Whether the key has expired, or is a hash all of whose fields have. */
-static bool is_gone(const struct map *map, const struct item *item)
+static bool is_gone(const struct map *map, unsigned database, const struct item *item)
 {
-    if (map_is_expired(map, item) || item->fields_ms == 0) {
-        return map_is_expired(map, item);
+    const bool is_expired = map_is_expired_in(map, &map->databases[database], item);
+    if (is_expired || item->fields_ms == 0) {
+        return is_expired;
     }
     const struct collection hash = collection_of_item(item, map->time_ms);
     return fields_count(&hash) == 0;
@@ -105,7 +106,9 @@ static bool is_omitted(const struct dump_file *file, unsigned database, const st
         changes_is_stream(file->map, database, item->key)) {
         return true;
     }
-    return !file->keeps_expired && is_gone(file->map, item);
+    return file->keeps_expired
+               ? map_is_foreign(file->map, &file->map->databases[database], item->key)
+               : is_gone(file->map, database, item);
 }
 
 /* Writes a string without compression, and so without a copy of it in memory. */

@@ -349,6 +349,9 @@ static struct run begin(struct store *store, const struct command *batch)
 
 void batch_execute(struct store *store, const struct command *batch, struct reply *reply)
 {
+    if (!shard_admits_batch(store, batch, reply)) {
+        return;
+    }
     struct run run = begin(store, batch);
     const uint64_t count = run.left;
     if (run.mode == REPLIES_BOUNDED && count * BATCH_EMPTY_REPLY_SIZE > run.room) {

@@ -2,33 +2,60 @@
 
 #include "base/local_keys.h"
 #include "base/mutation.h"
+#include "command/command_iterator.h"
 #include "state/commands/arguments.h"
 #include "state/commands/executor/fork_notes.h"
+#include "state/commands/shards/records.h"
 #include "state/commands/shards/scope.h"
 
 bool shard_owns_key(const struct map *map, struct slice key)
 {
-    return shard_state_owns(&map->shard, key_slot(key)) || key_is_local(key);
+    return shard_state_owns_key(&map->shard, key);
 }
 
-bool shard_owns_command(struct store *store, const struct command *command, struct reply *reply)
+int shard_find_foreign_slot(const struct shard_state *shard, const struct command *command)
 {
-    const struct map *map = &store->map;
     /* The commonest commands need no iterator. */
     if ((command->operation == OPERATION_GET || command->operation == OPERATION_PUT) &&
-        command->database == 0 && shard_owns_key(map, command->key)) {
-        return true;
+        command->database == 0 && shard_state_owns_key(shard, command->key)) {
+        return -1;
     }
     struct command_slots slots;
     command_slots_begin(&slots, command);
     for (unsigned slot; command_slots_next(&slots, &slot);) {
-        if (!shard_state_owns(&map->shard, slot) && !MUTATION(ignore_ownership)) {
-            fork_note_limit(store, KV_ERR_WRONG_SHARD);
-            reply->status = KV_ERR_WRONG_SHARD;
+        if (!shard_state_owns(shard, slot) && !MUTATION(ignore_ownership)) {
+            return (int)slot;
+        }
+    }
+    return -1;
+}
+
+bool shard_owns_command(struct store *store, const struct command *command, struct reply *reply)
+{
+    if (shard_find_foreign_slot(&store->map.shard, command) < 0) {
+        return true;
+    }
+    fork_note_limit(store, KV_ERR_WRONG_SHARD);
+    reply->status = KV_ERR_WRONG_SHARD;
+    return false;
+}
+
+bool shard_owns_batch(struct store *store, const struct command *batch, struct reply *reply)
+{
+    struct command_iterator commands = command_iterator_of_batch(batch->commands);
+    for (struct command command; command_next(&commands, &command);) {
+        if (!shard_owns_command(store, &command, reply)) {
             return false;
         }
     }
     return true;
+}
+
+bool shard_passes_freeze(const struct command *command)
+{
+    return command->operation == OPERATION_CALL ? command->number == SHARD_NUMBER
+                                                : command->operation == OPERATION_OPEN_SESSION ||
+                                                      command->operation == OPERATION_CLOSE_SESSION;
 }
 
 /* Whether all keys that a pattern can name are in the slot of `key`. */

@@ -10,7 +10,15 @@
 /* Whether the map, which belongs to a shard, may have this key in database 0. */
 bool shard_owns_key(const struct map *map, struct slice key);
 
+/* Returns a slot that a checked command needs and the shard does not own, or -1. The command must
+ * not be a batch. */
+int shard_find_foreign_slot(const struct shard_state *shard, const struct command *command);
+
 bool shard_owns_command(struct store *store, const struct command *command, struct reply *reply);
+bool shard_owns_batch(struct store *store, const struct command *batch, struct reply *reply);
+
+/* Whether a write is applied between a split's FREEZE and its outcome. */
+bool shard_passes_freeze(const struct command *command);
 
 /* Whether a command, which is not a batch, may be executed. If not, sets KV_ERR_WRONG_SHARD. */
 static inline bool shard_admits(struct store *store, const struct command *command,
@@ -18,6 +26,15 @@ static inline bool shard_admits(struct store *store, const struct command *comma
 {
     return __builtin_expect(!store->map.shard.is_set, 1) ||
            shard_owns_command(store, command, reply);
+}
+
+/* The same for a whole batch, so that a split never lets a part of a transaction through. The
+ * fronts have checked the batch, so this is needed only after slots have moved. */
+static inline bool shard_admits_batch(struct store *store, const struct command *batch,
+                                      struct reply *reply)
+{
+    return __builtin_expect(!store->map.shard.is_set, 1) || !store->map.shard.has_children ||
+           shard_owns_batch(store, batch, reply);
 }
 
 /* Checks the patterns of a SORT, which name keys that its row does not know. `gets` has each with

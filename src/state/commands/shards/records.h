@@ -5,6 +5,8 @@
  *     directory   command/shard_directory.h
  *     own         number u32 │ identity u64
  *     users       complete u64 │ newest u64 │ begun u64 │ digest u64 │ cursor
+ *     split       ticket u64 │ phase u8 │ generation u64 │ index u64 │ time_ms u64 │ directory
+ *     sweep       the first key that the sweep has not visited; no item: there is no sweep
  */
 #ifndef STATE_COMMANDS_SHARDS_RECORDS_H
 #define STATE_COMMANDS_SHARDS_RECORDS_H
@@ -33,15 +35,30 @@ struct users_version {
     struct slice cursor; /* the last item of that copy so far, borrowed; empty: no copy */
 };
 
+/* This shard's part in splits: src/node/split/README.md. */
+struct shard_split {
+    uint64_t ticket; /* the highest one so far: command/shard_split.h */
+    enum split_phase phase;
+    uint64_t generation;    /* of the parent's terms */
+    uint64_t index;         /* of FREEZE */
+    uint64_t time_ms;       /* of RELEASE */
+    struct slice directory; /* after the split; borrowed, and empty with SPLIT_NONE */
+};
+
 /* These return zeros or an empty slice in a cluster without shards. */
 struct slice shard_stored_directory(const struct map *map);
 struct shard_own shard_stored_own(const struct map *map);
 struct users_version shard_users_version(const struct map *map);
+struct shard_split shard_stored_split(const struct map *map);
+struct slice shard_sweep_cursor(const struct map *map);
 
 /* After these, call shard_records_load. */
 void shard_store_directory(struct map *map, const struct shard_directory *directory);
 void shard_store_own(struct map *map, struct shard_own own);
 void shard_store_users_version(struct map *map, const struct users_version *version);
+void shard_store_split(struct map *map, const struct shard_split *split);
+/* NULL ends the sweep. */
+void shard_store_sweep_cursor(struct map *map, const struct slice *cursor);
 
 /* Fills `map->shard` from the items. Returns false if they are invalid. */
 bool shard_records_load(struct map *map);

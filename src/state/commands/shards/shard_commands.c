@@ -8,6 +8,7 @@
 #include "state/commands/call.h"
 #include "state/commands/shards/records.h"
 #include "state/commands/shards/shared_items.h"
+#include "state/commands/shards/split.h"
 
 #include <stdlib.h>
 
@@ -49,12 +50,11 @@ static const char *assignment_problem(const struct map *map, const struct shard_
     }
     const struct shard_own own = shard_stored_own(map);
     const struct shard_row *row = &given->rows[number];
-    if (own.number != number || old->origin != given->origin ||
-        memcmp(old->owners, given->owners, sizeof old->owners) != 0) {
+    if (old->count > given->count || !shard_directory_covers(old, own.number, given, number)) {
         return "this cluster has the data of another shard";
     }
     const bool is_taken =
-        old->rows[number].cluster_id == row->cluster_id && own.identity != row->identity;
+        old->rows[own.number].cluster_id == row->cluster_id && own.identity != row->identity;
     return is_taken ? "this shard is already assembled" : NULL;
 }
 
@@ -79,11 +79,12 @@ static void take_directory(struct store *store, struct slice bytes, const int64_
     } else if (is_related && !shard_directory_merge(old, given)) {
         reply_put_integer(&store->page, 0);
     } else {
-        shard_store_directory(map, is_related ? old : given);
+        struct shard_own own = shard_stored_own(map);
         if (assigned != NULL) {
-            const unsigned number = (unsigned)*assigned;
-            shard_store_own(map, (struct shard_own){number, given->rows[number].identity});
+            own = (struct shard_own){(unsigned)*assigned, given->rows[*assigned].identity};
+            split_forget(map); /* It is the split of the cluster that this one is a copy of. */
         }
+        split_store_directory(map, is_related ? old : given, own);
         reply_put_integer(&store->page, 1);
     }
     free(old);
@@ -118,7 +119,9 @@ static void execute_shard(struct store *store, struct reader *arguments, struct 
             take_directory(store, reader_sized(arguments), &number);
         }
     } else if (!merges && !(slice_is_word(word, "users") && count == 3)) {
-        (void)fail_syntax(store);
+        if (!split_execute(store, word, arguments)) {
+            (void)fail_syntax(store);
+        }
     } else if (!store->map.shard.is_set) {
         reply_put_integer(&store->page, 0);
     } else if (merges) {
@@ -148,12 +151,17 @@ static void execute_shards(struct store *store, struct reader *arguments, struct
     }
     const struct shard_own own = shard_stored_own(map);
     const struct users_version users = shard_users_version(map);
-    (void)reply_put_many(&store->page, VALUE_ARRAY, 5);
+    (void)reply_put_many(&store->page, VALUE_ARRAY, 9);
     reply_put_integer(&store->page, own.number);
     reply_put_integer(&store->page, (int64_t)own.identity);
     reply_put_integer(&store->page, (int64_t)users.complete);
     reply_put_integer(&store->page, (int64_t)users.newest);
     reply_put_bytes(&store->page, shard_stored_directory(map));
+    const struct shard_split split = shard_stored_split(map);
+    reply_put_integer(&store->page, (int64_t)split.ticket);
+    reply_put_integer(&store->page, map->shard.has_foreign_keys);
+    reply_put_integer(&store->page, split.phase);
+    reply_put_bytes(&store->page, split.directory);
 }
 
 /* ---- the keys of a slot ---- */
@@ -250,14 +258,16 @@ static const struct command_row rows[] = {
     {.name = "kv.shard",
      .number = SHARD_NUMBER,
      .level = LEVEL_SHARDS,
-     .arity = -3,
+     .arity = -2,
      .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT | ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS,
      .group = "server",
      .since = "0.8",
      .complexity = "O(N), N bytes of the arguments",
-     .summary = "Records the directory of the shards, or copies the users from another shard",
+     .summary = "Records the directory of the shards, a step of a split, or a copy of the users",
      .syntax = "{ASSIGN {shard:integer directory} | MERGE directory | USERS {version:integer after "
-               "page}}",
+               "page} | PREPARE {ticket:integer directory} | SPLIT {ticket:integer directory} | "
+               "CANCEL | FREEZE {identity:integer generation:integer} | ABORT index:integer | "
+               "RELEASE index:integer | OWN index:integer | SWEEP}",
      .execute = ON_SERVER(execute_shard)},
     {.name = "kv.shards",
      .number = SHARDS_NUMBER,

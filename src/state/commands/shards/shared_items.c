@@ -218,7 +218,7 @@ void shared_items_update_version(struct map *map)
     const bool is_replaced = directory->rows[0].identity != shard_stored_own(map).identity;
     free(directory);
     if (is_replaced) {
-        return; /* The versions of that epoch belong to its successor. */
+        return; /* Only the new shard 0 may create versions in the new epoch. */
     }
     const struct users_version old = shard_users_version(map);
     const uint64_t digest = map_items_digest(map, USERS_DATABASE) + trust_digest(map) +

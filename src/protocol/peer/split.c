@@ -1,0 +1,12 @@
+#include "protocol/peer/split.h"
+
+#include "protocol/native/message.h"
+
+static void split_notice_fields(struct codec *codec, struct split_notice *notice)
+{
+    codec_enum(codec, &notice->kind, SPLIT_NOTICE_KINDS);
+    codec_u64(codec, &notice->index);
+    codec_u64(codec, &notice->value);
+}
+
+DEFINE_MESSAGE(split_notice, FRAME_SPLIT_NOTICE)

@@ -1,0 +1,24 @@
+/* The message between the parent of a split and its new servers: src/node/split/README.md. */
+#ifndef PROTOCOL_PEER_SPLIT_H
+#define PROTOCOL_PEER_SPLIT_H
+
+#include "protocol/native/frame.h"
+
+enum split_notice_kind {
+    SPLIT_PROBE,    /* The leader asks for a report now, and another when `index` is applied. */
+    SPLIT_PROGRESS, /* A new server has applied `index`, and has room for `value` bytes of state. */
+    SPLIT_RELEASE,  /* The child begins after `index`, at the cluster time `value`. */
+    SPLIT_NOTICE_KINDS,
+};
+
+struct split_notice {
+    enum split_notice_kind kind;
+    uint64_t index;
+    uint64_t value;
+};
+
+/* These follow the rules of native.h. */
+void split_notice_encode(const struct split_notice *notice, struct buf *out);
+int split_notice_decode(struct slice payload, struct split_notice *ret_notice);
+
+#endif

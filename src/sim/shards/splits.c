@@ -1,0 +1,107 @@
+/*
+ * Follows a split in the servers' states. The first server that applies RELEASE decides who owns
+ * the slots from then on. Faults are aimed at the moments in between, which are too short for
+ * chance.
+ */
+#include "sim/shards/run.h"
+
+#include "node/node.h"
+#include "state/commands/shards/records.h"
+
+#include <stdlib.h>
+
+enum { STRIKE_PERCENT = 70, LOSS_PERCENT = 25 };
+
+bool splits_has_owned(const struct sharded *run, unsigned shard, unsigned slot)
+{
+    const unsigned first = run->simulation.options->shards;
+    for (unsigned count = first == 0 ? 1 : first; count <= run->count; count++) {
+        if (run->owners_with[count][slot] == shard) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void strike(struct sharded *run)
+{
+    for (int i = 0; i < 2 && sharded_chance(run, STRIKE_PERCENT); i++) {
+        shard_faults_strike(run);
+    }
+}
+
+/* The child must work without any one of its servers. */
+static void look_at_new_servers(struct sharded *run)
+{
+    struct group *child = run->child;
+    size_t stored = 0;
+    for (size_t i = 0; i < child->count; i++) {
+        const struct kvapp_node *node = child->nodes[i].node;
+        const bool is_up = node != NULL && node->core.raft != NULL;
+        stored += !is_up || raft_last_index(node->core.raft) >= run->freeze_index;
+        if (is_up && node->core.skip_count > 0) {
+            simulation_reached(&run->simulation, REACHED_SPLIT_SNAPSHOT);
+        }
+    }
+    if (stored < child->count) {
+        simulation_reached(&run->simulation, REACHED_SPLIT_STRAGGLER);
+    }
+    if (child->count == GROUP_SIZE_MAX && sharded_chance(run, LOSS_PERCENT) &&
+        (run->simulation.options->faults & 1u << FAULT_WIPE) != 0) {
+        struct shard_node *server = &child->nodes[sharded_draw(run, 0, child->count - 1)];
+        SIMULATION_TRACE(&run->simulation, "faults", "%s is destroyed", server->name);
+        simulation_reached(&run->simulation, REACHED_SPLIT_LOSS);
+        shard_node_crash(server, SIM_CRASH_POWER, 0);
+        server->is_destroyed = true;
+    }
+}
+
+static void take_release(struct shard_node *server, const struct map *map,
+                         const struct shard_directory *directory)
+{
+    struct sharded *run = server->group->run;
+    const unsigned parent = server->group->shard;
+    if (server->group != run->child->parent || directory->count != run->count + 1) {
+        simulation_fail(&run->simulation, "ownership", "%s knows of a shard before its RELEASE",
+                        server->name);
+        return;
+    }
+    SIMULATION_TRACE(&run->simulation, "faults", "shard %u has its slots", run->count);
+    if (server->node->core.applied_term != run->freeze_term) {
+        simulation_reached(&run->simulation, REACHED_SPLIT_FAILOVER);
+    }
+    run->release_ms = shard_stored_split(map).time_ms;
+    run->count++;
+    memcpy(run->owners, directory->owners, sizeof run->owners);
+    memcpy(run->owners_with[run->count], run->owners, sizeof run->owners);
+    keys_split(run, parent);
+    users_inherit(run, run->count - 1, map);
+    cluster_clients_split(run, parent);
+    subscribers_add(run, run->count - 1);
+    look_at_new_servers(run);
+    strike(run);
+}
+
+void splits_observe(struct shard_node *server, const struct map *map)
+{
+    struct sharded *run = server->group->run;
+    struct shard_directory *directory = shard_directory_decode(shard_stored_directory(map));
+    const struct shard_split split = shard_stored_split(map);
+    const bool is_parent = run->child != NULL && server->group == run->child->parent;
+    if (is_parent && split.phase == SPLIT_FROZEN && split.index > run->freeze_index) {
+        run->freeze_index = split.index;
+        run->freeze_term = server->node->core.applied_term;
+        strike(run);
+    } else if (is_parent && split.phase == SPLIT_COPYING && split.index != 0) {
+        simulation_reached(&run->simulation, REACHED_SPLIT_ABORTED);
+    }
+    if (directory != NULL && directory->count > run->count) {
+        take_release(server, map, directory);
+    }
+    if (server->group == run->child && run->child->parent != NULL && map->shard.is_set &&
+        map->shard.number == run->child->shard && map->time_ms < run->release_ms) {
+        simulation_fail(&run->simulation, "expiry", "the clock of %s is before the parent's",
+                        server->name);
+    }
+    free(directory);
+}
