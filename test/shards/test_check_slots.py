@@ -8,6 +8,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 import native
+import redis
 import resp
 from cluster import Cluster, Environment, Server
 from sharded_cluster import Shards
@@ -186,6 +187,35 @@ def a_client_that_never_asks_any_server_for_the_slots_is_reported(env: Environme
                  [("plain-client", "plain", "lib", "127.0.0.2", 2)])
     text = env.client(cluster, "shard", "check").stdout.decode()
     expect(all(word in text for word in ("plain-client: ", "127.0.0.2", "Next: Fix")), text)
+
+
+@case()
+def redis_py_is_reported_only_without_its_cluster_class(env: Environment) -> None:
+    cluster = start(env, "enforce", 3)
+    host, port = cluster.followers()[0].client_address.split(":")
+    with redis.RedisCluster(host=host, port=int(port)) as client:
+        client.mset_nonatomic({"b": 1, "f": 2})
+    expect_equal(check(env, cluster, 0)["findings"], [])
+    with redis.Redis(host=host, port=int(port), client_name="old") as plain:
+        expect_equal(plain.get("f"), b"2")
+    expect_equal(counts(check(env, cluster, 1)), [("plain-client", "old", 1)])
+
+
+@case()
+def a_function_is_reported_by_its_name_and_user(env: Environment) -> None:
+    cluster = start(env, "off")
+    server = cluster.servers[0]
+    library = ("#!lua name=library\nredis.register_function('both', function(keys) "
+               "redis.call('INCR', keys[1]) return redis.call('INCR', 'f') end)")
+    expect_equal(send(server, [("FUNCTION", "LOAD", library),
+                               ("ACL", "SETUSER", "job", "on", ">secret", "~*", "+@all")]), [])
+    set_mode(cluster, "enforce")
+    expect(send(server, [("AUTH", "job", "secret"), ("CLUSTER", "SLOTS"),
+                         ("FCALL", "both", 1, "b")]), "not refused")
+    expect_equal([(one["reason"], one["command"], one["user"])
+                  for one in check(env, cluster, 1)["findings"]],
+                 [("cross-slot-script", "fcall both", "job")])
+    expect_equal(ask(server, "DBSIZE"), 0)
 
 
 @case()

@@ -219,7 +219,7 @@ def without_the_directory_the_section_is_printed(env: Environment) -> None:
 @case(timeout=90)
 def the_list_has_the_load_of_all_members_whatever_the_client_names(env: Environment) -> None:
     shards = Shards(env, 2)
-    shards.clusters.append(env.cluster(3, [101, 102, 103], ["--shard", "2"], start=False))
+    shards.clusters.append(env.cluster(3, [1001, 1002, 1003], ["--shard", "2"], start=False))
     shards.start()
     key, large = shards.key_of(2), shards.clusters[2]
     firsts = [cluster.servers[0].address for cluster in shards.clusters]
@@ -237,11 +237,22 @@ def the_list_has_the_load_of_all_members_whatever_the_client_names(env: Environm
     for cluster in shards.text, firsts[0], "/".join(firsts[:2]), "/".join(firsts):
         rows = listed(cluster)["shards"]
         expect_equal([[member["id"] for member in one["members"]] for one in rows],
-                     [[1], [1], [101, 102, 103]], cluster)
+                     [[1], [1], [1001, 1002, 1003]], cluster)
         expect_equal((rows[2]["leader"], rows[2]["keys"]), (large.wait_leader().id, 1), cluster)
         expect(all(0 <= one["leader_cpu_percent"] <= 100 for one in rows), "no CPU time", rows)
     table = shards.succeed("shard", "list")
     expect(re.search(r"OPS/S +CPU .*\n.* \d+ +\d+% ", table), "no columns for the load", table)
+    plan = shards.succeed("shard", "move", "2", large.servers[0].address, "127.0.0.2", "--dry-run")
+    expect("(node 1004)" in plan, "another id", plan)
+
+
+@case()
+def the_list_shows_a_directory_with_one_row(env: Environment) -> None:
+    shards = Shards(env, 1).start()
+    shards.succeed("put", "key", "value")
+    rows = json.loads(shards.succeed("--json", "shard", "list"))["shards"]
+    expect_equal([(one["state"], one["slots"], one["keys"]) for one in rows],
+                 [("serving", [[0, 16383]], 1)])
 
 
 if __name__ == "__main__":

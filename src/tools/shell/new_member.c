@@ -136,13 +136,14 @@ static void choose_id(struct new_member *new)
         }
         highest = peer->id > highest && peer->id <= CHOSEN_ID_MAX ? peer->id : highest;
     }
-    if (!new->has_directory) {
-        new->member.id = highest + 1;
-        return;
-    }
-    if (new->directory.has_shard) {
-        new->member.id =
-            larger(highest, machine_files_highest_id(&new->directory, CHOSEN_ID_MAX)) + 1;
+    if (!new->has_directory || new->directory.has_shard) {
+        /* If a split has given all members large ids, the small ones were its parent's. */
+        const bool are_large = highest == 0 && new->peers.count > 0;
+        const uint64_t limit = are_large ? INT64_MAX - 1 : CHOSEN_ID_MAX;
+        highest = are_large ? new->peers.at[new->peers.count - 1].id : highest;
+        const uint64_t used =
+            new->has_directory ? machine_files_highest_id(&new->directory, limit) : 0;
+        new->member.id = larger(highest, used) + 1;
         return;
     }
     for (uint64_t id = highest; id != 0 && id <= CHOSEN_ID_MAX;

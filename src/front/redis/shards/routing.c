@@ -6,7 +6,7 @@
  * directory, and slot_report_refuses decides whether a broken rule is an error.
  */
 #include "front/redis/execute.h"
-#include "front/redis/members.h"
+#include "front/redis/shards/moved.h"
 #include "front/redis/shards/slot_report.h"
 #include "shards/shards.h"
 #include "state/redis/request_slots.h"
@@ -39,14 +39,8 @@ static enum redis_taken wait_or_refuse(const struct handler_call *call)
 
 static enum redis_taken redirect(const struct handler_call *call, unsigned slot)
 {
-    const struct shard_directory *directory = call->front->shards->directory;
-    const unsigned shard = directory->owners[slot];
-    struct member_address primary;
-    CHECK(members_split_address(shards_view(call->front->shards, shard).primary->address,
-                                directory->rows[shard].client_port_offset, &primary));
-    /* Clients split the address at its last colon, and do not remove brackets. */
-    return WITH_ERROR(REDIS_REJECTED, call->writer, "MOVED %u %s:%u", slot, primary.host,
-                      primary.port);
+    moved_put_error(call->front, slot, call->writer);
+    return REDIS_REJECTED;
 }
 
 static enum redis_taken check_keys(const struct handler_call *call)
@@ -155,8 +149,11 @@ static void reset(struct client_connection *connection)
     redis_of(connection)->may_span_slots = false;
 }
 
-const struct redis_feature shard_routing_feature = {
-    .reset = reset, .watches = watches, .before = before, .taken = slot_report_taken};
+const struct redis_feature shard_routing_feature = {.step = moved_step,
+                                                    .reset = reset,
+                                                    .watches = watches,
+                                                    .before = before,
+                                                    .taken = slot_report_taken};
 
 /* ---- rows ---- */
 
