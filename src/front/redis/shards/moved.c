@@ -1,5 +1,6 @@
 #include "front/redis/shards/moved.h"
 
+#include "front/redis/execute.h"
 #include "front/redis/members.h"
 #include "shards/shards.h"
 #include "state/scripts/script.h"
