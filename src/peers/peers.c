@@ -97,9 +97,18 @@ static void leave(struct kvapp_node *node, size_t slot)
             outbound_close(outbound, "the peer is not a member");
         }
     }
-    if (is_closed(node->peers, slot) &&
-        node->peers->snapshot_sends[slot].state == SNAPSHOT_SEND_IDLE) {
+    const struct snapshot_send *transfer = &node->peers->snapshot_sends[slot];
+    const struct raft_member *member = node_member(&node->core, outbound->id);
+    if (is_closed(node->peers, slot) && transfer->state == SNAPSHOT_SEND_IDLE) {
         free_slot(node->peers, slot);
+    } else if (is_closed(node->peers, slot) && member != NULL) {
+        /* It was added again. Raft follows each failed transfer with the next one, so the old slot
+         * would never be idle. */
+        const uint64_t id = member->id;
+        const uint64_t index = transfer->index;
+        free_slot(node->peers, slot);
+        add(node, id, member->address);
+        step_snapshot_sent(node, id, index, false);
     } else {
         node->peers->needs_update = true; /* Look again when the connection is closed. */
     }
