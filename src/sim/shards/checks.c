@@ -164,8 +164,8 @@ static const char *find_difference(const struct shard_node *server, const struct
     if (group != run->current[group->shard]) {
         return shards->obstacle == NULL ? "a replaced shard still serves its slots" : NULL;
     }
-    if (shards->obstacle != NULL) {
-        return shards->obstacle;
+    if (shards->obstacle != NULL || shards->directory == NULL) {
+        return shards->obstacle != NULL ? shards->obstacle : "a server knows of no shards";
     }
     if (map->shard.phase != SPLIT_NONE || map->shard.has_foreign_keys ||
         logged_members(server->node)->count != group->count) {
