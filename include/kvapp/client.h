@@ -449,8 +449,8 @@ KVAPP_PUBLIC int kvapp_status(struct kvapp_client *client, uint32_t wait_ms,
 
 /* ---- shards ---- */
 
-/* Returns the number of shards, or 0 if the cluster has none. Unless the client already knows, it
- * asks any member, which needs no leader. */
+/* Returns the number of shards, or 0 if the cluster has none. Since splits add shards, each call
+ * asks a member, which needs no leader. If no shard is assembled, it counts those in `cluster`. */
 KVAPP_PUBLIC int kvapp_shard_count(struct kvapp_client *client, uint32_t *ret_count);
 
 /* Returns a client that has the option `shard`, for listings and for the calls about members. It

@@ -1,5 +1,6 @@
 #include "client/shards.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "client/client.h"
 #include "command/reply_value.h"
@@ -13,17 +14,22 @@ enum { REFRESH_US = 1000 * 1000 };
 
 /* ---- the clients of the shards ---- */
 
+static void create_shards(struct kvapp_client *client)
+{
+    client->shards = memory_new(1, sizeof *client->shards);
+    client->shards->directory = memory_new(1, sizeof *client->shards->directory);
+}
+
 void client_shards_init(struct kvapp_client *client, const char *lists)
 {
-    struct client_shards *shards = memory_new(1, sizeof *shards);
+    create_shards(client);
+    struct client_shards *shards = client->shards;
     shards->lists = memory_new(strlen(lists) + 1, 1);
     memcpy(shards->lists, lists, strlen(lists));
-    shards->directory = memory_new(1, sizeof *shards->directory);
     shards->directory->count = address_list_count_shards(lists);
     for (unsigned slot = 0; slot < SLOTS; slot++) {
         shards->directory->owners[slot] = (uint8_t)slot_even_owner(slot, shards->directory->count);
     }
-    client->shards = shards;
 }
 
 void client_shards_free(struct kvapp_client *client)
@@ -213,11 +219,10 @@ static bool take_directory(struct kvapp_client *client, struct shard_directory *
                            unsigned source)
 {
     if (client->shards == NULL) {
-        client->shards = memory_new(1, sizeof *client->shards);
-        client->shards->directory = memory_new(1, sizeof *directory);
-        client->shards->home = source;
+        create_shards(client);
     }
     struct client_shards *shards = client->shards;
+    shards->home = shards->directory->count == 0 ? source : shards->home;
     const size_t count = shards->is_confirmed ? shards->directory->count : 0;
     if (shards->is_confirmed && shard_directory_is_related(shards->directory, directory)) {
         (void)shard_directory_merge(shards->directory, directory);
@@ -244,6 +249,14 @@ void client_learn_shards(struct kvapp_client *client, struct shard_directory *di
 {
     if (take_directory(client, directory, source)) {
         move_all_requests(client);
+    }
+}
+
+void client_forget_only_shard(struct kvapp_client *client)
+{
+    if (client->shards != NULL && client->shards->directory->count == 1) {
+        client->shards->directory->count = 0; /* The application may still have its client. */
+        client->shards->is_confirmed = false;
     }
 }
 
@@ -331,13 +344,46 @@ int client_shard_report(struct kvapp_client *client, bool is_for_assembly,
 static void on_directory(void *context, const struct kvapp_reply *reply)
 {
     struct kvapp_client *asked = context;
-    struct kvapp_client *root = asked->parent;
+    struct kvapp_client *root = root_of(asked);
+    struct client_shards *shards = root->shards;
     struct shard_report report = {0};
-    root->shards->is_asked[asked->addressed - 1] = false;
-    if (reply->status == 0 && shard_report_decode(slice_of(reply->data, reply->size), &report) &&
-        report.directory != NULL) {
+    shards->is_asked[asked == root ? SHARDS_MAX : asked->addressed - 1] = false;
+    const bool is_decoded =
+        reply->status == 0 && shard_report_decode(slice_of(reply->data, reply->size), &report);
+    if (report.directory != NULL) {
+        shards->report_count++;
         client_learn_shards(root, report.directory, report.number);
+    } else if (is_decoded || reply->status == KV_ERR_REFUSED ||
+               reply->status == KV_ERR_COMMAND_UNKNOWN) {
+        shards->refusal_count++;
+    } else {
+        shards->last_error = reply->status != 0 ? reply->status : KV_ERR_MALFORMED;
     }
+}
+
+/* Asks all known shards but one, in parallel. `skipped` may be SHARDS_MAX. */
+static void ask_shards(struct kvapp_client *root, unsigned skipped)
+{
+    struct client_shards *shards = root->shards;
+    const struct command call = command_call(call_row(SHARDS_NUMBER), 0, slice_of(NULL, 0));
+    for (unsigned i = 0; i < larger(shards->directory->count, 1); i++) {
+        /* The application's addresses may work where those of the directory do not. */
+        const bool is_home = shards->lists == NULL && i == shards->home;
+        struct kvapp_client *asked = root;
+        bool *is_asked = &shards->is_asked[is_home ? SHARDS_MAX : i];
+        if (i != skipped && !*is_asked && (is_home || client_of_shard(root, i, &asked) == 0)) {
+            *is_asked = true;
+            (void)client_submit_read(asked, &call, KVAPP_READS_STALE, on_directory, asked);
+        }
+    }
+}
+
+void client_refresh_directory(struct kvapp_client *client)
+{
+    if (client->shards == NULL) {
+        create_shards(client);
+    }
+    ask_shards(client, SHARDS_MAX);
 }
 
 static bool has_routed_request(const struct kvapp_client *client, const uint8_t *owners)
@@ -380,20 +426,13 @@ void client_doubt_directory(struct kvapp_client *client)
         return;
     }
     shards->next_refresh_us = shards->is_confirmed ? now_us + REFRESH_US : 0;
-    const struct command call = command_call(call_row(SHARDS_NUMBER), 0, slice_of(NULL, 0));
-    for (unsigned i = 0; i < shards->directory->count; i++) {
-        struct kvapp_client *asked = NULL;
-        if (i != own && !shards->is_asked[i] && client_of_shard(root, i, &asked) == 0) {
-            shards->is_asked[i] = true;
-            (void)client_submit_read(asked, &call, KVAPP_READS_STALE, on_directory, asked);
-        }
-    }
+    ask_shards(root, own);
 }
 
 /* Asks the listed shards in turn, so that any one of them is enough. */
 static int ask_for_directory(struct kvapp_client *client)
 {
-    const size_t listed = client->shards == NULL ? 1 : client->shards->directory->count;
+    const size_t listed = client->shards == NULL ? 1 : larger(client->shards->directory->count, 1);
     int err = 0;
     for (unsigned i = 0; i < listed; i++) {
         struct kvapp_client *asked = client;
@@ -403,6 +442,9 @@ static int ask_for_directory(struct kvapp_client *client)
         if (report.directory != NULL) {
             client_learn_shards(client, report.directory, report.number);
             return 0;
+        }
+        if (err == 0) {
+            client_forget_only_shard(client);
         }
         if (err == KV_ERR_STOPPED || err == KV_ERR_LOGIN) {
             break;
@@ -424,12 +466,41 @@ int client_shard_directory(struct kvapp_client *client,
     return err;
 }
 
+static bool is_any_asked(const struct client_shards *shards)
+{
+    return memchr(shards->is_asked, true, sizeof shards->is_asked) != NULL;
+}
+
+/* Waits for the first directory. Once a shard has replied that it has none, the cluster is probably
+ * not assembled, so the other shards get only a short time. */
+static int await_directory(struct kvapp_client *root)
+{
+    struct client_shards *shards = root->shards;
+    uint64_t until_us = UINT64_MAX;
+    shards->report_count = shards->refusal_count = 0;
+    shards->last_error = KV_ERR_ADDRESS;
+    ask_shards(root, SHARDS_MAX);
+    while (shards->report_count == 0 && is_any_asked(shards) &&
+           io_clock_us(root->loop->io) < until_us) {
+        client_wait(root);
+        if (shards->refusal_count > 0) {
+            until_us = least(until_us, io_clock_us(root->loop->io) + REFRESH_US);
+        }
+    }
+    return shards->report_count + shards->refusal_count > 0 ? 0 : shards->last_error;
+}
+
+static size_t known_count(const struct kvapp_client *root)
+{
+    return root->shards == NULL ? 0 : root->shards->directory->count;
+}
+
 int kvapp_shard_count(struct kvapp_client *client, uint32_t *ret_count)
 {
     struct kvapp_client *root = root_of(client);
-    const int err = root->shards != NULL ? 0 : ask_for_directory(root);
+    const int err = known_count(root) > 1 ? await_directory(root) : ask_for_directory(root);
     if (err == 0) {
-        *ret_count = root->shards == NULL ? 0 : (uint32_t)root->shards->directory->count;
+        *ret_count = (uint32_t)known_count(root);
     }
     return err;
 }
@@ -437,14 +508,14 @@ int kvapp_shard_count(struct kvapp_client *client, uint32_t *ret_count)
 int kvapp_shard_client(struct kvapp_client *client, uint32_t shard,
                        struct kvapp_client **ret_client)
 {
-    uint32_t count = 0;
-    int err = kvapp_shard_count(client, &count);
-    if (err == 0 && count > 0 && shard >= count && ask_for_directory(root_of(client)) == 0) {
-        err = kvapp_shard_count(client, &count); /* A split may have created the shard. */
-    }
+    struct kvapp_client *root = root_of(client);
+    const char *lists = root->shards == NULL ? NULL : root->shards->lists;
+    uint32_t count =
+        (uint32_t)larger(known_count(root), lists == NULL ? 0 : address_list_count_shards(lists));
+    const int err = shard < count ? 0 : kvapp_shard_count(root, &count); /* It may be a new one. */
     if (err == 0 && shard >= count) {
         client_explain(client, "there is no shard %u: the cluster has %u shards", shard, count);
         return KV_ERR_INVALID;
     }
-    return err != 0 ? err : client_of_shard(root_of(client), shard, ret_client);
+    return err != 0 ? err : client_of_shard(root, shard, ret_client);
 }

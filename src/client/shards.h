@@ -17,12 +17,17 @@
 
 struct client_shards {
     char *lists; /* the option `cluster` if it lists several shards; else NULL */
-    /* Until `is_confirmed`, this has no rows, and guesses that the slots are divided evenly. */
+    /* Until `is_confirmed`, this has no rows, and guesses that the slots are divided evenly.
+     * Its count is 0 while the client knows of no shards. */
     struct shard_directory *directory;
     bool is_confirmed;
-    bool is_asked[SHARDS_MAX]; /* by client_doubt_directory, which awaits the reply */
-    uint64_t next_refresh_us;  /* when it may ask again */
-    unsigned home;             /* the shard to which the client itself is connected */
+    /* The clients that await a directory. The last entry is for the application's own client. */
+    bool is_asked[SHARDS_MAX + 1];
+    unsigned report_count;    /* the replies with a directory, */
+    unsigned refusal_count;   /* those without one, */
+    int last_error;           /* and why the latest request has failed */
+    uint64_t next_refresh_us; /* when client_doubt_directory may ask again */
+    unsigned home;            /* the shard to which the client itself is connected */
     struct kvapp_client *clients[SHARDS_MAX];
 };
 
@@ -42,6 +47,12 @@ void client_move_parked(struct kvapp_client *client);
 /* Takes over the directory that a member of the shard `source` has sent. */
 void client_learn_shards(struct kvapp_client *client, struct shard_directory *directory,
                          unsigned source);
+
+/* Call it when a server says that it has no shards, as it does after a cancelled first split. */
+void client_forget_only_shard(struct kvapp_client *client);
+
+/* Asks the known shards, or else its own servers, for the directory. Does not wait. */
+void client_refresh_directory(struct kvapp_client *client);
 
 /* Handles KV_ERR_WRONG_SHARD. Returns true if the request has moved to another client. */
 bool client_follow_shard(struct kvapp_client *client, struct pending_request *pending,

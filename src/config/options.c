@@ -220,6 +220,16 @@ static bool refuses_directive(const struct parser *parser, struct slice word,
 }
 
 /* Sets the option in words[*at]. If its value is the next word, moves *at there. */
+/* A client's command line has the options of all commands, but only `shard` gathers any. */
+static bool is_gathered(const struct parser *parser, const struct option *option)
+{
+    const struct options *options = parser->options;
+    const bool is_other_command =
+        (parser->owners & OWNER_CLIENT) != 0 &&
+        (options->argument_count == 0 || !slice_is_word(options->arguments[0], "shard"));
+    return !is_other_command && (option->gathered & parser->owners) != 0;
+}
+
 static int read_option(const struct parser *parser, const struct slice *words, size_t count,
                        size_t *at)
 {
@@ -245,7 +255,7 @@ static int read_option(const struct parser *parser, const struct slice *words, s
                              (const char *)value.data);
         }
         /* A gathered flag stays among the arguments, because it applies to the next one. */
-        if ((option->gathered & parser->owners) != 0) {
+        if (is_gathered(parser, option)) {
             parser->options->arguments[parser->options->argument_count++] = words[*at];
         }
         bool is_short = option->type == OPTION_SHORT_FORM;
@@ -262,7 +272,7 @@ static int read_option(const struct parser *parser, const struct slice *words, s
         }
         value = words[++*at];
     }
-    if ((option->gathered & parser->owners) != 0) {
+    if (is_gathered(parser, option)) {
         struct option_value read;
         int err = option_read(option, name, value, &parser->options->texts, &read, parser->error,
                               parser->error_size);

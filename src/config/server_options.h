@@ -79,8 +79,10 @@ SERVER_OPTION(REPLACE_LOST, "replace-lost", OPTION_FLAG, NULL, GROUP_CLUSTER,
             "new id, as soon as all other members are healthy. A new cluster is bootstrapped only "
             "if no server in --cluster has data.")
 
-SHARED_OPTION(WITNESS, "witness", OPTION_FLAG, NULL, GROUP_CLUSTER, OWNER_INIT | OWNER_MEMBER,
-    .is_new = true, .gathered = OWNER_INIT, .other_owners = OWNER_INIT | OWNER_MEMBER,
+SHARED_OPTION(WITNESS, "witness", OPTION_FLAG, NULL, GROUP_CLUSTER,
+    OWNER_INIT | OWNER_MEMBER | OWNER_SHARD,
+    .is_new = true, .gathered = OWNER_INIT | OWNER_SHARD,
+    .other_owners = OWNER_INIT | OWNER_MEMBER | OWNER_SHARD,
     .other_help = "Put this before a new server's address to make it a witness, which votes and "
                   "stores the log, but needs little memory and serves no clients.",
     .help = "Run as a witness: a member that votes and stores the log and snapshots, but never "
@@ -92,7 +94,7 @@ SHARED_OPTION(SHARD, "shard", OPTION_U64, "N", GROUP_CLUSTER,
         OWNER_CONFIG,
     RANGE(0, SHARDS_MAX - 1), .is_new = true,
     .help = "The number of the shard that this server belongs to, from 0. A new shard serves no "
-            "keys until you run `kvapp client shard assemble`.",
+            "keys until you run `kvapp client shard assemble` or `shard split`.",
     .other_owners = OWNERS_CONNECTED | OWNER_RESTORE | OWNER_RECOVER | OWNER_RESET_ADMIN |
                     OWNER_REWIND | OWNER_CONFIG,
     .other_help = "In a sharded cluster, work on this shard only.")

@@ -74,7 +74,7 @@ OPTION(IF_ABSENT, "if-absent", OPTION_FLAG, NULL, OWNER_PUT,
     .help = "Store the value only if the key does not exist.")
 
 OPTION(DRY_RUN, "dry-run", OPTION_FLAG, NULL, OWNER_MEMBER | OWNER_QUARANTINE | OWNER_SHARD,
-    .help = "Show how the change would affect the quorum, without making it.",
+    .help = "Show what the change would do, without making it.",
     .other_owners = OWNER_QUARANTINE,
     .other_help = "Show which entries would be voided and what could be lost, and change nothing.")
 
@@ -92,7 +92,8 @@ OPTION(EVEN_IF_APPLIED, "even-if-applied", OPTION_FLAG, NULL, OWNER_QUARANTINE,
 OPTION(FORCE, "force", OPTION_FLAG, NULL,
     OWNER_MEMBER | OWNER_BACKUP | OWNER_EXPORT | OWNER_MIGRATE | OWNER_REWIND | OWNER_SHARD,
     .help = "Make the change even if the cluster would lose its quorum, if a shard would lose its "
-            "keys, if a machine would be too small or have two members of a shard, or if a "
+            "keys, if a machine would be too small or have two members of a shard, if "
+            "check-slots is not enforced before the first split, or if a "
             "migration's rollback would lose writes or cannot copy some users.",
     .other_owners = OWNER_BACKUP | OWNER_EXPORT | OWNER_REWIND,
     .other_help = "Overwrite an existing file.")
@@ -123,10 +124,10 @@ OPTION(ONCE, "once", OPTION_FLAG, NULL, OWNER_TOP,
 OPTION(LEARNER, "learner", OPTION_FLAG, NULL, OWNER_MEMBER,
     .help = "Keep the new member a learner: never promote it automatically.")
 
-OPTION(YES, "yes", OPTION_FLAG, NULL, OWNER_RECOVER | OWNER_UNDO,
+OPTION(YES, "yes", OPTION_FLAG, NULL, OWNER_RECOVER | OWNER_UNDO | OWNER_SHARD,
     .help = "Create the new cluster. Without it, recover only shows what it would do.",
-    .other_owners = OWNER_UNDO,
-    .other_help = "Write the keys. Without it, undo only shows what it would do.")
+    .other_owners = OWNER_UNDO | OWNER_SHARD,
+    .other_help = "Make the change. Without it, the command first shows what it would do.")
 
 OPTION(APPLY, "apply", OPTION_FLAG, NULL, OWNER_VERIFY,
     .help = "Also apply the log in memory, to find an entry that crashes servers.")
@@ -274,6 +275,13 @@ OPTION(SPLITS, "splits", OPTION_U64, "N", OWNER_SIM,
 OPTION(LIKE, "like", OPTION_TEXT, "URL", OWNER_SHARD,
     .help = "Give the shards the slots of the masters of this Redis Cluster, so that `kvapp "
             "migrate` can copy each master to one shard.")
+
+OPTION(SLOTS, "slots", OPTION_TEXT, "LIST", OWNER_SHARD,
+    .help = "The slots that a split moves to the new shard, such as 0-99,5461. By default, it "
+            "moves the upper half of the shard's slots.")
+
+OPTION(NO_WAIT, "no-wait", OPTION_FLAG, NULL, OWNER_SHARD,
+    .help = "Exit when the split has begun. The servers complete it without this command.")
 
 OPTION(NAMES, "names", OPTION_TEXT, "LIST", OWNER_CERT | OWNER_INIT,
     .help = "Additional host names and IP addresses for server certificates, such as "

@@ -21,18 +21,20 @@ def slot_of(key: str | bytes) -> int:
 
 
 class Shards:
-    """Clusters with the option --shard. With `witness`, the last of three members is one."""
+    """Clusters with the option --shard. With `witness`, the last of three members is one. A `count`
+    of 0 makes one cluster without shards, which `split` turns into shard 0."""
 
     def __init__(self, env: Environment, count: int = 3, size: int = 1,
                  arguments: Sequence[str] = (), witness: bool = False) -> None:
         self.env = env
         self.size, self.arguments, self.witness = size, list(arguments), witness
         self.login: list[str] = []  # options of `kvapp client`
-        self.clusters = [self.new_cluster(number) for number in range(count)]
+        self.clusters = [self.new_cluster(number) for number in range(count) or [None]]
+        self.owners = [slot * count // SLOTS for slot in range(SLOTS)]
 
-    def new_cluster(self, number: int) -> Cluster:
+    def new_cluster(self, number: int | None) -> Cluster:
         """Returns the servers of a shard, which are not started."""
-        arguments = [*self.arguments, "--shard", str(number)]
+        arguments = [*self.arguments, *([] if number is None else ["--shard", str(number)])]
         if self.witness:
             return self.env.witness_cluster(start=False, arguments=arguments)
         made: Cluster = self.env.cluster(self.size, start=False, arguments=arguments)
@@ -43,7 +45,7 @@ class Shards:
             cluster.start(wait=False)
         for number in range(len(self.clusters)):
             self.await_leader(number)
-        if assemble:
+        if assemble and len(self.clusters) > 1:
             self.succeed("shard", "assemble")
         return self
 
@@ -54,7 +56,8 @@ class Shards:
             return leader
 
         def find() -> Server | None:
-            done = self.run("--shard", str(number), "--json", "member", "list")
+            chosen = ["--shard", str(number)] if len(self.clusters) > 1 else []
+            done = self.run(*chosen, "--json", "member", "list")
             found = json.loads(done.stdout or "{}").get("leader")
             return cluster.server(found) if found else None
 
@@ -82,7 +85,7 @@ class Shards:
         return done.stdout.decode()
 
     def owner(self, key: str | bytes) -> int:
-        return slot_of(key) * len(self.clusters) // SLOTS
+        return self.owners[slot_of(key)]
 
     def keys_of(self, number: int, prefix: str = "key") -> Iterator[str]:
         """Yields keys that belong to a shard."""
@@ -102,3 +105,51 @@ class Shards:
 
     def ask_owner(self, command: str, key: str, *words: Any) -> Any:
         return self.ask(self.owner(key), command, key, *words)
+
+    # ---- splits ----
+
+    def new_servers(self, parent: int, size: int | None = None, witness: bool | None = None,
+                    arguments: Sequence[str] = ()) -> Cluster:
+        """Returns the servers for the next split, which are not started. By default, they are like
+        those of the other shards."""
+        number = len(self.clusters)
+        has_witness = self.witness if witness is None else witness
+        made: Cluster = self.env.cluster(
+            ids=[100 * number + 1 + i for i in range(3 if has_witness else size or self.size)],
+            start=False, arguments=[*self.arguments, "--shard", str(number), *arguments])
+        for server in made.servers:
+            at = server.arguments.index("--cluster")
+            server.arguments[at:at + 2] = ["--join", self.clusters[parent].servers[0].address]
+        if has_witness:
+            made.servers[-1].arguments.append("--witness")
+        return made
+
+    @staticmethod
+    def split_words(parent: int, child: Cluster) -> list[str]:
+        hosts = [word for server in child.servers
+                 for word in ["--witness"] * server.is_witness + [server.address]]
+        return ["shard", "split", str(parent), *hosts]
+
+    def begin_split(self, parent: int, child: Cluster, *words: str) -> None:
+        """Returns immediately. --force is for clusters without `check-slots enforce`."""
+        self.succeed(*self.split_words(parent, child), "--yes", "--force", "--no-wait", *words)
+
+    def finish_split(self, child: Cluster, timeout: float = 60) -> None:
+        """Waits until both sides have swept."""
+        done = self.env.run("client", "--cluster", self.text, *self.login, "shard", "split",
+                            timeout=timeout)
+        expect(done.returncode == 0, "the split failed", done.stdout, done.stderr)
+        self.clusters.append(child)
+        listed = json.loads(self.run("--json", "shard", "list").stdout)["shards"]
+        expect(len(listed) == len(self.clusters), "the new shard is missing", listed)
+        for shard in listed:
+            for first, last in shard["slots"]:
+                self.owners[first:last + 1] = [shard["shard"]] * (last + 1 - first)
+
+    def split(self, parent: int, *words: str, child: Cluster | None = None) -> Cluster:
+        """Starts new servers and splits a shard. `words` are options such as --slots."""
+        child = child or self.new_servers(parent)
+        self.begin_split(parent, child, *words)
+        child.start(wait=False)
+        self.finish_split(child)
+        return child

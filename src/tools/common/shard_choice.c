@@ -67,7 +67,8 @@ bool shard_choice_apply(struct cli_connection *connection)
     struct kvapp_client *client = NULL;
     options->has_shard = is_chosen(connection->given);
     options->shard = (uint32_t)options_number(connection->given, OPTION_SHARD);
-    if (!options->has_shard || address_list_count_shards(options->cluster) > 1 ||
+    const size_t listed = address_list_count_shards(options->cluster);
+    if (!options->has_shard || (listed > 1 && options->shard < listed) ||
         kvapp_client_new(&any, &client) != 0) {
         return true;
     }
@@ -80,7 +81,10 @@ bool shard_choice_apply(struct cli_connection *connection)
     const struct shard_directory *directory =
         report.directory != NULL ? report.directory : shard_known_directory(client);
     bool is_valid = true;
-    if (directory != NULL) {
+    if (listed > 1) { /* Only a split can have created a shard that is not listed. */
+        is_valid = (report.directory == NULL && !shard_directory_is_confirmed(client)) ||
+                   use_row(connection, directory, SHARDS_MAX);
+    } else if (directory != NULL) {
         is_valid = use_row(connection, directory,
                            report.directory != NULL ? report.number : found.responder);
     } else if (found.presence == SHARDS_UNASSEMBLED) {

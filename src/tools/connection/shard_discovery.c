@@ -99,6 +99,7 @@ static void ask_member(struct search *search, struct listed_shard *list, size_t 
     } else if (status == KV_ERR_REFUSED) {
         result->presence = presence_after_refusal(list->client);
     } else if (status == 0) {
+        client_forget_only_shard(search->root);
         result->presence = SHARDS_NONE;
     } else if (status == KV_ERR_STOPPED) {
         result->has_timed_out |= list->client->last_problem[0] == '\0';
@@ -224,7 +225,8 @@ struct shard_discovery shard_discover_patiently(struct kvapp_client *client)
 
 const struct shard_directory *shard_known_directory(const struct kvapp_client *client)
 {
-    return client->shards == NULL ? NULL : client->shards->directory;
+    const struct client_shards *shards = client->shards;
+    return shards == NULL || shards->directory->count == 0 ? NULL : shards->directory;
 }
 
 bool shard_directory_is_confirmed(const struct kvapp_client *client)

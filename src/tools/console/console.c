@@ -21,6 +21,7 @@ enum {
     DEFAULT_PORT = 7080,
     TURN_MS = 100, /* the resolution of all timeouts, and the delay of Ctrl-C and Enter */
     LINK_SIZE = 192,
+    REFRESH_US = 2 * 1000 * 1000, /* of the directory of the shards */
 };
 
 static const char name[] = "console";
@@ -38,6 +39,7 @@ struct console {
     struct wires wires;
     struct target *targets[SHARDS_MAX + 1]; /* The first one serves the paths without a shard. */
     size_t target_count;
+    uint64_t refresh_us;
     struct routes routes;
     struct relays relays;
     struct io_listener *listener;
@@ -146,19 +148,14 @@ static int reach_cluster(struct console *console)
 }
 
 /* A shard that is down now is used as soon as it is up. */
-static void add_other_shards(struct console *console)
+static void add_shards(struct console *console, size_t count)
 {
     struct routes *routes = &console->routes;
-    uint32_t count = 0;
     if (routes->upstreams->shard < SHARDS_MAX) {
         routes->shards[routes->upstreams->shard] = routes->upstreams;
     }
-    if (kvapp_shard_count(console->client, &count) != 0) {
-        (void)fprintf(stderr, "Note: only shard %u is available: %s\n", routes->upstreams->shard,
-                      kvapp_client_error(console->client));
-    }
-    routes->shard_count = count;
-    for (uint32_t shard = 0; shard < count; shard++) {
+    for (; routes->shard_count < count; routes->shard_count++) {
+        const uint32_t shard = (uint32_t)routes->shard_count;
         struct kvapp_client *client = NULL;
         if (routes->shards[shard] != NULL) {
             continue;
@@ -170,6 +167,31 @@ static void add_other_shards(struct console *console)
         routes->shards[shard] = &add_target(console, client)->upstreams;
         routes->shards[shard]->is_shard = true;
         routes->shards[shard]->shard = shard;
+    }
+}
+
+static void add_other_shards(struct console *console)
+{
+    uint32_t count = 0;
+    if (kvapp_shard_count(console->client, &count) != 0) {
+        (void)fprintf(stderr, "Note: only shard %u is available: %s\n",
+                      console->routes.upstreams->shard, kvapp_client_error(console->client));
+    }
+    add_shards(console, count);
+}
+
+/* Splits add shards while the console runs. */
+static void follow_splits(struct console *console)
+{
+    const struct client_shards *shards = console->client->shards;
+    const uint64_t now_us = io_now_us(console->wires.io);
+    if (now_us >= console->refresh_us && !console->targets[0]->discovery.is_denied &&
+        console->routes.upstreams->is_shard) {
+        console->refresh_us = now_us + REFRESH_US;
+        client_refresh_directory(console->client);
+    }
+    if (shards != NULL && shards->is_confirmed && shards->directory->count > 1) {
+        add_shards(console, shards->directory->count);
     }
 }
 
@@ -245,6 +267,7 @@ static void serve(struct console *console)
             discovery_step(&console->targets[i]->discovery);
             upstreams_step(&console->targets[i]->upstreams);
         }
+        follow_splits(console);
         relays_step(&console->relays);
         if (desktop_poll(&console->desktop)) {
             print_link(console, link);

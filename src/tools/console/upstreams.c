@@ -132,8 +132,9 @@ static const char *take_identity(struct upstreams *upstreams, struct upstream *s
         error = "the server has not joined a cluster yet";
     } else if (upstreams->cluster[0] != '\0' && strcmp(cluster, upstreams->cluster) != 0) {
         error = "the server belongs to another cluster; to use that one, restart kvapp console";
-    } else if (upstreams->is_shard &&
-               (shard == NULL || json_integer_value(shard) != upstreams->shard)) {
+    } else if (upstreams->is_shard && ((shard == NULL && upstreams->cluster[0] == '\0') ||
+                                       json_integer_value(shard) != upstreams->shard)) {
+        /* After a cancelled first split, the same cluster is no longer a shard. */
         error = "the server does not belong to this shard";
     } else {
         upstreams->is_shard = shard != NULL;

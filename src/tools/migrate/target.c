@@ -67,7 +67,7 @@ bool target_choose_shard(struct target *target, unsigned shard,
                          const struct shard_directory *directory)
 {
     target->shard = shard;
-    if (lists_shards(target)) {
+    if (lists_shards(target) && shard < address_list_count_shards(target->options->cluster)) {
         return set_servers(target, target->options->cluster, target->options->client_port_offset);
     }
     struct buf members = {0};
@@ -133,6 +133,9 @@ static bool check_shard(struct target *target, struct response report)
     }
     if (is_first_contact && !target_choose_shard(target, 0, directory)) {
         return false;
+    }
+    if (target->shard_count < directory->count && directory->rows[target->shard_count].has_parent) {
+        target->shard_count = directory->count; /* --cluster is from before a split. */
     }
     if (target->shard_count != directory->count) {
         channel->is_refused = true;

@@ -190,7 +190,10 @@ struct config_file *cluster_directory_read_server(const struct cluster_directory
     struct config_file *file = NULL;
     (void)cluster_directory_server_path(directory, id, path);
     (void)config_file_read_first(path, error, sizeof error, &file);
-    if (file != NULL && directory->has_shard && !config_file_select_shard(file, directory->shard)) {
+    /* The servers of a cluster that has become shard 0 keep their files without sections. */
+    const bool needs_section =
+        directory->has_shard && (directory->shard != 0 || config_file_has_sections(file));
+    if (file != NULL && needs_section && !config_file_select_shard(file, directory->shard)) {
         config_file_free(file);
         return NULL;
     }

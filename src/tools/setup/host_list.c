@@ -2,6 +2,7 @@
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
+#include "command/shard_directory.h"
 #include "io/address.h"
 #include "kvapp/err.h"
 #include "server/server.h"
@@ -179,6 +180,24 @@ void host_list_write_shard(const char *lists, unsigned shard, const struct addre
             out->data[out->size - 1] = '/';
             lists += size + 1;
         }
+    }
+}
+
+void host_list_write_all_shards(const char *lists, const struct shard_directory *shards,
+                                struct buf *out)
+{
+    const size_t count = shards == NULL || shards->count == 1 ? 0 : shards->count;
+    size_t listed = address_list_count_shards(lists);
+    if (listed == 1 && count > 0) {
+        listed = 0;
+    } else {
+        buf_append(out, lists, strlen(lists) + 1);
+    }
+    for (size_t shard = listed; shard < count; shard++) {
+        if (shard > 0) {
+            out->data[out->size - 1] = '/';
+        }
+        shard_row_put_cluster(&shards->rows[shard], out);
     }
 }
 

@@ -5,6 +5,8 @@
 #include "base/address_list.h"
 #include "kvapp/client.h"
 
+struct shard_directory;
+
 #define HOST_LIST_WITNESS_NEEDS_HOST                                                               \
     "--witness needs a host, as in `kvapp init db1 db2 --witness db3`"
 
@@ -37,6 +39,11 @@ void host_list_write(const struct address_list *members, struct buf *out);
  * byte. A value with only one list is replaced as a whole. */
 void host_list_write_shard(const char *lists, unsigned shard, const struct address_list *members,
                            struct buf *out);
+
+/* Appends `lists` with the members of the shards that only `shards` has, and a zero byte. A single
+ * list may be that of any shard, so it is replaced. `shards` may be NULL. */
+void host_list_write_all_shards(const char *lists, const struct shard_directory *shards,
+                                struct buf *out);
 
 /* Whether two addresses have the same host. */
 bool host_is_same(const char *address, const char *other);

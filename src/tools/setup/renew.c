@@ -3,6 +3,7 @@
 #include "base/escape.h"
 #include "tools/common/cli.h"
 #include "tools/common/exit_status.h"
+#include "tools/connection/shard_discovery.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"
 #include "tools/shell/status/info.h"
@@ -249,6 +250,17 @@ static void renew_shard(struct renewal *renewal, const struct cli_connection *co
     renewal->client = NULL;
 }
 
+/* The administrator's file may lack the shards that splits have created. */
+static void complete_lists(const struct cli_connection *connection, struct buf *lists)
+{
+    struct kvapp_client *client = NULL;
+    const bool is_sharded = kvapp_client_new(&connection->options, &client) == 0 &&
+                            shard_discover(client).presence == SHARDS_PRESENT;
+    host_list_write_all_shards(connection->options.cluster,
+                               is_sharded ? shard_known_directory(client) : NULL, lists);
+    kvapp_client_free(client);
+}
+
 static void renew_members(struct renewal *renewal, const char *admin_path)
 {
     const struct slice words[] = {slice_of_string("client"), slice_of_string("--config"),
@@ -261,12 +273,16 @@ static void renew_members(struct renewal *renewal, const char *admin_path)
         return;
     }
     if (cli_connection_init(&connection, &options)) {
+        struct buf lists = {0};
+        complete_lists(&connection, &lists);
+        connection.options.cluster = (const char *)lists.data;
         const size_t count = address_list_count_shards(connection.options.cluster);
         renewal->directory.has_shard = count > 1;
         for (unsigned shard = 0; shard < count; shard++) {
             renewal->directory.shard = shard;
             renew_shard(renewal, &connection);
         }
+        buf_done(&lists);
     } else {
         renewal->error_count += tool_error("cert", EXIT_FAILED, "%s", connection.reason) != 0;
     }

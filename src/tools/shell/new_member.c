@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
+#include "client/shards.h"
 #include "program/clock.h"
 #include "program/config_save.h"
 #include "tools/setup/host_list.h"
@@ -22,14 +23,22 @@ enum {
 
 /* ---- shards ---- */
 
-/* Returns the `cluster` line of the client's file as it is now, or NULL. The caller frees it. */
-static char *read_lists(const struct cli *cli)
+char *new_member_read_lists(const struct cli *cli)
 {
     char error[OPTIONS_ERROR_SIZE];
     struct config_file *file = NULL;
     (void)config_file_read_first(cli_config_path(cli), error, sizeof error, &file);
     const char *text = file == NULL ? NULL : (const char *)file->settings[OPTION_CLUSTER].text.data;
-    char *lists = text == NULL ? NULL : memory_copy_string(text);
+    struct buf all = {0};
+    if (text != NULL) {
+        const struct shard_directory *shards = NULL;
+        if (cli->connection->options.has_shard || shard_directory_is_confirmed(cli->client)) {
+            (void)client_shard_directory(cli->client, &shards);
+        }
+        host_list_write_all_shards(text, shards, &all);
+    }
+    char *lists = text == NULL ? NULL : memory_copy_string((const char *)all.data);
+    buf_done(&all);
     config_file_free(file);
     return lists;
 }
@@ -57,7 +66,7 @@ static bool find_shard(const struct cli *cli, const char *lists, const struct kv
 static enum exit_status join_shard(struct cli *cli, struct new_member *new)
 {
     struct cluster_directory *directory = &new->directory;
-    char *lists = read_lists(cli);
+    char *lists = new_member_read_lists(cli);
     struct listed_member wanted = new->member;
     directory->has_shard = find_shard(cli, lists, &new->peers, &directory->shard);
     const bool has_port =
@@ -359,7 +368,7 @@ static enum exit_status write_section(struct cli *cli, struct new_member *new,
     }
     struct listed_member machine = new->member;
     bool is_new = false;
-    char *lists = read_lists(cli);
+    char *lists = new_member_read_lists(cli);
     change.lists = lists;
     const int err = machine_files_put(&new->directory, &change, &machine.id, &is_new);
     free(lists);
@@ -437,7 +446,7 @@ void new_member_update_admin_file(struct cli *cli, const struct kvapp_peers *pee
         }
     }
     unsigned shard = 0;
-    char *lists = read_lists(cli);
+    char *lists = new_member_read_lists(cli);
     (void)find_shard(cli, lists, peers, &shard);
     host_list_write_shard(lists, shard, &members, &list);
     free(lists);

@@ -49,6 +49,10 @@ enum exit_status new_member_advise(struct cli *cli, struct new_member *new);
 
 void new_member_done(struct new_member *new);
 
+/* Returns the `cluster` line of the client's file as it is now, with the shards that splits have
+ * added since, or NULL. The caller frees it. */
+char *new_member_read_lists(const struct cli *cli);
+
 /* Stores the members in the administrator's file, if the client uses one, so that it still finds
  * the cluster after all initial members have been replaced. */
 void new_member_update_admin_file(struct cli *cli, const struct kvapp_peers *peers);

@@ -116,7 +116,9 @@ static bool split(struct key_pages *pages)
         shard_known_directory(cli->client) == NULL) {
         return false;
     }
-    (void)scope_discover(cli); /* --cluster may lack some of the shards. */
+    if (scope_discover_again(cli) != SHARDS_PRESENT) { /* --cluster may lack some of the shards. */
+        return false;
+    }
     pages->count = shard_known_directory(cli->client)->count;
     pages->status = 0;
     for (uint32_t i = 0; i < pages->count && pages->status == 0; i++) {

@@ -1,5 +1,6 @@
 #include "tools/shell/shards/assemble.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "client/client.h"
 #include "program/clock.h"
@@ -87,6 +88,8 @@ static enum exit_status describe_all(struct assembling *assembling)
     if (status != 0) {
         return cli_show_error(cli, status);
     }
+    /* The plan refuses a list that the cluster has no shard for. */
+    count = (uint32_t)larger(count, address_list_count_shards(cli->connection->options.cluster));
     assembling->count = count;
     for (uint32_t i = 0; i < count; i++) {
         status = kvapp_shard_client(cli->client, i, &assembling->clients[i]);

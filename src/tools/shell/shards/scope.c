@@ -164,6 +164,18 @@ enum shard_presence scope_discover(struct cli *cli)
     return shard_known_directory(cli->client) != NULL ? SHARDS_PRESENT : found->presence;
 }
 
+enum shard_presence scope_discover_again(struct cli *cli)
+{
+    struct shard_discovery *found = &cli->shards.found;
+    const bool is_known =
+        found->presence == SHARDS_NONE || shard_directory_is_confirmed(cli->client);
+    const struct shard_discovery fresh = shard_discover(cli->client);
+    if (!is_known || fresh.presence != SHARDS_UNKNOWN) {
+        *found = fresh;
+    }
+    return shard_known_directory(cli->client) != NULL ? SHARDS_PRESENT : found->presence;
+}
+
 struct kvapp_client *scope_serving_client(struct cli *cli)
 {
     struct shard_discovery *found = &cli->shards.found;
@@ -183,7 +195,7 @@ struct kvapp_client *scope_serving_client(struct cli *cli)
  * must wait as long, or the command would reach a shard that the discovery has missed. */
 static enum shard_presence discover_for(struct cli *cli, const struct cli_call *call)
 {
-    const enum shard_presence presence = scope_discover(cli);
+    const enum shard_presence presence = scope_discover_again(cli);
     const enum changes changes = row_of(cli, call)->changes;
     struct shard_discovery *found = &cli->shards.found;
     if (presence != SHARDS_UNKNOWN || changes == CHANGES_NOTHING ||
@@ -315,11 +327,21 @@ static enum exit_status run_undecided(struct cli *cli, const struct cli_call *ca
                : exit_status;
 }
 
+/* --cluster may lack the shards of later splits, so a change waits for a server's directory. */
+static enum exit_status run_on_all_known(struct cli *cli, const struct cli_call *call)
+{
+    uint32_t count = 0;
+    const bool may_guess =
+        shard_directory_is_confirmed(cli->client) || row_of(cli, call)->changes != CHANGES_CLUSTER;
+    const int status = may_guess ? 0 : kvapp_shard_count(cli->client, &count);
+    return status == 0 ? each_shard_run(cli, call) : cli_show_error(cli, status);
+}
+
 static enum exit_status run_on_each(struct cli *cli, const struct cli_call *call)
 {
     switch (discover_for(cli, call)) {
     case SHARDS_PRESENT:
-        return each_shard_run(cli, call);
+        return run_on_all_known(cli, call);
     case SHARDS_UNASSEMBLED:
         notes_warn(cli, "these servers belong to a shard that is not assembled, so this covers "
                         "only that shard; list all shards, as in --cluster A,B,C/D,E,F");

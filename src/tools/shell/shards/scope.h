@@ -25,6 +25,9 @@ bool scope_is_chosen(const struct cli *cli);
 /* Finds out whether the cluster has shards, unless that is known. */
 enum shard_presence scope_discover(struct cli *cli);
 
+/* The same, but always asks, because a split may have added a shard since the shell started. */
+enum shard_presence scope_discover_again(struct cli *cli);
+
 /* If --cluster lists several shards, returns the client of one that has a leader, or NULL if there
  * is none. Otherwise returns NULL without a request. */
 struct kvapp_client *scope_serving_client(struct cli *cli);

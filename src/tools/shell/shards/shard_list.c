@@ -279,8 +279,12 @@ static enum exit_status list(struct cli *cli, unsigned first, size_t end)
 enum exit_status shard_list_run(struct cli *cli)
 {
     uint32_t count = 0;
-    const bool has_none = scope_discover(cli) == SHARDS_NONE;
-    const int status = has_none ? 0 : kvapp_shard_count(cli->client, &count);
+    const enum shard_presence presence = scope_discover_again(cli);
+    const bool is_known = presence == SHARDS_NONE || presence == SHARDS_PRESENT;
+    const int status = is_known ? 0 : kvapp_shard_count(cli->client, &count);
+    if (presence == SHARDS_PRESENT) {
+        count = (uint32_t)shard_known_directory(cli->client)->count;
+    }
     if (status != 0) {
         return cli_show_error(cli, status);
     }

@@ -475,7 +475,7 @@ enum exit_status shard_move_run(struct cli *cli, const struct cli_call *call)
     }
     const struct shard_directory *shards = NULL;
     const int status =
-        scope_discover(cli) == SHARDS_NONE ? 0 : client_shard_directory(cli->client, &shards);
+        scope_discover_again(cli) == SHARDS_NONE ? 0 : client_shard_directory(cli->client, &shards);
     if (status != 0) {
         return cli_show_error(cli, status);
     }
