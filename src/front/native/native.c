@@ -12,6 +12,7 @@
 #include "front/native/config.h"
 #include "front/users/index_access.h"
 #include "front/users/login_native.h"
+#include "peers/messages.h"
 #include "protocol/native/frame_reader.h"
 #include "protocol/native/native.h"
 #include "shards/shards.h"
@@ -42,7 +43,9 @@ static void put_redirect(const struct front *front, uint64_t request_id, struct 
     struct leader_redirect redirect = {.request_id = request_id};
     char address[ADDRESS_SIZE_MAX];
     char text[ADDRESS_SIZE_MAX + 128];
+    /* A new server follows the parent's leader, which its own clients must not use. */
     if (leader.address != NULL && leader.id != front->config->id &&
+        !peers_is_of_other_shard(front->peers, leader.id) &&
         address_add_port(leader.address, front->config->client_port_offset, address) == 0) {
         redirect.has_leader = true;
         redirect.leader_id = leader.id;
