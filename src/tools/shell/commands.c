@@ -484,17 +484,21 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "shard",
-        .arguments = "list|assemble|check|move ...",
-        .help = "Show, assemble and move shards, or check whether applications are ready",
+        .arguments = "list|assemble|check|move|split|cancel ...",
+        .help = "Show, assemble, move and split shards, or check whether applications are ready",
         .details =
             "    shard list           each shard's slots, keys, memory, load and members\n"
             "    shard assemble       assigns the slots; --cluster must list every shard\n"
             "    shard check [reset]  what would fail with shards, as check-slots counts it\n"
             "    shard move N FROM TO moves the member of shard N to another host\n"
+            "    shard split N HOST... [--witness HOST]\n"
+            "                         moves half of shard N's slots to a new shard on these hosts\n"
+            "    shard split          shows the progress of a split\n"
+            "    shard cancel         ends a split whose slots have not moved yet\n"
             "status, health, config, upgrade and similar commands cover all shards. With "
             "--shard N, any command applies to that shard only.",
         .arguments_min = 1,
-        .arguments_max = 4,
+        .arguments_max = SIZE_MAX,
         .has_subcommands = true,
         .options = OWNER_SHARD,
         .run = commands_shard,

@@ -429,14 +429,28 @@ static enum exit_status write_file(struct cli *cli, struct new_member *new,
     return EXIT_DONE;
 }
 
+/* Only files that `kvapp init` has written embed a key. */
+static bool has_admin_file(const struct cli *cli)
+{
+    return cli_config_path(cli) != NULL && cli->connection->given->file->key_line != 0;
+}
+
+static void save_lists(const struct cli *cli, const char *lists)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    const struct config_change change = {.option = &option_table[OPTION_CLUSTER],
+                                         .value = slice_of_string(lists)};
+    if (config_save(cli_config_path(cli), &change, 1, error, sizeof error) != 0) {
+        (void)fprintf(stderr, "Note: the administrator's file still lists the old members: %s\n",
+                      error);
+    }
+}
+
 void new_member_update_admin_file(struct cli *cli, const struct kvapp_peers *peers)
 {
-    const char *path = cli_config_path(cli);
-    /* Only files that `kvapp init` has written embed a key. */
-    if (path == NULL || cli->connection->given->file->key_line == 0 || peers->count == 0) {
+    if (!has_admin_file(cli) || peers->count == 0) {
         return;
     }
-    char error[OPTIONS_ERROR_SIZE];
     struct address_list members;
     struct buf list = {0};
     host_list_of_peers(peers, &members);
@@ -450,13 +464,17 @@ void new_member_update_admin_file(struct cli *cli, const struct kvapp_peers *pee
     (void)find_shard(cli, lists, peers, &shard);
     host_list_write_shard(lists, shard, &members, &list);
     free(lists);
-    const struct config_change change = {.option = &option_table[OPTION_CLUSTER],
-                                         .value = slice_of(list.data, list.size - 1)};
-    if (config_save(path, &change, 1, error, sizeof error) != 0) {
-        (void)fprintf(stderr, "Note: the administrator's file still lists the old members: %s\n",
-                      error);
-    }
+    save_lists(cli, (const char *)list.data);
     buf_done(&list);
+}
+
+void new_member_list_all_shards(struct cli *cli)
+{
+    char *lists = has_admin_file(cli) ? new_member_read_lists(cli) : NULL;
+    if (lists != NULL) {
+        save_lists(cli, lists);
+    }
+    free(lists);
 }
 
 /* ---- after the change ---- */

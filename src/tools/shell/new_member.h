@@ -57,4 +57,7 @@ char *new_member_read_lists(const struct cli *cli);
  * the cluster after all initial members have been replaced. */
 void new_member_update_admin_file(struct cli *cli, const struct kvapp_peers *peers);
 
+/* Adds the shards that splits have created to the same file. */
+void new_member_list_all_shards(struct cli *cli);
+
 #endif

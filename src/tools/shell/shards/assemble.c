@@ -52,7 +52,7 @@ static uint64_t find_cluster_id(struct kvapp_client *client, uint64_t leader)
     return cluster_id;
 }
 
-static int describe(struct kvapp_client *client, struct shard_candidate *candidate)
+int shards_describe(struct kvapp_client *client, struct shard_candidate *candidate)
 {
     struct kvapp_peers peers;
     int status = client_shard_report(client, true, &candidate->report);
@@ -93,8 +93,8 @@ static enum exit_status describe_all(struct assembling *assembling)
     assembling->count = count;
     for (uint32_t i = 0; i < count; i++) {
         status = kvapp_shard_client(cli->client, i, &assembling->clients[i]);
-        status =
-            status != 0 ? status : describe(assembling->clients[i], &assembling->candidates[i]);
+        status = status != 0 ? status
+                             : shards_describe(assembling->clients[i], &assembling->candidates[i]);
         if (status != 0) {
             return fail_at(cli, i, status);
         }

@@ -5,6 +5,7 @@
 #include "tools/shell/shards/shard_check.h"
 #include "tools/shell/shards/shard_list.h"
 #include "tools/shell/shards/shard_move.h"
+#include "tools/shell/shards/split/split.h"
 
 static enum exit_status run_assemble(struct cli *cli, const struct cli_call *call)
 {
@@ -40,11 +41,16 @@ static const struct part {
     {"assemble", " [--like URL] [--force]", 1, 1, run_assemble},
     {"check", " [reset]", 1, 2, run_check},
     {"move", " SHARD FROM-HOST TO-HOST [--dry-run] [--force]", 4, 4, shard_move_run},
+    {"split",
+     " [SHARD HOST... [--witness HOST]] [--slots LIST] [--dry-run] [--yes] [--no-wait] [--force]",
+     1, SIZE_MAX, split_run},
+    {"cancel", "", 1, 1, split_cancel},
 };
 
 static bool fits(const struct part *part, const struct cli_call *call)
 {
-    static const enum option_id ids[] = {OPTION_LIKE, OPTION_FORCE, OPTION_DRY_RUN};
+    static const enum option_id ids[] = {OPTION_LIKE,  OPTION_FORCE, OPTION_DRY_RUN, OPTION_WITNESS,
+                                         OPTION_SLOTS, OPTION_YES,   OPTION_NO_WAIT};
     for (size_t i = 0; i < sizeof ids / sizeof ids[0]; i++) {
         if (options_given(call->options, ids[i]) &&
             strstr(part->usage, option_table[ids[i]].name) == NULL) {

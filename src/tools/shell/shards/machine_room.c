@@ -3,12 +3,31 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "tools/setup/host_list.h"
-#include "tools/setup/machine_files.h"
+#include "tools/shell/new_member.h"
 #include "tools/shell/status/info.h"
 
 #include <stdlib.h>
 
 enum { WAIT_MS = 2000 };
+
+bool machine_place_parse(struct cli *cli, struct slice word, const char *example,
+                         struct machine_place *ret_place)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    struct address_list hosts;
+    (void)snprintf(error, sizeof error, "name one host, as in `%s`", example);
+    if (memchr(word.data, '=', word.size) != NULL ||
+        host_list_parse(&word, 1, &hosts, error, sizeof error) != 0 || hosts.count != 1) {
+        (void)output_usage(&cli->output, "Error: %s", error);
+        return false;
+    }
+    const char *port = strrchr(hosts.at[0].address, ':');
+    memcpy(ret_place->address, hosts.at[0].address, ADDRESS_SIZE_MAX);
+    ret_place->has_port = strcmp(port, ADDRESS_DEFAULT_PORT) != 0 ||
+                          slice_equal(word, slice_of_string(hosts.at[0].address));
+    (void)snprintf(ret_place->name, sizeof ret_place->name, "%.*s", SLICE_ARGS(word));
+    return new_member_check_address(cli, ret_place->address);
+}
 
 bool machine_room_find_port(const struct shard_directory *shards,
                             const struct cluster_directory *files, uint32_t offset,

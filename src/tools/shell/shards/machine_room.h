@@ -2,8 +2,12 @@
 #ifndef TOOLS_SHELL_SHARDS_MACHINE_ROOM_H
 #define TOOLS_SHELL_SHARDS_MACHINE_ROOM_H
 
-#include "tools/setup/cluster_directory.h"
+#include "tools/setup/machine_files.h"
 #include "tools/shell/commands.h"
+
+/* Parses a host with an optional port. Returns false after printing an error with the `example`. */
+bool machine_place_parse(struct cli *cli, struct slice word, const char *example,
+                         struct machine_place *ret_place);
 
 /* Raises the port of `address` until it is free of all members in the shards' directory, and of all
  * sections in `files`, which may be NULL. Returns false if there is no such port. */

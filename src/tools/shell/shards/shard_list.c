@@ -4,6 +4,7 @@
 #include "client/shards.h"
 #include "tools/common/text_table.h"
 #include "tools/shell/shards/scope.h"
+#include "tools/shell/shards/split/progress.h"
 #include "tools/shell/status/info.h"
 #include "tools/shell/status/overview.h"
 #include "tools/shell/status/status.h"
@@ -38,6 +39,7 @@ struct shard {
     uint64_t commands_per_s; /* at all members, because followers serve clients too */
     bool has_cpu;
     uint64_t cpu_percent; /* of the leader's main thread */
+    struct split_progress split;
 };
 
 /* ---- asking ---- */
@@ -88,6 +90,7 @@ static void ask(struct cli *cli, struct shard *shard)
         shard->state = report.directory != NULL                  ? SERVING
                        : status == 0 || status == KV_ERR_REFUSED ? UNASSEMBLED
                                                                  : UNREACHABLE;
+        split_progress_ask(cli->client, &report, &shard->split);
         free(report.directory);
     }
 }
@@ -220,14 +223,15 @@ static json_t *shard_json(const struct cli *cli, const struct shard *shard)
                              member->reachable ? json_boolean(member->witness) : json_null()));
     }
     return json_pack(
-        "{s:i, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "shard", (int)shard->number, "state",
+        "{s:i, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "shard", (int)shard->number, "state",
         states[shard->state].name, "slots", slots, "leader",
         shard->leader == NULL ? json_null() : json_integer((json_int_t)shard->leader->id),
         "members", members, "keys", number_or_null(shard->newest != NULL, shard->keys),
         "memory_bytes",
         number_or_null(shard->overview.has_info, shard->overview.numbers[OVERVIEW_MEMORY]),
         "commands_per_second", number_or_null(shard->has_load, shard->commands_per_s),
-        "leader_cpu_percent", number_or_null(shard->has_cpu, shard->cpu_percent));
+        "leader_cpu_percent", number_or_null(shard->has_cpu, shard->cpu_percent), "split",
+        split_progress_json(&shard->split));
 }
 
 /* ---- the command ---- */
@@ -243,6 +247,7 @@ static enum exit_status list(struct cli *cli, unsigned first, size_t end)
     json_t *array = json_array();
     enum exit_status worst = EXIT_DONE;
     struct buf problems = {0};
+    struct buf splits = {0};
     text_table_init(&table, titles, is_number, COLUMN_COUNT);
     for (unsigned number = first; number < end; number++) {
         struct shard *shard = memory_new(1, sizeof *shard);
@@ -256,6 +261,7 @@ static enum exit_status list(struct cli *cli, unsigned first, size_t end)
             buf_print(&problems, "Shard %u: %s\n", number, kvapp_client_error(root));
         }
         add_row(cli, shard, &table);
+        split_progress_put_lines(&shard->split, &splits);
         output_add(array, shard_json(cli, shard));
         worst = states[shard->state].exit_status > worst ? states[shard->state].exit_status : worst;
         free(shard);
@@ -266,6 +272,9 @@ static enum exit_status list(struct cli *cli, unsigned first, size_t end)
                     json_pack("{s:b, s:O}", "ok", worst == EXIT_DONE, "shards", array));
     } else {
         text_table_print(&table, cli->output.out);
+        if (splits.size > 0) {
+            (void)fprintf(cli->output.out, "\n%.*s", SLICE_ARGS(buf_slice(&splits)));
+        }
         (void)fflush(cli->output.out);
         if (problems.size > 0) {
             (void)fwrite(problems.data, 1, problems.size, cli->output.complaints);
@@ -273,6 +282,7 @@ static enum exit_status list(struct cli *cli, unsigned first, size_t end)
     }
     json_decref(array);
     buf_done(&problems);
+    buf_done(&splits);
     return worst;
 }
 

@@ -59,23 +59,6 @@ __attribute__((format(printf, 2, 3))) static enum exit_status refuse(struct cli 
 
 /* ---- finding the members ---- */
 
-static bool parse_place(struct cli *cli, struct slice word, struct machine_place *ret_place)
-{
-    char error[OPTIONS_ERROR_SIZE] = "name one host, as in `shard move 1 db2 db4`";
-    struct address_list hosts;
-    if (memchr(word.data, '=', word.size) != NULL ||
-        host_list_parse(&word, 1, &hosts, error, sizeof error) != 0 || hosts.count != 1) {
-        (void)output_usage(&cli->output, "Error: %s", error);
-        return false;
-    }
-    const char *port = strrchr(hosts.at[0].address, ':');
-    memcpy(ret_place->address, hosts.at[0].address, ADDRESS_SIZE_MAX);
-    ret_place->has_port = strcmp(port, ADDRESS_DEFAULT_PORT) != 0 ||
-                          slice_equal(word, slice_of_string(hosts.at[0].address));
-    (void)snprintf(ret_place->name, sizeof ret_place->name, "%.*s", SLICE_ARGS(word));
-    return new_member_check_address(cli, ret_place->address);
-}
-
 static enum exit_status refuse_unknown_host(struct cli *cli, const struct move *move)
 {
     struct buf members = {0};
@@ -446,14 +429,16 @@ static enum exit_status run_steps(struct cli *cli, struct move *move)
 /* cli->client is the shard's. */
 static enum exit_status run_in_shard(struct cli *cli, const struct cli_call *call)
 {
+    static const char example[] = "shard move 1 db2 db4";
     struct move *move = memory_new(1, sizeof *move);
     move->shard = cli->connection->options.shard;
     move->is_forced = options_number(call->options, OPTION_FORCE) != 0;
     move->is_dry_run = options_number(call->options, OPTION_DRY_RUN) != 0;
-    const enum exit_status exit_status = parse_place(cli, call->arguments[2], &move->from) &&
-                                                 parse_place(cli, call->arguments[3], &move->to)
-                                             ? run_steps(cli, move)
-                                             : EXIT_USAGE;
+    const enum exit_status exit_status =
+        machine_place_parse(cli, call->arguments[2], example, &move->from) &&
+                machine_place_parse(cli, call->arguments[3], example, &move->to)
+            ? run_steps(cli, move)
+            : EXIT_USAGE;
     new_member_done(&move->new);
     cluster_directory_done(&move->files);
     free(move->shards);

@@ -1,16 +1,19 @@
 #include "tools/shell/status/status.h"
 
+#include "client/shards.h"
 #include "tools/common/advice.h"
 #include "tools/common/cli.h"
 #include "tools/common/text_table.h"
 #include "tools/shell/redis/notes.h"
 #include "tools/shell/shards/scope.h"
+#include "tools/shell/shards/split/progress.h"
 #include "tools/shell/status/commands_health.h"
 #include "tools/shell/status/overview.h"
 
 #include "base/limits.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { ROLE_COLUMN = 3, APPLIED_COLUMN = 8, COLUMN_COUNT = 12, SECOND_WAIT_MS = 300 };
 
@@ -185,7 +188,7 @@ static json_t *member_object(const struct kvapp_member *member, uint64_t etcd_ke
 
 static void print_json(struct output *output, const struct kvapp_member *members, size_t count,
                        const uint64_t *etcd_keys, json_t *problems, const struct overview *overview,
-                       const char *denial)
+                       const struct split_progress *split, const char *denial)
 {
     json_t *object = json_object();
     uint64_t leader = status_leader(members, count);
@@ -197,6 +200,9 @@ static void print_json(struct output *output, const struct kvapp_member *members
     set(object, "members", array);
     set(object, "problems", problems);
     overview_set_json(object, overview);
+    if (split->stage != STAGE_NONE) {
+        set(object, "split", split_progress_json(split));
+    }
     if (denial != NULL) {
         set(object, "error", json_string(kvapp_err_name(advice_unreachable_status(denial))));
         set(object, "message", output_json_text(denial));
@@ -246,6 +252,25 @@ static void show_old_address(struct cli *cli, const struct kvapp_member *members
     (void)fputc('\n', out);
 }
 
+static void ask_for_split(struct cli *cli, struct split_progress *progress)
+{
+    struct shard_report report = {0};
+    if (client_shard_report(cli->client, false, &report) == 0) {
+        split_progress_ask(cli->client, &report, progress);
+    }
+    free(report.directory);
+}
+
+static void print_split(FILE *out, const struct split_progress *progress)
+{
+    struct buf lines = {0};
+    split_progress_put_lines(progress, &lines);
+    if (lines.size > 0) {
+        (void)fwrite(lines.data, 1, lines.size, out);
+    }
+    buf_done(&lines);
+}
+
 enum exit_status status_run(struct cli *cli, const struct cli_call *call)
 {
     (void)call;
@@ -266,15 +291,20 @@ enum exit_status status_run(struct cli *cli, const struct cli_call *call)
                            ? overview_add(&overview, cli, members[i].address)
                            : 0;
     }
+    struct split_progress split = {0};
+    if (scope_is_chosen(cli) && status_leader(members, count) != 0) {
+        ask_for_split(cli, &split);
+    }
     if (cli->output.json) {
         print_json(&cli->output, members, count, etcd_keys, commands_health_json(&health),
-                   &overview, is_denied ? kvapp_client_error(cli->client) : NULL);
+                   &overview, &split, is_denied ? kvapp_client_error(cli->client) : NULL);
         return any ? EXIT_DONE : EXIT_NO_ANSWER;
     }
     /* Programs read the table from standard output, so the rest goes elsewhere. */
     print_table(cli, members, count, etcd_keys, any);
     if (!cli->output.quiet) {
         (void)overview_print(cli->remarks, &overview, notes_are_watched(cli));
+        print_split(cli->remarks, &split);
         if (overview.is_forbidden) {
             (void)fputs(
                 "Note: this user lacks the permission +info, so the overview is missing and "

@@ -1,0 +1,241 @@
+/* What happens between the plan and the first write: the preview, the checks and the prompt. */
+#include "tools/shell/shards/split/job.h"
+
+#include "base/amounts.h"
+#include "command/reply_value.h"
+#include "program/interrupt.h"
+#include "protocol/resp/resp_client.h"
+#include "tools/common/text_table.h"
+#include "tools/setup/host_list.h"
+#include "tools/shell/shards/machine_room.h"
+#include "tools/shell/status/info.h"
+#include "tools/shell/status/overview.h"
+
+#include <inttypes.h>
+#include <unistd.h>
+
+enum {
+    WITNESS_MEMORY = 64 << 20,
+    REDIS_DATABASES = 16,
+    ANSWER_SIZE = 4096, /* fits a terminal's longest line, so no rest is read as a command */
+};
+
+/* The data of a shard. */
+struct amount {
+    uint64_t keys;
+    uint64_t bytes;
+};
+
+struct estimate {
+    struct amount whole;
+    struct amount moved;
+    bool is_enforced; /* the setting check-slots */
+};
+
+/* ---- asking the parent ---- */
+
+/* Reads a field such as "db0:keys=12,expires=0". */
+static uint64_t keys_of_database(const struct kvapp_reply *info, unsigned database)
+{
+    char field[8];
+    uint64_t keys = 0;
+    (void)snprintf(field, sizeof field, "db%u", database);
+    struct slice text = info_text(info, field);
+    (void)text_split(&text, '=');
+    return number_parse_digits(text_split(&text, ','), &keys) ? keys : 0;
+}
+
+static int ask_setting(struct redis_link *link, struct estimate *estimate)
+{
+    const struct slice words[] = {slice_of_string("CONFIG"), slice_of_string("GET"),
+                                  slice_of_string("check-slots")};
+    struct kvapp_reply reply;
+    const int status = redis_link_call(link, 0, words, 3, &reply);
+    struct reader values = reader_of(slice_of(reply.data, status == 0 ? reply.size : 0));
+    for (struct reply_value value; values.left > 0 && reply_value_next(&values, &value);) {
+        estimate->is_enforced = slice_is_word(value.bytes, "enforce");
+    }
+    return status;
+}
+
+/* Only the keys of database 0 move, and they are taken to be of average size. */
+static enum exit_status ask_parent(const struct split_job *job, struct estimate *estimate)
+{
+    struct redis_link *link = redis_link_new(job->clients[job->parent], NULL, 0);
+    struct kvapp_reply info;
+    int status = ask_setting(link, estimate);
+    if (status == 0 && !info_ask(link, "everything", &info)) {
+        status = KV_ERR_CONNECTION;
+    }
+    if (status == 0) {
+        struct amount *whole = &estimate->whole;
+        whole->bytes =
+            info_number(&info, "used_memory_dataset") + info_number(&info, "used_memory_indexes");
+        whole->keys = info_number(&info, "etcd_keys");
+        for (unsigned database = 0; database < REDIS_DATABASES; database++) {
+            whole->keys += keys_of_database(&info, database);
+        }
+        estimate->moved.keys = keys_of_database(&info, 0) *
+                               shard_directory_count_slots(&job->plan.after, job->child) /
+                               shard_directory_count_slots(&job->plan.before, job->parent);
+        estimate->moved.bytes = (uint64_t)((double)whole->bytes * (double)estimate->moved.keys /
+                                           (double)larger(whole->keys, 1));
+    }
+    redis_link_free(link);
+    return status == 0 ? EXIT_DONE : cli_show_error(job->cli, status);
+}
+
+/* ---- the preview ---- */
+
+/* Adds a shard to the table, and returns it for --json. */
+static json_t *add_side(const struct split_job *job, unsigned shard, struct amount amount,
+                        struct text_table *table)
+{
+    struct buf text = {0};
+    json_t *slots = json_array();
+    char size[SIZE_TEXT];
+    for (struct slot_range range = {0}; shard_directory_next_range(&job->plan.after, &range);) {
+        if (range.shard == shard) {
+            buf_print(&text, "%s%u-%u", text.size == 0 ? "" : ",", range.first, range.end - 1);
+            output_add(slots, json_pack("[i, i]", (int)range.first, (int)range.end - 1));
+        }
+    }
+    buf_put_u8(&text, 0);
+    text_table_add_number(table, shard);
+    text_table_add(table, (const char *)text.data);
+    text_table_add_number(table, amount.keys);
+    text_table_add(table, overview_describe_size(amount.bytes, size));
+    buf_done(&text);
+    return json_pack("{s:i, s:o, s:I, s:I}", "shard", (int)shard, "slots", slots, "keys",
+                     (json_int_t)amount.keys, "memory_bytes", (json_int_t)amount.bytes);
+}
+
+static json_t *add_server(const struct split_job *job, const struct shard_member *member,
+                          uint64_t bytes, struct text_table *table)
+{
+    char size[SIZE_TEXT];
+    bytes = member->is_witness ? WITNESS_MEMORY : bytes;
+    text_table_add_number(table, member->id);
+    text_table_add(table, member->address);
+    text_table_add_number(table, host_port(member->address) + job->row.client_port_offset);
+    text_table_add(table, member->is_witness ? "witness" : "data member");
+    text_table_add(table, overview_describe_size(bytes, size));
+    return json_pack("{s:I, s:o, s:b, s:I}", "id", (json_int_t)member->id, "address",
+                     output_json_text(member->address), "witness", member->is_witness,
+                     "memory_bytes", (json_int_t)bytes);
+}
+
+static void show(struct split_job *job, const struct estimate *estimate)
+{
+    static const char *const side_titles[] = {"SHARD", "SLOTS", "KEYS", "MEMORY"};
+    static const bool side_numbers[] = {true, false, true, true};
+    static const char *const server_titles[] = {"NODE", "ADDRESS", "CLIENT PORT", "ROLE", "NEEDS"};
+    static const bool server_numbers[] = {true, false, true, false, true};
+    const struct amount kept = {estimate->whole.keys - estimate->moved.keys,
+                                minus(estimate->whole.bytes, estimate->moved.bytes)};
+    struct text_table sides;
+    struct text_table servers;
+    text_table_init(&sides, side_titles, side_numbers, 4);
+    text_table_init(&servers, server_titles, server_numbers, 5);
+    json_t *array = json_array();
+    output_add(array, add_side(job, job->parent, kept, &sides));
+    output_add(array, add_side(job, job->child, estimate->moved, &sides));
+    output_set(job->result, "shards", array);
+    array = json_array();
+    for (size_t i = 0; i < job->row.member_count; i++) {
+        output_add(array, add_server(job, &job->row.members[i], estimate->whole.bytes, &servers));
+    }
+    output_set(job->result, "servers", array);
+    if (job->cli->output.json) {
+        buf_done(&sides.cells);
+        buf_done(&servers.cells);
+        return;
+    }
+    FILE *out = job->cli->output.out;
+    if (job->reports[0].directory == NULL) {
+        (void)fputs("The cluster becomes shard 0, and its applications then need a Redis Cluster "
+                    "client.\nDatabases 1 to 15 and etcd's keys stay there.\n",
+                    out);
+    }
+    (void)fprintf(out, "Splitting shard %u creates shard %u. If the keys are spread evenly:\n\n",
+                  job->parent, job->child);
+    text_table_print(&sides, out);
+    (void)fprintf(out, "\nEach new data member holds all of shard %u until the split ends:\n\n",
+                  job->parent);
+    text_table_print(&servers, out);
+    (void)fputc('\n', out);
+    (void)fflush(out);
+}
+
+/* ---- checks ---- */
+
+/* Only a machine with running members can tell. The leader checks each new server again. */
+static enum exit_status check_room(const struct split_job *job, const char *address, uint64_t size)
+{
+    char texts[2][SIZE_TEXT];
+    char host[ADDRESS_SIZE_MAX];
+    const struct machine_room room = machine_room_ask(job->cli, &job->plan.before, address);
+    size_t count = room.member_count;
+    for (size_t i = 0; i < job->row.member_count; i++) {
+        const struct shard_member *member = &job->row.members[i];
+        count += !member->is_witness && host_is_same(member->address, address);
+    }
+    const uint64_t share = room.share / count * (room.member_count + 1);
+    if (room.member_count == 0 || larger(size, room.largest) <= share) {
+        return EXIT_DONE;
+    }
+    address_host(address, host);
+    return split_refuse(job,
+                        "%s would have room for about %s in each of its %zu data members, but one "
+                        "needs %s; choose another machine, add memory, or add --force",
+                        host, overview_describe_size(share, texts[0]), count,
+                        overview_describe_size(larger(size, room.largest), texts[1]));
+}
+
+enum exit_status split_preview(struct split_job *job)
+{
+    const char *program = output_program(&job->cli->output);
+    struct estimate estimate = {0};
+    enum exit_status exit_status = ask_parent(job, &estimate);
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
+    }
+    show(job, &estimate);
+    if (split_has_flag(job, OPTION_FORCE)) {
+        return EXIT_DONE;
+    }
+    if (job->reports[0].directory == NULL && !estimate.is_enforced) {
+        return split_refuse(job,
+                            "the first split needs the setting `check-slots enforce`, because "
+                            "requests that span slots fail afterwards. Run '%sshard check' for the "
+                            "steps, or add --force",
+                            program);
+    }
+    for (size_t i = 0; i < job->row.member_count && exit_status == EXIT_DONE; i++) {
+        const struct shard_member *member = &job->row.members[i];
+        exit_status =
+            member->is_witness ? EXIT_DONE : check_room(job, member->address, estimate.whole.bytes);
+    }
+    return exit_status;
+}
+
+enum exit_status split_confirm(const struct split_job *job)
+{
+    struct cli *cli = job->cli;
+    char text[ANSWER_SIZE];
+    if (split_has_flag(job, OPTION_YES)) {
+        return EXIT_DONE;
+    }
+    if (cli->output.json || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
+        return output_refusal(&cli->output, "cancelled",
+                              "shards never merge, so a split needs a confirmation: add --yes");
+    }
+    (void)fprintf(stderr, "Shards never merge. Split shard %u? [y/N] ", job->parent);
+    if (!interrupt_read_line(STDIN_FILENO, text, sizeof text)) {
+        (void)fputc('\n', stderr);
+    }
+    const struct slice answer = slice_of_string(text);
+    return slice_is_word(answer, "y") || slice_is_word(answer, "yes")
+               ? EXIT_DONE
+               : output_refusal(&cli->output, "cancelled", "not confirmed, so nothing was changed");
+}
