@@ -119,6 +119,7 @@ static void on_rate_timer(struct io_timer *timer)
 static void connect_to_member(struct snapshot_send *transfer)
 {
     const struct storage_snapshot_offer *offer = &transfer->file.offer;
+    transfer->state = SNAPSHOT_SEND_CONNECTING;
     if (!new_servers_allow_snapshot(transfer->outbound.node, transfer->outbound.id, offer->index)) {
         transfer->was_refused = true;
         end(transfer, false, "the split does not allow it now");
@@ -128,7 +129,6 @@ static void connect_to_member(struct snapshot_send *transfer)
           "node %" PRIu64 " %s: sending the snapshot up to entry %" PRIu64 ", %" PRIu64 " bytes",
           transfer->outbound.id, is_to_witness(transfer) ? "is a witness" : "is too far behind",
           offer->index, offer->size);
-    transfer->state = SNAPSHOT_SEND_CONNECTING;
     transfer->asked_us = io_now_us(transfer->outbound.node->io);
     outbound_connect(&transfer->outbound);
 }

@@ -347,7 +347,10 @@ static void take_map(struct cluster_client *client, struct slice bytes)
 static void take_other_reply(struct cluster_client *client, const struct redis_reply *reply)
 {
     struct sharded *run = client->run;
-    if (reply->kind == '-' && !is_refusal(reply) && !is_unknown(reply) &&
+    /* A new cluster without shards has no users until all its members have connected. */
+    const bool is_too_early =
+        client->group->lacks_option && contains(reply->text, "has not connected");
+    if (reply->kind == '-' && !is_refusal(reply) && !is_unknown(reply) && !is_too_early &&
         client->group != run->replaced) {
         fail(client, "redis", "an unexpected reply", reply);
     } else if (client->round == PUBLISH) {
