@@ -1,5 +1,6 @@
 """The setting check-slots and `kvapp client shard check`, in a cluster without shards."""
 
+import hashlib
 import json
 import sys
 from pathlib import Path
@@ -11,6 +12,7 @@ import native
 import redis
 import resp
 from cluster import Cluster, Environment, Server
+from migrating import Migrate, Redis
 from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
 
@@ -39,7 +41,8 @@ REFUSED: list[tuple[str, str, Requests]] = [
 ]
 # These fail only with a second shard.
 COUNTED: list[tuple[str, str, Requests]] = [
-    ("undeclared-key", "evalsha ", [("EVAL", TWO_KEYS, 1, "b", "f")]),
+    ("undeclared-key", "evalsha " + hashlib.sha1(TWO_KEYS.encode()).hexdigest(),
+     [("EVAL", TWO_KEYS, 1, "b", "f")]),
     ("undeclared-key", "evalsha ", [("EVAL_RO", "return redis.call('GET', 'b')", 0)]),
     ("cross-slot-watch", "set", [("WATCH", "b"), *transaction(("SET", "f", 1))]),
     ("cross-database", "move", [("MOVE", "b", 2)]),
@@ -249,7 +252,11 @@ def a_change_stream_and_a_migration_are_obstacles(env: Environment) -> None:
     expect_equal(["__shard__:" in one for one in check(env, cluster, 1)["obstacles"]], [True])
     expect_equal(ask(server, "CONFIG", "SET", "changes-stream", "__shard__:changes"), b"OK")
     check(env, cluster, 0)
-    expect_equal(send(server, [("KV.FOLLOW", "START", "link", "REDIS", "old:6379")]), [])
+    set_mode(cluster, "enforce")
+    source = Redis(env)
+    Migrate(env, cluster, source.url, "--replace").wait_for("caught up")
+    source.ask("MSET", "b", 1, "f", 2)
+    wait_until(lambda: ask(server, "GET", "f") == b"2", 15, "a write of two slots has arrived")
     expect_equal(["migration" in one for one in check(env, cluster, 1)["obstacles"]], [True])
 
 

@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import signal
+import struct
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -14,11 +15,12 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
+import native
 import resp
-from cluster import Environment, environment_of
+from cluster import CLIENT_OFFSET, Environment, environment_of
 from control_group import RESERVED_MIB
 from machines import Machines, sections_of
-from sharded_cluster import Shards
+from sharded_cluster import SLOTS, Shards
 from tap import case, expect, expect_equal, run, wait_until
 from workstation import WAIT_S
 
@@ -248,7 +250,14 @@ def the_list_has_the_load_of_all_members_whatever_the_client_names(env: Environm
 
 @case()
 def the_list_shows_a_directory_with_one_row(env: Environment) -> None:
-    shards = Shards(env, 1).start()
+    """Only an unfinished or canceled first split leaves one, so this encodes it."""
+    shards = Shards(env, 1).start(assemble=False)
+    server = shards.servers[0]
+    row = struct.pack("<5Q4IQI", 1, 7, 0, server.status().cluster_id, 0, 0, 0, CLIENT_OFFSET, 1,
+                      server.id, 0) + native.sized(server.address.encode())
+    directory = struct.pack("<QQI", 5, 6, 1) + row + struct.pack("<HB", SLOTS, 0)
+    escaped = "".join(f"\\x{byte:02x}" for byte in directory)
+    expect_equal(shards.run(stdin=f'kv.shard assign 0 "{escaped}"\n'.encode()).stderr, b"")
     shards.succeed("put", "key", "value")
     rows = json.loads(shards.succeed("--json", "shard", "list"))["shards"]
     expect_equal([(one["state"], one["slots"], one["keys"]) for one in rows],

@@ -5,8 +5,6 @@
 #include "shards/shards.h"
 #include "state/redis/request_slots.h"
 
-#include <stdio.h>
-
 static struct slot_source client_of(const struct handler_call *call)
 {
     struct slot_source source = slot_source_of(call->connection);
@@ -97,10 +95,17 @@ void slot_report_asked(const struct handler_call *call)
 void slot_report_script(void *front, const struct script_findings *findings)
 {
     struct slot_source source = {0};
-    char command[SLOT_TEXT_SIZE];
-    (void)snprintf(command, sizeof command, "%s %.*s", findings->is_function ? "fcall" : "evalsha",
-                   SLICE_ARGS(findings->name));
-    slot_source_set(&source, SLOT_COMMAND, slice_of_string(command));
+    struct buf command = {0};
+    if (findings->is_function) {
+        buf_print(&command, "fcall %.*s", SLICE_ARGS(findings->name));
+    } else {
+        buf_print(&command, "evalsha ");
+        for (size_t i = 0; i < findings->name.size; i++) {
+            buf_print(&command, "%02x", findings->name.data[i]);
+        }
+    }
+    slot_source_set(&source, SLOT_COMMAND, buf_slice(&command));
+    buf_done(&command);
     slot_source_set(&source, SLOT_USER, slice_of_string(findings->user));
     slot_check_count(front, findings->problems, &source);
 }
@@ -113,7 +118,7 @@ static void put_obstacles(const struct handler_call *call)
     const char *obstacles[3];
     size_t count = 0;
     if (!stream_name_suits_shards(slice_of_string(kv_setting(kv, SETTING_CHANGES_STREAM)->text))) {
-        obstacles[count++] = LOCAL_STREAM_RULE ": change the setting changes-stream";
+        obstacles[count++] = LOCAL_STREAM_RULE " (the setting changes-stream)";
     }
     if (kv_followed(kv) != 0) {
         obstacles[count++] = "the cluster follows a source, as a migration or a standby site: cut "

@@ -253,7 +253,7 @@ static size_t print_problem(FILE *out, const struct finding *findings, size_t co
     struct text_table table;
     size_t i = 0;
     const int column =
-        fprintf(out, "\n%s%s: ", row->name, row->severity == SLOT_DIFFERS ? " (warning)" : "");
+        fprintf(out, "\n%s%s:", row->name, row->severity == SLOT_DIFFERS ? " (warning)" : "");
     (void)wrap_text(out, row->advice, (size_t)column - 1, 0);
     (void)fputc('\n', out);
     text_table_init(&table, titles, is_number, 2 + FIELDS);
@@ -281,8 +281,8 @@ static void print_text(FILE *out, const struct report *report, const char *next_
     if (strcmp(report->mode, "off") == 0) {
         (void)fputs("check-slots is off, so no requests are counted.\n", out);
     } else if (report->mode[0] != '\0') {
-        (void)fprintf(out, "check-slots is %s. The servers have counted for at least %s%s.\n",
-                      report->mode, number_describe_duration(report->counted_ms, duration),
+        (void)fprintf(out, "check-slots is %s. Every server has counted for %s%s.\n", report->mode,
+                      number_describe_duration(report->counted_ms, duration),
                       count == 0 ? ", and found nothing" : "");
     }
     for (size_t i = 0; i < count;) {

@@ -198,7 +198,8 @@ VARYING = {
     **each("client|id client|info client|list hello", "it describes connections"),
     **each("cluster|myid cluster|nodes cluster|shards role sentinel|myid sentinel|sentinels",
            "it describes the client's server"),
-    **each("ft.info kv.slowlog latency|doctor latency|histogram latency|latest latency|reset "
+    **each("ft.info kv.slotcheck kv.slowlog "
+           "latency|doctor latency|histogram latency|latest latency|reset "
            "memory|doctor memory|malloc-stats memory|stats slowlog|get slowlog|len",
            "it has a server's statistics"),
     **each("wait waitaof", "it counts the servers that have caught up"),
