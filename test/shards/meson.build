@@ -10,6 +10,8 @@ foreach file : [
     'test_move.py',
     'test_routing.py',
     'test_shell.py',
+    'test_split.py',
+    'test_split_command.py',
     'test_supervisor.py',
     'test_transfer.py',
     'test_users.py',

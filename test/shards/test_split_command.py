@@ -1,0 +1,314 @@
+"""`kvapp client shard split` and `shard cancel`, and the other tools in a split cluster."""
+
+import base64
+import json
+import os
+import re
+import signal
+import sys
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+
+from cluster import ELECTIONS, SMALL_SEGMENTS, Environment
+from console import admitted_console
+from control_group import RESERVED_MIB
+from machines import Machines, sections_of
+from sharded_cluster import Shards
+from split_load import expect_stored, fill
+from tap import case, expect, expect_equal, run, wait_until
+from terminal import PROMPT, Terminal
+from workstation import WAIT_S, start_and_wait
+
+KEYS = [f"key{index}" for index in range(200)]
+
+
+def refusal(shards: Shards, *words: str, status: int = 1) -> str:
+    done = shards.run(*words)
+    expect_equal(done.returncode, status, done)
+    return done.stderr.decode()
+
+
+def expect_in(part: str, text: str) -> None:
+    expect(part in text, "the output lacks", part, text)
+
+
+def split_of(shards: Shards, number: int) -> Any:
+    return json.loads(shards.run("--json", "shard", "list").stdout)["shards"][number]["split"]
+
+
+def limited_binary(env: Environment, mib: int) -> str:
+    """Returns a program that runs kvapp with about this much memory for data."""
+    path = Path(env.folder, "limited")
+    path.write_text(f'#!/bin/sh\nulimit -d {(mib + RESERVED_MIB) << 10}\n'
+                    f'exec "{env.binary}" "$@"\n', encoding="utf-8")
+    path.chmod(0o700)
+    return str(path)
+
+
+# ---- before a split ----
+
+@case()
+def a_preview_changes_nothing(env: Environment) -> None:
+    shards = Shards(env, 0).start()
+    fill(shards, KEYS)
+    words = ["shard", "split", "0", "127.0.0.2", "127.0.0.2", "--witness", "127.0.0.3:7000"]
+    expect_in("check-slots enforce", refusal(shards, *words, "--yes"))
+    shards.succeed("config", "set", "check-slots", "enforce")
+    expect_in("add --yes", refusal(shards, *words))
+    said = shards.succeed(*words, "--dry-run", "--yes")
+    for line in (r"0 +0-8191 +100 ", r"1 +8192-16383 +100 ", r"101 +127.0.0.2:8080 +9080 +data",
+                 r"102 +127.0.0.2:8081 +9081 +data", r"103 +127.0.0.3:7000 +8000 +witness +64"):
+        expect(re.search(line, said), "the preview lacks", line, said)
+    plan = json.loads(shards.succeed("--json", *words, "--dry-run", "--slots", "7,100-4194"))
+    expect_equal([(one["slots"], one["keys"]) for one in plan["shards"]],
+                 [([[0, 6], [8, 99], [4195, 16383]], 150), ([[7, 7], [100, 4194]], 50)])
+    expect_in("has no shards", refusal(shards, "shard", "list"))
+
+
+@case()
+def mistakes_are_explained(env: Environment) -> None:
+    shards = Shards(env, 2).start()
+    host = "127.0.0.2"
+    for words, status, sentence in [
+            ([], 1, "no shard is being split"),
+            ([host], 2, "begin with the number of the shard"),
+            (["0"], 2, "name the new servers"),
+            (["0", host, "--witness"], 2, "--witness goes before a host"),
+            (["0", "0.0.0.0"], 2, "wildcard"),
+            (["0", host, "--slots", "9-5"], 2, "--slots takes"),
+            (["0", host, "--slots", "16384"], 2, "--slots takes"),
+            (["0", host, "--shard", "0"], 2, "omit --shard"),
+            (["0", host, "--slots", "9000"], 1, "belongs to shard 1"),
+            (["0", host, "--slots", "0-8191"], 1, "each side needs"),
+            (["2", host], 1, "there is no shard 2"),
+            (["0", host, "--witness", host], 1, "majority"),
+            (["0", shards.servers[1].address], 1, "would share a port"),
+            (["0", "db4.invalid"], 1, "loopback")]:
+        expect_in(sentence, refusal(shards, "shard", "split", *words, "--yes", status=status))
+    expect_in("no shard is being split", refusal(shards, "shard", "cancel"))
+    expect_in("Usage", refusal(shards, "shard", "cancel", "--yes", status=2))
+
+
+@case()
+def a_terminal_asks_and_ctrl_c_leaves_the_split_running(env: Environment) -> None:
+    shards = Shards(env, 2).start()
+    child = shards.new_servers(1, witness=True)
+    line = " ".join(shards.split_words(1, child)) + "\n"
+    with Terminal(env, shards, env.folder) as terminal:
+        for typed, awaited in [("", PROMPT), (line, "[y/N]"), ("\n", "nothing was changed"),
+                               (line, "[y/N]"), ("y\n", "waiting for node 201"),
+                               ("\x03", "The split continues;"), ("shard list\n", "Split: 4096")]:
+            terminal.type(typed)
+            terminal.wait_for(awaited)
+        child.start(wait=False)
+        shards.finish_split(child)
+        terminal.type("dbsize\n")
+        terminal.wait_for("Shard 2:")
+
+
+# ---- during a split ----
+
+@case(timeout=60)
+def a_waiting_split_is_shown_and_survives_a_failover(env: Environment) -> None:
+    shards = Shards(env, 0, 3).start()
+    fill(shards, KEYS)
+    child = shards.new_servers(0, witness=True)
+    first, late, witness = child.servers
+    words = [*shards.split_words(0, child), "--yes", "--force"]
+    said = shards.succeed(*words, "--no-wait")
+    expect(re.search(rf"kvapp server .*--bind {witness.address} .*--witness.* --shard 1", said),
+           "no command for the witness", said)
+    start_and_wait(first)
+    start_and_wait(witness)
+    wait_until(lambda: [one["reachable"] for one in split_of(shards, 0)["servers"]]
+               == [True, False, True], 10, "two new servers reply")
+    done = shards.run("status")
+    for said in (done.stdout + done.stderr).decode(), shards.succeed("shard", "list"):
+        expect_in(f"{late.address}, {witness.address} (witness)", said)
+        expect_in(f"node 102 at {late.address}", said)
+    expect_in("only one split", refusal(shards, "shard", "split", "0", "127.0.0.2", "--yes"))
+    with Terminal(env, shards, env.folder, *words) as terminal:
+        terminal.wait_for("node 102 is not connected yet")
+        terminal.wait_for("waiting")
+        shards.await_leader(0).kill()
+        late.arguments[late.arguments.index("--join") + 1] = shards.await_leader(0).address
+        late.start()
+        terminal.wait_for("OK, shard 1 serves 8192 slots", 40)
+    shards.finish_split(child)
+    expect_stored(shards, KEYS, b"v")
+    expect_in("already", shards.run(*words).stderr.decode())
+    expect_equal(len(json.loads(shards.succeed("--json", "shard", "list"))["shards"]), 2)
+
+
+@case(timeout=60)
+def a_cancelled_split_can_be_repeated(env: Environment) -> None:
+    shards = Shards(env, 0).start()
+    fill(shards, KEYS)
+    for result in "has no shards again", "keeps all its slots":
+        child = shards.new_servers(0, 2)
+        early = child.servers[0]
+        shards.begin_split(0, child)
+        start_and_wait(early)
+        early.expected_end = True
+        said = shards.succeed("shard", "cancel")
+        for part in result, early.address, child.servers[1].address, "delete their data":
+            expect_in(part, said)
+        early.destroy()
+        expect_stored(shards, KEYS, b"v")
+        if len(shards.clusters) == 1:
+            expect_equal(shards.ask(0, "EXISTS", *KEYS), len(KEYS))
+        shards.split(0, child=child)
+        expect_stored(shards, KEYS, b"v")
+    expect_in("no shard is being split", refusal(shards, "shard", "cancel"))
+
+
+@case(timeout=90)
+def a_server_that_is_too_small_gets_no_data_and_limits_nobody(env: Environment) -> None:
+    shards = Shards(env, 0).start()
+    value = os.urandom(500 * 1000)
+    fill(shards, KEYS, value)
+    child = shards.new_servers(0)
+    small = child.servers[0]
+    small.binary = limited_binary(env, 80)
+    shards.begin_split(0, child)
+    small.start()
+    wait_until(lambda: "give it more memory" in (split_of(shards, 0)["problem"] or ""), WAIT_S,
+               "the split says why it waits")
+    expect_in("split_waits", shards.run("--json", "health").stdout.decode())
+    expect_equal(split_of(shards, 0)["servers"][0]["index"], 0)
+    expect_equal(fill(shards, ["more"], value), ["more"])
+    small.terminate()
+    small.binary = env.binary
+    small.start()
+    shards.finish_split(child)
+    expect_stored(shards, KEYS[:20], value)
+
+
+# ---- after a split ----
+
+@case(timeout=60)
+def tools_find_the_shards_that_are_not_listed(env: Environment) -> None:
+    shards = Shards(env, 0).start()
+    with admitted_console(env, shards.text) as console:
+        shards.split(0)
+        old_lists = [shards.text, *(cluster.text for cluster in shards.clusters)]
+        shards.split(1)
+        fill(shards, KEYS)
+        wait_until(lambda: console.get("/proxy").get("shard_count") == 3, 10, "the console knows")
+        wait_until(lambda: console.request(f"/shard/2/browse/value?key={shards.key_of(2)}").status
+                   == 200, 10, "the console reaches the newest shard")
+
+    def client(lists: str, *words: str) -> Any:
+        return json.loads(env.run("client", "--cluster", lists, "--json", *words).stdout)
+
+    for lists in old_lists:
+        for words in ["status"], ["health"], ["upgrade"], ["dbsize"], ["shard", "list"]:
+            found = client(lists, *words)
+            expect_equal((found["ok"], len(found["shards"])), (True, 3), words)
+        expect_equal(len(env.run("client", "--cluster", lists, "list").stdout.splitlines()),
+                     len(KEYS))
+        expect_equal(client(lists, "--shard", "2", "member", "list")["leader"], 201)
+        expect_equal(client(lists, "get", shards.key_of(2))["value"], "v")
+        expect_equal(len(client(lists, "shard", "assemble")["shards"]), 3)
+    with admitted_console(env, old_lists[0]) as console:
+        expect_equal(console.get("/proxy")["shard_count"], 3)
+    shards.clusters[0].stop()
+    expect_equal([one["state"] for one in client(old_lists[0], "shard", "list")["shards"]],
+                 ["unreachable", "serving", "serving"])
+
+
+def split_machines(machines: Machines, parent: int, *hosts: str) -> str:
+    return machines.run("client", "shard", "split", str(parent), *hosts, "--yes", "--no-wait")
+
+
+@case(timeout=120)
+def machines_get_sections_with_free_ports_and_certificates(env: Environment) -> None:
+    machines = Machines(env, 2)
+    one, two, three, four = (machines.host(number) for number in range(1, 5))
+    machines.create(one, two, "--audit", "-", "--etcd-port", "2379")
+    machines.bring_up(1, 2)
+    machines.run("client", "put", "a", "moves")
+    before = machines.text("server-1.conf")
+    split_machines(machines, 1, one, three)
+    expect_in("server-1.conf", machines.run("client", "shard", "cancel"))
+    expect_equal(machines.text("server-1.conf"), before)
+    said = split_machines(machines, 1, three, one, "--witness", two)
+    for part in "server-3.conf for node 201", "server-1.conf for node 202", "systemctl reload":
+        expect_in(part, said)
+    sections = [sections_of(machines.text(f"server-{number}.conf"))[2] for number in (3, 1, 2)]
+    expect_equal([(section["bind"], section.get("witness")) for section in sections],
+                 [(f"{three}:8080", None), (f"{one}:8082", None), (f"{two}:8082", "yes")])
+    expect_in("audit = -", machines.text("server-3.conf"))
+    expect("etcd-port" not in machines.text("server-3.conf"), "the new shard has etcd's port")
+    machines.boot(machines.machine(3))
+    wait_until(lambda: [server["reachable"] for server in json.loads(machines.run(
+        "client", "--json", "shard", "list"))["shards"][1]["split"]["servers"]][0], WAIT_S,
+        "the first new server replies")
+    for number in 1, 2:
+        machines.servers[number].process.send_signal(signal.SIGHUP)
+    machines.run("client", "shard", "split")
+    expect_in(f"/201={three}:8080,202={one}:8082,203={two}:8082\n", machines.text("admin.conf"))
+    expect_equal(machines.run("client", "--shard", "2", "get", "a"), "moves\n")
+    machines.run("client", "--shard", "2", "member", "replace", "201", four)
+    machines.boot(machines.machine(4))
+    machines.await_voters(2, [202, 203, 204])
+    expect_equal(machines.run("client", "get", "a"), "moves\n")
+
+
+@case(timeout=120)
+def a_cluster_of_init_becomes_shard_0_and_keeps_its_files(env: Environment) -> None:
+    machines = Machines(env, 2)
+    one, two, three = (machines.host(number) for number in range(1, 4))
+    machines.run("init", one, "--io", env.io, *env.threads, *ELECTIONS, *SMALL_SEGMENTS)
+    first = machines.machine(1)
+    start_and_wait(first, environment=machines.variables)
+    machines.write_all("kept")
+    machines.run("client", "config", "set", "check-slots", "enforce")
+    files = machines.text("server-1.conf"), machines.text("admin.conf")
+    expect_in("second service", split_machines(machines, 0, one, two))
+    for number in 2, 3:
+        machines.boot(machines.machine(number))
+    wait_until(lambda: re.search(r"(?m)^ +1 +serving", machines.run("client", "shard", "list")),
+               WAIT_S, "the split ends without the command")
+    expect_equal((machines.text("server-1.conf"), machines.text("admin.conf")), files)
+    first.terminate()
+    start_and_wait(first, environment=machines.variables)
+    machines.expect_all("kept")
+    said = machines.run("cert", "--renew", "--names", "new.example")
+    expect("has no file" not in said, "a member's file was not found", said)
+    for number in 1, 2, 3:
+        expect(b"new.example" in certificate_of(machines.file(number)), "not renewed", number, said)
+    machines.run("client", "--shard", "0", "member", "add", three)
+    expect_equal(list(sections_of(machines.text("server-4.conf"))), [0])
+    expect_in(f"/101={one}:8081,102={two}:8080\n", machines.text("admin.conf"))
+    machines.boot(machines.machine(4))
+    machines.await_voters(0, [1, 2])
+
+
+def certificate_of(path: Path) -> bytes:
+    """Returns the bytes of all certificates in a file."""
+    blocks = re.findall(r"(?s)BEGIN CERTIFICATE-----(.*?)-----END", path.read_text("utf-8"))
+    return b"".join(base64.b64decode(block) for block in blocks)
+
+
+@case(timeout=90)
+def a_machine_without_room_is_refused(env: Environment) -> None:
+    machines = Machines(env, 2)
+    machines.create(machines.host(1))
+    machine = machines.machine(1)
+    machine.binary = limited_binary(env, 60)
+    machines.boot(machine)
+    machines.run("client", "shard", "assemble")
+    words = ["client", "shard", "split", "0", *[machines.host(1)] * 3, "--dry-run"]
+    machines.run(*words)
+    done = env.run("client", "put", machines.key_of(0), "--stdin", stdin=os.urandom(28 << 20),
+                   environment=machines.variables, timeout=WAIT_S)
+    expect_equal(done.returncode, 0, done.stderr)
+    expect_in("would have room for", machines.run(*words, status=1))
+    machines.run(*words, "--force")
+
+
+if __name__ == "__main__":
+    run()
