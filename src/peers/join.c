@@ -92,8 +92,9 @@ void join_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome)
     TRACE(&node->trace, TRACE_INFO,
           "joining cluster %016" PRIx64 " of node %" PRIu64
           " at %s; if this server is not a member yet, add it with `kvapp client --cluster %s "
-          "member add %" PRIu64 "=%s`",
+          "member add %" PRIu64 "=%s`%s",
           welcome->cluster_id, welcome->id, node->config.join, node->config.join, node->config.id,
-          node->config.address);
+          node->config.address,
+          own_shard_option(node) == 0 ? "" : ", unless it is a new server of `shard split`");
     join(node, welcome->cluster_id);
 }

@@ -1,6 +1,7 @@
 """
 The cluster clients of five libraries, and BullMQ, use three shards with witnesses, while each
 shard's leader is killed in turn. A killed leader stays down until the client uses all shards again.
+Then a shard is split, and the client must not see an error.
 
 The programs in shards/ add the numbers 0, 1, 2... to 12 keys in turn, and print each one that was
 acknowledged. They continue after an error, as an application would.
@@ -42,6 +43,18 @@ def await_all_keys(program: Program) -> None:
     wait_until(has_all, PATIENCE_S, "the client writes to all shards")
 
 
+def run_through_split(shards: Shards, program: Program) -> None:
+    for cluster in shards.clusters:
+        cluster.wait_leader()
+    await_all_keys(program)
+    expect(not any(line.startswith(b"lost") for line in program.others), "a read was stale")
+    program.others.clear()
+    shards.split(1)
+    expect(any(shards.owner(f"set{index}") == 3 for index in range(KEYS)), "no key has moved")
+    await_all_keys(program)
+    expect_equal(list(program.others), [], "the errors during the split")
+
+
 def run_through_failovers(env: Environment, words: list[str]) -> tuple[Shards, Program]:
     shards = Shards(env, witness=True).start()
     expect_equal({shards.owner(f"set{index}") for index in range(KEYS)}, {0, 1, 2})
@@ -60,6 +73,7 @@ def run_through_failovers(env: Environment, words: list[str]) -> tuple[Shards, P
         wait_until(leader.status, PATIENCE_S, "the server has restarted")
     await_all_keys(program)
     print(f"# seconds until all keys were written again: {pauses}; errors: {len(program.others)}")
+    run_through_split(shards, program)
     return shards, program
 
 
@@ -74,28 +88,28 @@ def check_library(env: Environment, words: list[str]) -> None:
 
 
 @case(timeout=BUILD_S)
-def redis_py_follows_each_failover(env: Environment) -> None:
+def redis_py_follows_failovers_and_a_split(env: Environment) -> None:
     check_library(env, libraries.python(env, text_of("redis_py.py.in"), "redis==8.2.1"))
 
 
 @case(timeout=BUILD_S)
-def ioredis_follows_each_failover(env: Environment) -> None:
+def ioredis_follows_failovers_and_a_split(env: Environment) -> None:
     check_library(env, ["node", str(HERE / "shards" / "ioredis.js")])
 
 
 @case(timeout=BUILD_S)
-def go_redis_follows_each_failover(env: Environment) -> None:
+def go_redis_follows_failovers_and_a_split(env: Environment) -> None:
     check_library(env, libraries.golang(env, text_of("go_redis.go"),
                                         "github.com/redis/go-redis/v9@v9.24.0"))
 
 
 @case(timeout=BUILD_S)
-def jedis_follows_each_failover(env: Environment) -> None:
+def jedis_follows_failovers_and_a_split(env: Environment) -> None:
     check_library(env, libraries.java(env, text_of("Jedis.java.in"), "redis.clients:jedis:8.0.2"))
 
 
 @case(timeout=BUILD_S)
-def lettuce_follows_each_failover(env: Environment) -> None:
+def lettuce_follows_failovers_and_a_split(env: Environment) -> None:
     check_library(env, libraries.java(env, text_of("Lettuce.java.in"),
                                       "io.lettuce:lettuce-core:7.9.0.RELEASE"))
 

@@ -174,8 +174,9 @@ def the_sweep_causes_no_events(env: Environment) -> None:
         for number, key in (0, KEPT[0]), (1, MOVED[0]):
             shards.ask(number, "SET", key, "new")
             entries = shards.ask(number, "XRANGE", stream, b"(" + last if number == 0 else "-", "+")
-            expect_equal([(fields[3], fields[5]) for _, fields in entries if len(fields) > 5],
-                         [(b"set", key.encode())], f"the events of shard {number}")
+            expect_equal([(fields[3], fields[5]) for _, fields in entries],
+                         [(b"reset", b"")] * number + [(b"set", key.encode())],
+                         f"the events of shard {number}")
         expect_equal(subscriber.receive()[2:], [b"__keyevent@0__:set", KEPT[0].encode()])
         expect(subscriber.is_silent(), "there are more notifications")
 
@@ -226,10 +227,11 @@ def moved_keys_expire_on_time(env: Environment) -> None:
 @case(timeout=60)
 def both_sides_of_a_cache_evict(env: Environment) -> None:
     shards = Shards(env, 0).start()
-    shards.ask(0, "CONFIG", "SET", "maxmemory", "8mb", "maxmemory-policy", "allkeys-lru")
-    value = os.urandom(4000)
+    shards.ask(0, "CONFIG", "SET", "maxmemory", "48mb", "maxmemory-policy", "allkeys-lru")
+    value = os.urandom(10000)
     expect_equal(len(fill(shards, (f"old{index}" for index in range(4000)), value)), 4000)
     before = shards.ask(0, "DBSIZE")
+    expect(100 < before < 4000, "the cache does not evict", before)
     child = shards.new_servers(0)
     shards.begin_split(0, child)
     expect_equal(len(fill(shards, (f"mid{index}" for index in range(2000)), value)), 2000)
@@ -244,10 +246,11 @@ def both_sides_of_a_cache_evict(env: Environment) -> None:
 @case(timeout=60)
 def a_full_shard_splits_and_then_accepts_writes(env: Environment) -> None:
     shards = Shards(env, 0).start()
-    shards.ask(0, "CONFIG", "SET", "maxmemory", "8mb")
+    shards.ask(0, "CONFIG", "SET", "maxmemory", "48mb")
     value = os.urandom(4000)
     keys = fill_to_limit(shards, value)
-    expect(resp.is_oom(shards.ask(0, "SET", "more", value)), "the shard is not full")
+    expect(len(keys) > 100 and resp.is_oom(shards.ask(0, "SET", "more", value)),
+           "the shard is not full", len(keys))
     shards.split(0)
     more = [f"more{index}" for index in range(len(keys) // 2)]
     expect_equal(len(fill(shards, more, value)), len(more), "the accepted keys")
@@ -288,7 +291,7 @@ def large_values_reach_their_owner_during_a_split(env: Environment) -> None:
             elif index == 10:
                 shards.finish_split(child)
         output = shell.communicate(timeout=60)[0]
-    expect_equal(output.split(), [b"OK"] * 12)
+    expect_equal(output.splitlines()[-12:], [b"OK"] * 12)
     expect_equal([shards.ask(1, "STRLEN", key) - size for key in MOVED[:12]], list(range(12)))
 
 

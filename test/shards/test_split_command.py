@@ -194,6 +194,7 @@ def tools_find_the_shards_that_are_not_listed(env: Environment) -> None:
     with admitted_console(env, shards.text) as console:
         shards.split(0)
         old_lists = [shards.text, *(cluster.text for cluster in shards.clusters)]
+        expect_equal(console.request("/").status, 200)
         shards.split(1)
         fill(shards, KEYS)
         wait_until(lambda: console.get("/proxy").get("shard_count") == 3, 10, "the console knows")
@@ -298,12 +299,12 @@ def a_machine_without_room_is_refused(env: Environment) -> None:
     machines = Machines(env, 2)
     machines.create(machines.host(1))
     machine = machines.machine(1)
-    machine.binary = limited_binary(env, 60)
+    machine.binary = limited_binary(env, 140)
     machines.boot(machine)
     machines.run("client", "shard", "assemble")
     words = ["client", "shard", "split", "0", *[machines.host(1)] * 3, "--dry-run"]
     machines.run(*words)
-    done = env.run("client", "put", machines.key_of(0), "--stdin", stdin=os.urandom(28 << 20),
+    done = env.run("client", "put", machines.key_of(0), "--stdin", stdin=os.urandom(40 << 20),
                    environment=machines.variables, timeout=WAIT_S)
     expect_equal(done.returncode, 0, done.stderr)
     expect_in("would have room for", machines.run(*words, status=1))

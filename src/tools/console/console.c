@@ -180,17 +180,20 @@ static void add_other_shards(struct console *console)
     add_shards(console, count);
 }
 
-/* Splits add shards while the console runs. */
+/* Splits add shards while the console runs. A cluster without shards is asked only when a browser
+ * loads a page. */
 static void follow_splits(struct console *console)
 {
     const struct client_shards *shards = console->client->shards;
     const uint64_t now_us = io_now_us(console->wires.io);
     if (now_us >= console->refresh_us && !console->targets[0]->discovery.is_denied &&
-        console->routes.upstreams->is_shard) {
+        (console->routes.upstreams->is_shard || console->routes.has_served_page)) {
+        console->routes.has_served_page = false;
         console->refresh_us = now_us + REFRESH_US;
         client_refresh_directory(console->client);
     }
     if (shards != NULL && shards->is_confirmed && shards->directory->count > 1) {
+        console->routes.upstreams->is_shard = true;
         add_shards(console, shards->directory->count);
     }
 }

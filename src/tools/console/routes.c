@@ -186,6 +186,7 @@ bool routes_take(struct routes *routes, const struct http_request *request,
     } else if (path.size == 0) {
         put_redirection(request->path, server, out);
     } else if (file != NULL) {
+        routes->has_served_page = true;
         put_file(file, server, out);
     } else if (!gate_admits(&routes->gate, request, &refusal) ||
                !is_forwardable(request, &refusal)) {

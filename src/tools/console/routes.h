@@ -21,6 +21,7 @@ struct routes {
     struct upstreams *upstreams; /* for paths that name no shard */
     size_t shard_count;
     struct upstreams *shards[SHARDS_MAX]; /* NULL: its addresses could not be resolved */
+    bool has_served_page;                 /* since the console last asked for the shards */
     struct buf authorization; /* the header with its line end; empty: there is no user name */
 };
 

@@ -256,6 +256,20 @@ static void print_wipe(const struct split_job *job, const struct shard_member *m
     (void)fputc('\n', out);
 }
 
+/* A reload does not stop a server whose section is gone. */
+static void print_deletions(const struct split_job *job, const struct instructions *reload)
+{
+    (void)fprintf(reload->out,
+                  "\nOn a machine with other shards, stop only the process kvapp-shard-%u.\n",
+                  job->child);
+    for (size_t i = 0; i < reload->servers.count; i++) {
+        char path[CLUSTER_FILE_SIZE];
+        (void)cluster_directory_server_path(&job->files, reload->servers.at[i].id, path);
+        (void)fprintf(reload->out, "Deleted [shard %u] from %s.\n", job->child, path);
+    }
+    instructions_print_reload(reload);
+}
+
 enum exit_status split_files_remove(struct split_job *job)
 {
     struct output *output = &job->cli->output;
@@ -280,10 +294,7 @@ enum exit_status split_files_remove(struct split_job *job)
         }
     }
     if (err == 0 && !output->json && steps->reload.servers.count > 0) {
-        (void)fprintf(output->out,
-                      "\nThe files of machines with other shards no longer have [shard %u].\n",
-                      job->child);
-        instructions_print_reload(&steps->reload);
+        print_deletions(job, &steps->reload);
     }
     free(steps);
     return err == 0 ? EXIT_DONE
