@@ -90,12 +90,6 @@ void inbound_close(struct peers *peers, uint64_t from, enum peer_purpose purpose
     }
 }
 
-bool peers_is_of_other_shard(const struct peers *peers, uint64_t id)
-{
-    const struct inbound *inbound = inbound_of(peers, id, PEER_MESSAGES);
-    return inbound != NULL && inbound->shard != own_shard_option(peers->node);
-}
-
 /* A server that was joining during its handshake knew no membership then. Once it is a member, a
  * later membership without it removes it. */
 static void note_membership(struct kvapp_node *node, struct inbound *inbound)

@@ -204,6 +204,7 @@ void peers_note_hello(struct kvapp_node *node, const struct peer_hello *hello, c
     struct outbound *outbound = &node->peers->outbounds[slot];
     outbound->level = hello->protocol_max;
     outbound->is_witness = hello->witness;
+    outbound->is_of_other_shard = hello->shard != own_shard_option(node);
     bool is_different = strcmp(outbound->member_address, address) != 0;
     (void)snprintf(outbound->reported_address, sizeof outbound->reported_address, "%s",
                    is_different ? address : "");
@@ -282,6 +283,12 @@ struct outbound *peers_outbound(struct peers *peers, uint64_t id)
 {
     size_t slot = find_slot(peers, id);
     return slot == peers->outbound_count ? NULL : &peers->outbounds[slot];
+}
+
+bool peers_is_of_other_shard(const struct peers *peers, uint64_t id)
+{
+    const size_t slot = find_slot(peers, id);
+    return slot < peers->outbound_count && peers->outbounds[slot].is_of_other_shard;
 }
 
 struct send_buffer *peers_send_buffer(struct peers *peers, uint64_t to)

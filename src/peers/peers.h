@@ -70,6 +70,7 @@ struct outbound {
     uint64_t refusing_id;      /* be another server than the member */
     uint32_t level;            /* the feature level that it understands; 0: not known */
     bool is_witness;
+    bool is_of_other_shard;
     uint32_t protocol;         /* of this connection */
     uint64_t clock_sent_us;    /* when this server last sent its clock sample */
     uint64_t memory_sent_us;   /* when it made the memory report that it last sent */

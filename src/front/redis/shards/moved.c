@@ -26,16 +26,20 @@ static struct shard_state own_slots(const struct shards *shards)
     return own;
 }
 
-/* Appends MOVED if one of a request's commands has a foreign key. Unlike its arguments, they
+/* Appends an error if one of a request's commands has a foreign key. Unlike its arguments, they
  * include the keys that an EXEC watches. */
 static bool find_move(const struct front *front, const struct shard_state *own,
                       struct slice commands, struct buf *error)
 {
+    const struct resp_writer writer = {.out = error, .version = 2};
     for (struct reader reader = reader_of(commands); reader.left > 0;) {
         const int slot = script_request_foreign_slot(reader_sized(&reader), own);
-        if (slot >= 0 && slot < SLOTS) {
-            moved_put_error(front, (unsigned)slot,
-                            &(struct resp_writer){.out = error, .version = 2});
+        if (slot == SLOT_OF_FIRST_SHARD) {
+            resp_error(&writer, "ERR databases 1 to 15 are in shard 0");
+        } else if (slot >= 0) {
+            moved_put_error(front, (unsigned)slot, &writer);
+        }
+        if (slot >= 0) {
             return true;
         }
     }
