@@ -24,6 +24,7 @@ WITNESS_SEEDS = "1..40"
 WITNESS_BRANCH_SEEDS = "1..200"
 FIXED_SHARD_SEEDS = "1..4"
 SHARD_BRANCH_SEEDS = "1..100"
+SPLIT_BRANCH_SEEDS = "1..200"
 CRASHED = (("2", "2", "none"), ("5", "3", "power"))
 FRESH_SECONDS = 5
 
@@ -54,6 +55,7 @@ def expect_fixed_seeds(binary: str) -> None:
     expect_well(binary, "--seeds", FIXED_SEEDS)
     expect_well(binary, "--seeds", FIXED_WITNESS_SEEDS, "--witnesses")
     expect_well(binary, "--seeds", FIXED_SHARD_SEEDS, "--shards", "3")
+    expect_well(binary, "--seeds", FIXED_SHARD_SEEDS, "--splits", "2")
 
 
 def expect_same_run(env: Environment, seed: int, *options: str) -> None:
@@ -99,6 +101,7 @@ def more_seeds_are_the_same_run_on_every_build(env: Environment) -> None:
     for seed in 2, 3:
         expect_same_run(env, seed)
         expect_same_run(env, seed, "--shards", str(seed))
+        expect_same_run(env, seed, "--splits", str(seed))
 
 
 @case(timeout=900, only="portable")
@@ -109,6 +112,8 @@ def every_rare_branch_is_reached(env: Environment) -> None:
     counts |= {words: count for words, count in witnesses.items() if "witness" in words}
     shards = reached(expect_well(release_of(env), "--seeds", SHARD_BRANCH_SEEDS, "--shards", "3"))
     counts |= {words: count for words, count in shards.items() if "shard" in words}
+    splits = reached(expect_well(release_of(env), "--seeds", SPLIT_BRANCH_SEEDS, "--splits", "2"))
+    counts |= {words: count for words, count in splits.items() if "split" in words}
     missed = [words for words, count in counts.items() if count == 0 and "tiny limits" not in words]
     if missed or len(counts) < 20:
         raise AssertionError("never reached: " + ", ".join(missed))
@@ -173,6 +178,7 @@ def a_trace_shows_elections_commits_and_requests(env: Environment) -> None:
 def wrong_options_are_refused(env: Environment) -> None:
     for words in (("--seeds", "5"), ("--seeds", "9..3"), ("--nodes", "2"),
                   ("--nodes", "1", "--witnesses"), ("--shards", "5"),
+                  ("--shards", "2", "--splits", "3"),
                   ("--shards", "2", "--nodes", "5"), ("--shards", "2", "--beyond"),
                   ("--faults", "rain"), ("--crash-points",), ("--seeds", "1..2", "--trace")):
         status, out, err = sim(env.binary, *words)

@@ -116,4 +116,19 @@ static inline struct kv *restore_bytes(const struct kv_options *options, struct 
     return kv;
 }
 
+static inline struct driver restored_copy(const struct driver *driver)
+{
+    struct buf bytes = {0};
+    struct kv_snapshot *snapshot = kv_freeze(driver->kv);
+    read_snapshot(snapshot, &bytes);
+    assert_true(kv_snapshot_free_step(snapshot, SIZE_MAX));
+    int err = 0;
+    const struct driver copy = {.kv = restore_bytes(&kv_options_default, buf_slice(&bytes),
+                                                    kv_applied_index(driver->kv),
+                                                    kv_digest(driver->kv), &err)};
+    assert_int_equal(err, 0);
+    buf_done(&bytes);
+    return copy;
+}
+
 #endif

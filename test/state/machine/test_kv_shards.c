@@ -163,21 +163,6 @@ static void cluster_free(struct cluster *cluster)
     free(cluster);
 }
 
-static struct driver copy_of(const struct driver *driver)
-{
-    struct buf bytes = {0};
-    struct kv_snapshot *snapshot = kv_freeze(driver->kv);
-    read_snapshot(snapshot, &bytes);
-    assert_true(kv_snapshot_free_step(snapshot, SIZE_MAX));
-    int err = 0;
-    const struct driver copy = {.kv = restore_bytes(&kv_options_default, buf_slice(&bytes),
-                                                    kv_applied_index(driver->kv),
-                                                    kv_digest(driver->kv), &err)};
-    assert_int_equal(err, 0);
-    buf_done(&bytes);
-    return copy;
-}
-
 static void restore(struct cluster *cluster, size_t shard, struct driver backup)
 {
     driver_done(&cluster->shards[shard]);
@@ -201,7 +186,7 @@ static void the_executor_refuses_foreign_keys_also_after_a_snapshot(void **state
 {
     (void)state;
     struct cluster *cluster = cluster_assembled(1);
-    struct driver copy = copy_of(&cluster->shards[1]);
+    struct driver copy = restored_copy(&cluster->shards[1]);
     struct driver *drivers[] = {&cluster->shards[1], &copy};
     struct buf arguments = {0};
     for (size_t i = 0; i < 2; i++) {
@@ -276,11 +261,11 @@ static void a_backup_of_another_shard_or_cluster_is_refused(void **state)
     (void)state;
     struct cluster *cluster = cluster_assembled(1);
     struct cluster *other = cluster_assembled(2);
-    const struct driver own = copy_of(&cluster->shards[1]);
-    restore(cluster, 1, copy_of(&other->shards[1]));
+    const struct driver own = restored_copy(&cluster->shards[1]);
+    restore(cluster, 1, restored_copy(&other->shards[1]));
     assert_false(plan(cluster));
     assert_non_null(strstr(cluster->plan.error, "another cluster"));
-    restore(cluster, 1, copy_of(&cluster->shards[0]));
+    restore(cluster, 1, restored_copy(&cluster->shards[0]));
     assert_false(plan(cluster));
     assert_non_null(strstr(cluster->plan.error, "the data of shard 0"));
     restore(cluster, 1, own);
@@ -295,12 +280,12 @@ static void restored_shards_get_the_newest_users_of_their_backups(void **state)
     (void)state;
     struct cluster *cluster = cluster_assembled(1);
     (void)run(&cluster->shards[0], SETUSER, "setuser fired");
-    const struct driver early = copy_of(&cluster->shards[0]);
+    const struct driver early = restored_copy(&cluster->shards[0]);
     (void)run(&cluster->shards[0], DELUSER, "deluser fired");
     copy_users(cluster, 0);
     const uint64_t old_id = cluster->plan.directory.id;
     restore(cluster, 0, early);
-    restore(cluster, 1, copy_of(&cluster->shards[1]));
+    restore(cluster, 1, restored_copy(&cluster->shards[1]));
     assemble(cluster);
     assert_int_not_equal(cluster->plan.directory.id, old_id);
     assert_int_equal(put(&cluster->shards[0], "b", "1").status, KV_ERR_WRONG_SHARD);
@@ -425,7 +410,7 @@ static void no_damaged_page_or_directory_harms_the_state(void **state)
         (void)(is_page ? deliver(cluster, 1, &page)
                        : change_records(&cluster->shards[1], "merge", 0, &bytes, 1));
         *byte ^= flipped;
-        struct driver copy = copy_of(&cluster->shards[1]);
+        struct driver copy = restored_copy(&cluster->shards[1]);
         driver_done(&copy);
     }
     page_done(&page);
