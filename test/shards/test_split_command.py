@@ -252,6 +252,8 @@ def machines_get_sections_with_free_ports_and_certificates(env: Environment) -> 
     machines.run("client", "shard", "split")
     expect_in(f"/201={three}:8080,202={one}:8082,203={two}:8082\n", machines.text("admin.conf"))
     expect_equal(machines.run("client", "--shard", "2", "get", "a"), "moves\n")
+    machines.servers[3].terminate()
+    machines.await_voters(2, [202, 203])
     machines.run("client", "--shard", "2", "member", "replace", "201", four)
     machines.boot(machines.machine(4))
     machines.await_voters(2, [202, 203, 204])
