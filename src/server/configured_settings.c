@@ -226,6 +226,13 @@ static void submit(struct kvapp_node *node, size_t id, struct slice command)
 
 /* ---- turns ---- */
 
+/* The new server of a split may wait long for its first entry, and no option is at fault. */
+static bool awaits_own_shard(const struct kvapp_node *node)
+{
+    const struct shards *shards = node->front->shards;
+    return node->options.join != NULL && shards->number != 0 && shards->directory == NULL;
+}
+
 static void warn_of_delay(struct kvapp_node *node, size_t id)
 {
     struct buf command = {0};
@@ -286,7 +293,7 @@ void configured_settings_step(struct kvapp_node *node)
             submit(node, id, buf_slice(&command));
         }
         buf_done(&command);
-        if (setting->is_pending && warns) {
+        if (setting->is_pending && warns && !awaits_own_shard(node)) {
             warn_of_delay(node, id);
         }
         is_pending |= setting->is_pending;
