@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 enum {
-    WITNESS_MEMORY = 64 << 20,
+    BASE_MEMORY = 64 << 20, /* all that a witness needs */
     REDIS_DATABASES = 16,
     ANSWER_SIZE = 4096, /* fits a terminal's longest line, so no rest is read as a command */
 };
@@ -114,7 +114,8 @@ static json_t *add_server(const struct split_job *job, const struct shard_member
                           uint64_t bytes, struct text_table *table)
 {
     char size[SIZE_TEXT];
-    bytes = member->is_witness ? WITNESS_MEMORY : bytes;
+    /* Servers keep a tenth of the memory free. */
+    bytes = BASE_MEMORY + (member->is_witness ? 0 : bytes + bytes / 9);
     text_table_add_number(table, member->id);
     text_table_add(table, member->address);
     text_table_add_number(table, host_port(member->address) + job->row.client_port_offset);

@@ -106,6 +106,13 @@ static void put_unreachable(const struct split_progress *progress, const char *l
     }
 }
 
+/* The leader names only the first missing server, so the list of all is better. */
+static bool is_about_unreachable(const struct split_progress *progress)
+{
+    return memchr(progress->is_reachable, false, progress->row.member_count) != NULL &&
+           strstr(progress->obstacle.sentence, "is not connected") != NULL;
+}
+
 /* A server that gets a snapshot has no entries until it has loaded all of it. */
 static void put_shares(const struct split_progress *progress, struct buf *out)
 {
@@ -128,8 +135,8 @@ void split_progress_describe(const struct split_progress *progress, struct buf *
     } else if (progress->stage == STAGE_HANDING_OVER) {
         buf_print(out, "handing over the slots");
         put_unreachable(progress, "; no reply from ", out);
-    } else if (progress->obstacle.sentence[0] != '\0') {
-        buf_print(out, "waiting: %s", progress->obstacle.sentence);
+    } else if (progress->obstacle.sentence[0] != '\0' && !is_about_unreachable(progress)) {
+        buf_print(out, "%s", progress->obstacle.sentence);
     } else if (progress->stage == STAGE_WAITING) {
         put_unreachable(progress, "waiting for ", out);
     } else if (progress->commit_index == 0) {
