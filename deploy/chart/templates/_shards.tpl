@@ -30,8 +30,9 @@ All shards share the domain of the pods, and thus the certificate.
 {{- with lookup "v1" "Service" .Release.Namespace (print (include "kvapp.name" .) "-members") }}
 {{- $present := get (.metadata.annotations | default dict) "kvapp/shards" | int }}
 {{- if ne $present (int $.Values.shards) }}
-{{- fail (print "shards: the release has " $present ", which cannot change. Install another "
-      "release and copy the keys: see \"Shards\" in docs/KUBERNETES.md") }}
+{{- fail (print "shards: the release has " $present ", and the chart cannot split or merge "
+      "shards. Install another release and copy the keys: "
+      "see \"Shards\" in docs/KUBERNETES.md") }}
 {{- end }}
 {{- end }}
 {{- end }}
