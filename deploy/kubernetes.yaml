@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: f8285a1de65cc6d2241aaf556b3717eb29d2199761d847dc125266b07aab7c66
+# Checksum of the chart: fef202c9192bf7de7b53bb5b3fb8abfb18ec1d34ab53300c763bd45e2975c7f4
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

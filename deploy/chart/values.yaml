@@ -5,7 +5,7 @@
 replicas: 3
 
 # Divides the keys among 2 to 16 shards, each with its own `replicas`, witness and volumes.
-# Applications then need a Redis Cluster client. Read "Shards" first: the chart cannot add one later.
+# Applications then need a Redis Cluster client. Read "Shards" first: the chart cannot split them.
 shards: 0
 # Omits the job that gives new shards their slots. Set it at installation to migrate from a Redis
 # Cluster, and run `kvapp client shard assemble --like URL` yourself.

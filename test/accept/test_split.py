@@ -25,7 +25,7 @@ from sharded_cluster import Shards
 from split_load import Load, expect_stored, fill, fill_to_limit
 from tap import Skip, case, expect, expect_equal, release_of, run, wait_until
 
-LIMIT = "64mb"
+LIMIT = "56mb"
 VALUE = os.urandom(2000)
 PATIENCE_S = 60
 FROZEN = 2  # the phase in the reply to KV.SHARDS
@@ -81,7 +81,7 @@ def grow_despite_a_crash(env: Environment, step: str, kills_leader: bool) -> Non
     keys = fill_to_limit(shards, VALUE)
     old_limit = len(keys)
     expect(old_limit > 1000, "the limit is too low", old_limit)
-    spare = old_limit // 20  # The load needs some room.
+    spare = old_limit // 5  # for the load, and for the buffers that send the data
     expect_equal(shards.ask(0, "DEL", *keys[-spare:]), spare)
     del keys[-spare:]
     load = Load(shards, 0.01)
@@ -93,7 +93,10 @@ def grow_despite_a_crash(env: Environment, step: str, kills_leader: bool) -> Non
     expect_stored(shards, keys + more, VALUE)
     for cluster in shards.clusters:
         cluster.wait_equal(PATIENCE_S)
-    print(f"# {old_limit} keys before, {len(keys + more)} after; errors: {len(load.errors)}")
+    refused = [error for error in load.errors if "OOM" in error]
+    print(f"# {old_limit} keys before, {len(keys + more)} after; {len(load.latencies)} writes, "
+          f"{len(refused)} refused for memory, {len(load.errors) - len(refused)} other errors")
+    expect(len(refused) < len(load.latencies) / 10, "the load had too little room")
 
 
 def add_crash_case(step: str, kills_leader: bool) -> None:

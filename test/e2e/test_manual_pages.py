@@ -107,6 +107,21 @@ def a_sharded_cluster_survives_the_loss_of_a_machine(env: Environment) -> None:
                      "old\n" * 3, "the keys")
 
 
+@case(timeout=180)
+def a_cluster_is_split_onto_new_machines(env: Environment) -> None:
+    split, = commands_of("SHARDS.md", "Splitting a shard")
+    with site_of(env) as site:
+        site.paste("for key in a b; do kvapp client put $key old; done")  # one for each shard
+        site.paste("kvapp client config set check-slots enforce")
+        output = site.paste(f"{split} --yes --no-wait")
+        for command in re.findall(r"(?m)^    (scp .*|kvapp server .*)", output):
+            site.paste(command)
+        site.paste("kvapp client shard split")
+        site.servers["db4"].kill()
+        expect_equal(site.paste("for key in a b; do kvapp client getset $key new; done"),
+                     "old\n" * 2, "the keys")
+
+
 @case(timeout=120)
 def a_read_replica_is_added_and_a_member_removed(env: Environment) -> None:
     with site_of(env) as site:

@@ -24,7 +24,7 @@ from namespaces import need_namespaces
 from tap import expect, expect_equal, wait_until
 from workstation import start_and_wait
 
-HOSTS = [f"db{number}" for number in range(1, 6)]
+HOSTS = [f"db{number}" for number in range(1, 7)]
 ALIASES = {"db4": "new", "db5": "old hosted"}  # The manual has Redis and etcd on these.
 WAIT_S = 60
 HEALTHY = "OK, the cluster serves reads and writes\n"

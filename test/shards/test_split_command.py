@@ -220,6 +220,35 @@ def tools_find_the_shards_that_are_not_listed(env: Environment) -> None:
                  ["unreachable", "serving", "serving"])
 
 
+@case(timeout=60)
+def an_open_shell_follows_splits_and_a_cancellation(env: Environment) -> None:
+    shards = Shards(env, 0).start()
+    script = "eval \"return redis.call('INCR', KEYS[1])\" 1 a\n"  # The key moves in each split.
+    with Terminal(env, shards.clusters[0], env.folder) as terminal:
+        def enter(line: str, awaited: str) -> str:
+            terminal.type(line)
+            said: str = terminal.wait_for(awaited)
+            terminal.wait_for(PROMPT)
+            return said
+
+        terminal.wait_for(PROMPT)
+        enter("put a 100\n", "OK")
+        enter(script, "101")
+        shards.begin_split(0, shards.new_servers(0))
+        enter("dbsize\n", "Shard 0:")
+        shards.succeed("shard", "cancel")
+        expect("Shard" not in enter("status\n", "leader "), "the shell still sees a shard")
+        shards.split(0)
+        enter(script, "102")
+        shards.split(1)
+        enter(f"multi\n{script}exec\n", "103")
+        shards.split(2)
+        enter("incr a\n", "104")
+        shards.split(3)
+        enter("flushall\ny\n", "Shard 4:")
+    expect_equal(shards.ask(4, "EXISTS", "a"), 0)
+
+
 def split_machines(machines: Machines, parent: int, *hosts: str) -> str:
     return machines.run("client", "shard", "split", str(parent), *hosts, "--yes", "--no-wait")
 

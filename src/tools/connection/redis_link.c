@@ -261,6 +261,20 @@ static int choose_shard(struct redis_link **redis, int owner)
     return status;
 }
 
+/* Returns the owners after a request to the shard `asked` has got MOVED, or else NULL. A split may
+ * have moved the key since the link has learned them. */
+static const uint8_t *find_new_owners(struct redis_link *redis, int asked, int status)
+{
+    struct kvapp_client *client = link_client(&redis->channel);
+    if (status != KV_ERR_INVALID || asked < 0 || client->addressed != 0 ||
+        strncmp(kvapp_client_error(client), "MOVED ", strlen("MOVED ")) != 0 ||
+        shard_discover(client).presence != SHARDS_PRESENT) {
+        return NULL;
+    }
+    redis->has_no_shards = false;
+    return shard_known_directory(client)->owners;
+}
+
 /* ---- choosing the server ---- */
 
 /*
@@ -303,18 +317,29 @@ static int open_target(struct redis_link *redis, enum redis_target target, uint8
     return status != 0 ? status : open_database(redis, server, database);
 }
 
+static int call_owner(struct redis_link *redis, const uint8_t *owners, enum redis_target target,
+                      struct queued_command command, struct kvapp_reply *ret_reply)
+{
+    int status = owners == NULL ? 0 : choose_shard(&redis, request_owner(command, owners));
+    status = status != 0 ? status : open_target(redis, target, command.database);
+    if (status == 0) {
+        status = execute(redis, target == REDIS_TO_LEADER, command.words, command.count);
+    }
+    return finish(redis, status, ret_reply);
+}
+
 int redis_link_call_at(struct redis_link *redis, enum redis_target target, uint8_t database,
                        const struct slice *words, size_t count, struct kvapp_reply *ret_reply)
 {
     const struct queued_command command = {database, words, count};
     const uint8_t *owners =
         request_owner(command, single_shard) == SHARD_ANY ? NULL : find_owners(redis);
-    int status = owners == NULL ? 0 : choose_shard(&redis, request_owner(command, owners));
-    status = status != 0 ? status : open_target(redis, target, database);
-    if (status == 0) {
-        status = execute(redis, target == REDIS_TO_LEADER, words, count);
-    }
-    return finish(redis, status, ret_reply);
+    const int asked = request_owner(command, owners == NULL ? single_shard : owners);
+    const int status = call_owner(redis, owners, target, command, ret_reply);
+    owners = find_new_owners(redis, asked, status);
+    return owners == NULL || request_owner(command, owners) == asked
+               ? status
+               : call_owner(redis, owners, target, command, ret_reply);
 }
 
 /* ---- transactions ---- */
@@ -376,13 +401,11 @@ static int send_queue(struct redis_link *redis, const struct transaction *transa
     return status;
 }
 
-int redis_link_transact(struct redis_link *redis, const struct transaction *transaction,
-                        struct kvapp_reply *ret_reply)
+static int transact_at_owner(struct redis_link *redis, const uint8_t *owners,
+                             const struct transaction *transaction, struct kvapp_reply *ret_reply)
 {
     const struct slice exec = slice_of_string("EXEC");
     uint8_t database = transaction->database;
-    const uint8_t *owners =
-        transaction_owner(transaction, single_shard) == SHARD_ANY ? NULL : find_owners(redis);
     int status = owners == NULL ? 0 : choose_shard(&redis, transaction_owner(transaction, owners));
     status = status != 0 ? status : open_target(redis, REDIS_TO_LEADER, database);
     status = status != 0 ? status : send_fences(redis, transaction);
@@ -401,4 +424,17 @@ int redis_link_transact(struct redis_link *redis, const struct transaction *tran
         channel_close(&redis->channel); /* This discards the transaction and its fences. */
     }
     return finish(redis, status, ret_reply);
+}
+
+int redis_link_transact(struct redis_link *redis, const struct transaction *transaction,
+                        struct kvapp_reply *ret_reply)
+{
+    const uint8_t *owners =
+        transaction_owner(transaction, single_shard) == SHARD_ANY ? NULL : find_owners(redis);
+    const int asked = transaction_owner(transaction, owners == NULL ? single_shard : owners);
+    const int status = transact_at_owner(redis, owners, transaction, ret_reply);
+    owners = find_new_owners(redis, asked, status);
+    return owners == NULL || transaction_owner(transaction, owners) == asked
+               ? status
+               : transact_at_owner(redis, owners, transaction, ret_reply);
 }
