@@ -148,8 +148,8 @@ void leader_propose(struct raft *raft, uint64_t count)
 
 /*
  * After a membership is committed, sends its entry to the servers that it removed, so that they
- * learn of their removal. This message is sent once. A server that does not receive it has no
- * leader any more and asks for votes in vain.
+ * learn of their removal. The new servers of a split get no such entry. This message is sent once.
+ * A server that does not receive it has no leader any more and asks for votes in vain.
  */
 static void notify_removed(struct raft *raft)
 {
@@ -162,7 +162,8 @@ static void notify_removed(struct raft *raft)
     }
     for (size_t i = 0; i < before->count; i++) {
         uint64_t id = before->members[i].id;
-        if (id == raft->config.id || raft_find_member(&newest->membership, id) != NULL) {
+        if (id == raft->config.id || before->members[i].child != 0 ||
+            raft_find_member(&newest->membership, id) != NULL) {
             continue;
         }
         struct raft_message *message = effects_message(raft, RAFT_APPEND_REQUEST, id);

@@ -10,6 +10,7 @@
 #include "node/node.h"
 #include "peers/peers.h"
 #include "server/server.h"
+#include "shards/shards.h"
 
 #include "base/memory.h"
 
@@ -126,6 +127,18 @@ static bool is_founding(const struct kvapp_node *node, const struct storage_reco
     return false;
 }
 
+static bool has_split(const struct restored_memberships *memberships)
+{
+    bool has_new_server = false;
+    for (size_t i = 0; i < memberships->count; i++) {
+        const struct raft_membership *membership = &memberships->logged[i].membership;
+        for (size_t n = 0; n < membership->count; n++) {
+            has_new_server |= membership->members[n].child != 0;
+        }
+    }
+    return has_new_server;
+}
+
 /* The state machine is complete: starts Raft, and takes requests from now on. */
 static void on_loaded(struct kvapp_node *node)
 {
@@ -146,6 +159,9 @@ static void on_loaded(struct kvapp_node *node)
         membership_start(node, &memberships, restored.snapshot_index);
         other_cluster_start(node, &memberships,
                             restored.snapshot_index == 0 && restored.lost_until == 0);
+    }
+    if (err == 0 && !node->config.is_witness && has_split(&memberships)) {
+        shards_expect_split(node->front->shards);
     }
     free(memberships.logged);
     err = err != 0 ? err : quarantine_start(node, &restored);

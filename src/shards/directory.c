@@ -125,7 +125,7 @@ static void read_records(struct shard_server *server, const struct map *map)
     server->has_news = true;
 }
 
-/* The first split of a cluster was cancelled. */
+/* The first split of a cluster was cancelled, or this server has not applied it yet. */
 static void forget_records(struct shard_server *server)
 {
     struct shards *shards = &server->shared;
@@ -138,11 +138,19 @@ static void forget_records(struct shard_server *server)
     server->users = (struct users_version){0};
 }
 
+void shards_expect_split(struct shards *shards)
+{
+    shards->is_sharded = true;
+    set_obstacle(server_of(shards), true, "%s", replay_sentence);
+}
+
 void directory_read(struct shard_server *server, const struct map *map)
 {
     if (map->shard.is_set && map_items_digest(map, SHARDS_DATABASE) != server->records_digest) {
         read_records(server, map);
-    } else if (!map->shard.is_set && server->records_digest != 0) {
+    } else if (!map->shard.is_set &&
+               (server->records_digest != 0 || (!server->host.options->has_shard &&
+                                                view_freshness(server->host.node).is_replayed))) {
         forget_records(server);
     }
     if (server->shared.is_sharded) {

@@ -47,6 +47,10 @@ struct shards {
 struct shards *shards_new(const struct shards_host *host);
 void shards_free(struct shards *shards);
 
+/* The log has a split, so a server without --shard must not pass for a cluster without shards while
+ * it replays that log. */
+void shards_expect_split(struct shards *shards);
+
 /* Follows the replicated state. Call it in each turn, after entries were applied. */
 void shards_step(struct shards *shards);
 /* Reads the directory of the state now, for a request that a split has overtaken. */

@@ -279,6 +279,7 @@ static struct redis_reply next_value(struct slice bytes, size_t *used)
 
 static void take_transaction(struct cluster_client *client, struct slice bytes)
 {
+    const bool is_spanning = client->requests[0].slot != client->requests[1].slot;
     struct redis_reply replies[4];
     size_t used = 0;
     for (size_t i = 0; i < 4; i++) {
@@ -293,10 +294,16 @@ static void take_transaction(struct cluster_client *client, struct slice bytes)
         } else {
             const struct redis_reply reply =
                 replies[3].kind == '*' ? next_value(bytes, &used) : replies[3];
-            take_key_reply(client, request, &reply);
+            /* EXEC's redirection names only one of two slots. */
+            if (is_spanning && is_refusal(&reply)) {
+                keys_refused(client->run, request, reply.text);
+            } else {
+                take_key_reply(client, request, &reply);
+            }
         }
     }
-    if (replies[3].kind == '*' && client->requests[0].slot != client->requests[1].slot) {
+    /* A follower that has not applied the first split yet accepts two slots of its shard. */
+    if (replies[3].kind == '*' && is_spanning && !client->group->lacks_option) {
         fail(client, "redis", "a transaction has used two slots", &replies[3]);
     }
 }

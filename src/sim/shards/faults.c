@@ -33,7 +33,7 @@ struct shard_faults {
     struct fault_kind kinds[FAULT_COUNT];
     struct sim_event reconnect; /* ends all partitions and delays */
     struct sim_link healthy;
-    bool aims_at_split;
+    const struct shard_node *target; /* of the next fault; NULL: any server */
 };
 
 struct servers {
@@ -56,11 +56,8 @@ static struct servers draw_victims(struct sharded *run)
 {
     const struct servers all = all_servers(run);
     const struct shard_node *one = all.at[sharded_draw(run, 0, all.count - 1)];
-    if (run->faults->aims_at_split && run->child->parent != NULL) {
-        const struct group *side = sharded_chance(run, 50) ? run->child : run->child->parent;
-        one = &side->nodes[sharded_draw(run, 0, side->count - 1)];
-    }
-    run->faults->aims_at_split = false;
+    one = run->faults->target != NULL ? run->faults->target : one;
+    run->faults->target = NULL;
     const uint64_t scope = sharded_draw(run, 0, 3);
     struct servers victims = {0};
     for (size_t i = 0; i < all.count; i++) {
@@ -208,14 +205,16 @@ static void inject(struct sim_event *event)
                           sharded_draw(run, 1, 2 * fault->interval_us));
 }
 
-void shard_faults_strike(struct sharded *run)
+void shard_faults_strike(struct sharded *run, const struct shard_node *target)
 {
     static const enum simulation_fault kinds[] = {FAULT_POWER,     FAULT_KILL,  FAULT_PAUSE,
                                                   FAULT_PARTITION, FAULT_RESET, FAULT_STALL};
     const enum simulation_fault kind =
         kinds[sharded_draw(run, 0, sizeof kinds / sizeof kinds[0] - 1)];
     if (!run->simulation.healed && (run->simulation.result->faults & 1u << kind) != 0) {
-        run->faults->aims_at_split = true;
+        const struct group *side = sharded_chance(run, 50) ? run->child : run->child->parent;
+        run->faults->target =
+            target != NULL ? target : &side->nodes[sharded_draw(run, 0, side->count - 1)];
         sim_world_schedule_in(run->simulation.world, &run->faults->kinds[kind].inject,
                               simulation_draw_wide(&run->simulation, 1, STRIKE_US_MAX));
     }

@@ -101,7 +101,9 @@ struct sharded {
     struct group *child; /* NULL: there has been none */
     uint64_t freeze_index;
     uint64_t freeze_term;
-    uint64_t release_ms; /* cluster time */
+    uint64_t release_ms;     /* cluster time */
+    uint64_t sendable_index; /* the last entry that the new servers may have */
+    uint64_t outcome_index;  /* the FREEZE for which a leader has last logged an outcome */
 
     struct assembler *assembler;
     struct splitter *splitter;
@@ -161,8 +163,8 @@ void shard_node_stop(struct shard_node *server);
 /* ---- faults.c ---- */
 
 void shard_faults_new(struct sharded *run);
-/* Makes the next fault come soon, and hit the two sides of the split. */
-void shard_faults_strike(struct sharded *run);
+/* Makes the next fault come soon, and hit this server, or with NULL any server of the split. */
+void shard_faults_strike(struct sharded *run, const struct shard_node *target);
 void shard_faults_heal(struct sharded *run);
 void shard_faults_free(struct sharded *run);
 
@@ -187,6 +189,8 @@ const char *splitter_problem(const struct sharded *run);
 
 /* Follows the splits in a server's state, whose records have changed. */
 void splits_observe(struct shard_node *server, const struct map *map);
+/* Checks the rules of a split after each turn of a server. */
+void splits_after_turn(struct shard_node *server);
 /* Whether a shard owns a slot now, or did before a split. */
 bool splits_has_owned(const struct sharded *run, unsigned shard, unsigned slot);
 

@@ -107,6 +107,7 @@ static void turn(void *context)
     if (node->shared.state != NODE_ENDED) {
         simulation->result->elections += !was_leader && view_is_leader(node);
         checks_after_turn(server);
+        splits_after_turn(server);
         if (node->shared.more_work) {
             sim_host_wake(server->host);
         }

@@ -5,7 +5,9 @@
  */
 #include "sim/shards/run.h"
 
+#include "base/amounts.h"
 #include "node/node.h"
+#include "peers/peers.h"
 #include "state/commands/shards/records.h"
 
 #include <stdlib.h>
@@ -26,7 +28,7 @@ bool splits_has_owned(const struct sharded *run, unsigned shard, unsigned slot)
 static void strike(struct sharded *run)
 {
     for (int i = 0; i < 2 && sharded_chance(run, STRIKE_PERCENT); i++) {
-        shard_faults_strike(run);
+        shard_faults_strike(run, NULL);
     }
 }
 
@@ -104,4 +106,72 @@ void splits_observe(struct shard_node *server, const struct map *map)
                         server->name);
     }
     free(directory);
+}
+
+/* ---- the rules of src/node/split/README.md ---- */
+
+static void check_parent(struct shard_node *server)
+{
+    struct sharded *run = server->group->run;
+    const struct kvapp_node *node = server->node;
+    const struct map *map = server->is_witness ? NULL : view_map(node);
+    if (map == NULL || map->shard.phase == SPLIT_NONE) {
+        return;
+    }
+    const uint64_t index = map->shard.phase == SPLIT_COPYING ? view_of(node).applied_index
+                                                             : shard_stored_split(map).index;
+    run->sendable_index = larger(run->sendable_index, index);
+    for (size_t i = 0; i < node->peers->outbound_count; i++) {
+        const struct snapshot_send *transfer = &node->peers->snapshot_sends[i];
+        const struct raft_member *member = node_member(&node->core, transfer->outbound.id);
+        if (member != NULL && member->child == run->child->shard &&
+            transfer->state == SNAPSHOT_SEND_CONNECTING &&
+            snapshot_send_index(transfer) > run->sendable_index) {
+            simulation_fail(&run->simulation, "split", "%s offers a snapshot from after FREEZE",
+                            server->name);
+        }
+    }
+    if (map->shard.phase == SPLIT_FROZEN && view_is_leader(node) &&
+        raft_last_index(node->core.raft) > index && index > run->outcome_index) {
+        run->outcome_index = index;
+        if (sharded_chance(run, STRIKE_PERCENT)) {
+            shard_faults_strike(run, server);
+        }
+    }
+}
+
+static void check_new_server(const struct shard_node *server)
+{
+    struct sharded *run = server->group->run;
+    const struct raft *raft = server->node->core.raft;
+    if (raft_last_index(raft) <= run->sendable_index) {
+        return;
+    }
+    if (run->count == run->child->shard || new_servers_include_self(server->node)) {
+        simulation_fail(&run->simulation, "split",
+                        "%s has an entry that its parent has not applied, or that follows FREEZE",
+                        server->name);
+    }
+    const struct group *parent = run->child->parent;
+    for (size_t i = 0; i < parent->count; i++) {
+        const struct kvapp_node *other = parent->nodes[i].node;
+        if (other != NULL && other->core.raft != NULL &&
+            raft_term(other->core.raft) >= raft_term(raft)) {
+            simulation_fail(&run->simulation, "split", "%s shares its terms with %s", server->name,
+                            parent->nodes[i].name);
+        }
+    }
+}
+
+void splits_after_turn(struct shard_node *server)
+{
+    const struct sharded *run = server->group->run;
+    if (!splitter_is_busy(run) || server->node->core.raft == NULL) {
+        return;
+    }
+    if (server->group == run->child) {
+        check_new_server(server);
+    } else if (server->group == run->child->parent) {
+        check_parent(server);
+    }
 }

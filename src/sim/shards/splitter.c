@@ -189,7 +189,7 @@ static bool begin_attempt(struct splitter *splitter)
     if (!splitter->is_busy) {
         splitter->is_busy = true;
         run->child = group_add(run, run->count, run->current[sharded_draw(run, 0, run->count - 1)]);
-        run->freeze_index = 0;
+        run->freeze_index = run->sendable_index = run->outcome_index = 0;
     }
     char lists[SIMULATED_SHARDS_MAX * LIST_SIZE];
     groups_list(run, lists);
