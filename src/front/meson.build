@@ -155,6 +155,7 @@ front_redis_lib = static_library(
     'redis/server/parameters.c',
     'redis/shards/cmd_cluster.c',
     'redis/shards/routing.c',
+    'redis/shards/search_routing.c',
     'redis/shards/topology.c',
     include_directories: inc,
     dependencies: [base, store, front, peers, shards, node, storage, kv, protocol, redis, scripts, io,

@@ -30,6 +30,7 @@ protocol_lib = static_library(
     'peer/pubsub.c',
     'peer/quarantine.c',
     'peer/report.c',
+    'peer/shard_search.c',
     'peer/shards.c',
     'peer/waits.c',
     'resp/resp_client.c',

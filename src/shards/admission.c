@@ -51,7 +51,8 @@ static bool admit_unassembled(const struct shards *shards, const struct command 
     const bool asks_for_directory = command->operation == OPERATION_READ_CALL &&
                                     command->number == SHARDS_NUMBER &&
                                     command->arguments.size == 0;
-    if (!asks_for_directory && command_shard(command, owners) == SHARD_ANY) {
+    if (!asks_for_directory && !command_uses_indexes(command) &&
+        command_shard(command, owners) == SHARD_ANY) {
         return true;
     }
     if (shards->is_obstacle_brief) { /* After KV_ERR_NO_LEADER, a client tries another member. */
@@ -88,7 +89,7 @@ bool shards_admit(const struct shards *shards, const struct command *command, un
         return true;
     }
     return redirect(shards, shard,
-                    command_changes_shared_items(command) ? "users and settings change at"
+                    command_changes_shared_items(command) ? "users, settings and indexes change at"
                     : command->database != 0              ? "databases 1 to 15 are in"
                                                           : "the key belongs to",
                     ret_refusal);

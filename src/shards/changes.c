@@ -1,6 +1,6 @@
 /*
- * Changes of the users and settings. Shard 0 executes them, and the client's server then waits
- * until every shard reports the new version.
+ * Changes of the users, settings and search indexes. Shard 0 executes them, and the client's server
+ * then waits until every shard reports the new version.
  *
  *     at shard 0       EXECUTING ──► APPLYING ──► SPREADING ──► the reply
  *     at another one   RELAYED ─────────────────►─┘
@@ -162,7 +162,7 @@ int changes_take_relay(struct link *link, struct slice payload)
     change->tag = relay.tag;
     if (server->shared.obstacle != NULL || !view_is_serving(server->host.node)) {
         fail_change(server, change, KV_ERR_BUSY,
-                    "shard 0 is not ready to change users or settings");
+                    "shard 0 is not ready to change users, settings or indexes");
     } else if (relay.users_version != server->users.complete) {
         /* The user may have lost the permission. The leader checks this server in turn. */
         fail_change(server, change, KV_ERR_BUSY,
@@ -182,7 +182,8 @@ static void relay(struct shard_server *server, struct change *change, struct sli
     struct link *link = server->dialers[0].link;
     if (link == NULL || !link->has_status || link->status.leader == 0) {
         fail_change(server, change, KV_ERR_BUSY,
-                    "users and settings change at shard 0, which is unreachable or has no leader");
+                    "users, settings and indexes change at shard 0, which is unreachable or has no "
+                    "leader");
         return;
     }
     const struct shard_relay message = {change->number, server->users.complete,
@@ -349,7 +350,9 @@ void shards_submit_own(struct shards *shards, struct request request, const stru
 
 bool shards_are_drained(const struct shards *shards)
 {
-    return list_empty(&server_of(shards)->changes);
+    const struct shard_server *server = server_of(shards);
+    return list_empty(&server->changes) && list_empty(&server->searches.queries) &&
+           list_empty(&server->searches.parts);
 }
 
 void shards_stop(struct shards *shards)
@@ -359,6 +362,8 @@ void shards_stop(struct shards *shards)
         fail_change(server, CONTAINER_OF(at, struct change, at), KV_ERR_OUTCOME_UNKNOWN,
                     "the server stopped before all shards had the change");
     }
+    queries_stop(server);
+    query_parts_stop(server);
 }
 
 void changes_init(struct shard_server *server)

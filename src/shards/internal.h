@@ -6,6 +6,7 @@
 #include "io/send_buffer.h"
 #include "node/interface/view.h"
 #include "protocol/native/frame_reader.h"
+#include "shards/search.h"
 #include "shards/shards.h"
 #include "state/commands/shards/records.h"
 
@@ -89,6 +90,8 @@ struct shard_server {
     struct shard_status status; /* the last one that was sent */
     uint64_t status_ms;
     struct users_lag users_lags[SHARDS_MAX];
+
+    struct shard_searches searches;
 
     struct user_copy copy;
     struct caller changes_caller;

@@ -67,6 +67,10 @@ int links_take_frame(struct link *link, const struct frame *frame)
         return changes_take_relay(link, frame->payload);
     case FRAME_SHARD_RELAY_RESULT:
         return changes_take_result(link, frame->payload);
+    case FRAME_SHARD_QUERY:
+        return query_parts_take_query(link, frame->payload);
+    case FRAME_SHARD_QUERY_RESULT:
+        return queries_take_result(link, frame->payload);
     case FRAME_PUBLICATION:
         return host->on_publication(host->node, link->number, frame->payload);
     default:

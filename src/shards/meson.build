@@ -6,6 +6,8 @@ shards_lib = static_library(
     'link.c',
     'links.c',
     'overview.c',
+    'queries.c',
+    'query_parts.c',
     'shards.c',
     'status.c',
     'user_copy.c',

@@ -16,6 +16,8 @@ struct shards *shards_new(const struct shards_host *host)
     directory_init(server);
     user_copy_init(server);
     changes_init(server);
+    queries_init(server);
+    query_parts_init(server);
     return &server->shared;
 }
 
@@ -26,6 +28,8 @@ void shards_free(struct shards *shards)
     caller_done(&server->directory_caller);
     caller_done(&server->copy.caller);
     caller_done(&server->changes_caller);
+    caller_done(&server->searches.merge_caller);
+    caller_done(&server->searches.part_caller);
     free(shards->directory);
     free(server);
 }
@@ -72,6 +76,8 @@ void shards_step(struct shards *shards)
         look(server);
     }
     changes_step(server);
+    query_parts_step(server);
+    queries_step(server);
 }
 
 void shards_flush(struct shards *shards)

@@ -55,14 +55,14 @@ uint64_t shards_next_us(const struct shards *shards);
 /* Takes over a connection to the peer port, whose first frame was a FRAME_SHARD_HELLO. */
 void shards_accept(struct shards *shards, struct io_stream *stream, struct slice hello);
 
-/* Whether no client waits for a change of the users. shards_stop ends such requests. */
+/* Whether no client waits for a search or a change of the users. shards_stop ends such requests. */
 bool shards_are_drained(const struct shards *shards);
 void shards_stop(struct shards *shards);
 /* Starts to close all links. */
 void shards_close(struct shards *shards);
 bool shards_are_closed(const struct shards *shards);
 
-/* ---- requests: admission.c, changes.c ---- */
+/* ---- requests: admission.c, changes.c, queries.c ---- */
 
 enum { SHARD_SENTENCE_SIZE = 512 };
 
@@ -88,6 +88,10 @@ void shards_submit_change(struct shards *shards, const struct request *request,
  * the change. It also works in a cluster without shards. */
 void shards_submit_own(struct shards *shards, struct request request,
                        const struct command *command);
+
+/* As submit_anywhere, for a client's search that needs all shards: command_searches_all_shards. */
+void shards_submit_search(struct shards *shards, const struct request *request,
+                          struct slice command);
 
 /* ---- the other shards: status.c, links.c ---- */
 

@@ -1,16 +1,46 @@
-/* Reads any bytes as a directory of shards, and as a page of shared items. A directory that is
- * accepted means the same after it was encoded again. */
+/* Reads any bytes as a directory of shards, a page of shared items, and a shard's part of a search.
+ * A directory that is accepted means the same after it was encoded again. */
 #include "base/assert.h"
 #include "command/shard_directory.h"
 #include "state/commands/shards/shared_items.h"
+#include "state/search/aggregate/datum.h"
+#include "state/search/shards/part.h"
 
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+/* The bytes are the body, since a fuzzer would rarely produce a whole header. */
+static void read_search_part(struct slice body)
+{
+    static const uint8_t slots[PART_SLOTS_SIZE];
+    struct search_parts parts = {.count = 2};
+    struct buf bytes = {0};
+    (void)search_part_decode(body, &parts.at[0]);
+    (void)buf_extend(&bytes, PART_HEADER_SIZE);
+    buf_append_slice(&bytes, body);
+    search_part_set_header(&(struct search_part){.has_statistics = true, .slots = slots}, &bytes);
+    if (search_part_decode(buf_slice(&bytes), &parts.at[0])) {
+        struct buf sum = {0};
+        parts.at[1] = parts.at[0];
+        CHECK(search_parts_add_statistics(&parts, body.size, &sum));
+        CHECK(statistics_size_is_valid(sum.size));
+        buf_done(&sum);
+    }
+    buf_done(&bytes);
+    struct reader hits = reader_of(body);
+    for (struct shard_hit hit; hits.left > 0 && part_read_hit(&hits, &hit);) {
+        struct reader payload = reader_of(hit.payload);
+        for (struct datum datum; payload.left > 0 && datum_read(&payload, &datum);) {
+            (void)datum_compare(&datum, &datum);
+        }
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     (void)shared_items_page_is_valid(slice_of(NULL, 0), slice_of(data, size));
+    read_search_part(slice_of(data, size));
     struct shard_directory *directory = shard_directory_decode(slice_of(data, size));
     if (directory == NULL) {
         return 0;

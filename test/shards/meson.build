@@ -7,6 +7,8 @@ foreach file : [
     'test_init.py',
     'test_migration.py',
     'test_routing.py',
+    'test_search.py',
+    'test_search_results.py',
     'test_shell.py',
     'test_supervisor.py',
     'test_transfer.py',

@@ -49,10 +49,14 @@ def routes_explain_what_is_not_in_the_shard(env: Environment) -> None:
                 (f"value?key={shards.key_of(1)}", 404, "this key does not exist"),
                 (f"value?key={shards.key_of(0)}", 421, "this key belongs to shard 0"),
                 ("keys?db=3", 421, "this keyspace belongs to shard 0"),
-                ("keys?db=etcd", 421, "this keyspace belongs to shard 0"),
-                ("indexes", 400, "search does not work with shards")]:
+                ("keys?db=etcd", 421, "this keyspace belongs to shard 0")]:
             response = console.request("/browse/" + path)
             expect_equal((response.status, response.body.decode().strip()), (status, sentence))
+        shards.ask(0, "FT.CREATE", "books", "SCHEMA", "a", "TAG")
+        for number in 0, 1:
+            shards.ask(number, "HSET", shards.key_of(number), "a", 1)
+        response = console.request("/browse/search?index=books")
+        expect(b'"total":2' in response.body, "the search misses a shard", response)
         login = f"session={console.session}&shard=0"
         response = console.request("/browse/keys", changed={"Kvapp-Login": login})
         expect(response.status == 421 and b"another shard" in response.body, "a refusal", response)
@@ -126,7 +130,7 @@ def chromium_switches_between_shards_and_edits_their_keys(env: Environment) -> N
         browser.press(*f"GET {shards.key_of(0)}", ENTER)
         page.wait("main", "The key belongs to shard 0")
         browser.open(f"{console.origin}/search.html")
-        page.wait("#indexes", "Search does not work with shards")
+        page.wait("#indexes", "FT.CREATE")
 
         shards.servers[0].kill()
         browser.open(console.origin)

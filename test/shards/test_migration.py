@@ -163,13 +163,16 @@ def check_names_search_indexes_and_a_shard_that_is_not_empty(env: Environment) -
     mock = MockSource(env, reply_to)
     port = mock.url.rsplit(":", 1)[1].encode()
     migrate(env, shards, mock.url, "--check").expect_exit(
-        1, "Problem: the index books", "search does not work with shards")
+        1, "Problem: the index books", "Create it in kvapp")
+    expect_equal(shards.ask(1, "FT.CREATE", "books", "SCHEMA", "a", "TAG"), b"OK")
+    migrate(env, shards, mock.url, "--check").expect_exit(0)
     shards.ask(1, "SET", KEYS[1], "precious")
     for mode in ["--check"], []:
         migrate(env, shards, primaries[0].url, *mode).expect_exit(1, "shard 1 is not empty")
     expect_equal(shards.ask(0, "KV.FOLLOWING"), [], "the links of shard 0")
     migrate(env, shards, primaries[0].url, "--replace").wait_for("caught up", 2)
     expect_same(primaries, shards)
+    expect_equal(shards.ask(1, "FT._LIST"), [b"books"])
 
 
 @case(timeout=120)

@@ -142,7 +142,6 @@ def what_cannot_be_sharded_stays_in_the_first_shard_or_says_why_not(env: Environ
     expect_error(shards.ask(1, "COPY", foreign, foreign, "DB", 1), b"ERR", b"shard 0")
     with shards.connect(0) as connection:
         expect_error(connection.ask("SWAPDB", 0, 1), b"ERR", b"shards")
-        expect_error(connection.ask("FT.CREATE", "i", "SCHEMA", "f", "TEXT"), b"ERR", b"shards")
         expect_error(connection.ask("SENTINEL", "MASTERS"), b"ERR", b"shards")
         connection.pipeline([("RPUSH", own, "a", "b"), ("SET", f"{{{own}}}a", 2),
                              ("SET", f"{{{own}}}b", 1)])

@@ -69,14 +69,19 @@ def a_large_value_is_assembled_in_the_slot_of_its_key(env: Environment) -> None:
 
 
 @case(timeout=120)
-def an_import_leaves_out_search_indexes_with_the_reason(env: Environment) -> None:
+def search_indexes_are_imported_and_exported_once(env: Environment) -> None:
     plain, shards = env.cluster(size=1), Shards(env, 2).start()
     with resp.Connection(plain.wait_settled().client_address) as connection:
         connection.pipeline([("FT.CREATE", "books", "SCHEMA", "a", "TAG"), ("HSET", "b", "a", 1)])
     file = env.run("export", "--cluster", plain.text, "-").stdout
-    output = tool(env, 1, "import", "--cluster", shards.text, "-", stdin=file)
-    expect("search does not work with shards" in output, "no reason", output)
-    expect_equal(shards.ask_owner("HGET", "b", "a"), b"1")
+    tool(env, 0, "import", "--cluster", shards.text, "-", stdin=file)
+    expect_equal(shards.ask(1, "FT.SEARCH", "books", "@a:{1}"), [1, b"b", [b"a", b"1"]])
+    expect_equal(env.run("export", "--cluster", shards.text, "-").stdout.count(b"kvapp-index"), 1)
+    shards.ask(0, "FLUSHALL")
+    shards.ask(1, "FLUSHALL")
+    output = tool(env, 1, "import", "--cluster", shards.text, "--shard", "1", "-",
+                  stdin=env.run("export", "--cluster", shards.text, "-").stdout)
+    expect("omit --shard" in output, "no reason", output)
 
 
 @case(timeout=120)

@@ -13,7 +13,7 @@ from timeline import Setup
 STEPS = 3
 SHARDS = (0,) * 8 + (2, 3)
 DELAYS_S = (0, 0, 0.2, 0.5, 2)
-NOT_WITH_SHARDS = {"documents": "a shard refuses FT.CREATE"}
+NOT_WITH_SHARDS = {"documents": "its actions search in transactions, which shards refuse"}
 ONLY_WITH_SHARDS = {"process_crash": "only the service of several shards restarts its servers"}
 
 

@@ -18,6 +18,7 @@
 #include "state/commands/call.h"
 #include "state/commands/check.h"
 #include "state/commands/shards/scope.h"
+#include "state/commands/shards/search_parts.h"
 #include "state/redis/key_rules.h"
 
 #include <stdio.h>
@@ -274,6 +275,8 @@ static void submit(struct client_connection *connection, const struct request *r
         } else { /* If it were queued, an election could let it skip the other shards. */
             request_fail(request, KV_ERR_NOT_LEADER, NULL);
         }
+    } else if (front->shards->is_sharded && command_searches_all_shards(command)) {
+        shards_submit_search(front->shards, request, bytes);
     } else if (request->is_traced && submit_has_route(request)) {
         submit_anywhere(*request, bytes); /* Any server shows the way of a request. */
     } else {

@@ -9,6 +9,7 @@ extern const struct redis_feature pause_feature;
 extern const struct redis_feature debug_feature;
 extern const struct redis_feature cluster_config_feature;
 extern const struct redis_feature shard_routing_feature;
+extern const struct redis_feature shard_search_feature;
 extern const struct redis_feature client_limits_feature;
 extern const struct redis_feature sentinel_feature;
 extern const struct redis_feature tracking_feature;
@@ -33,6 +34,7 @@ const struct redis_feature *const redis_features[FEATURES_MAX + 1] = {
     &debug_feature,          /* DEBUG SLEEP, and the DEBUG commands that are scripts */
     &cluster_config_feature, /* the CONFIG SET that is a write */
     &shard_routing_feature,  /* MOVED and CROSSSLOT */
+    &shard_search_feature,   /* searches and indexes, with shards */
     &client_limits_feature,  /* closes idle and large connections */
     &sentinel_feature,       /* tells of a new leader */
     &tracking_feature,       /* CLIENT TRACKING */

@@ -23,6 +23,7 @@
 #include "state/commands/check.h"
 #include "state/commands/executor/continuation.h"
 #include "state/commands/shards/scope.h"
+#include "state/commands/shards/search_parts.h"
 #include "state/scripts/script.h"
 
 STATIC_CHECK((int)FORWARDED_MAX >= (int)CLIENTS_MAX, "each client forwards one batch at a time");
@@ -170,6 +171,13 @@ static bool changes_all_shards(const struct front *front, struct slice bytes)
            command_changes_shared_items(&command);
 }
 
+static bool searches_all_shards(const struct front *front, struct slice bytes)
+{
+    struct command command;
+    return front->shards->is_sharded && command_decode(bytes, &command) == 0 &&
+           command_searches_all_shards(&command);
+}
+
 /* Submits the batch's command, or what stands for it, or forwards that to the leader. */
 static void send_command(struct client_connection *connection, struct slice command)
 {
@@ -211,6 +219,8 @@ static void send_command(struct client_connection *connection, struct slice comm
     accept_request(connection, &request);
     if (request.waits_until_applied && changes_all_shards(front, command)) {
         shards_submit_change(front->shards, &request, command, connection->user);
+    } else if (searches_all_shards(front, command)) {
+        shards_submit_search(front->shards, &request, command);
     } else {
         submit_anywhere(request, command);
     }

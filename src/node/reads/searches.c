@@ -137,6 +137,7 @@ static void start(struct kvapp_node *node, struct search_task *search,
     kv_limit_scratch(search->fork, (REPLY_COPIES - 1) * larger(search->room, 1));
     kv_limit_time(search->fork, node->options.command_time_limit_ms);
     hold_begin(&search->hold, engine, kv_map(node_kv(node)), command, &search->task.pauser);
+    search->hold.parts = request->search_parts;
     struct store *store = kv_store(search->fork);
     store->search = engine;
     store->hold = &search->hold;

@@ -22,6 +22,7 @@
 struct admin_response;
 struct caller;
 struct kvapp_node;
+struct search_parts;
 
 enum { REQUEST_COST = 128 /* bytes that each request counts for, besides its command */ };
 
@@ -48,7 +49,9 @@ struct request {
     struct buf *prepared; /* the reply of a script, which is known before its entry is committed;
                              NULL: no script */
     struct timeline *timeline; /* for request_note; NULL: the caller has none */
-    uint32_t size;             /* size of the command in bytes */
+    /* What a SEARCH_MERGE reads, until the request ends; otherwise NULL. */
+    const struct search_parts *search_parts;
+    uint32_t size; /* size of the command in bytes */
     enum kvapp_reads reads;
     enum read_place read_place;
     bool is_read;

@@ -103,6 +103,9 @@ enum frame_type {
     FRAME_SHARD_RELAY = 64,
     FRAME_SHARD_RELAY_RESULT = 65,
     FRAME_INTRODUCTION = 66, /* Between servers: protocol/peer/peer.h. */
+    /* Between shards: protocol/peer/shard_search.h. */
+    FRAME_SHARD_QUERY = 70,
+    FRAME_SHARD_QUERY_RESULT = 71,
 };
 
 struct frame {

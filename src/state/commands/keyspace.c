@@ -57,7 +57,8 @@ void keyspace_clear(struct store *store, const struct command *command, struct r
         map_select(&store->map, i);
         reply->count += map_flush(&store->map);
     }
-    if (first == 0 && store->map.database_count > INDEXES_DATABASE) {
+    /* A shard flushes only its own keys, so it keeps the indexes that it shares with the others. */
+    if (first == 0 && store->map.database_count > INDEXES_DATABASE && !store->map.shard.is_set) {
         map_select(&store->map, INDEXES_DATABASE); /* As in Redis, the indexes are dropped too. */
         (void)map_clear(&store->map);
     }

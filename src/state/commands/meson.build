@@ -50,5 +50,6 @@ commands_sources = commands_row_sources + files(
     'shards/ownership.c',
     'shards/records.c',
     'shards/scope.c',
+    'shards/search_parts.c',
     'shards/shared_items.c',
 )

@@ -2,6 +2,7 @@
 
 #include "base/mutation.h"
 #include "state/commands/functions.h"
+#include "state/commands/shards/search_parts.h"
 #include "state/commands/store.h"
 #include "state/redis/request_slots.h"
 
@@ -24,6 +25,10 @@ const char *script_slots_check(struct script_slots *slots, const struct map *map
 {
     if ((row->flags & ROW_CHANGES_SETTINGS) != 0) {
         return "with shards, a script cannot change settings";
+    }
+    if (row_changes_catalog(row) || call_searches_all_shards(row->number)) {
+        return "with shards, a script cannot search or change an index: send the command on its "
+               "own";
     }
     struct request_slots used;
     request_slots_begin(&used, row, request, database);

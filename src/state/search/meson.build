@@ -13,5 +13,6 @@ subdir('execution')
 subdir('index')
 subdir('query')
 subdir('results')
+subdir('shards')
 subdir('vector')
 search_sources += search_row_sources

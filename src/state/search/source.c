@@ -24,7 +24,10 @@ bool source_open(struct source *source, enum value_type type, struct slice key)
 {
     const struct map *map = &source->matcher.store->map;
     const struct item *item = map_find_stored(map, 0, key, &source->item);
-    if (item == NULL || map_is_expired(map, item) || (item->type & ITEM_TYPE) != type) {
+    /* Unlike map_is_expired, this accepts the keys of another shard, so that the contents of an
+     * index do not depend on when it has read them: shards/foreign_documents.h. */
+    if (item == NULL || (item->facts.expires_ms != 0 && map_is_past(map, item->facts.expires_ms)) ||
+        (item->type & ITEM_TYPE) != type) {
         return false;
     }
     source->key = item->key;

@@ -1,7 +1,7 @@
 #include "tools/transfer/import_indexes.h"
 
+#include "client/client.h"
 #include "command/reply_value.h"
-#include "tools/transfer/import_shards.h"
 
 #include <stdio.h>
 
@@ -84,10 +84,14 @@ static enum import_result import_synonyms(struct import_keys *keys, struct slice
     return import_call(keys, "ft._synreplace", arguments, &reply);
 }
 
-static enum import_result define(struct import_keys *keys, const void *context)
+enum import_result import_index(struct import_keys *keys, const struct index_command *command)
 {
-    const struct index_command *command = context;
     const struct slice arguments = without_verb(command);
+    if (keys->client->addressed > 1) {
+        (void)snprintf(keys->refusal, sizeof keys->refusal,
+                       "indexes change at shard 0, for all shards: omit --shard");
+        return IMPORT_REFUSED;
+    }
     if (index_command_is_alias(command)) {
         return create(keys, keys->replaces ? "ft.aliasupdate" : "ft.aliasadd", arguments);
     }
@@ -102,10 +106,4 @@ static enum import_result define(struct import_keys *keys, const void *context)
     }
     const enum import_result result = create(keys, "ft.create", arguments);
     return result == IMPORT_EXISTS && keys->replaces ? replace(keys, arguments) : result;
-}
-
-/* A shard refuses the index, and gives the reason. */
-enum import_result import_index(struct import_keys *keys, const struct index_command *command)
-{
-    return import_in_each_shard(keys, define, command);
 }

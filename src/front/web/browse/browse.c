@@ -195,7 +195,11 @@ static enum route_step submit_call(struct browse *browse)
     browse->deadline_us = request.started_us + CALL_PATIENCE_US;
     (void)wait_until(browse, browse->deadline_us); /* The result may come immediately. */
     connection_accept(connection, &request);
-    submit_anywhere(request, buf_slice(&call->command));
+    if (connection->front->shards->is_sharded) {
+        shards_submit_search(connection->front->shards, &request, buf_slice(&call->command));
+    } else {
+        submit_anywhere(request, buf_slice(&call->command));
+    }
     node_wake(connection->front->node);
     return ROUTE_AGAIN;
 }
@@ -305,8 +309,6 @@ static bool is_in_shard(const struct route *route, struct query *query)
     }
     if (shards->obstacle != NULL) {
         reply_fail(query, 503, shards->obstacle);
-    } else if (route->reads_indexes) {
-        reply_fail(query, 400, "search does not work with shards");
     } else if (shards->number != 0 && (query->viewer.is_etcd || query->viewer.database != 0)) {
         reply_fail(query, 421, "this keyspace belongs to shard 0");
     }

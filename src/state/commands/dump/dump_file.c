@@ -173,10 +173,11 @@ static bool put_database(struct dump_file *file, unsigned number)
 bool dump_file_write(struct dump_file *file)
 {
     const uint64_t databases = file->omits_keys ? 0 : least(file->map->database_count, DATABASES);
-    if (file->bytes == 0) {
+    const bool is_first_map = file->bytes == 0; /* All shards have the same indexes. */
+    if (is_first_map) {
         put_header(file);
     }
-    bool is_written = file->omits_keys || put_indexes(file);
+    bool is_written = file->omits_keys || !is_first_map || put_indexes(file);
     if (!file->omits_functions) {
         put_functions(file);
     }

@@ -4,9 +4,13 @@
 #include "command/command_iterator.h"
 #include "state/commands/admin/trust.h"
 #include "state/commands/shards/records.h"
+#include "state/commands/shards/search_parts.h"
 
 static bool changes_shared(const struct command *command)
 {
+    if (command->operation == OPERATION_CALL && row_changes_catalog(call_row(command->number))) {
+        return true;
+    }
     if (command->operation != OPERATION_CALL || command->number == SHARD_NUMBER ||
         (call_row(command->number)->flags & (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS)) == 0) {
         return false;
@@ -23,6 +27,22 @@ bool command_changes_shared_items(const struct command *command)
     struct command_iterator commands = command_iterator_of(command);
     for (struct command one; command_next(&commands, &one);) {
         if (changes_shared(&one)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool uses_indexes(const struct command_row *row)
+{
+    return row_is_of_catalog(row) || (row->traits & READS_INDEX) != 0;
+}
+
+bool command_uses_indexes(const struct command *command)
+{
+    struct command_iterator commands = command_iterator_of(command);
+    for (struct command one; command_next(&commands, &one);) {
+        if (uses_indexes(command_row(&one))) {
             return true;
         }
     }
@@ -72,7 +92,7 @@ static bool covers_shard(const struct command *command)
         return command->operation == OPERATION_OUTCOME ||
                (row->traits & (IS_OF_SESSION | CHANGES_UPLOAD | RUNS_UPLOAD)) == 0;
     }
-    return row->number != SHARDS_NUMBER && (row->flags & ROW_ADMIN) == 0;
+    return row->number != SHARDS_NUMBER && (row->flags & ROW_ADMIN) == 0 && !uses_indexes(row);
 }
 
 int command_shard(const struct command *command, const uint8_t *owners)

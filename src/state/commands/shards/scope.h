@@ -21,6 +21,9 @@ bool command_slots_next(struct command_slots *slots, unsigned *ret_slot); /* fal
 /* Whether a command, or one in its batch, changes what all shards share: shared_items.h. */
 bool command_changes_shared_items(const struct command *command);
 
+/* Whether it, or one in its batch, is about search indexes, which every shard knows. */
+bool command_uses_indexes(const struct command *command);
+
 enum {
     SHARD_ANY = -1,     /* Every shard can execute it, with the same meaning. */
     SHARD_EACH = -2,    /* It needs no slot, and would cover only the shard that executes it. */

@@ -13,7 +13,7 @@
 
 enum { PAGE_SIZE = LIMIT(256 * 1024, 512) }; /* A page ends with the item that exceeds this. */
 
-enum kind { NOTIFY = 'n', SETTING = 's', TRUST = 't', USER = 'u' };
+enum kind { NOTIFY = 'n', SETTING = 's', TRUST = 't', USER = 'u', CATALOG = 'v' };
 
 struct shared_item {
     uint8_t kind;
@@ -23,7 +23,10 @@ struct shared_item {
 
 static unsigned database_of(uint8_t kind)
 {
-    return kind == SETTING ? SETTINGS_DATABASE : kind == TRUST ? TRUST_DATABASE : USERS_DATABASE;
+    return kind == SETTING ? SETTINGS_DATABASE
+           : kind == TRUST ? TRUST_DATABASE
+           : kind == USER  ? USERS_DATABASE
+                           : INDEXES_DATABASE;
 }
 
 static struct shared_item item_named(struct slice name)
@@ -46,7 +49,7 @@ static bool next_stored(const struct map *map, struct shared_item *at)
     if (at->kind < SETTING) {
         *at = (struct shared_item){.kind = SETTING};
     }
-    while (at->kind <= USER) {
+    while (at->kind <= CATALOG) {
         struct item room;
         const struct item *item = map_next_stored(map, database_of(at->kind), at->key, &room);
         if (item == NULL) {
@@ -88,6 +91,10 @@ void shared_items_put_page(const struct map *map, struct slice after, struct buf
             out->data[begin] = true;
             return;
         }
+        const size_t size = out->size - begin;
+        if (at.kind == CATALOG && size > 1 && size + at.value.size > SHARED_VALUE_SIZE_MAX) {
+            return; /* It needs a page of its own. */
+        }
         put_item(&at, out);
     }
 }
@@ -114,6 +121,8 @@ static bool is_valid(const struct shared_item *item)
     case USER:
         return item->key.size > 0 && item->key.size <= USER_NAME_SIZE_MAX &&
                !access_has_blanks(item->key) && item->value.size <= USER_RULES_SIZE_MAX;
+    case CATALOG:
+        return shared_catalog_item_is_valid(item->key, item->value);
     default:
         return false;
     }
@@ -222,7 +231,8 @@ void shared_items_update_version(struct map *map)
     }
     const struct users_version old = shard_users_version(map);
     const uint64_t digest = map_items_digest(map, USERS_DATABASE) + trust_digest(map) +
-                            map_items_digest(map, SETTINGS_DATABASE) + map->notify;
+                            map_items_digest(map, SETTINGS_DATABASE) +
+                            map_items_digest(map, INDEXES_DATABASE) + map->notify;
     if (digest != old.digest || old.complete < first) {
         const uint64_t next = larger(old.newest + 1, first);
         shard_store_users_version(

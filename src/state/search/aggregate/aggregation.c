@@ -2,6 +2,7 @@
 #include "state/search/aggregate/aggregation.h"
 
 #include "state/search/aggregate/step.h"
+#include "state/search/shards/merge.h"
 
 #include <stdlib.h>
 
@@ -81,11 +82,11 @@ struct limit_step {
 
 static bool on_limit(struct row_step *step, struct aggregation *aggregation)
 {
-    (void)aggregation;
     struct limit_step *limit = CONTAINER_OF(step, struct limit_step, step);
     const uint64_t position = limit->seen++;
-    return position >= limit->planned->offset &&
-           position - limit->planned->offset < limit->planned->count;
+    /* Only the coordinator knows which rows of a shard come before the offset. */
+    return (position >= limit->planned->offset || aggregation->search->part != NULL) &&
+           position < limit->planned->offset + limit->planned->count;
 }
 
 static bool add_page_steps(struct aggregation *aggregation, const struct planned_step *planned)
@@ -96,6 +97,9 @@ static bool add_page_steps(struct aggregation *aggregation, const struct planned
     }
     *limit = (struct limit_step){.step.on_row = on_limit, .planned = planned};
     aggregation_add_step(aggregation, &limit->step);
+    if (aggregation->shard_end == NULL) {
+        aggregation->shard_end = aggregation->link;
+    }
     return true;
 }
 
@@ -162,21 +166,27 @@ bool aggregation_begin_rows(struct aggregation *aggregation)
     return aggregation->row != NULL;
 }
 
-static bool find_hits(struct aggregation *aggregation, const struct aggregate_plan *plan)
+static bool find_hits(struct aggregation *aggregation, const struct aggregate_plan *plan,
+                      uint64_t count)
 {
     const struct vector_clause *nearest = aggregation->query->nearest;
     const struct hit_order order = {.by = nearest != NULL ? BY_DISTANCE : BY_KEY,
                                     .vector = nearest};
+    if (aggregation->search->merge != NULL) {
+        return merge_hits(aggregation->search, aggregation->query, false, count);
+    }
     aggregation->is_unordered = nearest == NULL;
     return search_match(aggregation->search, aggregation->query, plan->options.shows_scores) &&
-           search_sort(aggregation->search, &order, count_needed_hits(plan));
+           search_sort(aggregation->search, &order, count);
 }
 
-static void run(struct aggregation *aggregation, const struct aggregate_plan *plan)
+bool aggregation_pass_hits(struct aggregation *aggregation, const struct aggregate_plan *plan,
+                           bool obeys_limit)
 {
     struct search *search = aggregation->search;
+    const uint64_t count = obeys_limit ? count_needed_hits(plan) : UINT64_MAX;
     bool continues = aggregation_begin_rows(aggregation) &&
-                     (plan->hybrid != NULL || find_hits(aggregation, plan));
+                     (plan->hybrid != NULL || find_hits(aggregation, plan, count));
     aggregation->total = search->total;
     for (size_t hit = 0; continues && hit < search->hit_count; hit++) {
         search_next_hit(search, hit);
@@ -185,8 +195,14 @@ static void run(struct aggregation *aggregation, const struct aggregate_plan *pl
     }
     search_end_hits(search);
     aggregation->is_unordered = false;
-    for (struct row_step *step = aggregation->steps; step != NULL; step = step->next) {
-        continues = step->on_yield != NULL && !aggregation_has_failed(aggregation);
+    return continues;
+}
+
+void aggregation_yield_rows(struct aggregation *aggregation, const struct row_step *end)
+{
+    struct search *search = aggregation->search;
+    for (struct row_step *step = aggregation->steps; step != end; step = step->next) {
+        bool continues = step->on_yield != NULL && !aggregation_has_failed(aggregation);
         while (continues) {
             search_next_hit(search, search->hit_count);
             continues =
@@ -228,9 +244,16 @@ bool aggregation_run(struct search *search, const struct query *query,
     aggregation.query = query;
     aggregation.hybrid = plan->hybrid;
     aggregation.form = plan->options.dialect >= 3 ? SOURCE_ALL : SOURCE_FIRST;
-    if (add_steps(&aggregation, plan)) {
+    const bool is_valid = add_steps(&aggregation, plan);
+    if (is_valid && search->part != NULL) {
+        shard_rows_send(&aggregation, plan);
+    } else if (is_valid) {
         result_step_add(&aggregation, result, plan->has_cursor ? UINT64_MAX : search->store->room);
-        run(&aggregation, plan);
+        if (search->merge != NULL) {
+            shard_rows_merge(&aggregation, plan);
+        } else if (aggregation_pass_hits(&aggregation, plan, true)) {
+            aggregation_yield_rows(&aggregation, NULL);
+        }
     }
     result->total = aggregation.total;
     return aggregation_done(&aggregation);

@@ -24,7 +24,8 @@ struct aggregate_result {
 };
 
 /* These fail as the functions of search.h do. The caller frees the result in either case. For
- * FT.HYBRID, search_fuse has found the hits, and `query` is the text query. */
+ * FT.HYBRID, search_fuse has found the hits, and `query` is the text query. A shard puts its part
+ * instead, and leaves the result empty. */
 bool aggregation_run(struct search *search, const struct query *query,
                      const struct aggregate_plan *plan, struct aggregate_result *result);
 

@@ -17,7 +17,8 @@ struct loader {
     const struct schema_field *field;
     const struct vector_clause *vector;
     enum hybrid_part part;
-    bool is_last; /* Only the result uses the value. */
+    bool is_last;    /* Only the result uses the value. */
+    size_t position; /* in the payload of a shard's hit */
     struct buf bytes;
 };
 
@@ -120,6 +121,29 @@ static void on_done(struct row_step *step)
 {
     property_done(&loader_of(step)->property);
     buf_done(&loader_of(step)->bytes);
+}
+
+static bool on_payload(struct row_step *step, struct aggregation *aggregation)
+{
+    const struct loader *loader = loader_of(step);
+    return shard_rows_load(aggregation, loader->position, &aggregation->row[loader->column]);
+}
+
+bool loader_reads_document(const struct row_step *step)
+{
+    return step->on_done == on_done && step->on_row != on_key && step->on_row != on_score &&
+           step->on_row != on_part_score;
+}
+
+size_t loader_column(struct row_step *loader)
+{
+    return loader_of(loader)->column;
+}
+
+void loader_use_payload(struct row_step *loader, size_t position)
+{
+    loader->on_row = on_payload;
+    loader_of(loader)->position = position;
 }
 
 static struct loader *add_loader(struct aggregation *aggregation, struct slice name,

@@ -110,7 +110,7 @@ uint8_t *datum_encode(const struct datum *datum, uint8_t *out)
     return datum->shown.size > 0 ? encode_bytes(datum->shown, out) : out;
 }
 
-struct datum datum_decode(struct reader *reader)
+static inline struct datum decode(struct reader *reader)
 {
     const uint8_t tag = reader_u8(reader);
     struct datum datum = {.kind = (enum datum_kind)(tag & ~HAS_SHOWN)};
@@ -122,6 +122,24 @@ struct datum datum_decode(struct reader *reader)
     if ((tag & HAS_SHOWN) != 0) {
         datum.shown = reader_sized(reader);
     }
+    return datum;
+}
+
+struct datum datum_decode(struct reader *reader)
+{
+    const struct datum datum = decode(reader);
     CHECK(!reader->failed);
     return datum;
+}
+
+bool datum_read(struct reader *reader, struct datum *ret_datum)
+{
+    *ret_datum = decode(reader);
+    bool is_valid = !reader->failed && ret_datum->kind <= DATUM_LIST;
+    struct reader elements = reader_of(ret_datum->bytes);
+    while (is_valid && ret_datum->kind == DATUM_LIST && elements.left > 0) {
+        is_valid = decode(&elements).kind < DATUM_LIST && !elements.failed;
+        pause_point(PAUSE_COMPARE);
+    }
+    return is_valid;
 }

@@ -69,6 +69,9 @@ size_t datum_encoded_size(const struct datum *datum);
 uint8_t *datum_encode(const struct datum *datum, uint8_t *out);
 struct datum datum_decode(struct reader *reader);
 
+/* The same for bytes from another server. Returns false if they are malformed. May pause. */
+bool datum_read(struct reader *reader, struct datum *ret_datum);
+
 /* Copies any number of bytes with pause points, and returns the end of the copy. */
 uint8_t *datum_copy_bytes(uint8_t *out, struct slice bytes);
 

@@ -3,6 +3,9 @@
 #include "state/search/aggregate/reducers.h"
 
 #include "base/hash.h"
+#include "state/search/shards/merge.h"
+
+#include <math.h>
 
 enum { WORK_LOOKUP = 200 };
 
@@ -10,6 +13,7 @@ struct row_group {
     struct hash_node node;
     struct row_group *next;
     struct slice keys; /* encoded */
+    size_t first_hit;
     struct reduction reductions[];
 };
 
@@ -60,6 +64,7 @@ static struct row_group *add_group(struct group_step *grouping, struct aggregati
     }
     uint8_t *at = (uint8_t *)group->reductions + reductions_size;
     group->keys = slice_of(at, size);
+    group->first_hit = aggregation->hit;
     for (size_t i = 0; i < grouping->key_count; i++) {
         at = datum_encode(&grouping->keys[i].value, at);
     }
@@ -220,6 +225,9 @@ bool group_step_add(struct aggregation *aggregation, const struct planned_step *
     grouping->step = (struct row_step){.on_row = on_row, .on_yield = on_yield, .on_done = on_done};
     grouping->link = &grouping->first;
     grouping->first_column = aggregation->column_count;
+    if (aggregation->shard_end == NULL) {
+        aggregation->shard_end = aggregation->link;
+    }
     aggregation_add_step(aggregation, &grouping->step);
     aggregation->first_column = aggregation->column_count;
     aggregation->is_grouped = true;
@@ -234,4 +242,59 @@ bool group_step_add(struct aggregation *aggregation, const struct planned_step *
         }
     }
     return true;
+}
+
+/* ---- shards ---- */
+
+bool group_step_can_combine(struct row_step *step)
+{
+    const struct group_step *grouping = CONTAINER_OF(step, struct group_step, step);
+    for (size_t i = 0; i < grouping->reducer_count; i++) {
+        if (!reducer_can_combine(&grouping->reducers[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The key of the first row gives a group its place among those of all shards. The payload has the
+ * group's keys, and then its reductions. */
+void group_step_send(struct row_step *step, struct aggregation *aggregation)
+{
+    const struct group_step *grouping = CONTAINER_OF(step, struct group_step, step);
+    struct search *search = aggregation->search;
+    bool continues = true;
+    for (const struct row_group *group = grouping->first; continues && group != NULL;
+         group = group->next) {
+        search_next_hit(search, search->hit_count);
+        const struct shard_hit hit = {
+            .key = search_hit_key(search, group->first_hit), .score = NAN, .distance = NAN};
+        const size_t mark = part_begin_hit(search, &hit);
+        for (struct reader keys = reader_of(group->keys); continues && keys.left > 0;) {
+            const struct datum key = datum_decode(&keys);
+            continues = part_append_datum(search, &key);
+        }
+        for (size_t i = 0; continues && i < grouping->reducer_count; i++) {
+            continues = reduction_send(&grouping->reducers[i], &group->reductions[i]);
+        }
+        continues = part_end_hit(search, mark);
+    }
+}
+
+bool group_step_combine(struct row_step *step, struct aggregation *aggregation,
+                        struct slice payload)
+{
+    struct group_step *grouping = CONTAINER_OF(step, struct group_step, step);
+    struct reader rest = reader_of(payload);
+    for (size_t i = 0; i < grouping->key_count; i++) {
+        if (!merge_take_datum(aggregation->search, &rest, &grouping->keys[i].value)) {
+            return false;
+        }
+    }
+    struct row_group *group = find_group(grouping, aggregation);
+    bool continues = group != NULL && search_spend(aggregation->search, WORK_LOOKUP);
+    for (size_t i = 0; continues && i < grouping->reducer_count; i++) {
+        continues = reduction_combine(&grouping->reducers[i], &group->reductions[i], &rest);
+    }
+    return continues;
 }

@@ -16,6 +16,7 @@ search_sources += files(
     'result_step.c',
     'row_queue.c',
     'row_stubs.c',
+    'shard_rows.c',
     'sort_step.c',
     'step.c',
     'string_functions.c',

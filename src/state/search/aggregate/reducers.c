@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/pause.h"
 #include "base/sorter.h"
+#include "state/search/shards/merge.h"
 
 #include <math.h>
 
@@ -442,4 +443,53 @@ void reduction_done(const struct reducer *reducer, struct reduction *reduction)
         buf_done(&slots_of(reduction)[i]);
     }
     buf_done(&reduction->kept);
+}
+
+/* ---- shards: a reduction travels as its count, its number, and a string with `kept` ---- */
+
+bool reducer_can_combine(const struct reducer *reducer)
+{
+    const struct reducer_function *function = reducer->function;
+    return function->add == add_to_sum || function->add == add_to_minimum ||
+           function->add == add_to_maximum || function->result == count_of;
+}
+
+bool reduction_send(const struct reducer *reducer, const struct reduction *reduction)
+{
+    struct search *search = reducer->aggregation->search;
+    const struct datum count = datum_number((double)reduction->count);
+    const struct datum number = datum_number(reduction->number);
+    const struct datum kept = datum_string(buf_slice(&reduction->kept));
+    return part_append_datum(search, &count) && part_append_datum(search, &number) &&
+           part_append_datum(search, &kept);
+}
+
+bool reduction_combine(struct reducer *reducer, struct reduction *reduction, struct reader *payload)
+{
+    struct search *search = reducer->aggregation->search;
+    struct datum count;
+    struct datum number;
+    struct datum kept;
+    if (!merge_take_datum(search, payload, &count) || !merge_take_datum(search, payload, &number) ||
+        !merge_take_datum(search, payload, &kept)) {
+        return false;
+    }
+    if (!(count.number >= 0 && count.number <= UINT32_MAX * 0x1p16)) {
+        return merge_fail_malformed(search);
+    }
+    if (reducer->function->add == add_distinct) {
+        struct datum value;
+        for (struct reader values = reader_of(kept.bytes); values.left > 0;) {
+            if (!merge_take_datum(search, &values, &value) ||
+                !add_value(reducer, reduction, value)) {
+                return false;
+            }
+        }
+    } else if (count.number > 0) {
+        /* The number of a maximum is already negated. */
+        (void)(reducer->function->add == add_to_sum ? add_to_sum
+                                                    : add_to_minimum)(reducer, reduction, &number);
+        reduction->count += (uint64_t)count.number - 1;
+    }
+    return search_spend(search, WORK_VALUE);
 }

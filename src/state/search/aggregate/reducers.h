@@ -45,4 +45,12 @@ struct datum reducer_result(struct reducer *reducer, const struct reduction *red
 
 void reduction_done(const struct reducer *reducer, struct reduction *reduction);
 
+/* Whether the result follows from the reductions of several shards, without their rows. */
+bool reducer_can_combine(const struct reducer *reducer);
+
+/* A shard appends such a reduction to its part, and the coordinator adds it to its own. */
+bool reduction_send(const struct reducer *reducer, const struct reduction *reduction);
+bool reduction_combine(struct reducer *reducer, struct reduction *reduction,
+                       struct reader *payload);
+
 #endif

@@ -94,7 +94,9 @@ static bool encode_row(struct result_step *result, struct aggregation *aggregati
             fits = put_field(result, aggregation->columns[i].name, &aggregation->row[i]);
         }
     }
-    if (fits && aggregation->loads_all && aggregation_open_hit(aggregation)) {
+    if (fits && aggregation->loads_all && search->merge != NULL) {
+        shard_rows_each_field(aggregation, on_field, result);
+    } else if (fits && aggregation->loads_all && aggregation_open_hit(aggregation)) {
         source_each_field(&search->source, search->schema, aggregation->form, on_field, result);
     }
     return !aggregation_has_failed(aggregation);

@@ -29,6 +29,13 @@ struct row_column {
     bool is_hidden;
 };
 
+/* How far the coordinator has read the payload of a hit. */
+struct merged_row {
+    size_t hit; /* plus 1; 0: none */
+    size_t position;
+    struct reader rest;
+};
+
 struct aggregation {
     struct search *search;
     const struct query *query;
@@ -46,6 +53,11 @@ struct aggregation {
     bool makes_stubs; /* The result needs no stored values any longer. */
     uint64_t total;
     uint64_t reserved; /* memory */
+
+    /* With shards: */
+    struct row_step **shard_end; /* the link to the first GROUPBY, or after the first LIMIT */
+    size_t merged_loader_count;
+    struct merged_row merged_row;
 
     /* The current row: */
     struct datum *row;
@@ -65,6 +77,14 @@ bool aggregation_begin_rows(struct aggregation *aggregation);
 
 /* Passes the current row through the steps from `step` on. The last one takes every row. */
 bool aggregation_pass_row(struct aggregation *aggregation, struct row_step *step);
+
+/* Begins the rows, finds the hits, and passes each through the steps. With `obeys_limit`, omits the
+ * hits that cannot reach the result. */
+bool aggregation_pass_hits(struct aggregation *aggregation, const struct aggregate_plan *plan,
+                           bool obeys_limit);
+
+/* Lets the steps before `end`, which may be NULL, pass on the rows that they have kept. */
+void aggregation_yield_rows(struct aggregation *aggregation, const struct row_step *end);
 
 /* Returns false if the aggregation has failed. */
 bool aggregation_done(struct aggregation *aggregation);
@@ -115,6 +135,13 @@ void column_load_last(struct aggregation *aggregation, size_t column);
 /* Frees the loader of a column whose stored value is not needed. */
 void column_drop_loader(struct aggregation *aggregation, size_t column);
 
+/* Whether the step is a loader whose value only the shard of the document knows. */
+bool loader_reads_document(const struct row_step *step);
+size_t loader_column(struct row_step *loader);
+
+/* Makes such a loader take the datum at this position of the hit's payload. */
+void loader_use_payload(struct row_step *loader, size_t position);
+
 /* Adds the columns for vector distances and the score. */
 bool columns_add_of_query(struct aggregation *aggregation, bool adds_scores);
 bool columns_add_of_hybrid(struct aggregation *aggregation, const struct planned_step *steps);
@@ -132,6 +159,26 @@ bool sort_step_add(struct aggregation *aggregation, const struct planned_step *p
 /* Fails with KV_ERR_REPLY_TOO_LARGE when the rows have more than `size_max` bytes. */
 void result_step_add(struct aggregation *aggregation, struct aggregate_result *result,
                      uint64_t size_max);
+
+/* A shard sends each of its groups as a hit, and the coordinator adds the payload to its own. */
+bool group_step_can_combine(struct row_step *step);
+void group_step_send(struct row_step *step, struct aggregation *aggregation);
+bool group_step_combine(struct row_step *step, struct aggregation *aggregation,
+                        struct slice payload);
+
+/* ---- shard_rows.c ---- */
+
+/* These run the pipeline for a shard's part, and for the merge. Only the latter has a result. */
+void shard_rows_send(struct aggregation *aggregation, const struct aggregate_plan *plan);
+void shard_rows_merge(struct aggregation *aggregation, const struct aggregate_plan *plan);
+
+/* These read the payload of the current hit: a loader's value, or the fields for LOAD *. */
+bool shard_rows_load(struct aggregation *aggregation, size_t position, struct datum *ret_datum);
+void shard_rows_each_field(struct aggregation *aggregation, source_field_function *on_merged_field,
+                           void *context);
+
+bool part_append_datum(struct search *search, const struct datum *datum);
+bool merge_take_datum(struct search *search, struct reader *payload, struct datum *ret_datum);
 
 /* ---- row_stubs.c ---- */
 

@@ -152,10 +152,12 @@ void answer_aggregate(struct search *search, struct reader *arguments)
     struct aggregate_result result = {0};
     if (aggregate_plan_parse(&plan, *arguments, &search->error) &&
         search_parse(search, &query, text, &plan.options)) {
-        result.whole_count = plan.cursor_count;
+        /* A stub refers to a key of this server. */
+        result.whole_count = search->merge == NULL ? plan.cursor_count : 0;
         result.whole_memory =
             plan.has_cursor ? cursors_copy_room(search->store->search->cursors) : 0;
-        const bool has_rows = aggregation_run(search, &query, &plan, &result);
+        const bool has_rows =
+            aggregation_run(search, &query, &plan, &result) && search->part == NULL;
         if (has_rows && plan.has_cursor) {
             open_cursor(search, &plan, &result);
         } else if (has_rows) {
@@ -250,10 +252,12 @@ void answer_hybrid(struct search *search, struct reader *arguments)
     if (hybrid_request_parse(&request, arguments, &search->error) &&
         aggregate_plan_parse(&plan, *arguments, &search->error) &&
         parse_queries(search, &plan, queries)) {
-        if (plan.has_cursor) {
+        plan.steps = plan.has_cursor ? NULL : plan.steps;
+        if (plan.has_cursor && search->part == NULL) {
             open_hybrid_cursors(search, &plan, queries);
         } else if (search_fuse(search, both, &request.fusion) &&
-                   aggregation_run(search, both[HYBRID_TEXT], &plan, &result)) {
+                   aggregation_run(search, both[HYBRID_TEXT], &plan, &result) &&
+                   search->part == NULL) {
             put_hybrid_rows(search, &result);
         }
     }

@@ -3,10 +3,7 @@
 #ifndef STATE_SEARCH_COMMANDS_ANSWERS_H
 #define STATE_SEARCH_COMMANDS_ANSWERS_H
 
-#include "state/search/execution/search.h"
-
-/* Takes the arguments after the index's name, and puts the reply. */
-typedef void search_answer(struct search *search, struct reader *arguments);
+#include "state/search/shards/steps.h"
 
 void answer_search(struct search *search, struct reader *arguments);
 void answer_aggregate(struct search *search, struct reader *arguments);
@@ -15,11 +12,11 @@ void answer_hybrid(struct search *search, struct reader *arguments);
 static inline void search_execute(struct store *store, struct reader *arguments,
                                   struct reply *reply, search_answer *answer)
 {
-    struct search search;
-    if (search_begin(&search, store, reader_sized(arguments), reply)) {
-        answer(&search, arguments);
+    if (store->map.shard.is_set) {
+        search_execute_step(store, arguments, reply, answer);
+    } else {
+        search_execute_here(store, arguments, reply, answer);
     }
-    search_done(&search);
 }
 
 #endif

@@ -9,11 +9,13 @@
 #include "state/access/selector.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
+#include "state/commands/shards/shared_items.h"
 #include "state/search/commands/newer_options.h"
 #include "state/search/commands/synonym_dump.h"
 #include "state/search/definitions/catalog.h"
 #include "state/search/definitions/definition.h"
 #include "state/search/definitions/drop.h"
+#include "state/search/definitions/shared_catalog.h"
 #include "state/search/definitions/synonym_list.h"
 
 enum {
@@ -61,6 +63,7 @@ static void end(struct change *change)
         reply_put_ok(&change->store->page);
     }
     schema_free(change->schema);
+    shared_items_update_version(&change->store->map);
 }
 
 /* Takes ownership of the schema, which is NULL after an error, and checks the user's permissions.
@@ -140,7 +143,8 @@ static void create_index(struct change *change, struct reader arguments)
                           change->store->is_newer
                               ? schema_define(arguments, map->revision, &change->error)
                               : schema_define_older(arguments, map->revision, &change->error),
-                          KEY_READ)) {
+                          KEY_READ) &&
+               shards_accept_definition(map, change->schema, &change->error)) {
         catalog_put(map, CATALOG_INDEX, change->name, change->schema->definition);
     }
 }
@@ -149,11 +153,6 @@ static void execute_create(struct store *store, struct reader *arguments, struct
 {
     (void)reply;
     struct change change;
-    if (store->map.shard.is_set) {
-        reply_put_error(&store->page, "ERR search does not work with shards: keep the indexed keys "
-                                      "in a separate cluster without shards");
-        return;
-    }
     if (begin(&change, store, arguments)) {
         create_index(&change, *arguments);
     }
@@ -178,7 +177,7 @@ static void execute_alter(struct store *store, struct reader *arguments, struct 
     if (begin(&change, store, arguments) && open_index(&change, change.name, KEY_READ) &&
         take_schema_add(arguments, &change.error)) {
         struct schema *extended = schema_extend(change.schema, *arguments, &change.error);
-        if (extended != NULL) {
+        if (extended != NULL && shards_accept_definition(&store->map, extended, &change.error)) {
             catalog_put(&store->map, CATALOG_INDEX, change.index, extended->definition);
         } else if (has_variant(store, IS_IDEMPOTENT) &&
                    slice_starts_with_word(slice_of_string(change.error.text), "duplicate field")) {
@@ -203,6 +202,10 @@ static void drop_index(struct change *change, struct reader arguments, struct re
     } else if (is_missing && !has_variant(store, IS_IDEMPOTENT)) {
         /* Redis OM for Node drops an index before it creates one, and compares the whole text. */
         search_error_set(&change->error, "Unknown Index name");
+    } else if (!is_missing && deletes && store->map.shard.is_set) {
+        search_error_set(&change->error, "ERR with shards, dropping an index cannot delete its "
+                                         "documents: use FT.DROPINDEX without DD, and delete the "
+                                         "keys with SCAN and UNLINK at each shard");
     } else if (!is_missing &&
                open_index(change, change->name, deletes ? KEY_READ_WRITE : KEY_READ) &&
                (!deletes || drop_documents(store, change->schema, reply))) {
@@ -331,7 +334,8 @@ static struct slice synonyms_of(const struct map *map, struct slice index)
 static void store_synonyms(struct change *change, struct slice list)
 {
     struct map *map = &change->store->map;
-    if (slice_equal(list, synonyms_of(map, change->index))) {
+    if (slice_equal(list, synonyms_of(map, change->index)) ||
+        !shards_accept_synonyms(map, synonyms_of(map, change->index), list, &change->error)) {
         return;
     }
     if (list.size > 0) {

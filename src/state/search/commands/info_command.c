@@ -2,25 +2,66 @@
 #include "base/sorter.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
+#include "state/search/commands/answers.h"
 #include "state/search/commands/index_info.h"
-#include "state/search/execution/search.h"
 #include "state/search/index/terms.h"
+#include "state/search/shards/foreign_documents.h"
+#include "state/search/shards/merge.h"
+
+#include <math.h>
 
 enum { TAG_WORK = 1000 };
 
+/* The merge takes most fields from the first reply, which should be one that shows a problem. */
+static void put_info_part(struct search *search)
+{
+    const struct search_index *index = search->index;
+    const struct shard_hit hit = {
+        .score = NAN,
+        .distance = NAN,
+        .rank.value = index_has_failed(index)                   ? 0
+                      : index->failures.count > 0               ? 1
+                      : index_figures(index).rounded_values > 0 ? 2
+                                                                : 3,
+    };
+    search->total = search_has_foreign_documents(search) ? search_count_owned(search).count
+                                                         : index->document_count;
+    const size_t mark = part_begin_hit(search, &hit);
+    index_info_put(search->store, index);
+    (void)part_end_hit(search, mark);
+}
+
+static void answer_info(struct search *search, struct reader *arguments)
+{
+    (void)arguments;
+    if (search->merge != NULL) {
+        merge_put_info(search);
+    } else if (search->part != NULL) {
+        put_info_part(search);
+    } else {
+        index_info_put(search->store, search->index);
+    }
+}
+
 static void execute_info(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    struct search search;
-    if (search_begin(&search, store, reader_sized(arguments), reply)) {
-        index_info_put(store, search.index);
-    }
-    search_done(&search);
+    search_execute(store, arguments, reply, answer_info);
 }
 
 static int compare_tags(const void *a, const void *b, void *context)
 {
     (void)context;
     return slice_compare(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+static void put_tag(struct search *search, struct slice tag)
+{
+    if (search->part == NULL) {
+        reply_put_bytes(&search->store->page, tag);
+    } else {
+        const struct shard_hit hit = {.key = tag, .score = NAN, .distance = NAN};
+        (void)part_end_hit(search, part_begin_hit(search, &hit));
+    }
 }
 
 static void put_tags(struct search *search, const struct schema_field *field)
@@ -32,32 +73,55 @@ static void put_tags(struct search *search, const struct schema_field *field)
     for (const uint64_t *entry; (entry = sorted_list_next(terms, 2, &place)) != NULL &&
                                 search_spend(search, TAG_WORK) &&
                                 search_reserve(search, sizeof(struct slice));) {
-        const struct slice tag = term_text(term_at(search->index, (uint32_t)entry[1]));
-        sorter_add(&tags, &tag);
+        const struct term *term = term_at(search->index, (uint32_t)entry[1]);
+        const struct slice tag = term_text(term);
+        if (!search_has_foreign_documents(search) || term_count_owned(search, term, 1) > 0) {
+            sorter_add(&tags, &tag);
+        }
     }
-    (void)reply_put_many(&search->store->page, VALUE_SET, tags.count);
+    if (search->part == NULL) {
+        (void)reply_put_many(&search->store->page, VALUE_SET, tags.count);
+    }
     sorter_begin(&tags);
     for (const struct slice *tag; (tag = sorter_next(&tags)) != NULL &&
                                   search_spend(search, tag->size) &&
                                   !reply_is_too_large(search->store);) {
-        reply_put_bytes(&search->store->page, *tag);
+        put_tag(search, *tag);
     }
     sorter_done(&tags);
 }
 
+static void put_merged_tags(struct search *search)
+{
+    struct buf *page = &search->store->page;
+    const size_t count_at = reply_put_many(page, VALUE_SET, 0);
+    size_t count = 0;
+    bool continues = merge_hits(search, NULL, false, UINT64_MAX);
+    for (size_t hit = 0; continues && hit < search->hit_count; hit++) {
+        const struct slice tag = search_hit_key(search, hit);
+        if (hit == 0 || !slice_equal(tag, search_hit_key(search, hit - 1))) {
+            reply_put_bytes(page, tag);
+            reply_set_count(page, count_at, ++count);
+        }
+        continues = search_spend(search, WORK_KEY + tag.size) && page->size <= search->store->room;
+    }
+}
+
+static void answer_tagvals(struct search *search, struct reader *arguments)
+{
+    const struct schema_field *field = schema_field_named(search->schema, reader_sized(arguments));
+    if (field == NULL || field->type != FIELD_TAG) {
+        search_error_set(&search->error, field == NULL ? "No such field" : "Not a tag field");
+    } else if (search->merge != NULL) {
+        put_merged_tags(search);
+    } else if (search_may_use(search, field)) {
+        put_tags(search, field);
+    }
+}
+
 static void execute_tagvals(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    struct search search;
-    if (search_begin(&search, store, reader_sized(arguments), reply)) {
-        const struct schema_field *field =
-            schema_field_named(search.schema, reader_sized(arguments));
-        if (field == NULL || field->type != FIELD_TAG) {
-            search_error_set(&search.error, field == NULL ? "No such field" : "Not a tag field");
-        } else if (search_may_use(&search, field)) {
-            put_tags(&search, field);
-        }
-    }
-    search_done(&search);
+    search_execute(store, arguments, reply, answer_tagvals);
 }
 
 static const struct command_row rows[] = {

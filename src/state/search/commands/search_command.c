@@ -171,7 +171,7 @@ static void execute_search(struct store *store, struct reader *arguments, struct
 
 static void execute_explain(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    search_execute(store, arguments, reply, answer_explain);
+    search_execute_here(store, arguments, reply, answer_explain);
 }
 
 static void execute_profile(struct store *store, struct reader *arguments, struct reply *reply)

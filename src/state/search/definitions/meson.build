@@ -4,5 +4,6 @@ search_sources += files(
     'field.c',
     'parser.c',
     'schema.c',
+    'shared_catalog.c',
     'synonyms.c',
 )

@@ -4,6 +4,7 @@
 
 #include "base/sorter.h"
 #include "state/search/index/record.h"
+#include "state/search/shards/foreign_documents.h"
 #include "state/search/vector/vector_index.h"
 
 #include <math.h>
@@ -147,9 +148,9 @@ bool select_nearest(struct search *search, const struct plan *filter)
 {
     const struct vector_clause *vector = search->query->nearest;
     struct id_list *matches = &search->matches;
-    const bool accepts_all = plan_is_trivial(filter);
+    const bool accepts_all = plan_is_trivial(filter) && !search_has_foreign_documents(search);
     if (vector->query.k == 0 ||
-        (!accepts_all && (!plan_select(search, filter, matches) || matches->count == 0))) {
+        (!accepts_all && (!select_owned(search, filter, matches) || matches->count == 0))) {
         return search_is_running(search);
     }
     if (!find_distances(search, vector, accepts_all ? NULL : matches)) {

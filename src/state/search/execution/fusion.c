@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/sorter.h"
 #include "state/search/execution/plan.h"
+#include "state/search/shards/merge.h"
 
 #include <math.h>
 
@@ -26,9 +27,15 @@ static int compare_contributions(const void *first, const void *second, void *co
     return a->id < b->id || (a->id == b->id && a->part < b->part) ? -1 : 1;
 }
 
-/* For unit vectors, it is between 0 and 1. */
-static double similarity_of(const struct vector_clause *vector, double distance)
+double fusion_amount(const struct fusion *fusion, enum hybrid_part part, size_t rank, double score)
 {
+    return fusion->method == FUSION_RANKS ? 1 / (fusion->constant + (double)rank + 1)
+                                          : fusion->weights[part] * score;
+}
+
+double fusion_similarity(const struct query *query, double distance)
+{
+    const struct vector_clause *vector = query->vectors[query->vector_count - 1];
     return vector->field->vector.metric == VECTOR_L2 ? 1 / (1 + distance) : 1 - distance / 2;
 }
 
@@ -46,11 +53,11 @@ static bool collect(struct search *search, const struct query *query, enum hybri
         struct contribution one = {.id = search->matches.at[search->order[hit]],
                                    .part = part,
                                    .score = search_hit_score(search, hit)};
-        if (vector != NULL && search_hit_distance(search, hit, vector, &one.score)) {
-            one.score = similarity_of(vector, one.score);
+        if (vector != NULL && search_hit_distance(search, hit, vector, &one.score) &&
+            search->part == NULL) {
+            one.score = fusion_similarity(query, one.score);
         }
-        one.amount = fusion->method == FUSION_RANKS ? 1 / (fusion->constant + (double)hit + 1)
-                                                    : fusion->weights[part] * one.score;
+        one.amount = fusion_amount(fusion, part, hit, one.score);
         sorter_add(all, &one);
         is_done = search_spend(search, HIT_WORK);
     }
@@ -85,9 +92,12 @@ static bool combine(struct search *search, struct sorter *all)
 bool search_fuse(struct search *search, const struct query *const queries[HYBRID_PARTS],
                  const struct fusion *fusion)
 {
+    search_forget_matches(search);
+    if (search->merge != NULL) {
+        return merge_fuse(search, queries, fusion);
+    }
     struct sorter all;
     sorter_init(&all, sizeof(struct contribution), compare_contributions, NULL, SIZE_MAX);
-    search_forget_matches(search);
     search->prefers_short_keys = true;
     bool is_done = true;
     for (enum hybrid_part part = 0; is_done && part < HYBRID_PARTS; part++) {
@@ -100,5 +110,6 @@ bool search_fuse(struct search *search, const struct query *const queries[HYBRID
 
 double search_hit_part_score(const struct search *search, size_t hit, enum hybrid_part part)
 {
-    return search->part_scores[(size_t)HYBRID_PARTS * search->order[hit] + part];
+    const size_t position = search->order == NULL ? hit : search->order[hit];
+    return search->part_scores[HYBRID_PARTS * position + part];
 }

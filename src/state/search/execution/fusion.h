@@ -21,7 +21,14 @@ struct fusion {
 bool search_fuse(struct search *search, const struct query *const queries[HYBRID_PARTS],
                  const struct fusion *fusion);
 
-/* Returns the score of a hit in one of the queries, or NaN if that query has not found it. */
+/* Returns the score of a document in the vector query. For unit vectors, it is between 0 and 1. */
+double fusion_similarity(const struct query *query, double distance);
+
+/* Returns what a hit adds to its combined score. The best hit of a query has the rank 0. */
+double fusion_amount(const struct fusion *fusion, enum hybrid_part part, size_t rank, double score);
+
+/* Returns the score of a hit in one of the queries, or NaN if that query has not found it. In a
+ * shard's part, the vector query has the distance instead. */
 double search_hit_part_score(const struct search *search, size_t hit, enum hybrid_part part);
 
 #endif

@@ -56,6 +56,9 @@ static inline bool search_is_running(const struct search *search)
 /* Frees the results of search_match, so that another query can run. */
 void search_forget_matches(struct search *search);
 
+/* As plan_select, but without the documents of other shards. */
+bool select_owned(struct search *search, const struct plan *plan, struct id_list *ids);
+
 bool search_open_document(struct search *search, uint32_t id);
 
 /* Prefetches the keys of up to PREFETCH_MAX documents that are about to be opened. */
@@ -143,5 +146,8 @@ bool narrow_by_distance(struct search *search, const struct vector_clause *vecto
 /* These two set `matches` for a KNN query, and `scores`. */
 bool select_nearest(struct search *search, const struct plan *filter);
 bool score_matches(struct search *search, const struct plan *plan);
+
+/* Whether the score of a document depends on the other documents. */
+bool scores_need_statistics(const struct search *search, const struct plan *plan);
 
 #endif

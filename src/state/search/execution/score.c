@@ -6,6 +6,7 @@
 #include "base/memory.h"
 #include "base/portable_math.h"
 #include "state/search/index/record.h"
+#include "state/search/shards/part.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -18,14 +19,26 @@ static bool is_standard(enum scorer scorer)
            scorer == SCORER_BM25STD_TANH;
 }
 
+static bool uses_all_shards(const struct search *search)
+{
+    return search->part != NULL && search->part->statistics.size > 0;
+}
+
+static uint64_t document_count(const struct search *search)
+{
+    return uses_all_shards(search) ? part_document_count(search) : search->index->document_count;
+}
+
 /* Returns the inverse document frequency. */
 static double rarity_of(const struct search *search, const struct term *term)
 {
-    const double all = (double)search->index->document_count;
+    const double all = (double)document_count(search);
+    const double with_term =
+        uses_all_shards(search) ? (double)part_term_documents(search, term) : term->documents;
     if (is_standard(search->query->scorer)) {
-        return portable_log(1 + (all - term->documents + 0.5) / (term->documents + 0.5));
+        return portable_log(1 + (all - with_term + 0.5) / (with_term + 0.5));
     }
-    return search->query->scorer == SCORER_DISMAX ? 1 : logb(1 + (all + 1) / term->documents);
+    return search->query->scorer == SCORER_DISMAX ? 1 : logb(1 + (all + 1) / with_term);
 }
 
 /* Rounds to a multiple of 2^-40. Sums of such numbers do not depend on the order of a pattern's
@@ -35,9 +48,11 @@ static double round_for_sum(double score)
     return (score + 0x1p12) - 0x1p12;
 }
 
-static double average_length(const struct search_index *index)
+static double average_length(const struct search *search)
 {
-    return (double)larger(index->total_length, 1) / (double)larger(index->document_count, 1);
+    const uint64_t length =
+        uses_all_shards(search) ? part_total_length(search) : search->index->total_length;
+    return (double)larger(length, 1) / (double)larger(document_count(search), 1);
 }
 
 /* Returns what a term with this frequency adds to a document's score, before its weight. */
@@ -63,7 +78,7 @@ __attribute__((always_inline)) static inline void score_batch(struct search *sea
     const uint32_t *details = join->details;
     const size_t count = join->count;
     const size_t last = join->ids->count - 1;
-    const double average = average_length(search->index);
+    const double average = average_length(search);
     for (size_t i = 0; i < count; i++) {
         const uint32_t position = join->positions[i];
         __builtin_prefetch(&lengths[ids[least(position + LENGTHS_AHEAD, last)]]);
@@ -210,6 +225,10 @@ static bool finish_all(struct search *search)
         search->scores[i] = finish(search, search->matches.at[i], search->scores[i]);
         highest = fmax(highest, search->scores[i]);
     }
+    if (search->part != NULL) {
+        search->part->header.highest_score = highest; /* The merge divides by that of all shards. */
+        return search_is_running(search);
+    }
     for (size_t i = 0; scorer == SCORER_BM25STD_NORM && highest > 0 && i < count; i++) {
         search->scores[i] /= highest;
     }
@@ -220,7 +239,7 @@ static bool finish_all(struct search *search)
 static void score_without_terms(struct search *search, bool is_wildcard)
 {
     const struct search_index *index = search->index;
-    const double average = average_length(index);
+    const double average = average_length(search);
     for (size_t i = 0; i < search->matches.count && spend_each(search, i, SCORE_WORK); i++) {
         const double length = index->lengths[search->matches.at[i]];
         search->scores[i] = is_wildcard ? saturate(search->query->scorer, 1, length, average) : 1;
@@ -241,14 +260,30 @@ static void prefetch_columns(const struct search *search, bool is_one_word)
     }
 }
 
+static bool scores_terms(const struct search *search, const struct plan *plan)
+{
+    return plan->has_words || (plan->has_terms && search->query->ranks_filters);
+}
+
+static bool scores_wildcard(const struct search *search, const struct plan *plan)
+{
+    return search->query->ranks_filters && plan->clause->kind == CLAUSE_ALL &&
+           search->query->nearest == NULL;
+}
+
+bool scores_need_statistics(const struct search *search, const struct plan *plan)
+{
+    const enum scorer scorer = search->query->scorer;
+    return scorer != SCORER_DISMAX && scorer != SCORER_DOCSCORE && scorer != SCORER_HAMMING &&
+           (scores_terms(search, plan) || scores_wildcard(search, plan));
+}
+
 bool score_matches(struct search *search, const struct plan *plan)
 {
     const enum scorer scorer = search->query->scorer;
     const bool has_own_scores = search->schema->score_field.identifier.size > 0;
-    const bool ranks_filters = search->query->ranks_filters;
-    const bool has_terms = plan->has_words || (plan->has_terms && ranks_filters);
-    const bool is_wildcard =
-        ranks_filters && plan->clause->kind == CLAUSE_ALL && search->query->nearest == NULL;
+    const bool has_terms = scores_terms(search, plan);
+    const bool is_wildcard = scores_wildcard(search, plan);
     if (!has_terms && !is_wildcard && !has_own_scores && scorer != SCORER_DOCSCORE &&
         scorer != SCORER_HAMMING) {
         return true;

@@ -7,12 +7,14 @@
 #include "state/search/execution/profile.h"
 #include "state/search/index/hold.h"
 #include "state/search/query/synonym_table.h"
+#include "state/search/shards/foreign_documents.h"
+#include "state/search/shards/part.h"
 
 #include <stdlib.h>
 
 enum { SEARCH_WORK_PER_MS = 2 * 1000 * 1000 }; /* as WORK_PER_MS, but also with tiny limits */
 
-static void set_timeout(struct search *search, uint32_t timeout_ms)
+void search_set_timeout(struct search *search, uint32_t timeout_ms)
 {
     search->timeout_ms = timeout_ms;
     search->work_max = (uint64_t)timeout_ms * SEARCH_WORK_PER_MS;
@@ -36,7 +38,8 @@ static bool begin(struct search *search, const struct catalog_entry *entry,
     search->name = entry->name;
     search->schema = schema;
     search->work_before = store->work.spent;
-    set_timeout(search, query_timeout_of(store->map.settings[SETTING_SEARCH_TIMEOUT].number));
+    search_set_timeout(search,
+                       query_timeout_of(store->map.settings[SETTING_SEARCH_TIMEOUT].number));
     return catalog_may_read(store->user, schema, &search->error);
 }
 
@@ -200,7 +203,7 @@ bool search_parse(struct search *search, struct query *query, struct slice text,
     if (options->dialect == 0) {
         options->dialect = (unsigned)search->store->map.settings[SETTING_SEARCH_DIALECT].number;
     }
-    if (!find_synonyms(search)) {
+    if (search->merge == NULL && !find_synonyms(search)) {
         return false;
     }
     options->synonyms = search->synonyms;
@@ -214,22 +217,33 @@ bool search_parse(struct search *search, struct query *query, struct slice text,
     return is_parsed && search_reserve(search, query->arena.memory);
 }
 
+bool select_owned(struct search *search, const struct plan *plan, struct id_list *ids)
+{
+    return plan_select(search, plan, ids) &&
+           (!search_has_foreign_documents(search) || ids_keep_owned(search, ids));
+}
+
 bool search_match(struct search *search, const struct query *query, bool needs_scores)
 {
     search->query = query;
     search->distances = arena_new(&search->arena, query->vector_count, sizeof *search->distances);
     search->query_vector_count = query->vector_count;
     if (query->timeout_ms != 0) {
-        set_timeout(search, query->timeout_ms);
+        search_set_timeout(search, query->timeout_ms);
     }
     const struct plan *plan = plan_new(search, query->root);
     if (plan == NULL ||
         (query->nearest != NULL && !search_may_use(search, query->nearest->field))) {
         return false;
     }
+    if (needs_scores && search->part != NULL && search->part->statistics.size == 0 &&
+        scores_need_statistics(search, plan)) {
+        part_put_statistics(search, plan);
+        return false;
+    }
     uint64_t work_before = search->store->work.spent;
     bool is_done = query->nearest != NULL ? select_nearest(search, plan)
-                                          : plan_select(search, plan, &search->matches);
+                                          : select_owned(search, plan, &search->matches);
     search->total = search->matches.count;
     search->hit_count = search->matches.count;
     profile_note_plan(search, plan, work_before);

@@ -14,6 +14,8 @@
 
 struct analyzer;
 struct id_kernels;
+struct merge;
+struct part_output;
 struct search_index;
 
 /* Documents, by their ids. */
@@ -42,8 +44,11 @@ struct search {
     struct source source; /* see search_open_hit */
     uint64_t total;       /* matching documents */
     size_t hit_count;     /* the same, or fewer after search_sort */
+    /* With shards, one of these is set: shards/steps.h. A merge has no index. */
+    struct part_output *part;
+    struct merge *merge;
 
-    /* For this directory alone: */
+    /* For this directory and shards alone: */
     const struct query *query;
     const struct id_kernels *kernels;
     size_t complete_fields;         /* of the index, at the start */
@@ -80,6 +85,8 @@ bool search_begin_without_index(struct search *search, struct store *store, stru
 /* Call it even if search_begin has failed. If `error` is set, it replaces the reply. */
 void search_done(struct search *search);
 
+void search_set_timeout(struct search *search, uint32_t timeout_ms);
+
 /* Counts work against the time limit, and may pause. */
 bool search_spend(struct search *search, uint64_t work);
 
@@ -108,7 +115,8 @@ void *search_allocate(struct search *search, size_t count, size_t size);
 bool search_parse(struct search *search, struct query *query, struct slice text,
                   struct query_options *options);
 
-/* Finds all hits, in an order that differs between servers. The query must outlive their use. */
+/* Finds all hits, in an order that differs between servers. The query must outlive their use.
+ * Returns false without an error if a shard's part has got statistics instead. */
 bool search_match(struct search *search, const struct query *query, bool needs_scores);
 
 /* Ties are broken by key, and missing values come last. */

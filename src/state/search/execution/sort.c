@@ -10,6 +10,7 @@
 #include "state/search/execution/profile.h"
 #include "state/search/extract.h"
 #include "state/search/index/record.h"
+#include "state/search/shards/part.h"
 #include "state/search/words.h"
 
 #include <math.h>
@@ -187,7 +188,11 @@ static void rank_all(struct ranking *ranking)
 static bool write_order(struct ranking *ranking)
 {
     uint32_t *order = search_allocate(ranking->search, ranking->wanted, sizeof *order);
-    if (order == NULL) {
+    struct part_output *part = ranking->search->part;
+    if (part != NULL) {
+        part->ranks = search_allocate(ranking->search, ranking->wanted, sizeof *part->ranks);
+    }
+    if (order == NULL || (part != NULL && part->ranks == NULL)) {
         return false;
     }
     sorter_begin(&ranking->many);
@@ -195,6 +200,9 @@ static bool write_order(struct ranking *ranking)
         const struct ranked *hit =
             ranking->few != NULL ? &ranking->few[i] : sorter_next(&ranking->many);
         order[i] = hit->position;
+        if (part != NULL) {
+            part->ranks[i] = (struct hit_rank){hit->value, slice_of(hit->text, hit->text_size)};
+        }
         if (i < AHEAD) {
             __builtin_prefetch(
                 &ranking->search->index->records.slots[ranking->search->matches.at[hit->position]]);

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "command/command_iterator.h"
 #include "state/commands/call.h"
+#include "state/commands/shards/search_parts.h"
 #include "state/search/words.h"
 
 #include <stdlib.h>
@@ -29,12 +30,14 @@ bool hold_is_needed(const struct command *read)
     return false;
 }
 
-/* Returns false if the command is not a search, or its index does not exist. */
+/* Returns false if the command needs no index, or its index does not exist. */
 static bool find_entry(const struct map *map, const struct command *command,
                        struct catalog_entry *ret_entry)
 {
     struct reader arguments = reader_of(command->arguments);
-    return is_search(command) && catalog_find(map, reader_sized(&arguments), ret_entry);
+    const bool merges =
+        map->shard.is_set && search_step_of((uint64_t)command->last) == SEARCH_MERGE;
+    return is_search(command) && !merges && catalog_find(map, reader_sized(&arguments), ret_entry);
 }
 
 /* ---- before a search ---- */

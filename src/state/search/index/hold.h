@@ -14,13 +14,16 @@
 
 #include "state/search/index/engine.h"
 
+struct search_parts;
+
 struct index_hold {
     struct list link; /* in engine->holds while it is frozen */
     const struct pauser *pauser;
     struct search_index **indexes;
     size_t count;
     size_t capacity;
-    bool is_shared; /* by the searches of a batch, so none of them may thaw it */
+    bool is_shared;                   /* by the searches of a batch, so none of them may thaw it */
+    const struct search_parts *parts; /* for SEARCH_MERGE, which holds no index; or NULL */
 };
 
 /* Why the searches of a read cannot start yet. */

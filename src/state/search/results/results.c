@@ -7,6 +7,7 @@
 #include "base/pause.h"
 #include "state/commands/arguments.h"
 #include "state/search/extract.h"
+#include "state/search/shards/merge.h"
 
 #include <math.h>
 
@@ -317,22 +318,13 @@ static size_t count_parts(const struct search_request *request)
            request->has_sort_keys + request->has_content;
 }
 
-static void put_hit(struct results *results, size_t hit)
+/* Puts what follows the key and the score. */
+static void put_document(struct results *results, size_t hit)
 {
     struct search *search = results->search;
     const struct search_request *request = results->request;
-    search_next_hit(search, hit);
     if (results->opens_keys && !search_open_hit(search, hit)) {
         return;
-    }
-    if (is_resp3(search->store)) {
-        reply_put_many(results->page, VALUE_MAP, count_parts(request) + 1);
-    }
-    put_label(results, "id");
-    put_bytes(results, search_hit_key(search, hit));
-    if (request->query.shows_scores) {
-        put_label(results, "score");
-        reply_put_double(results->page, search_hit_score(search, hit));
     }
     if (request->has_payloads) {
         put_label(results, "payload");
@@ -351,15 +343,51 @@ static void put_hit(struct results *results, size_t hit)
     }
 }
 
+static void put_hit(struct results *results, size_t hit)
+{
+    struct search *search = results->search;
+    const struct search_request *request = results->request;
+    search_next_hit(search, hit);
+    if (is_resp3(search->store)) {
+        reply_put_many(results->page, VALUE_MAP, count_parts(request) + 1);
+    }
+    put_label(results, "id");
+    put_bytes(results, search_hit_key(search, hit));
+    if (request->query.shows_scores) {
+        put_label(results, "score");
+        reply_put_double(results->page, search_hit_score(search, hit));
+    }
+    if (search->merge == NULL) {
+        put_document(results, hit);
+    } else if (has_room(results, merge_payload(search, hit).size)) {
+        buf_append_slice(results->page, merge_payload(search, hit));
+    }
+}
+
+/* A shard sends all hits of a KNN, because any of them may be among the k nearest of all shards. If
+ * the order is by that distance, the later ones need no content. */
+static void put_part(struct results *results)
+{
+    struct search *search = results->search;
+    const uint64_t end = results->request->offset + results->request->count;
+    const bool keeps_order =
+        results->order.vector == results->query->nearest && !results->order.is_descending;
+    for (size_t hit = 0; end > 0 && hit < search->hit_count && may_continue(results); hit++) {
+        search_next_hit(search, hit);
+        const struct shard_hit described = part_describe_hit(search, hit);
+        const size_t mark = part_begin_hit(search, &described);
+        if (hit < end || !keeps_order) {
+            put_document(results, hit);
+        }
+        (void)part_end_hit(search, mark);
+    }
+}
+
 static void put_hits(struct results *results)
 {
     struct search *search = results->search;
     const struct search_request *request = results->request;
-    const struct schema_field *sorted = results->order.field;
     const size_t count = least(request->count, minus(search->hit_count, request->offset));
-    if (request->has_sort_keys && sorted != NULL && sorted->type == FIELD_NUMERIC) {
-        search_want_numbers(search, sorted);
-    }
     if (is_resp3(search->store)) {
         reply_put_many(results->page, VALUE_MAP, 5);
         put_empty_array(results, "attributes");
@@ -402,6 +430,29 @@ static void prepare_content(struct results *results)
     }
 }
 
+static bool find_hits(struct results *results)
+{
+    struct search *search = results->search;
+    const struct search_request *request = results->request;
+    const struct schema_field *sorted = results->order.field;
+    const uint64_t end = request->offset + request->count;
+    if (search->merge != NULL) {
+        return merge_hits(search, results->query, results->order.is_descending, end);
+    }
+    const bool needs_scores =
+        request->count > 0 && (request->query.shows_scores || results->order.by == BY_SCORE);
+    const bool sends_all = search->part != NULL && results->query->nearest != NULL;
+    if (!search_match(search, results->query, needs_scores) ||
+        (request->count > 0 &&
+         !search_sort(search, &results->order, sends_all ? UINT64_MAX : end))) {
+        return false;
+    }
+    if (request->has_sort_keys && sorted != NULL && sorted->type == FIELD_NUMERIC) {
+        search_want_numbers(search, sorted);
+    }
+    return true;
+}
+
 void results_put(struct search *search, const struct query *query,
                  const struct search_request *request)
 {
@@ -413,15 +464,11 @@ void results_put(struct search *search, const struct query *query,
         .form = request->query.dialect >= 3 ? SOURCE_ALL : SOURCE_FIRST,
         .opens_keys = request->has_payloads || request->has_sort_keys,
     };
-    if (choose_order(&results) && request->has_content) {
+    if (choose_order(&results) && request->has_content && search->merge == NULL) {
         prepare_content(&results);
     }
-    const bool needs_scores =
-        request->count > 0 && (request->query.shows_scores || results.order.by == BY_SCORE);
-    if (may_continue(&results) && search_match(search, query, needs_scores) &&
-        (request->count == 0 ||
-         search_sort(search, &results.order, request->offset + request->count))) {
-        put_hits(&results);
+    if (may_continue(&results) && find_hits(&results)) {
+        (search->part != NULL ? put_part : put_hits)(&results);
     }
     for (size_t i = 0; i < results.column_count; i++) {
         path_done(&results.columns[i].locator.path);

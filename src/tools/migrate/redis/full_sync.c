@@ -153,7 +153,8 @@ static bool add_indexes(struct follower *follower, struct slice list)
 {
     for (struct index_command command;
          follow_is_first(&follower->base) && index_list_next(&list, &command);) {
-        index_copy_add(&follower->base.applier, follower->migration, command);
+        index_copy_add(&follower->base.applier, follower->migration, follower->source->is_paired,
+                       command);
         if (applier_is_full(&follower->base.applier) && !submit(follower)) {
             return false;
         }

@@ -21,9 +21,12 @@ bool index_copy_takes(struct slice name)
 }
 
 /* The cluster refuses other invalid commands one by one, but these would fail the transaction. */
-static bool may_send(const struct migration *migration, const struct index_command *command,
-                     struct search_error *error)
+static bool may_send(const struct migration *migration, bool has_shards,
+                     const struct index_command *command, struct search_error *error)
 {
+    if (has_shards) {
+        return search_fail(error, "with shards, you must create indexes in kvapp yourself");
+    }
     if (slice_is_one_of(command->verb, UNSUPPORTED)) {
         return search_fail(error, "kvapp does not support dictionaries");
     }
@@ -35,13 +38,13 @@ static bool may_send(const struct migration *migration, const struct index_comma
     return !index_command_is_synonyms(command) || index_command_is_supported(command, error);
 }
 
-void index_copy_add(struct applier *applier, const struct migration *migration,
+void index_copy_add(struct applier *applier, const struct migration *migration, bool has_shards,
                     struct index_command command)
 {
     struct search_error error = {0};
     struct slice verb = public_name(command.verb);
     command.verb = verb;
-    if (!may_send(migration, &command, &error)) {
+    if (!may_send(migration, has_shards, &command, &error)) {
         migrate_say("Warning: skipped %.*s %.*s: %s", SHOWN(verb), SHOWN(command.name), error.text);
         return;
     }

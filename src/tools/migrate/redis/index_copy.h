@@ -7,7 +7,7 @@
 #include "tools/migrate/applier.h"
 
 /* Adds a command to the applier's transaction, or warns that it is skipped. */
-void index_copy_add(struct applier *applier, const struct migration *migration,
+void index_copy_add(struct applier *applier, const struct migration *migration, bool has_shards,
                     struct index_command command);
 
 /* Whether a replicated command with this name changes only the search module's definitions. */

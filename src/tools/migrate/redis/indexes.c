@@ -142,11 +142,11 @@ bool source_check_indexes(struct source *source, uint64_t *problem_count)
     struct both_sides sides = {0};
     const bool is_listed = migration_find_search(source->migration) && list_both(source, &sides);
     struct slice rest = buf_slice(&sides.source.list);
-    for (struct index_command command; is_listed && index_list_next(&rest, &command);) {
-        if (source->is_paired) {
+    for (struct index_command command, own; is_listed && index_list_next(&rest, &command);) {
+        if (source->is_paired && !index_list_find(buf_slice(&sides.cluster.list), &command, &own)) {
             ++*problem_count;
-            migrate_say("Problem: the %s %.*s cannot be migrated, because search does not work "
-                        "with shards. Drop it at the source, or use a cluster without shards.",
+            migrate_say("Problem: the %s %.*s is not migrated into shards. Create it in kvapp "
+                        "before you start the migration.",
                         index_command_noun(&command), SHOWN(command.name));
             continue;
         }

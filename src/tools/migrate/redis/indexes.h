@@ -19,8 +19,8 @@ bool migration_find_search(struct migration *migration);
 /* Fills a zeroed struct. Returns false with channel->error. */
 bool channel_list_indexes(struct channel *channel, bool is_kvapp, struct server_indexes *indexes);
 
-/* For --check: names the indexes that will not be migrated. With shards, each one adds to
- * `problem_count`, since no query would work. */
+/* For --check: names the indexes that will not be migrated. With shards, each one that the
+ * cluster lacks adds to `problem_count`, since its queries would fail. */
 bool source_check_indexes(struct source *source, uint64_t *problem_count);
 
 /* For --verify: prints the indexes, aliases and synonym lists that differ. */

@@ -212,7 +212,7 @@ static bool copy_indexes(struct mirror *mirror)
     mirror->indexes = now.list;
     struct slice rest = buf_slice(&changes);
     for (struct index_command command; is_copied && index_list_next(&rest, &command);) {
-        index_copy_add(applier, mirror->source->migration, command);
+        index_copy_add(applier, mirror->source->migration, false, command);
         is_copied = (rest.size > 0 && !applier_is_full(applier)) || submit(mirror);
     }
     buf_done(&changes);

@@ -270,7 +270,8 @@ static void add_index_change(struct follower *follower, struct response request,
     struct slice rest = buf_slice(&list);
     for (struct index_command command;
          follow_is_first(&follower->base) && index_list_next(&rest, &command);) {
-        index_copy_add(&follower->base.applier, follower->migration, command);
+        index_copy_add(&follower->base.applier, follower->migration, follower->source->is_paired,
+                       command);
     }
     buf_done(&list);
 }

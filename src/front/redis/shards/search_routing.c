@@ -1,0 +1,39 @@
+/* With shards, a search and a change of an index involve all of them, so each is a request of its
+ * own. submit.c hands it to src/shards. */
+#include "front/redis/execute.h"
+#include "shards/shards.h"
+#include "state/commands/shards/search_parts.h"
+
+static enum redis_taken before(struct handler_call *call)
+{
+    const bool changes = row_changes_catalog(call->row);
+    if (!call->front->shards->is_sharded ||
+        (!changes && !call_searches_all_shards(call->row->number))) {
+        return REDIS_NOT_HANDLED;
+    }
+    if (call->redis->mode == REDIS_MODE_MULTI) {
+        return WITH_ERROR(REDIS_REJECTED, call->writer,
+                          "ERR with shards, a transaction cannot %s: send the command on its own",
+                          changes ? "change an index" : "search");
+    }
+    return pipeline_batch_is_empty(&call->redis->batch) ? REDIS_NOT_HANDLED : REDIS_NEXT_BATCH;
+}
+
+/* As with a change of the users, the next requests wait for the reply. */
+static void taken(const struct handler_call *call)
+{
+    struct redis_connection *redis = call->redis;
+    if (call->front->shards->is_sharded && redis->request.form.count > 0 &&
+        redis->request.form.row != NULL && row_changes_catalog(redis->request.form.row)) {
+        redis->request.traits |= TRAIT_APPLIED_HERE;
+        redis->batch.is_complete = true;
+    }
+}
+
+static bool watches(const struct redis_connection *redis)
+{
+    return redis->connection->front->shards->is_sharded;
+}
+
+const struct redis_feature shard_search_feature = {
+    .watches = watches, .before = before, .taken = taken};

@@ -1,0 +1,108 @@
+#include "state/commands/shards/search_parts.h"
+
+#include "base/amounts.h"
+#include "command/reply_value.h"
+
+void search_part_set_header(const struct search_part *part, struct buf *encoded)
+{
+    CHECK(encoded->size >= PART_HEADER_SIZE);
+    uint8_t *at = encoded->data;
+    at[0] = VALUE_BYTES;
+    put_u32(at + 1, (uint32_t)(encoded->size - 5));
+    at[5] = part->has_statistics;
+    at[6] = part->omits_new_text;
+    put_u64(at + 7, part->definition);
+    put_u64(at + 15, part->total);
+    put_u64(at + 23, double_to_bits(part->highest_score));
+    memcpy(at + 31, part->slots, PART_SLOTS_SIZE);
+}
+
+bool search_part_decode(struct slice bytes, struct search_part *ret_part)
+{
+    struct reader outer = reader_of(bytes);
+    const uint8_t kind = reader_u8(&outer);
+    struct reader reader = reader_of(reader_sized(&outer));
+    struct search_part part = {.has_statistics = reader_u8(&reader) != 0};
+    part.omits_new_text = reader_u8(&reader) != 0;
+    part.definition = reader_u64(&reader);
+    part.total = reader_u64(&reader);
+    part.highest_score = double_from_bits(reader_u64(&reader));
+    part.slots = reader_bytes(&reader, PART_SLOTS_SIZE).data;
+    part.body = reader_bytes(&reader, reader.left);
+    if (kind != VALUE_BYTES || !reader_finished(&outer) || reader.failed ||
+        (part.has_statistics && !statistics_size_is_valid(part.body.size))) {
+        return false;
+    }
+    *ret_part = part;
+    return true;
+}
+
+bool search_parts_cover_slots(const struct search_parts *parts)
+{
+    for (size_t at = 0; at < PART_SLOTS_SIZE; at += sizeof(uint64_t)) {
+        uint64_t covered = 0;
+        for (size_t i = 0; i < parts->count; i++) {
+            const uint64_t owned = get_u64(parts->at[i].slots + at);
+            if ((covered & owned) != 0) {
+                return false;
+            }
+            covered |= owned;
+        }
+        if (covered != UINT64_MAX) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool search_parts_agree(const struct search_parts *parts)
+{
+    for (size_t i = 1; i < parts->count; i++) {
+        if (parts->at[i].definition != parts->at[0].definition ||
+            parts->at[i].has_statistics != parts->at[0].has_statistics) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Returns false if no reader has another term. */
+static bool find_lowest_term(const struct reader terms[], size_t count, uint64_t *ret_hash)
+{
+    bool is_found = false;
+    uint64_t lowest = UINT64_MAX;
+    for (size_t i = 0; i < count; i++) {
+        if (terms[i].left > 0) {
+            lowest = least(lowest, get_u64(terms[i].at));
+            is_found = true;
+        }
+    }
+    *ret_hash = lowest;
+    return is_found;
+}
+
+bool search_parts_add_statistics(const struct search_parts *parts, size_t size_max, struct buf *out)
+{
+    struct reader terms[SHARDS_MAX];
+    uint64_t documents = 0;
+    uint64_t length = 0;
+    for (size_t i = 0; i < parts->count; i++) {
+        terms[i] = reader_of(parts->at[i].body);
+        documents += reader_u64(&terms[i]);
+        length += reader_u64(&terms[i]);
+    }
+    buf_put_u64(out, documents);
+    buf_put_u64(out, length);
+    for (uint64_t hash; out->size <= size_max && find_lowest_term(terms, parts->count, &hash);) {
+        uint64_t sum = 0;
+        for (size_t i = 0; i < parts->count; i++) {
+            if (terms[i].left > 0 && get_u64(terms[i].at) == hash) {
+                (void)reader_u64(&terms[i]);
+                sum += reader_u32(&terms[i]);
+            }
+        }
+        buf_put_u64(out, hash);
+        buf_put_u32(out, (uint32_t)least(sum, UINT32_MAX));
+    }
+    return out->size <= size_max;
+}

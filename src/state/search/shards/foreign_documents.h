@@ -1,0 +1,31 @@
+/* After a split, a shard stores keys of another one until it has deleted them. Its indexes have
+ * those documents like any others, so each search must leave them out. */
+#ifndef STATE_SEARCH_SHARDS_FOREIGN_DOCUMENTS_H
+#define STATE_SEARCH_SHARDS_FOREIGN_DOCUMENTS_H
+
+#include "state/search/execution/search.h"
+
+struct term;
+
+static inline bool search_has_foreign_documents(const struct search *search)
+{
+    const struct shard_state *shard = &search->store->map.shard;
+    return shard->is_set;
+}
+
+/* The next functions visit each document, so call them only if the one above returns true. */
+
+/* A sorted list stays sorted. */
+bool ids_keep_owned(struct search *search, struct id_list *ids);
+
+struct owned_documents {
+    uint64_t count;
+    uint64_t total_length;
+};
+
+struct owned_documents search_count_owned(struct search *search);
+
+/* Counts the shard's own documents that have the term, up to `count_max`. */
+uint32_t term_count_owned(struct search *search, const struct term *term, uint32_t count_max);
+
+#endif
