@@ -32,6 +32,7 @@ protocol_lib = static_library(
     'peer/report.c',
     'peer/shard_search.c',
     'peer/shards.c',
+    'peer/split.c',
     'peer/waits.c',
     'resp/resp_client.c',
     'resp/resp_decode.c',
