@@ -81,6 +81,7 @@ sim_lib = static_library(
     'shards/faults.c',
     'shards/keys.c',
     'shards/library_clients.c',
+    'shards/searchers.c',
     'shards/servers.c',
     'shards/sharded.c',
     'shards/splits.c',

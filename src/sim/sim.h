@@ -200,6 +200,7 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(SHARD_EMPTIED, "a shard that lost all its disks")                                            \
     X(SHARD_REPLACED, "a running shard replaced by other servers")                                 \
     X(SHARD_OUTAGE, "shards that served while another one was down")                               \
+    X(SHARD_SEARCH, "a search of all shards")                                                      \
     X(SPLIT, "a completed split")                                                                  \
     X(SPLIT_ABORTED, "a split whose freeze was aborted")                                           \
     X(SPLIT_CANCELLED, "a split that the operator cancelled")                                      \

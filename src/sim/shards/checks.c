@@ -56,7 +56,9 @@ static void check_keys(const struct shard_node *server, const struct map *map)
             simulation_fail(&run->simulation, "ownership", "%s stores the foreign key %.*s",
                             server->name, (int)item->key.size, (const char *)item->key.data);
         }
-        keys_observe(run, item);
+        if (!searchers_have_key(item->key)) {
+            keys_observe(run, item);
+        }
     }
 }
 
@@ -173,8 +175,9 @@ static const char *find_difference(const struct shard_node *server, const struct
     }
     if (!have_same_items(map, first, USERS_DATABASE) ||
         !have_same_items(map, first, SETTINGS_DATABASE) ||
+        !have_same_items(map, first, INDEXES_DATABASE) ||
         shard_users_version(map).complete != shard_users_version(first).complete) {
-        return "the shards have different users or settings";
+        return "the shards have different users, settings or indexes";
     }
     if (!slice_equal(shard_stored_directory(map), shard_stored_directory(first)) ||
         !lists_current_members(run, shards->directory)) {

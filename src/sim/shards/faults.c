@@ -141,6 +141,7 @@ static void renew_shard(struct sharded *run, bool keeps_addresses)
                      keeps_addresses ? "loses all its disks" : "gets other servers");
     run->renewed = shard;
     keys_abandon(run, shard);
+    searchers_note_loss(run);
     if (keeps_addresses) {
         simulation_reached(&run->simulation, REACHED_SHARD_EMPTIED);
         group_wipe(run->current[shard]);

@@ -94,6 +94,7 @@ struct sharded {
     uint64_t probe_step;
     unsigned written[WRITERS]; /* for each client, a bit for each shard that took its write */
     bool has_changed_users;
+    bool has_searched;
     bool has_broadcast; /* All subscribers have received one message. */
     unsigned down;      /* the shard that the probe keeps down, or NO_SHARD */
 
@@ -111,6 +112,7 @@ struct sharded {
     struct cluster_client *cluster_clients;
     struct library_client *library_clients;
     struct subscribers *subscribers;
+    struct searchers *searchers;
 };
 
 static inline struct sharded *sharded_of(struct simulation *simulation)
@@ -266,5 +268,14 @@ void subscribers_add(struct sharded *run, unsigned shard);
 void subscribers_free(struct sharded *run);
 /* Appends the words of a new PUBLISH, which is sent to a member of `shard`. */
 void subscribers_put_publish(struct sharded *run, unsigned shard, struct buf *words);
+
+/* ---- searchers.c ---- */
+
+void searchers_new(struct sharded *run);
+void searchers_free(struct sharded *run);
+/* Whether a key is one of their documents, which keys.c does not know. */
+bool searchers_have_key(struct slice key);
+/* A shard loses its data, and perhaps the index. */
+void searchers_note_loss(struct sharded *run);
 
 #endif

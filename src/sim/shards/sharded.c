@@ -92,7 +92,7 @@ static void begin_probe(struct sharded *run, unsigned down)
 {
     run->probe_step = run->simulation.step;
     memset(run->written, 0, sizeof run->written);
-    run->has_changed_users = run->has_broadcast = false;
+    run->has_changed_users = run->has_broadcast = run->has_searched = false;
     run->down = down;
 }
 
@@ -112,6 +112,7 @@ static const char *find_missing_service(struct sharded *run)
 {
     return !run->has_changed_users ? "no change of the users succeeds"
            : !run->has_broadcast   ? "no message reaches all shards"
+           : !run->has_searched    ? "no search succeeds"
                                    : find_unserved_writer(run);
 }
 
@@ -200,6 +201,7 @@ static void begin(struct sharded *run)
     cluster_clients_new(run);
     library_clients_new(run);
     subscribers_new(run);
+    searchers_new(run);
     shard_faults_new(run);
     splitter_new(run);
     if (run->count > 1) {
@@ -217,6 +219,7 @@ static void end(struct sharded *run)
     memcpy(result->injected, sim_world_counters(simulation->world)->faults,
            sizeof result->injected);
     shard_faults_free(run);
+    searchers_free(run);
     subscribers_free(run);
     library_clients_free(run);
     cluster_clients_free(run);
