@@ -22,6 +22,7 @@
 #include "protocol/peer/pubsub.h"
 #include "protocol/peer/quarantine.h"
 #include "protocol/peer/report.h"
+#include "protocol/peer/shard_search.h"
 #include "protocol/peer/shards.h"
 #include "protocol/peer/split.h"
 #include "protocol/peer/waits.h"
@@ -95,6 +96,8 @@ enum message_kind {
     MESSAGE_SHARD_RELAY_RESULT,
     MESSAGE_INTRODUCTION,
     MESSAGE_SPLIT_NOTICE,
+    MESSAGE_SHARD_QUERY = 70,
+    MESSAGE_SHARD_QUERY_RESULT,
     MESSAGE_KIND_COUNT,
 };
 
@@ -153,6 +156,8 @@ struct message {
         struct shard_page page;
         struct shard_relay relay;
         struct shard_relay_result relay_result;
+        struct shard_query query;
+        struct shard_query_result query_result;
         uint64_t report_tag;
         struct report_response report;
         struct peer_key_uses key_uses;

@@ -4,6 +4,8 @@
 
 STATIC_CHECK((int)MESSAGE_SHARD_RELAY_RESULT == (int)FRAME_SHARD_RELAY_RESULT,
              "kinds are frame types");
+STATIC_CHECK((int)MESSAGE_SHARD_QUERY_RESULT == (int)FRAME_SHARD_QUERY_RESULT,
+             "kinds are frame types");
 
 static struct slice any_text(struct prng *prng, struct buf *arena, size_t low)
 {
@@ -60,6 +62,18 @@ void shard_message_random(struct prng *prng, struct buf *arena, struct message *
     case MESSAGE_SHARD_RELAY:
         message->relay = (struct shard_relay){first, second, text, bytes};
         break;
+    case MESSAGE_SHARD_QUERY:
+        message->query = (struct shard_query){first, text};
+        break;
+    case MESSAGE_SHARD_QUERY_RESULT:
+        message->query_result =
+            second % 2 == 0 ? (struct shard_query_result){first,
+                                                          0,
+                                                          (uint32_t)(bytes.size + text.size),
+                                                          {0},
+                                                          bytes}
+                            : (struct shard_query_result){first, KV_ERR_BUSY, 0, text, {0}};
+        break;
     default:
         message->relay_result = (struct shard_relay_result){first, second, text, bytes};
     }
@@ -86,6 +100,12 @@ void shard_message_encode(const struct message *message, struct buf *out)
     case MESSAGE_SHARD_RELAY:
         shard_relay_encode(&message->relay, out);
         break;
+    case MESSAGE_SHARD_QUERY:
+        shard_query_encode(&message->query, out);
+        break;
+    case MESSAGE_SHARD_QUERY_RESULT:
+        shard_query_result_encode(&message->query_result, out);
+        break;
     default:
         shard_relay_result_encode(&message->relay_result, out);
     }
@@ -106,6 +126,10 @@ int shard_message_decode(struct slice payload, struct message *message)
         return shard_page_decode(payload, &message->page);
     case MESSAGE_SHARD_RELAY:
         return shard_relay_decode(payload, &message->relay);
+    case MESSAGE_SHARD_QUERY:
+        return shard_query_decode(payload, &message->query);
+    case MESSAGE_SHARD_QUERY_RESULT:
+        return shard_query_result_decode(payload, &message->query_result);
     default:
         return shard_relay_result_decode(payload, &message->relay_result);
     }
@@ -164,6 +188,17 @@ void shard_message_text(const struct message *message, struct buf *out)
         NUMBER(&message->relay, users_version);
         BYTES(&message->relay, user);
         BYTES(&message->relay, command);
+        break;
+    case MESSAGE_SHARD_QUERY:
+        NUMBER(&message->query, tag);
+        BYTES(&message->query, command);
+        break;
+    case MESSAGE_SHARD_QUERY_RESULT:
+        NUMBER(&message->query_result, tag);
+        text_put_signed(out, "status", message->query_result.status);
+        NUMBER(&message->query_result, size);
+        BYTES(&message->query_result, sentence);
+        BYTES(&message->query_result, chunk);
         break;
     default:
         NUMBER(&message->relay_result, tag);

@@ -55,6 +55,9 @@ static void every_message_has_the_described_layout(void **state)
     prng_init(&prng, 1);
     struct buf arena = {0};
     for (int kind = 0; kind < MESSAGE_KIND_COUNT; kind++) {
+        if (!message_kind_is_known(kind)) {
+            continue;
+        }
         char name[32] = "";
         message_name(document, kind, name);
         for (int round = 0; round < ROUNDS; round++) {

@@ -545,6 +545,11 @@ static void record_shards(struct buf *out)
     message = (struct message){.kind = MESSAGE_SHARD_RELAY_RESULT};
     message.relay_result = (struct shard_relay_result){3, version + 1, {0}, slice_of("r", 1)};
     record(out, "shard_relay_result", "only the envelope", &message);
+    message = (struct message){.kind = MESSAGE_SHARD_QUERY, .query = {4, slice_of("c", 1)}};
+    record(out, "shard_query", "only the envelope", &message);
+    message = (struct message){.kind = MESSAGE_SHARD_QUERY_RESULT};
+    message.query_result = (struct shard_query_result){4, 0, 3, {0}, slice_of("pa", 2)};
+    record(out, "shard_query_result", "two of a part's three bytes", &message);
 }
 
 static void record_snapshot(struct buf *out)
