@@ -103,7 +103,10 @@ enum mutation {
     MUTATION_shared_terms = 89,           /* the child continues with its parent's terms */
     MUTATION_late_snapshot = 90,          /* new servers get snapshots from after FREEZE */
     MUTATION_write_while_frozen = 91,
-    MUTATION_both_outcomes = 92, /* obey an ABORT that follows RELEASE */
+    MUTATION_both_outcomes = 92,     /* obey an ABORT that follows RELEASE */
+    MUTATION_search_any_slots = 100, /* merge the parts of a search without checking their slots */
+    MUTATION_search_foreign_keys = 101, /* a search finds the keys that a split has moved */
+    MUTATION_search_stale_parts = 102,  /* a shard searches without a read index */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

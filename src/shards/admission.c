@@ -95,6 +95,10 @@ bool shards_admit(const struct shards *shards, const struct command *command, un
     if (shards->obstacle != NULL) {
         return admit_unassembled(shards, command, ret_refusal);
     }
+    if (batch_searches_all_shards(command)) {
+        return refuse(ret_refusal, KV_ERR_INVALID,
+                      "with shards, a batch cannot search: send the command on its own");
+    }
     const int shard = command_shard(command, shards->directory->owners);
     if (shard == (int)shards->number || shard == SHARD_ANY ||
         (shard == SHARD_EACH && (addressed != 0 || shards->directory->count == 1))) {

@@ -16,6 +16,7 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "base/mutation.h"
 #include "base/number.h"
 #include "command/reply_value.h"
 #include "state/commands/shards/search_parts.h"
@@ -28,7 +29,9 @@ enum {
     RETRY_MS_MIN = 5,
     RETRY_DOUBLINGS_MAX = 6,
     MERGES_MAX = 8,
-    MEMORY_PARTS = 8, /* of the server's memory, of which the parts may use one */
+    HELD_SIZE_MAX = 4 * LOCAL_REPLY_SIZE_MAX,
+    HELD_SIZE_FREE =
+        LIMIT(256 * 1024, 16 * 1024), /* Small searches must also work on a full server. */
 };
 
 /* What a query has of one shard. */
@@ -59,10 +62,10 @@ struct query {
          &each->at != &(server)->searches.queries;                                                 \
          each = CONTAINER_OF(each->at.next, struct query, at))
 
-size_t queries_memory_max(const struct shard_server *server)
+bool queries_have_memory(const struct shard_server *server, size_t held_size, size_t size)
 {
-    const uint64_t share = view_memory(server->host.node).max / MEMORY_PARTS;
-    return least(larger(share, UINT64_C(2) * REPLY_SIZE_MAX), UINT64_C(4) * LOCAL_REPLY_SIZE_MAX);
+    return held_size + size <= HELD_SIZE_FREE ||
+           (held_size + size <= HELD_SIZE_MAX && size <= view_reply_room(server->host.node));
 }
 
 /* ---- the end of a query ---- */
@@ -117,7 +120,7 @@ static void fail_too_large(struct shard_server *server, struct query *query)
                "ERR the results of the shards are too large to merge (at most %s each, and %s "
                "together): narrow the query, lower its LIMIT, or load fewer fields",
                number_describe_size(LOCAL_REPLY_SIZE_MAX, each),
-               number_describe_size(queries_memory_max(server), all));
+               number_describe_size(HELD_SIZE_MAX, all));
 }
 
 /* ---- setbacks ---- */
@@ -169,13 +172,13 @@ static void begin_attempt(struct shard_server *server, struct query *query)
 {
     forget_replies(server, query);
     query->phase = QUERY_COLLECTING;
-    query->parts.count = server->shared.directory->count;
+    query->parts.count = server->shared.directory == NULL ? 1 : server->shared.directory->count;
     set_step(query, SEARCH_FIRST, slice_of(NULL, 0));
 }
 
 static void retry_all(struct shard_server *server, struct query *query, const char *reason)
 {
-    if (note_setback(server, query) && server->shared.directory != NULL) {
+    if (note_setback(server, query)) {
         begin_attempt(server, query);
     } else {
         fail_query(server, query, "TRYAGAIN the search has no complete result yet: %s", reason);
@@ -216,17 +219,16 @@ static void take_failure(struct shard_server *server, struct query *query, size_
 static bool reserve(struct shard_server *server, struct query *query, struct shard_reply *reply,
                     size_t size)
 {
-    const size_t size_max = queries_memory_max(server);
     size_t own_size = size;
     for (size_t shard = 0; shard < query->parts.count; shard++) {
         own_size += query->replies[shard].size;
     }
-    if (own_size > size_max) {
+    if (own_size > HELD_SIZE_MAX) {
         fail_too_large(server, query);
         return false;
     }
-    if (server->searches.collected_size + size > size_max) {
-        retry_all(server, query, "other searches use this server's memory for results");
+    if (!queries_have_memory(server, server->searches.collected_size, size)) {
+        retry_all(server, query, "this server has no memory for the results of the shards");
         return false;
     }
     server->searches.collected_size += size;
@@ -324,6 +326,10 @@ static void ask(struct shard_server *server, struct query *query, size_t shard)
     struct link *link = is_own ? NULL : choose_link(server, shard);
     if (!view_is_serving(server->host.node)) {
         finish(server, query, &(struct result){.reply.status = KV_ERR_STOPPED});
+        return;
+    }
+    if (server->shared.directory == NULL) { /* The first split was cancelled. */
+        finish(server, query, &(struct result){.reply.status = KV_ERR_BUSY});
         return;
     }
     if (!is_own && (link == NULL || send_buffer_size(&link->out) >= 2 * SEARCH_WINDOW_SIZE)) {
@@ -436,7 +442,7 @@ static void advance(struct shard_server *server, struct query *query)
         return;
     }
     const bool has_statistics = query->parts.at[0].has_statistics;
-    if (!search_parts_cover_slots(&query->parts)) {
+    if (!search_parts_cover_slots(&query->parts) && !MUTATION(search_any_slots)) {
         retry_all(server, query, "some slots are moving to another shard");
     } else if (!search_parts_agree(&query->parts) ||
                (has_statistics && query->step != SEARCH_FIRST)) {

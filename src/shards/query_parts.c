@@ -11,6 +11,7 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "base/mutation.h"
 #include "state/commands/check.h"
 #include "state/commands/shards/search_parts.h"
 
@@ -76,9 +77,8 @@ static struct query_part *find_executing(const struct shard_server *server, uint
 static void keep_result(struct shard_server *server, struct query_part *part, struct slice data)
 {
     struct shard_searches *searches = &server->searches;
-    if (searches->unsent_size > 0 &&
-        searches->unsent_size + data.size > queries_memory_max(server)) {
-        fail_part(server, part, KV_ERR_BUSY, "other searches use its memory for results");
+    if (!queries_have_memory(server, searches->unsent_size, data.size)) {
+        fail_part(server, part, KV_ERR_BUSY, "it has no memory for the result");
         return;
     }
     buf_done(&part->bytes);
@@ -119,7 +119,7 @@ static void execute(struct shard_server *server, struct query_part *part)
         .id = part->number,
         .started_us = io_now_us(server->host.io),
         .size = (uint32_t)part->bytes.size,
-        .reads = KVAPP_READS_LINEARIZABLE,
+        .reads = MUTATION(search_stale_parts) ? KVAPP_READS_STALE : KVAPP_READS_LINEARIZABLE,
         .read_place = part->retry.read_place,
         .is_read = true,
         .fails_without_leader = true,

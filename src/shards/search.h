@@ -37,8 +37,8 @@ int queries_take_result(struct link *link, struct slice payload);
 /* Takes this shard's own part, in one chunk. */
 void queries_take_own(struct shard_server *server, const struct shard_query_result *result);
 
-/* Returns the limit for `collected_size`, and for `unsent_size`. */
-size_t queries_memory_max(const struct shard_server *server);
+/* Whether `collected_size` or `unsent_size`, which is `held_size`, may grow by `size`. */
+bool queries_have_memory(const struct shard_server *server, size_t held_size, size_t size);
 
 /* ---- query_parts.c ---- */
 

@@ -52,7 +52,8 @@ def every_server_sees_each_acknowledged_write_and_definition(env: Environment) -
         alias, word = f"alias{number}", f"synonym{number}"
         with resp.Connection(address) as connection:
             expect_equal(connection.pipeline([
-                ("PING",), ("FT.ALIASADD", alias, "index"), ("FT.SYNUPDATE", alias, 1, "word", word),
+                ("PING",), ("FT.ALIASADD", alias, "index"),
+                ("FT.SYNUPDATE", alias, 1, "word", word),
                 ("FT.ALTER", alias, "SCHEMA", "ADD", f"tag{number}", "TAG"),
                 ("FT.SEARCH", alias, word, "LIMIT", 0, 0)])[1:], [b"OK"] * 3 + [[30 + number]])
         shards.ask_owner("HSET", f"doc:new{number}", "text", "word", f"tag{number}", "x")

@@ -248,6 +248,11 @@ struct memory_view view_memory(const struct kvapp_node *node)
     };
 }
 
+size_t view_reply_room(struct kvapp_node *node)
+{
+    return memory_reply_room(&node->memory);
+}
+
 /* ---- statistics ---- */
 
 struct view_stats view_stats(const struct kvapp_node *node)

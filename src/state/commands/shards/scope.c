@@ -49,6 +49,18 @@ bool command_uses_indexes(const struct command *command)
     return false;
 }
 
+bool batch_searches_all_shards(const struct command *command)
+{
+    struct command_iterator commands = command_iterator_of(command);
+    for (struct command one;
+         operation_is_batch(command->operation) && command_next(&commands, &one);) {
+        if (command_searches_all_shards(&one)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Clients use such a delete to put an entry into the log, as kvapp_cancel does. */
 static bool has_no_effect(const struct command *command)
 {

@@ -24,6 +24,9 @@ bool command_changes_shared_items(const struct command *command);
 /* Whether it, or one in its batch, is about search indexes, which every shard knows. */
 bool command_uses_indexes(const struct command *command);
 
+/* Whether it is a batch with a command for which command_searches_all_shards holds. */
+bool batch_searches_all_shards(const struct command *command);
+
 enum {
     SHARD_ANY = -1,     /* Every shard can execute it, with the same meaning. */
     SHARD_EACH = -2,    /* It needs no slot, and would cover only the shard that executes it. */

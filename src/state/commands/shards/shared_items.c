@@ -101,6 +101,16 @@ void shared_items_put_page(const struct map *map, struct slice after, struct buf
 
 /* ---- checking ---- */
 
+bool shared_items_fit_pages(const struct map *map)
+{
+    for (struct shared_item at = {.kind = CATALOG}; next_stored(map, &at);) {
+        if (at.value.size > SHARED_VALUE_SIZE_MAX) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static struct shared_item read_item(struct reader *page)
 {
     struct shared_item item = item_named(reader_sized(page));

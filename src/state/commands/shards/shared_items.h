@@ -24,6 +24,9 @@ enum { SHARED_VALUE_SIZE_MAX = VALUE_SIZE_MAX - 2048 };
 /* Appends the page of the items whose names come after `after`. */
 void shared_items_put_page(const struct map *map, struct slice after, struct buf *out);
 
+/* Only a cluster without shards can have an item that does not fit. */
+bool shared_items_fit_pages(const struct map *map);
+
 bool shared_items_page_is_valid(struct slice after, struct slice page);
 
 /* For the function above. It is in state/search/definitions/shared_catalog.c. */

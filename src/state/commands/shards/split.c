@@ -10,6 +10,7 @@
 #include "base/amounts.h"
 #include "base/mutation.h"
 #include "state/commands/arguments.h"
+#include "state/commands/shards/shared_items.h"
 #include "state/values/links.h"
 
 #include <stdlib.h>
@@ -159,6 +160,10 @@ static bool become_first_shard(struct step *step)
     first->count = 1;
     memset(first->owners, 0, sizeof first->owners);
     first->rows[0].users_min = 0;
+    if (!shared_items_fit_pages(step->map)) {
+        return fail(step->store,
+                    "ERR the synonyms of an index are too large for shards: remove some");
+    }
     return stream_name_suits_shards(changes_name(step->map)) ||
            fail(step->store, "ERR " LOCAL_STREAM_RULE);
 }

@@ -3,6 +3,7 @@
 #ifndef STATE_SEARCH_COMMANDS_ANSWERS_H
 #define STATE_SEARCH_COMMANDS_ANSWERS_H
 
+#include "state/commands/shards/search_parts.h"
 #include "state/search/shards/steps.h"
 
 void answer_search(struct search *search, struct reader *arguments);
@@ -12,7 +13,7 @@ void answer_hybrid(struct search *search, struct reader *arguments);
 static inline void search_execute(struct store *store, struct reader *arguments,
                                   struct reply *reply, search_answer *answer)
 {
-    if (store->map.shard.is_set) {
+    if (store->map.shard.is_set || search_step_of(store->random) != SEARCH_WHOLE) {
         search_execute_step(store, arguments, reply, answer);
     } else {
         search_execute_here(store, arguments, reply, answer);

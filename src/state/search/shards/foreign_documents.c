@@ -1,6 +1,6 @@
 #include "state/search/shards/foreign_documents.h"
 
-#include "state/commands/shards/ownership.h"
+#include "base/mutation.h"
 #include "state/search/execution/plan.h"
 #include "state/search/index/record.h"
 
@@ -9,7 +9,8 @@ enum { SLOT_WORK = 200 };
 static bool is_owned(struct search *search, uint32_t id)
 {
     const struct slice key = record_key(record_at(search->index, id));
-    return search_spend(search, SLOT_WORK + key.size) && shard_owns_key(&search->store->map, key);
+    return search_spend(search, SLOT_WORK + key.size) &&
+           (shard_state_owns_key(&search->store->map.shard, key) || MUTATION(search_foreign_keys));
 }
 
 bool ids_keep_owned(struct search *search, struct id_list *ids)

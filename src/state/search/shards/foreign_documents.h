@@ -9,8 +9,7 @@ struct term;
 
 static inline bool search_has_foreign_documents(const struct search *search)
 {
-    const struct shard_state *shard = &search->store->map.shard;
-    return shard->is_set;
+    return search->store->map.shard.has_foreign_keys;
 }
 
 /* The next functions visit each document, so call them only if the one above returns true. */

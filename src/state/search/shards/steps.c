@@ -98,15 +98,16 @@ void search_execute_step(struct store *store, struct reader *arguments, struct r
     const bool has_steps = call_searches_all_shards(store->row->number);
     const uint64_t step = has_steps ? search_step_of(store->random) : SEARCH_WHOLE;
     store->random &= SEARCH_PROTOCOL_MASK;
-    if (step == SEARCH_FIRST || step == SEARCH_SCORED) {
+    if (!store->map.shard.is_set) { /* The first split was cancelled after the search began. */
+        (void)fail(store, "TRYAGAIN the cluster has no shards any longer");
+    } else if (step == SEARCH_FIRST || step == SEARCH_SCORED) {
         execute_part(store, arguments, reply, answer, step == SEARCH_SCORED);
     } else if (step == SEARCH_MERGE && store->hold != NULL && store->hold->parts != NULL) {
         execute_merge(store, arguments, reply, answer);
     } else if (owns_all_slots(&store->map.shard)) {
         search_execute_here(store, arguments, reply, answer);
     } else if (has_steps) {
-        (void)fail(store, "ERR with shards, a search cannot be part of a batch, transaction or "
-                          "script: send it on its own");
+        reply->status = KV_ERR_WRONG_SHARD; /* The first split has overtaken the request. */
     } else {
         (void)fail(store, "ERR FT.PROFILE does not work with shards: use FT.EXPLAIN, or profile "
                           "the query in a cluster without shards");
