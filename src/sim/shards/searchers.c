@@ -202,6 +202,10 @@ static void check_error(struct sharded *run, const struct searcher *searcher,
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         is_expected |= redis_reply_starts_with(reply, words[i]);
     }
+    /* A new cluster without shards has not reached its feature level yet. */
+    static const char early[] = "its version is unknown";
+    is_expected |= searcher->round <= WRITE &&
+                   memmem(reply->text.data, reply->text.size, early, sizeof early - 1) != NULL;
     if (!is_expected) {
         simulation_fail(&run->simulation, "search", "an unexpected error at %s: %.*s",
                         searcher->link.moved, SLICE_ARGS(reply->text));
@@ -221,7 +225,8 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     SIMULATION_TRACE(&run->simulation, "clients", "searcher %zu, round %d at %s: %c%.*s",
                      link->number, searcher->round, link->moved, reply.kind,
                      SLICE_ARGS(reply.text));
-    redis_link_rest(link);
+    redis_link_end_round(link);
+    redis_link_pause(link);
     if (!searcher->is_checked || searcher->losses != all->losses) {
         return size;
     }
