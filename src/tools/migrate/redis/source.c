@@ -174,8 +174,9 @@ bool source_target_is_empty(struct target *target, bool *ret_is_empty)
     if (!target_call(target, WORDS("KV.INDEXES"), &indexes)) {
         return migrate_fail_at(target);
     }
-    *ret_is_empty =
-        key_count == 0 && functions.number == 0 && (indexes.type != '*' || indexes.number == 0);
+    /* Shards get their indexes from the operator, before the migration. */
+    const bool has_indexes = target->shard_count == 0 && indexes.type == '*' && indexes.number > 0;
+    *ret_is_empty = key_count == 0 && functions.number == 0 && !has_indexes;
     return true;
 }
 
