@@ -776,7 +776,7 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
         message->introduction = (struct introduction){any_u64(prng), any_bytes(prng, arena, 2, 40)};
         return;
     case MESSAGE_SPLIT_NOTICE:
-        message->split.kind = (enum split_notice_kind)prng_below(prng, SPLIT_NOTICE_KINDS);
+        message->split.kind = (enum split_notice_kind)prng_between(prng, 0, SPLIT_NOTICE_KINDS - 1);
         message->split.index = any_u64(prng);
         message->split.value = any_u64(prng);
         return;
