@@ -19,6 +19,7 @@
 #include "base/mutation.h"
 #include "base/number.h"
 #include "command/reply_value.h"
+#include "state/commands/check.h"
 #include "state/commands/shards/search_parts.h"
 
 #include <stdio.h>
@@ -166,6 +167,15 @@ static void set_step(struct query *query, enum search_step step, struct slice st
     command_encode(&command, &query->command);
     buf_done(&arguments);
     query->step = step;
+}
+
+/* Returns the error with which another server would refuse the current command, or 0. */
+static int check_command(const struct query *query)
+{
+    struct command command;
+    command_decode_checked(buf_slice(&query->command), &command);
+    return query->command.size > COMMAND_SIZE_MAX ? KV_ERR_VALUE_TOO_LARGE
+                                                  : command_check(&command);
 }
 
 static void begin_attempt(struct shard_server *server, struct query *query)
@@ -374,9 +384,10 @@ static void ask_with_statistics(struct shard_server *server, struct query *query
     const size_t size_max =
         least(minus(COMMAND_SIZE_MAX, query->original.size + OVERHEAD), VALUE_SIZE_MAX);
     struct buf statistics = {0};
-    if (search_parts_add_statistics(&query->parts, size_max, &statistics)) {
-        forget_replies(server, query);
-        set_step(query, SEARCH_SCORED, buf_slice(&statistics));
+    const bool fits = search_parts_add_statistics(&query->parts, size_max, &statistics);
+    forget_replies(server, query);
+    set_step(query, SEARCH_SCORED, buf_slice(&statistics));
+    if (fits && check_command(query) == 0) {
         (void)collect(server, query);
     } else {
         fail_query(server, query,
@@ -404,8 +415,7 @@ static void on_merged(struct caller *caller, const struct request *request,
     }
 }
 
-/* It reads only the definition, which it compares with that of the parts. So a stale read will do.
- */
+/* A stale read will do, because a merge compares its definition with that of the parts. */
 static void merge(struct shard_server *server, struct query *query)
 {
     const struct caller *client = query->request.caller;
@@ -492,8 +502,9 @@ void shards_submit_search(struct shards *shards, const struct request *request,
     list_init(&query->at);
     list_push(&server->searches.queries, &query->at);
     begin_attempt(server, query);
-    if (query->command.size > COMMAND_SIZE_MAX) {
-        finish(server, query, &(struct result){.reply.status = KV_ERR_VALUE_TOO_LARGE});
+    const int err = check_command(query);
+    if (err != 0) {
+        finish(server, query, &(struct result){.reply.status = err});
     } else {
         advance(server, query);
     }

@@ -142,9 +142,9 @@ def a_search_fails_while_a_shard_is_down_and_names_it(env: Environment) -> None:
         expect_error(connection.ask(*COUNT), b"CLUSTERDOWN", b"shard 2")
         lost.kill()
         expect_error(connection.ask("FT.ALIASADD", "alias", "index"), b"UNKNOWN", b"shard 2")
-        connection.send(resp.encode("FT.SEARCH", "alias", "word", "LIMIT", 0, 0))
+        connection.send(resp.encode(*COUNT))
         lost.start()
-        connection.receive()  # It may have come before the alias.
+        expect_equal(connection.receive(), [30], "the reply to a search that has waited")
     wait_until(lambda: shards.ask(2, "FT.SEARCH", "alias", *COUNT[2:]) == [30], 10, "it is back")
 
 
@@ -175,6 +175,11 @@ def a_server_stops_although_searches_wait_and_their_clients_have_left(env: Envir
 
 # ---- limits ----
 
+def expect_open_links(shards: Shards) -> None:
+    expect(all("cannot reach" not in server.log().partition("connected to shard")[2]
+               for server in shards.servers), "a link was closed")
+
+
 @case(timeout=180)
 def large_results_arrive_whole_beside_small_ones_or_fail(env: Environment) -> None:
     shards = with_index(Shards(env, 2), 0)
@@ -201,8 +206,7 @@ def large_results_arrive_whole_beside_small_ones_or_fail(env: Environment) -> No
         is_done.set()
         thread.join()
     expect(counts and all(count == [160] for count in counts), "a count differs", counts)
-    expect(all("cannot reach" not in server.log().partition("connected to shard")[2]
-               for server in shards.servers), "a link was closed")
+    expect_open_links(shards)
 
 
 @case(timeout=180)
@@ -215,6 +219,24 @@ def a_pattern_with_too_many_terms_for_scores_names_the_remedy(env: Environment) 
     expect_equal(shards.ask(0, "FT.SEARCH", "index", "term*", "NOCONTENT", "SCORER", "DISMAX")[0],
                  10)
     expect_equal(shards.ask(0, "FT.SEARCH", "index", "term1*", "NOCONTENT"), [1, b"doc:1"])
+
+
+@case(timeout=120)
+def a_query_near_the_size_limit_works_or_fails_without_closing_links(env: Environment) -> None:
+    shards = with_index(Shards(env, 2))
+
+    def works(size: int) -> bool:
+        reply = shards.ask(0, "FT.SEARCH", "index", "word", "LIMIT", 0, 1, "PARAMS", 4,
+                           "a", b"x" * (size // 2), "b", b"x" * (size - size // 2))
+        expect(reply[0] == 30 or reply.code == "ERR", "another reply", reply)
+        return bool(reply[0] == 30)
+
+    low, high = MIB // 2, 2 * MIB
+    expect(works(low) and not works(high), "the limit is elsewhere")
+    while high - low > 1:
+        middle = (low + high) // 2
+        low, high = (middle, high) if works(middle) else (low, middle)
+    expect_open_links(shards)
 
 
 if __name__ == "__main__":

@@ -16,8 +16,7 @@
 
 enum {
     TERM_WORK = 1000,
-    /* A larger index also counts its foreign documents, since finding them would slow each query.
-     */
+    /* A larger index counts its foreign documents too, since finding them takes too long. */
     RECOUNTED_DOCUMENTS_MAX = 100 * 1000,
 };
 
