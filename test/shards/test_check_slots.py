@@ -37,6 +37,8 @@ REFUSED: list[tuple[str, str, Requests]] = [
     ("swapdb", "swapdb", [("SWAPDB", 1, 0)]),
     ("change-in-transaction", "acl|setuser", transaction(("ACL", "SETUSER", "u"))),
     ("change-in-transaction", "config|set", transaction(("CONFIG", "SET", "lfu-log-factor", 9))),
+    ("search-in-transaction", "ft.create", transaction(("FT.CREATE", "i", "SCHEMA", "a", "TAG"))),
+    ("search-in-transaction", "evalsha ", [("EVAL", "return redis.call('FT.INFO', 'i')", 0)]),
     ("sentinel", "sentinel|masters", [("SENTINEL", "MASTERS")]),
 ]
 # These fail only with a second shard.
@@ -48,6 +50,8 @@ COUNTED: list[tuple[str, str, Requests]] = [
     ("cross-database", "move", [("MOVE", "b", 2)]),
     ("cross-database", "copy", [("COPY", "b", "b", "DB", 3)]),
     ("cross-database", "select", transaction(("GET", "b"), ("SELECT", 1))),
+    ("search-option", "ft.create", [("FT.CREATE", "j", "SKIPINITIALSCAN", "SCHEMA", "a", "TAG")]),
+    ("search-option", "ft.dropindex", [("FT.DROPINDEX", "j", "DD")]),
     ("per-shard", "keys", [("KEYS", "*")]),
     ("per-shard", "scan", [("SCAN", 0)]),
     ("per-shard", "flushall", [("FLUSHALL",)]),

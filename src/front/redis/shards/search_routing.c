@@ -1,17 +1,24 @@
 /* With shards, a search and a change of an index involve all of them, so each is a request of its
  * own. submit.c hands it to src/shards. */
-#include "front/redis/execute.h"
+#include "front/redis/shards/slot_report.h"
+#include "front/slot_check.h"
 #include "shards/shards.h"
 #include "state/commands/shards/search_parts.h"
+
+static bool watches(const struct redis_connection *redis)
+{
+    const struct front *front = redis->connection->front;
+    return front->shards->is_sharded || slot_check_mode(front) != SLOT_CHECK_OFF;
+}
 
 static enum redis_taken before(struct handler_call *call)
 {
     const bool changes = row_changes_catalog(call->row);
-    if (!call->front->shards->is_sharded ||
-        (!changes && !call_searches_all_shards(call->row->number))) {
+    if (!watches(call->redis) || (!changes && !call_searches_all_shards(call->row->number))) {
         return REDIS_NOT_HANDLED;
     }
-    if (call->redis->mode == REDIS_MODE_MULTI) {
+    if (call->redis->mode == REDIS_MODE_MULTI &&
+        slot_report_refuses(call, SLOT_SEARCH_TRANSACTION)) {
         return WITH_ERROR(REDIS_REJECTED, call->writer,
                           "ERR with shards, a transaction cannot %s: send the command on its own",
                           changes ? "change an index" : "search");
@@ -28,11 +35,6 @@ static void taken(const struct handler_call *call)
         redis->request.traits |= TRAIT_APPLIED_HERE;
         redis->batch.is_complete = true;
     }
-}
-
-static bool watches(const struct redis_connection *redis)
-{
-    return redis->connection->front->shards->is_sharded;
 }
 
 const struct redis_feature shard_search_feature = {
