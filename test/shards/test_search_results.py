@@ -147,6 +147,10 @@ def random_hybrid() -> Request:
             *random_steps(["title", "price", "stock"]), *parameters(), *maybe(0.1, "WITHCURSOR")]
 
 
+def random_request() -> Request:
+    return random.choice([random_search, random_aggregation, random_hybrid])()
+
+
 def read_cursor(connection: resp.Connection, cursor: int) -> list[Any]:
     pages = []
     while cursor != 0:
@@ -217,7 +221,7 @@ def hybrid_queries_of_hashes_agree(env: Environment) -> None:
 
 @case(timeout=120)
 def all_queries_of_json_documents_agree(env: Environment) -> None:
-    compare(env, True, lambda: random.choice([random_search, random_aggregation, random_hybrid])())
+    compare(env, True, random_request)
 
 
 if __name__ == "__main__":
