@@ -7,8 +7,8 @@
 /* Takes the arguments after the index's name, and puts the reply. */
 typedef void search_answer(struct search *search, struct reader *arguments);
 
-/* Executes the step that the call names. `answer` finds `search->part` or
- * `search->merge` set. Fails a client's own command, unless this shard has all slots. */
+/* Executes the step that the call names. `answer` finds `search->part` or `search->merge` set.
+ * Fails a client's own command, unless this shard has all slots. */
 void search_execute_step(struct store *store, struct reader *arguments, struct reply *reply,
                          search_answer *answer);
 
