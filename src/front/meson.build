@@ -157,6 +157,7 @@ front_redis_lib = static_library(
     'redis/shards/cmd_cluster.c',
     'redis/shards/moved.c',
     'redis/shards/routing.c',
+    'redis/shards/search_routing.c',
     'redis/shards/slot_report.c',
     'redis/shards/topology.c',
     include_directories: inc,

@@ -24,6 +24,7 @@
 #include "state/commands/check.h"
 #include "state/commands/executor/continuation.h"
 #include "state/commands/shards/scope.h"
+#include "state/commands/shards/search_parts.h"
 #include "state/scripts/script.h"
 
 STATIC_CHECK((int)FORWARDED_MAX >= (int)CLIENTS_MAX, "each client forwards one batch at a time");
@@ -197,6 +198,13 @@ static bool may_stream(const struct redis_connection *redis)
     return true;
 }
 
+static bool searches_all_shards(const struct front *front, struct slice bytes)
+{
+    struct command command;
+    return front->shards->is_sharded && command_decode(bytes, &command) == 0 &&
+           command_searches_all_shards(&command);
+}
+
 /* Submits the batch's command, or what stands for it, or forwards that to the leader. */
 static void send_command(struct client_connection *connection, struct slice command)
 {
@@ -240,6 +248,8 @@ static void send_command(struct client_connection *connection, struct slice comm
     accept_request(connection, &request);
     if (is_shared && front->shards->is_sharded) {
         shards_submit_change(front->shards, &request, command, connection->user);
+    } else if (searches_all_shards(front, command)) {
+        shards_submit_search(front->shards, &request, command);
     } else {
         submit_anywhere(request, command);
     }

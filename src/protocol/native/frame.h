@@ -104,6 +104,9 @@ enum frame_type {
     FRAME_SHARD_RELAY_RESULT = 65,
     FRAME_INTRODUCTION = 66, /* Between servers: protocol/peer/peer.h. */
     FRAME_SPLIT_NOTICE = 67, /* Between servers: protocol/peer/split.h. */
+    /* Between shards: protocol/peer/shard_search.h. */
+    FRAME_SHARD_QUERY = 70,
+    FRAME_SHARD_QUERY_RESULT = 71,
 };
 
 struct frame {

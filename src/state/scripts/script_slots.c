@@ -3,6 +3,7 @@
 #include "base/mutation.h"
 #include "state/commands/functions.h"
 #include "state/commands/shards/ownership.h"
+#include "state/commands/shards/search_parts.h"
 #include "state/redis/request_slots.h"
 
 enum { DECLARED_NONE = SLOTS, DECLARED_SEVERAL };
@@ -58,6 +59,11 @@ const char *script_slots_check(struct script_slots *slots, const struct map *map
 {
     if ((row->flags & ROW_CHANGES_SETTINGS) != 0 && refuses(slots, map, SLOT_SHARED_CHANGE)) {
         return "with shards, a script cannot change settings";
+    }
+    if ((row_changes_catalog(row) || call_searches_all_shards(row->number)) &&
+        refuses(slots, map, SLOT_SEARCH_TRANSACTION)) {
+        return "with shards, a script cannot search or change an index: send the command on its "
+               "own";
     }
     if (slots->is_counted) {
         slots->problems |=
