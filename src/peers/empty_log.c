@@ -74,7 +74,7 @@ static bool may_have_data(const struct kvapp_node *node, const struct outbound *
 {
     const struct refusal *refusal =
         handshake_refusal(node, outbound->refusing_cluster, outbound->refusing_id);
-    return outbound->id != 0 && outbound->refused != 0 &&
+    return outbound->id != 0 && outbound->refused != 0 && outbound->refused != KV_ERR_WRONG_SHARD &&
            (refusal == NULL || refusal->last_index > 0);
 }
 

@@ -165,7 +165,7 @@ static void note_refusal(struct kvapp_node *node, const struct peer_hello *hello
                          const char *text)
 {
     struct refusal *refusal = find_slot(node, hello);
-    if (refusal->err != err && err != KV_ERR_WRONG_SHARD) {
+    if (refusal->err != err) {
         TRACE(&node->trace, TRACE_WARN, "refused a server: %s", text);
     }
     refusal->err = err;
@@ -250,8 +250,10 @@ int handshake_receive(struct inbound *inbound, const struct frame *frame)
     send_welcome(inbound, &hello, err, text);
     if (err == 0) {
         forget_refusal(node, &hello);
-    } else if (err != KV_ERR_OUTDATED || !inbound_is_connected(node->peers, hello.from)) {
-        /* An outdated hello from a connected member was only delayed by the network. */
+    } else if (err != KV_ERR_WRONG_SHARD &&
+               (err != KV_ERR_OUTDATED || !inbound_is_connected(node->peers, hello.from))) {
+        /* Another shard's data does not concern this cluster. An outdated hello from a connected
+         * member was only delayed by the network. */
         note_refusal(node, &hello, err, text);
     }
     if (err != 0) {

@@ -40,6 +40,8 @@ static void add(struct kvapp_node *node, uint64_t id, const char *address)
     struct snapshot_send *transfer = &node->peers->snapshot_sends[slot];
     *transfer = (struct snapshot_send){.state = SNAPSHOT_SEND_IDLE};
     outbound_init(outbound, node, id, address, PEER_MESSAGES);
+    const struct inbound *inbound = inbound_of(node->peers, id, PEER_MESSAGES);
+    outbound->is_of_other_shard = inbound != NULL && inbound->shard != own_shard_option(node);
     /* --cluster may have a newer address than the membership: if most members move at once, no
      * leader can be elected to log the new addresses. But for an id that was just added, it has the
      * address of a removed server. */

@@ -40,6 +40,8 @@ bool new_servers_admit(const struct kvapp_node *node, uint64_t id, uint32_t shar
     }
     const struct raft_member *self = node_member(&node->core, node->config.id);
     const struct raft_member *other = node_member(&node->core, id);
-    return self == NULL || self->child != 0 || self->incarnation != node->incarnation ||
-           (other != NULL && other->child != 0 && other->child == shard);
+    const bool is_founder = raft_membership(node->core.raft)->index == 0;
+    const bool is_established =
+        self != NULL && self->child == 0 && (self->incarnation == node->incarnation || is_founder);
+    return !is_established || (other != NULL && other->child != 0 && other->child == shard);
 }
