@@ -59,6 +59,10 @@ void membership_text(const struct raft_membership *membership, struct buf *out)
         NUMBER(member, voter_old);
         NUMBER(member, keep_learner);
         NUMBER(member, witness);
+        text_put_number(out, "new_server", member->child != 0);
+        if (member->child != 0) {
+            NUMBER(member, child);
+        }
         STRING(member, address);
     }
 }
@@ -332,6 +336,10 @@ static void hello_text(const struct peer_hello *hello, struct buf *out)
     NUMBER(hello, unheard);
     NUMBER(hello, lost);
     NUMBER(hello, witness);
+    text_put_number(out, "has_shard", hello->shard != 0);
+    if (hello->shard != 0) {
+        NUMBER(hello, shard);
+    }
     NUMBER(hello, term);
     NUMBER(hello, last_index);
     BYTES(hello, address);
@@ -683,6 +691,19 @@ static void notice_text(const struct message *message, struct buf *out)
     }
 }
 
+static void admission_text(const struct message *message, struct buf *out)
+{
+    if (message->kind == MESSAGE_ADMISSION_REQUEST) {
+        NUMBER(&message->admission, cluster_id);
+        BYTES(&message->admission, address);
+    } else {
+        NUMBER(&message->admission_answer, state);
+        NUMBER(&message->admission_answer, cluster_id);
+        NUMBER(&message->admission_answer, id);
+        BYTES(&message->admission_answer, text);
+    }
+}
+
 void message_text(const struct message *message, struct buf *out)
 {
     switch (message->kind) {
@@ -719,14 +740,8 @@ void message_text(const struct message *message, struct buf *out)
         BYTES(&message->report, report);
         return;
     case MESSAGE_ADMISSION_REQUEST:
-        NUMBER(&message->admission, cluster_id);
-        BYTES(&message->admission, address);
-        return;
     case MESSAGE_ADMISSION_RESPONSE:
-        NUMBER(&message->admission_answer, state);
-        NUMBER(&message->admission_answer, cluster_id);
-        NUMBER(&message->admission_answer, id);
-        BYTES(&message->admission_answer, text);
+        admission_text(message, out);
         return;
     case MESSAGE_TIMELINE:
         timeline_text(&message->timeline, out);

@@ -187,6 +187,7 @@ static void any_hello(struct prng *prng, struct buf *arena, struct peer_hello *h
     hello->unheard = any_bool(prng);
     hello->lost = any_bool(prng);
     hello->witness = any_bool(prng);
+    hello->shard = (uint32_t)(any_u64(prng) % SHARDS_MAX);
     hello->term = any_u64(prng);
     hello->last_index = any_u64(prng);
     hello->address = any_address(prng, arena);
@@ -723,8 +724,17 @@ static void any_log_response(struct prng *prng, struct buf *arena, struct log_re
     mark->membership.level = any_bool(prng) ? LEVEL_ROLES : 0;
     for (size_t i = 0; i < mark->membership.count; i++) {
         mark->membership.members[i].witness = mark->membership.level != 0 && any_bool(prng);
+        mark->membership.members[i].child =
+            mark->membership.level == 0 ? 0 : (uint8_t)(any_u64(prng) % SHARDS_MAX);
     }
     memset(note->place, 'p', prng_between(prng, 0, ARCHIVE_PLACE_SIZE - 1));
+}
+
+static void any_split_notice(struct prng *prng, struct split_notice *notice)
+{
+    notice->kind = (uint32_t)(any_u64(prng) % SPLIT_NOTICE_KINDS);
+    notice->index = any_u64(prng);
+    notice->value = any_u64(prng);
 }
 
 static void any_newest(struct prng *prng, struct buf *arena, struct message *message)
@@ -776,9 +786,7 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
         message->introduction = (struct introduction){any_u64(prng), any_bytes(prng, arena, 2, 40)};
         return;
     case MESSAGE_SPLIT_NOTICE:
-        message->split.kind = (uint32_t)(any_u64(prng) % SPLIT_NOTICE_KINDS);
-        message->split.index = any_u64(prng);
-        message->split.value = any_u64(prng);
+        any_split_notice(prng, &message->split);
         return;
     case MESSAGE_REVOKED_KEYS:
         message->revoked.hashes = any_bytes(prng, arena, 2 * KEY_HASH_SIZE, 2 * KEY_HASH_SIZE);

@@ -27,28 +27,27 @@ static struct shard_state own_slots(const struct shards *shards)
 }
 
 /* Appends an error if one of a request's commands has a foreign key. Unlike its arguments, they
- * include the keys that an EXEC watches. */
-static bool find_move(const struct front *front, const struct shard_state *own,
-                      struct slice commands, struct buf *error)
+ * include the keys that an EXEC watches. They begin at `offset` among those of the batch. */
+static bool find_move(const struct client_connection *connection, const struct shard_state *own,
+                      const struct redis_request *request, size_t offset, struct buf *error)
 {
+    const uint8_t *commands = redis_of(connection)->batch.commands.data + BATCH_HEADER_MAX + offset;
     const struct resp_writer writer = {.out = error, .version = 2};
-    for (struct reader reader = reader_of(commands); reader.left > 0;) {
+    for (struct reader reader = reader_of(slice_of(commands, request->commands_size));
+         reader.left > 0;) {
         const int slot = script_request_foreign_slot(reader_sized(&reader), own);
-        if (slot == SLOT_OF_FIRST_SHARD) {
-            resp_error(&writer, "ERR databases 1 to 15 are in shard 0");
+        /* A client would follow MOVED without its SELECT. */
+        if (slot == SLOT_OF_FIRST_SHARD || (slot >= 0 && request->database != 0)) {
+            resp_error(&writer,
+                       "ERR the key belongs to another shard, and databases 1 to 15 to shard 0");
         } else if (slot >= 0) {
-            moved_put_error(front, (unsigned)slot, &writer);
+            moved_put_error(connection->front, (unsigned)slot, &writer);
         }
         if (slot >= 0) {
             return true;
         }
     }
     return false;
-}
-
-static struct slice commands_at(const struct pipeline_batch *batch, size_t offset, size_t size)
-{
-    return slice_of(batch->commands.data + BATCH_HEADER_MAX + offset, size);
 }
 
 bool moved_redirect_batch(struct client_connection *connection)
@@ -66,9 +65,7 @@ bool moved_redirect_batch(struct client_connection *connection)
     for (size_t i = batch->answered; i < pipeline_batch_count(batch);) {
         struct redis_request *request = &pipeline_batch_requests(batch)[i];
         struct buf error = {0};
-        if (request->form.count > 0 &&
-            find_move(connection->front, &own, commands_at(batch, offset, request->commands_size),
-                      &error)) {
+        if (request->form.count > 0 && find_move(connection, &own, request, offset, &error)) {
             redis->transaction.has_failed_watch |= request->kind == REPLY_WATCH;
             pipeline_batch_answer(batch, i, buf_slice(&error));
             request->is_rejected = has_redirected = true;
@@ -88,8 +85,7 @@ static void redirect_blocked(struct client_connection *connection, const struct 
     const struct pipeline_batch *batch = &redis_of(connection)->batch;
     const struct redis_request *first = &pipeline_batch_requests(batch)[batch->answered];
     struct buf error = {0};
-    if (find_move(connection->front, own,
-                  commands_at(batch, batch->answered_size, first->commands_size), &error)) {
+    if (find_move(connection, own, first, batch->answered_size, &error)) {
         /* Without "-" and the end of the line. */
         waits_forbid(&connection->caller, slice_of(error.data + 1, error.size - 3));
     }
