@@ -9,6 +9,8 @@ foreach file : [
     'test_migration.py',
     'test_move.py',
     'test_routing.py',
+    'test_search.py',
+    'test_search_results.py',
     'test_shell.py',
     'test_split.py',
     'test_split_command.py',

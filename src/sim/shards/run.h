@@ -94,6 +94,7 @@ struct sharded {
     uint64_t probe_step;
     unsigned written[WRITERS]; /* for each client, a bit for each shard that took its write */
     bool has_changed_users;
+    bool has_searched;
     bool has_broadcast; /* All subscribers have received one message. */
     unsigned down;      /* the shard that the probe keeps down, or NO_SHARD */
 
@@ -101,7 +102,9 @@ struct sharded {
     struct group *child; /* NULL: there has been none */
     uint64_t freeze_index;
     uint64_t freeze_term;
-    uint64_t release_ms; /* cluster time */
+    uint64_t release_ms;     /* cluster time */
+    uint64_t sendable_index; /* the last entry that the new servers may have */
+    uint64_t outcome_index;  /* the FREEZE for which a leader has last logged an outcome */
 
     struct assembler *assembler;
     struct splitter *splitter;
@@ -111,6 +114,7 @@ struct sharded {
     struct cluster_client *cluster_clients;
     struct library_client *library_clients;
     struct subscribers *subscribers;
+    struct searchers *searchers;
 };
 
 static inline struct sharded *sharded_of(struct simulation *simulation)
@@ -161,8 +165,8 @@ void shard_node_stop(struct shard_node *server);
 /* ---- faults.c ---- */
 
 void shard_faults_new(struct sharded *run);
-/* Makes the next fault come soon, and hit the two sides of the split. */
-void shard_faults_strike(struct sharded *run);
+/* Makes the next fault come soon, and hit this server, or with NULL any server of the split. */
+void shard_faults_strike(struct sharded *run, const struct shard_node *target);
 void shard_faults_heal(struct sharded *run);
 void shard_faults_free(struct sharded *run);
 
@@ -187,6 +191,8 @@ const char *splitter_problem(const struct sharded *run);
 
 /* Follows the splits in a server's state, whose records have changed. */
 void splits_observe(struct shard_node *server, const struct map *map);
+/* Checks the rules of a split after each turn of a server. */
+void splits_after_turn(struct shard_node *server);
 /* Whether a shard owns a slot now, or did before a split. */
 bool splits_has_owned(const struct sharded *run, unsigned shard, unsigned slot);
 
@@ -266,5 +272,14 @@ void subscribers_add(struct sharded *run, unsigned shard);
 void subscribers_free(struct sharded *run);
 /* Appends the words of a new PUBLISH, which is sent to a member of `shard`. */
 void subscribers_put_publish(struct sharded *run, unsigned shard, struct buf *words);
+
+/* ---- searchers.c ---- */
+
+void searchers_new(struct sharded *run);
+void searchers_free(struct sharded *run);
+/* Whether a key is one of their documents, which keys.c does not know. */
+bool searchers_have_key(struct slice key);
+/* A shard loses its data, and perhaps the index. */
+void searchers_note_loss(struct sharded *run);
 
 #endif
