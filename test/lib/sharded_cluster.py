@@ -30,7 +30,7 @@ class Shards:
         self.size, self.arguments, self.witness = size, list(arguments), witness
         self.login: list[str] = []  # options of `kvapp client`
         self.clusters = [self.new_cluster(number) for number in range(count) or [None]]
-        self.owners = [slot * count // SLOTS for slot in range(SLOTS)]
+        self.owners: list[int] = []  # of each slot, after a split
 
     def new_cluster(self, number: int | None) -> Cluster:
         """Returns the servers of a shard, which are not started."""
@@ -85,7 +85,8 @@ class Shards:
         return done.stdout.decode()
 
     def owner(self, key: str | bytes) -> int:
-        return self.owners[slot_of(key)]
+        slot = slot_of(key)
+        return self.owners[slot] if self.owners else slot * len(self.clusters) // SLOTS
 
     def keys_of(self, number: int, prefix: str = "key") -> Iterator[str]:
         """Yields keys that belong to a shard."""
@@ -142,6 +143,7 @@ class Shards:
         self.clusters.append(child)
         listed = json.loads(self.run("--json", "shard", "list").stdout)["shards"]
         expect(len(listed) == len(self.clusters), "the new shard is missing", listed)
+        self.owners = [0] * SLOTS
         for shard in listed:
             for first, last in shard["slots"]:
                 self.owners[first:last + 1] = [shard["shard"]] * (last + 1 - first)
