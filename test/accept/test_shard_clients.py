@@ -20,7 +20,7 @@ import libraries
 import npm
 from cluster import Environment
 from queue_program import QUEUES, Program
-from sharded_cluster import Shards
+from sharded_cluster import Shards, slot_of
 from tap import case, expect, expect_equal, run, wait_until
 
 KEYS = 12
@@ -49,8 +49,9 @@ def run_through_split(shards: Shards, program: Program) -> None:
     await_all_keys(program)
     expect(not any(line.startswith(b"lost") for line in program.others), "a read was stale")
     program.others.clear()
-    shards.split(1)
-    expect(any(shards.owner(f"set{index}") == 3 for index in range(KEYS)), "no key has moved")
+    slots = sorted(slot_of(f"set{index}") for index in range(KEYS)
+                   if shards.owner(f"set{index}") == 1)
+    shards.split(1, "--slots", ",".join(map(str, slots[::2])))
     await_all_keys(program)
     expect_equal(list(program.others), [], "the errors during the split")
 

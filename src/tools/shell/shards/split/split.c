@@ -1,7 +1,8 @@
 #include "tools/shell/shards/split/split.h"
 
+#include "base/feature_level.h"
 #include "base/memory.h"
-#include "client/shards.h"
+#include "client/client.h"
 #include "program/clock.h"
 #include "tools/shell/new_member.h"
 #include "tools/shell/shards/scope.h"
@@ -62,6 +63,17 @@ static void take_split(struct split_job *job, unsigned parent, unsigned child,
     job->row = *row;
 }
 
+/* Leaves kvapp_client_error unchanged. */
+static bool is_too_old(struct kvapp_client *client)
+{
+    char error[SENTENCE_SIZE];
+    struct kvapp_levels levels;
+    (void)snprintf(error, sizeof error, "%s", kvapp_client_error(client));
+    const int status = kvapp_upgrade(client, false, &levels);
+    client_explain(client, "%s", error);
+    return status == KV_ERR_VERSION || (status == 0 && levels.used < LEVEL_SHARDS);
+}
+
 /* Asks all leaders. A split that is under way needs only its parent, so it stops there and sets
  * the fields of the split. */
 static enum exit_status find_split(struct split_job *job, bool *ret_is_found)
@@ -72,6 +84,13 @@ static enum exit_status find_split(struct split_job *job, bool *ret_is_found)
         return output_usage(&job->cli->output, "Error: a split needs all shards; omit --shard");
     }
     int status = kvapp_shard_count(job->cli->client, &count);
+    if (count == 0 && (status == 0 || status == KV_ERR_REFUSED) && is_too_old(job->cli->client)) {
+        return split_refuse(
+            job,
+            "the cluster's feature level is too low for shards: upgrade and start all "
+            "servers, and run '%supgrade finish'",
+            output_program(&job->cli->output));
+    }
     if (status != 0) {
         return cli_show_error(job->cli, status);
     }
