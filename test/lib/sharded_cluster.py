@@ -45,7 +45,7 @@ class Shards:
             cluster.start(wait=False)
         for number in range(len(self.clusters)):
             self.await_leader(number)
-        if len(self.clusters) == 1 and not self.login:
+        if assemble and len(self.clusters) == 1 and not self.login:
             self.clusters[0].wait_settled()  # A split needs the feature level.
         if assemble and len(self.clusters) > 1:
             self.succeed("shard", "assemble")

@@ -92,6 +92,13 @@ def mistakes_are_explained(env: Environment) -> None:
 
 
 @case()
+def an_assembly_does_not_add_an_empty_shard(env: Environment) -> None:
+    shards = Shards(env, 2).start()
+    shards.clusters.append(shards.new_cluster(2).start())
+    expect_in("shard split", refusal(shards, "shard", "assemble"))
+
+
+@case()
 def a_terminal_asks_and_ctrl_c_leaves_the_split_running(env: Environment) -> None:
     shards = Shards(env, 2).start()
     child = shards.new_servers(1, witness=True)
