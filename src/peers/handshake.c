@@ -108,6 +108,9 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
     if (err != 0 || hello->purpose == PEER_JOIN) {
         return err;
     }
+    if (handshake_check_member(node, hello, ret_text) == KV_ERR_WRONG_SHARD) {
+        return KV_ERR_WRONG_SHARD; /* It is no mistake of the operator, whatever its cluster id. */
+    }
     if (hello->cluster_id != node->cluster_id) {
         return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,
                          "this server belongs to cluster %016" PRIx64 ", not %016" PRIx64

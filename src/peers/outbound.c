@@ -116,7 +116,8 @@ static int take_refusal(struct outbound *outbound, const struct peer_welcome *we
     }
     outbound->refusing_cluster = welcome->cluster_id;
     outbound->refusing_id = welcome->id;
-    if (welcome->cluster_id != node->cluster_id && outbound->purpose == PEER_MESSAGES) {
+    if (welcome->cluster_id != node->cluster_id && outbound->purpose == PEER_MESSAGES &&
+        welcome->status != KV_ERR_WRONG_SHARD) {
         other_cluster_note_server(node, welcome->cluster_id, outbound->address);
     }
     membership_refused(node, welcome);
