@@ -12,7 +12,7 @@
 
 #include <stdlib.h>
 
-enum { STRIKE_PERCENT = 70, LOSS_PERCENT = 25 };
+enum { STRIKE_PERCENT = 70, LOSS_PERCENT = 25, OUTAGE_PERCENT = 25, OUTAGE_US_MAX = 6 * SECOND_US };
 
 bool splits_has_owned(const struct sharded *run, unsigned shard, unsigned slot)
 {
@@ -58,6 +58,20 @@ static void look_at_new_servers(struct sharded *run)
     }
 }
 
+/* Meanwhile the parent takes snapshots and compacts its log, which the new servers must not get. */
+static void delay_child(struct sharded *run)
+{
+    if (run->simulation.healed || (run->simulation.result->faults & 1u << FAULT_POWER) == 0 ||
+        !sharded_chance(run, OUTAGE_PERCENT)) {
+        return;
+    }
+    SIMULATION_TRACE(&run->simulation, "faults", "all new servers lose power before the cut");
+    for (size_t i = 0; i < run->child->count; i++) {
+        shard_node_crash(&run->child->nodes[i], SIM_CRASH_POWER,
+                         sharded_draw(run, 0, OUTAGE_US_MAX));
+    }
+}
+
 static void take_release(struct shard_node *server, const struct map *map,
                          const struct shard_directory *directory)
 {
@@ -81,6 +95,7 @@ static void take_release(struct shard_node *server, const struct map *map,
     cluster_clients_split(run, parent);
     subscribers_add(run, run->count - 1);
     look_at_new_servers(run);
+    delay_child(run);
     strike(run);
 }
 
