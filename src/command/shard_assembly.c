@@ -160,8 +160,10 @@ bool shard_assembly_plan(const struct shard_candidate *candidates, size_t count,
         }
     }
     if (directory->count != count) {
-        return REFUSE(plan, "the cluster has %zu shards, but %zu are listed: list all in --cluster",
-                      directory->count, count);
+        return REFUSE(plan, "the cluster has %zu shards, but %zu are listed: %s", directory->count,
+                      count,
+                      directory->count > count ? "list all in --cluster"
+                                               : "only `kvapp client shard split` adds a shard");
     }
     if (owners != NULL && memcmp(owners, directory->owners, SLOTS) != 0) {
         return REFUSE(plan, "the shards already have other slots, and only a split moves slots");
