@@ -492,7 +492,7 @@ static const struct cli_command own_commands[] = {
             "    shard check [reset]  what would fail with shards, as check-slots counts it\n"
             "    shard move N FROM TO moves the member of shard N to another host\n"
             "    shard split N HOST... [--witness HOST]\n"
-            "                         moves half of shard N's slots to a new shard on these hosts\n"
+            "                         moves half of N's slots to a new shard on these hosts\n"
             "    shard split          shows the progress of a split\n"
             "    shard cancel         ends a split whose slots have not moved yet\n"
             "status, health, config, upgrade and similar commands cover all shards. With "
