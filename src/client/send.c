@@ -258,9 +258,6 @@ void client_send(struct loop_user *user)
 {
     struct kvapp_client *client = CONTAINER_OF(user, struct kvapp_client, user);
     finish_rejected(client);
-    if (client->has_stranded_write) {
-        client_move_parked(client);
-    }
     for (size_t i = 0; i < client->endpoint_count; i++) {
         struct endpoint *endpoint = &client->endpoints[i];
         if (!is_wanted(endpoint) || !is_ready(endpoint)) {

@@ -274,7 +274,7 @@ bool client_follow_shard(struct kvapp_client *client, struct pending_request *pe
     /* The refusal of the right server also covers earlier attempts: src/shards/admission.c. */
     if (refusal->revision == shard_of_client(root, client) && has_moved(client, pending)) {
         park(client, pending);
-        client->has_stranded_write = true; /* The next turn checks that. */
+        client->has_stranded_write = true; /* The end of the turn checks that. */
         loop_mark(client->loop, &client->user);
     }
     if (have_slots_moved) {

@@ -212,6 +212,10 @@ void client_check_timeouts(struct loop_user *user)
     uint64_t now_us = io_now_us(client->loop->io);
     set_deadlines(client, now_us);
     fail_expired(client, now_us);
+    /* After the last reply, the client may have nothing to send, and so no later turn. */
+    if (client->has_stranded_write) {
+        client_move_parked(client);
+    }
     uint64_t next_us = UINT64_MAX;
     for (size_t i = 0; i < client->endpoint_count; i++) {
         next_us = least(next_us, check_endpoint(&client->endpoints[i], now_us));
