@@ -87,7 +87,9 @@ void endpoints_add_members(struct kvapp_client *client, const struct raft_member
     for (size_t i = 0; i < membership->count; i++) {
         char address[ADDRESS_SIZE_MAX];
         const struct raft_member *member = &membership->members[i];
-        if (address_add_port(member->address, client->port_offset, address) == 0) {
+        /* The new servers of a split will have this cluster's id, but another log. */
+        if (member->child == 0 &&
+            address_add_port(member->address, client->port_offset, address) == 0) {
             struct endpoint *endpoint = endpoint_at(client, address, member->id);
             if (endpoint != NULL) {
                 endpoint->id = member->id;

@@ -121,9 +121,11 @@ void archive_header_set_mark(struct archive_header *header, const struct log_mar
     header->term = mark->term;
     header->digest = mark->digest;
     header->complete_ms = larger(larger(mark->asked_ms, mark->time_ms), header->last.time_ms);
-    for (size_t i = 0; i < mark->membership.count; i++) {
+    for (size_t i = 0, count = 0; i < mark->membership.count; i++) {
         const struct raft_member *member = &mark->membership.members[i];
-        header->members[i] = (struct archive_member){member->id, member->incarnation};
+        if (member->child == 0) { /* The new servers of a split belong to another shard. */
+            header->members[count++] = (struct archive_member){member->id, member->incarnation};
+        }
     }
 }
 

@@ -185,7 +185,9 @@ bool backup_read_facts(struct slice bytes, struct backup_facts *ret_facts)
                                        .time_ms = read_time_ms(bytes, &header)};
     for (size_t i = 0; i < membership.count; i++) {
         const struct raft_member *member = &membership.members[i];
-        ret_facts->origin.members[i] = (struct backup_member){member->id, member->incarnation};
+        if (member->child == 0) { /* The new servers of a split belong to another shard. */
+            ret_facts->origin.members[i] = (struct backup_member){member->id, member->incarnation};
+        }
     }
     return true;
 }
