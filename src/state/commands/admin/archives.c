@@ -10,6 +10,7 @@
 #include "base/codec.h"
 #include "base/fixed_text.h"
 #include "base/hash.h"
+#include "state/commands/admin/archives_split.h"
 #include "state/commands/admin/backups.h"
 #include "state/commands/arguments.h"
 
@@ -155,6 +156,27 @@ static bool parse_note(struct store *store, struct reader *arguments, struct arc
     return true;
 }
 
+static void store_notes(struct store *store, struct archives *archives)
+{
+    buf_clear(&store->value);
+    struct codec codec = codec_encoder(&store->value);
+    for (size_t i = 0; i < archives->count; i++) {
+        codec_u64(&codec, &archives->places[i]);
+        archive_note_fields(&codec, &archives->notes[i]);
+    }
+    backups_store_item(store, item_key());
+}
+
+void archives_inherit(struct store *store, struct archives *of_parent, uint64_t index)
+{
+    for (size_t i = 0; i < of_parent->count; i++) {
+        struct archive_note *note = &of_parent->notes[i];
+        note->position = index;
+        note->first_index = note->first_ms = note->last_index = note->last_ms = 0;
+    }
+    store_notes(store, of_parent);
+}
+
 /* Puts the note into the slot `at`, and moves it to its rank. */
 static void save(struct store *store, struct archives *archives, size_t at, uint64_t place,
                  const struct archive_note *note)
@@ -169,13 +191,7 @@ static void save(struct store *store, struct archives *archives, size_t at, uint
     }
     archives->notes[at] = *note;
     archives->places[at] = place;
-    buf_clear(&store->value);
-    struct codec codec = codec_encoder(&store->value);
-    for (size_t i = 0; i < archives->count; i++) {
-        codec_u64(&codec, &archives->places[i]);
-        archive_note_fields(&codec, &archives->notes[i]);
-    }
-    map_put_in(&store->map, BACKUPS_DATABASE, item_key(), buf_slice(&store->value));
+    store_notes(store, archives);
 }
 
 void archives_execute_note(struct store *store, struct reader *arguments)

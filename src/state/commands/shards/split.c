@@ -9,6 +9,7 @@
 
 #include "base/amounts.h"
 #include "base/mutation.h"
+#include "state/commands/admin/archives_split.h"
 #include "state/commands/arguments.h"
 #include "state/commands/shards/shared_items.h"
 #include "state/values/links.h"
@@ -269,10 +270,13 @@ static bool own(struct step *step)
     }
     step->given = shard_directory_decode(step->split.directory);
     const unsigned child = (unsigned)step->given->count - 1;
+    struct archives archives;
+    archives_load(step->map, &archives);
     split_forget(step->map);
     (void)shard_directory_merge(step->stored, step->given);
     split_store_directory(step->map, step->stored,
                           (struct shard_own){child, step->given->rows[child].identity});
+    archives_inherit(step->store, &archives, step->split.index);
     return true;
 }
 
