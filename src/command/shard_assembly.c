@@ -116,7 +116,8 @@ static bool plan_shard(const struct shard_candidate *candidates, size_t number, 
      * so it has run if another shard knows its row, even without a revision. */
     const bool has_run = row->revision > 0 || number == 0;
     const bool has_row = is_running && row->cluster_id == candidate->row.cluster_id && !has_run;
-    const bool had_data = !has_row && (is_running ? has_run || row->epoch > 1 : row->epoch > 0);
+    const bool had_data =
+        !has_row && (is_running ? has_run || row->epoch > 1 || row->has_parent : row->epoch > 0);
     plan->steps[number] = candidate->report.directory != NULL ? ASSEMBLY_RESTORED
                           : had_data                          ? ASSEMBLY_EMPTY
                                                               : ASSEMBLY_NEW;

@@ -12,7 +12,8 @@ enum { IDS_PER_SHARD = 100 }; /* The new servers of shard 3 are nodes 301, 302 a
 static void begin_directory(const struct split_wish *wish, struct prng *chance,
                             struct shard_directory *directory)
 {
-    directory->origin = prng_next(chance);
+    /* The backups from before the first split have only this id, and can restore either side. */
+    directory->origin = wish->first_row.cluster_id;
     directory->id = prng_next(chance);
     directory->count = 1;
     directory->rows[0] = wish->first_row;

@@ -1,6 +1,6 @@
 /* Shards in the state: assembly, the ownership check, and the copying of users and settings. */
 #include "base/memory.h"
-#include "command/shard_assembly.h"
+#include "command/shard_split.h"
 #include "kv_lines.h"
 #include "kv_snapshots.h"
 #include "state/commands/admin/users.h"
@@ -301,6 +301,124 @@ static void restored_shards_get_the_newest_users_of_their_backups(void **state)
     cluster_free(cluster);
 }
 
+/* ---- assembly across a split ---- */
+
+enum { PARENT = 1, CHILD = COUNT, AFTER = COUNT + 1 };
+
+/* The directories of a cluster before and after a split, and the clusters that are listed. */
+struct family {
+    struct split_plan split;
+    struct shard_candidate listed[AFTER];
+    struct shard_assembly plan;
+    struct prng chance;
+};
+
+/* Lists a copy of the shard `from` as the shard `number`. */
+static void list_copy(struct family *family, size_t number, struct shard_directory *directory,
+                      unsigned from)
+{
+    family->listed[number] = (struct shard_candidate){
+        .report = {directory, from, directory == NULL ? 0 : directory->rows[from].identity},
+        .row = {.cluster_id = prng_next(&family->chance),
+                .member_count = 1,
+                .members = {{.id = 1, .address = "copy:8080"}}},
+    };
+}
+
+/* All three shards are running, and the child has not changed its row yet. */
+static struct family *family_new(void)
+{
+    struct family *family = memory_new(1, sizeof *family);
+    struct cluster *cluster = cluster_assembled(1);
+    struct shard_directory *before = &cluster->plan.directory;
+    const struct shard_report reports[COUNT] = {{.directory = before},
+                                                {.directory = before, .number = 1}};
+    const struct split_wish wish = {
+        .parent = PARENT, .member_count = 1, .members = {{.address = "new:8080"}}};
+    prng_init(&family->chance, 2);
+    assert_true(shard_split_plan(reports, COUNT, &wish, &family->chance, &family->split));
+    for (unsigned i = 0; i < AFTER; i++) {
+        list_copy(family, i, &family->split.after, i);
+        family->listed[i].row = family->split.after.rows[i];
+    }
+    cluster_free(cluster);
+    return family;
+}
+
+static bool plan_family(struct family *family, size_t count)
+{
+    memset(&family->plan, 0, sizeof family->plan);
+    return shard_assembly_plan(family->listed, count, NULL, &family->chance, &family->plan);
+}
+
+static void expect_split_slots(const struct family *family)
+{
+    assert_memory_equal(family->plan.directory.owners, family->split.after.owners, SLOTS);
+    assert_true(shard_directory_descends(&family->plan.directory, CHILD, PARENT));
+}
+
+static void a_backup_from_before_a_split_restores_either_side(void **state)
+{
+    (void)state;
+    for (size_t side = PARENT; side <= CHILD; side++) {
+        struct family *family = family_new();
+        list_copy(family, side, &family->split.before, PARENT);
+        assert_true(plan_family(family, AFTER));
+        assert_int_equal(family->plan.steps[side], ASSEMBLY_RESTORED);
+        assert_int_equal(family->plan.steps[PARENT + CHILD - side], ASSEMBLY_KEPT);
+        expect_split_slots(family);
+        free(family);
+    }
+}
+
+static void a_state_without_the_slots_restores_neither_side(void **state)
+{
+    (void)state;
+    static const struct {
+        size_t side;
+        unsigned from;
+    } mistakes[] = {{CHILD, PARENT}, {PARENT, CHILD}, {CHILD, 0}};
+    for (size_t i = 0; i < sizeof mistakes / sizeof mistakes[0]; i++) {
+        struct family *family = family_new();
+        list_copy(family, mistakes[i].side, &family->split.after, mistakes[i].from);
+        assert_false(plan_family(family, AFTER));
+        assert_non_null(strstr(family->plan.error, "have the data of shard"));
+        free(family);
+    }
+}
+
+static void one_file_of_a_set_is_enough_to_know_of_a_split(void **state)
+{
+    (void)state;
+    struct family *family = family_new();
+    list_copy(family, 0, &family->split.before, 0);
+    list_copy(family, PARENT, &family->split.before, PARENT);
+    list_copy(family, CHILD, &family->split.after, CHILD);
+    assert_true(plan_family(family, AFTER));
+    expect_split_slots(family);
+    free(family);
+}
+
+static void a_restored_parent_never_takes_back_the_slots_of_a_known_child(void **state)
+{
+    (void)state;
+    struct family *family = family_new();
+    list_copy(family, PARENT, &family->split.before, PARENT);
+    assert_false(plan_family(family, COUNT));
+    assert_non_null(strstr(family->plan.error, "has 3 shards"));
+    free(family);
+}
+
+static void a_child_has_had_data_even_if_it_has_never_run(void **state)
+{
+    (void)state;
+    struct family *family = family_new();
+    list_copy(family, CHILD, NULL, 0);
+    assert_true(plan_family(family, AFTER));
+    assert_int_equal(family->plan.steps[CHILD], ASSEMBLY_EMPTY);
+    free(family);
+}
+
 /* ---- users and settings ---- */
 
 static void change_something(struct cluster *cluster)
@@ -428,6 +546,11 @@ int main(void)
         cmocka_unit_test(an_interrupted_assembly_continues_and_a_second_one_fails),
         cmocka_unit_test(a_backup_of_another_shard_or_cluster_is_refused),
         cmocka_unit_test(restored_shards_get_the_newest_users_of_their_backups),
+        cmocka_unit_test(a_backup_from_before_a_split_restores_either_side),
+        cmocka_unit_test(a_state_without_the_slots_restores_neither_side),
+        cmocka_unit_test(one_file_of_a_set_is_enough_to_know_of_a_split),
+        cmocka_unit_test(a_restored_parent_never_takes_back_the_slots_of_a_known_child),
+        cmocka_unit_test(a_child_has_had_data_even_if_it_has_never_run),
         cmocka_unit_test(an_emptied_first_shard_takes_the_users_of_an_interrupted_copy),
         cmocka_unit_test(equal_versions_mean_equal_users_whatever_pages_are_late_or_repeated),
         cmocka_unit_test(no_damaged_page_or_directory_harms_the_state),
