@@ -6,6 +6,7 @@
 #include "tools/archive/archive.h"
 #include "tools/cert/cert.h"
 #include "tools/common/cli.h"
+#include "tools/common/shard_facts.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/config/config_check.h"
 #include "tools/console/console.h"
@@ -42,7 +43,7 @@ static const char *environment(void *context, const char *name)
 }
 
 static const struct backup_functions backup_functions = {
-    .verify = backup_verify,
+    .verify = shard_facts_of_backup,
     .read = backup_read_facts,
     .archive = archive_run,
     .find_archived = archive_find_position,

@@ -55,6 +55,7 @@ struct archive {
     struct backup_facts stored; /* this program's newest backup; index 0: there is none */
     uint64_t stored_chain;      /* the archiver's chain at that time */
     bool has_rotated;           /* in this round */
+    uint64_t kept_count;        /* of the retention that the jobs share; 0: not known yet */
 };
 
 static struct archive *archive_of(struct backup_companion *companion)
@@ -106,6 +107,15 @@ static bool delete_objects(const struct archive *archive, struct backup_place *p
     return true;
 }
 
+/* The first objects of a shard's chain may continue the log from before a split, whose bases are in
+ * another place (tools/history/joined_history.h). They stay for as long as those bases would. */
+static bool may_continue_split(const struct archive *archive, const struct archive_chain *chain)
+{
+    const uint64_t age_ms = minus(chain->tail.complete_ms, chain->tail.began_ms);
+    return archive->plan->publisher != NULL &&
+           age_ms / archive->plan->every_ms < larger(archive->kept_count, archive->plan->keep);
+}
+
 /*
  * Deletes the objects before the oldest base of each of the cluster's chains. `based` is the
  * present chain, or NULL if that has no base. Earlier chains without a base are deleted entirely.
@@ -120,7 +130,9 @@ static bool trim_log(const struct archive *archive, struct backup_place *place,
     for (size_t i = 0; i < catalog->chain_count; i++) {
         const struct archive_chain *chain = &catalog->chains[i];
         size_t count = stalled ? archive_chain_find(chain, chain->tail.last.index) : 0;
-        if (chain->needed_index != UINT64_MAX) {
+        if (chain == based && !stalled && may_continue_split(archive, chain)) {
+            count = 0;
+        } else if (chain->needed_index != UINT64_MAX) {
             count = archive_chain_find(chain, chain->needed_index + 1);
         } else if (based != NULL && chain < based) {
             count = chain->count;
@@ -296,7 +308,7 @@ static void survey(struct archive *archive, const struct archiver_progress *prog
     struct backup_place place;
     const uint64_t began_ns = clock_now_ns();
     const bool scrubs = began_ns >= archive->survey_ns;
-    bool is_done = backup_place_init(&place, archive->plan->place);
+    bool is_done = backup_plan_init_place(archive->plan, &place);
     archive->surveyed_chain = 0;
     if (is_done) {
         place.s3.interrupted = archive->cli->interrupted;
@@ -326,8 +338,9 @@ static bool wants_backup(struct backup_companion *companion)
     struct archive *archive = archive_of(companion);
     struct archiver_progress progress;
     archiver_get_progress(archive->archiver, &progress);
+    companion->needs_set = progress.needs_set;
     /* Another backup would not become a base before the log has reached the previous one. */
-    if (progress.chain == 0 || is_stalled(archive, &progress) ||
+    if (progress.needs_set || progress.chain == 0 || is_stalled(archive, &progress) ||
         clock_now_ns() < archive->paused_until_ns ||
         (progress.chain == archive->surveyed_chain && progress.bytes < archive->due_bytes &&
          clock_now_ns() < archive->survey_ns)) {
@@ -368,6 +381,7 @@ static void on_round(struct backup_companion *companion, struct backup_retention
     struct archive *archive = archive_of(companion);
     struct archiver_progress progress;
     archiver_get_progress(archive->archiver, &progress);
+    archive->kept_count = retention.count;
     if ((progress.chain != 0 || is_stalled(archive, &progress)) &&
         !cli_is_interrupted(archive->cli)) {
         survey(archive, &progress,
@@ -382,7 +396,7 @@ static void on_round(struct backup_companion *companion, struct backup_retention
 int archive_run(struct cli *cli, const struct backup_plan *plan)
 {
     struct archive archive = {
-        .companion = {wants_backup, on_stored, on_round},
+        .companion = {.wants_backup = wants_backup, .on_stored = on_stored, .on_round = on_round},
         .cli = cli,
         .plan = plan,
         .archiver = archiver_new(cli, plan),

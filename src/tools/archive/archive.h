@@ -4,7 +4,7 @@
 
 #include "tools/backup/schedule.h"
 
-/* Runs until SIGINT or SIGTERM, like backup_schedule_run. Returns an exit status. */
+/* Runs as long as backup_schedule_run. Returns an exit status. */
 int archive_run(struct cli *cli, const struct backup_plan *plan);
 
 /* Implements backup_functions.find_archived. */

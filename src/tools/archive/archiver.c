@@ -5,7 +5,9 @@
 #include "tools/archive/archiver.h"
 
 #include "base/amounts.h"
+#include "base/feature_level.h"
 #include "base/memory.h"
+#include "client/shards.h"
 #include "io/background_thread.h"
 #include "program/clock.h"
 #include "tools/archive/chain_writer.h"
@@ -27,6 +29,7 @@ struct archiver {
     const struct backup_plan *plan;
     struct background_thread thread;
     atomic_bool is_hurried;
+    atomic_bool is_stopped;
 
     /* Only the thread uses these. */
     struct cli cli;
@@ -34,6 +37,7 @@ struct archiver {
     struct backup_place place;
     bool has_place;
     struct chain_writer writer;
+    bool needs_set;
     int reported_err;
     uint64_t reported_until_ns;
 
@@ -53,7 +57,7 @@ static void close_place(struct archiver *archiver)
 
 static bool open_place(struct archiver *archiver)
 {
-    if (!archiver->has_place && backup_place_init(&archiver->place, archiver->plan->place)) {
+    if (!archiver->has_place && backup_plan_init_place(archiver->plan, &archiver->place)) {
         archiver->place.s3.interrupted = archiver->cli.interrupted;
         archiver->has_place = true;
     }
@@ -71,6 +75,7 @@ static struct history_point exchange(struct archiver *archiver, bool ends_round)
         .last_index = writer->tail.last.index,
         .bytes = writer->bytes,
         .rounds = archiver->progress.rounds + (ends_round ? 1 : 0),
+        .needs_set = archiver->needs_set,
     };
     const bool is_known = archiver->range_chain == writer->tail.chain;
     const struct history_point start = archiver->range_start;
@@ -99,6 +104,19 @@ static void report(struct archiver *archiver, int err, const char *cause)
     archiver->reported_err = err;
 }
 
+/* After its first split, the cluster's log has only the writes of shard 0. */
+static bool has_been_split(const struct archiver *archiver)
+{
+    struct shard_report report = {0};
+    if (!archiver->connection.options.has_shard &&
+        archiver->writer.fetch.mark.membership.level >= LEVEL_SHARDS) {
+        (void)client_shard_report(archiver->cli.client, false, &report);
+    }
+    const bool has_shards = report.directory != NULL && report.directory->count > 1;
+    free(report.directory);
+    return has_shards;
+}
+
 static bool run_round(struct archiver *archiver)
 {
     struct cli *cli = &archiver->cli;
@@ -114,6 +132,7 @@ static bool run_round(struct archiver *archiver)
     }
     report(archiver, err,
            err == KV_ERR_IO ? archiver->place.error : kvapp_client_error(cli->client));
+    archiver->needs_set = archiver->needs_set || (err == 0 && has_been_split(archiver));
     return err == 0;
 }
 
@@ -122,7 +141,7 @@ static void *run(void *context)
     struct archiver *archiver = context;
     struct cli *cli = &archiver->cli;
     const uint64_t every_ms = archiver->plan->log_every_ms;
-    while (!cli_is_interrupted(cli)) {
+    while (!cli_is_interrupted(cli) && !atomic_load(&archiver->is_stopped)) {
         uint64_t next_ns = clock_now_ns() + every_ms * NS_PER_MS;
         if (!run_round(archiver)) {
             const uint64_t asked_s = least(archiver->place.s3.retry_after_s, RETRY_AFTER_S_MAX);
@@ -147,6 +166,7 @@ struct archiver *archiver_new(const struct cli *cli, const struct backup_plan *p
     archiver->writer.cli = &archiver->cli;
     archiver->writer.place = &archiver->place;
     archiver->writer.every_ms = plan->log_every_ms;
+    archiver->writer.is_in_set = plan->publisher != NULL;
     cli_copy_init(&archiver->cli, &archiver->connection, cli);
     (void)pthread_mutex_init(&archiver->mutex, NULL);
     const int err = background_thread_start(&archiver->thread, THREAD_STACK_NORMAL, run, archiver);
@@ -160,6 +180,8 @@ struct archiver *archiver_new(const struct cli *cli, const struct backup_plan *p
 
 void archiver_free(struct archiver *archiver)
 {
+    atomic_store(&archiver->is_stopped, true);
+    archiver_hurry(archiver);
     (void)pthread_join(archiver->thread.id, NULL);
     (void)pthread_mutex_destroy(&archiver->mutex);
     free(archiver);

@@ -15,12 +15,13 @@ struct archiver_progress {
     uint64_t last_index; /* of the chain's newest object */
     uint64_t bytes;      /* of all objects that were stored since the archiver started */
     uint64_t rounds;     /* completed rounds, successful or not */
+    bool needs_set;      /* The cluster has been split for the first time. */
 };
 
 /* Starts the thread, which runs until the command is interrupted. Borrows the plan. Returns NULL
  * with errno set if the thread cannot be created. */
 struct archiver *archiver_new(const struct cli *cli, const struct backup_plan *plan);
-/* Waits for the thread to end. */
+/* Ends the thread after its present round, and waits for that. */
 void archiver_free(struct archiver *archiver);
 
 void archiver_get_progress(struct archiver *archiver, struct archiver_progress *ret_progress);

@@ -73,7 +73,8 @@ static const struct archive_chain *find_chain(const struct chain_writer *writer,
     return NULL;
 }
 
-/* Whether the note is that of an archiver which has begun a chain, but stored no object yet. */
+/* Whether the note is that of an archiver which has begun a chain, but stored no object yet. In a
+ * set, the chain may also have its objects from before a split in another place. */
 static bool has_begun_chain(const struct chain_writer *writer, const struct catalog *catalog)
 {
     const struct archive_note *note = &writer->fetch.note;
@@ -82,7 +83,8 @@ static bool has_begun_chain(const struct chain_writer *writer, const struct cata
             return false;
         }
     }
-    return note->chain != 0 && note->first_index == 0 && note->chain != writer->ended.chain;
+    return note->chain != 0 && (note->first_index == 0 || writer->is_in_set) &&
+           note->chain != writer->ended.chain;
 }
 
 static int begin_chain(struct chain_writer *writer, const struct catalog *catalog)

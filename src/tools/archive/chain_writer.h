@@ -7,6 +7,9 @@
  * archiver that loses a race continues after the winner's object. A new chain starts only if the
  * log entries are gone, belong to another history, or were changed by a VOID; never because a
  * server or the place has failed.
+ *
+ * After a split, the chain continues under the same id in the place of each shard that has no
+ * object of it yet. The shard's note says where (tools/history/joined_history.h).
  */
 #ifndef TOOLS_ARCHIVE_CHAIN_WRITER_H
 #define TOOLS_ARCHIVE_CHAIN_WRITER_H
@@ -15,11 +18,12 @@
 #include "tools/archive/objects.h"
 #include "tools/shell/commands.h"
 
-/* The caller zeroes it and sets the first three fields. */
+/* The caller zeroes it and sets the first four fields. */
 struct chain_writer {
     struct cli *cli;
     struct backup_place *place;
     uint64_t every_ms;
+    bool is_in_set; /* The place is a shard's part of a set. */
 
     struct archive_header tail; /* chain 0: none is chosen; size 0: the chain has no object yet */
     uint64_t bytes;             /* of the objects that were added, by this archiver or another */

@@ -26,7 +26,7 @@ bool ranges_is_foreign(const struct archive_chain *chain, size_t position)
 
 /* ---- ranges ---- */
 
-static struct history_range follow_log(const struct archive_chain *chain, struct history_point base)
+struct history_range ranges_follow_log(const struct archive_chain *chain, struct history_point base)
 {
     struct history_range range = archive_header_range(&chain->tail);
     range.first = range.last = base;
@@ -61,7 +61,7 @@ static void add_ranges(struct catalog *catalog, const struct archive_chain *chai
         }
         const struct history_point at = {backup->file.index, backup->facts.time_ms};
         if (range == NULL || at.index > range->last.index) {
-            catalog->ranges[catalog->range_count] = follow_log(chain, at);
+            catalog->ranges[catalog->range_count] = ranges_follow_log(chain, at);
             range = &catalog->ranges[catalog->range_count++];
         }
         struct history_base *base = &catalog->bases[catalog->base_count++];

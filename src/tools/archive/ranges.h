@@ -7,6 +7,10 @@
 /* Sets the catalog's ranges, bases and problems. `place` is the name for messages. */
 void ranges_find(struct catalog *catalog, const char *place);
 
+/* Returns the range that a chain's log would give a base at this point. */
+struct history_range ranges_follow_log(const struct archive_chain *chain,
+                                       struct history_point base);
+
 /* Whether checksums show that the object at `position` does not continue the previous object,
  * although their indexes are consecutive. */
 bool ranges_is_foreign(const struct archive_chain *chain, size_t position);

@@ -48,17 +48,55 @@ static enum exit_status run_schedule(struct cli *cli, const struct backup_plan *
         /* The first process of a container would not even die of SIGTERM. */
         interrupt_hold_all();
     }
-    if (!await_shards(cli, plan, &directory)) {
-        return EXIT_DONE;
+    /* Without shards, the schedule ends after Ctrl-C or the cluster's first split. */
+    for (bool has_run = false; await_shards(cli, plan, &directory); has_run = true) {
+        if (directory != NULL && has_run) {
+            (void)fprintf(cli->remarks,
+                          "Note: the cluster has been split, so backups continue in %s/shard-N; "
+                          "--keep does not delete the earlier ones\n",
+                          plan->place);
+        }
+        if (directory != NULL) {
+            return backup_all_shards(cli, plan, directory);
+        }
+        /* A lagging server may not know of the split yet. */
+        if (has_run && !cli_wait_until(cli, clock_now_ns() + (uint64_t)LOG_RETRY_MS * NS_PER_MS)) {
+            break;
+        }
+        if (plan->log_every_ms == 0) {
+            backup_schedule_run(cli, plan, NULL);
+        } else if (cli->backups->archive(cli, plan) != EXIT_DONE) {
+            return EXIT_USAGE;
+        }
+        if (cli_is_interrupted(cli)) {
+            break;
+        }
     }
-    if (directory != NULL) {
-        return backup_all_shards(cli, plan, directory);
-    }
-    if (plan->log_every_ms != 0) {
-        return (enum exit_status)cli->backups->archive(cli, plan);
-    }
-    backup_schedule_run(cli, plan, NULL);
     return EXIT_DONE;
+}
+
+/* What would be the file of a cluster without shards is the directory of a set. */
+static enum exit_status run_to_directory(struct cli *cli, const struct backup_plan *plan,
+                                         const struct shard_directory *directory)
+{
+    char error[BACKUP_ERROR_SIZE];
+    return s3_is_url(plan->place) || backup_set_make_directory(plan->place, error, sizeof error)
+               ? backup_all_shards(cli, plan, directory)
+               : output_usage(&cli->output, "Error: %s", error);
+}
+
+/* Takes a set after a job has found that one file is not enough. */
+static enum exit_status run_as_set(struct cli *cli, const struct backup_plan *plan)
+{
+    const struct shard_directory *directory;
+    const int err = backup_find_shards(cli, &directory);
+    if (err != 0) {
+        return backup_show_failure(cli, err, kvapp_client_error(cli->client));
+    }
+    return directory != NULL
+               ? run_to_directory(cli, plan, directory)
+               : backup_show_failure(cli, KV_ERR_BUSY,
+                                     "the cluster was split during the backup: try again");
 }
 
 static enum exit_status run_once(struct cli *cli, const struct backup_plan *plan,
@@ -79,7 +117,7 @@ static enum exit_status run_once(struct cli *cli, const struct backup_plan *plan
     place->s3.interrupted = cli->interrupted;
     const enum exit_status exit_status = backup_job_run(&job);
     backup_claim_done(&claim);
-    return exit_status;
+    return job.needs_set ? run_as_set(cli, plan) : exit_status;
 }
 
 /* A folder or a bucket. What is wrong with it at the start ends the command, also with --every. */
@@ -98,16 +136,6 @@ static enum exit_status run_in_place(struct cli *cli, const struct backup_plan *
     return exit_status;
 }
 
-/* What would be the file of a cluster without shards is the directory of a set. */
-static enum exit_status run_to_directory(struct cli *cli, const struct backup_plan *plan,
-                                         const struct shard_directory *directory)
-{
-    char error[BACKUP_ERROR_SIZE];
-    return backup_set_make_directory(plan->place, error, sizeof error)
-               ? backup_all_shards(cli, plan, directory)
-               : output_usage(&cli->output, "Error: %s", error);
-}
-
 /* A file, a pipe or a device. */
 static enum exit_status run_to_file(struct cli *cli, const struct backup_plan *plan, bool force)
 {
@@ -115,9 +143,10 @@ static enum exit_status run_to_file(struct cli *cli, const struct backup_plan *p
     struct backup_job job = {.cli = cli, .name = name};
     struct stat about;
     if (stat(name, &about) == 0 && S_ISDIR(about.st_mode)) {
-        const int err = backup_find_shards(cli, &job.shards);
-        if (err != 0 || job.shards != NULL) {
-            return err == 0 ? run_to_directory(cli, plan, job.shards)
+        const struct shard_directory *directory;
+        const int err = backup_find_shards(cli, &directory);
+        if (err != 0 || directory != NULL) {
+            return err == 0 ? run_to_directory(cli, plan, directory)
                             : backup_show_failure(cli, err, kvapp_client_error(cli->client));
         }
     }
@@ -140,7 +169,7 @@ static enum exit_status run_to_file(struct cli *cli, const struct backup_plan *p
         cli->output.out = out;
     }
     destination_done(&destination);
-    return job.shards != NULL ? run_to_directory(cli, plan, job.shards) : exit_status;
+    return job.needs_set ? run_as_set(cli, plan) : exit_status;
 }
 
 enum exit_status commands_backup_run(struct cli *cli, const struct cli_call *call)

@@ -10,6 +10,7 @@
 #include "client/client.h"
 #include "program/clock.h"
 #include "tools/backup/publisher.h"
+#include "tools/common/shard_wait.h"
 #include "tools/common/spool.h"
 
 #include <errno.h>
@@ -94,7 +95,16 @@ int backup_find_shards(struct cli *cli, const struct shard_directory **ret_direc
     if (cli->connection == NULL || cli->connection->options.has_shard) {
         return 0;
     }
-    const int err = client_shard_directory(cli->client, ret_directory);
+    int err = client_shard_directory(cli->client, ret_directory);
+    if (err == 0 && *ret_directory != NULL && (*ret_directory)->count == 1) {
+        struct shard_report report = {0}; /* The client's copy may be from before the split. */
+        err = client_shard_report(cli->client, true, &report);
+        const bool has_shards = report.directory != NULL && report.directory->count > 1;
+        if (report.directory != NULL) {
+            client_learn_shards(cli->client, report.directory, report.number);
+        }
+        *ret_directory = has_shards ? *ret_directory : NULL;
+    }
     return err == KV_ERR_MALFORMED || err == KV_ERR_VERSION ? 0 : err; /* from before shards */
 }
 
@@ -104,13 +114,39 @@ static int check_shard(struct backup_job *job)
 {
     struct cli *cli = job->cli;
     if (cli->connection != NULL && cli->connection->options.has_shard) {
-        struct shard_report report = {0};
-        const int err = client_shard_report(cli->client, true, &report);
-        free(report.directory);
+        return shard_await_own_state(cli->client, &cli->connection->options);
+    }
+    const struct shard_directory *directory = NULL;
+    const int err = job->place == NULL ? backup_find_shards(cli, &directory) : 0;
+    job->needs_set = directory != NULL;
+    return job->needs_set ? KV_ERR_WRONG_SHARD : err;
+}
+
+/* A split may have moved slots since check_shard, so only the file tells what it covers. */
+static int check_file(struct attempt *attempt)
+{
+    struct backup_job *job = attempt->job;
+    const struct cli *cli = job->cli;
+    const int err = cli->backups->verify(attempt->temporary, &job->shard, attempt->sentence,
+                                         sizeof attempt->sentence);
+    if (err != 0 || job->shard.count == 0 || cli->connection == NULL) {
         return err;
     }
-    const int err = job->place == NULL ? backup_find_shards(cli, &job->shards) : 0;
-    return job->shards != NULL ? KV_ERR_WRONG_SHARD : err;
+    if (!cli->connection->options.has_shard) {
+        job->needs_set = job->shard.count > 1;
+        return job->needs_set ? KV_ERR_WRONG_SHARD : 0;
+    }
+    if (job->shard.number != cli->connection->options.shard) {
+        return EXPLAINED(KV_ERR_REFUSED, attempt->sentence, sizeof attempt->sentence,
+                         "its servers still have the data of shard %zu: wait for the end of the "
+                         "split, or after a restore, run `kvapp client shard assemble`",
+                         job->shard.number);
+    }
+    if (job->publisher != NULL) {
+        set_publisher_note_file(job->publisher, job->shard, attempt->origin.cluster_id,
+                                attempt->backup.index);
+    }
+    return 0;
 }
 
 /* Writes the backup to the open file, verifies it and names it. Returns 0 or KV_ERR_*. */
@@ -125,7 +161,7 @@ static int fetch(struct attempt *attempt, int file, const char *path)
         return KV_ERR_IO;
     }
     (void)take_next_name(attempt);
-    return err != 0 ? err : cli->backups->verify(path, attempt->sentence, sizeof attempt->sentence);
+    return err != 0 ? err : check_file(attempt);
 }
 
 /* ---- storing ---- */
@@ -457,7 +493,7 @@ enum exit_status backup_job_run(struct backup_job *job)
     struct cli *cli = job->cli;
     struct attempt attempt;
     int err = store(job, &attempt);
-    if (job->shards != NULL) {
+    if (job->needs_set) {
         return EXIT_USAGE;
     }
     if (attempt.is_full && job->keep > 0 && job->may_make_room && make_room(job, &attempt)) {

@@ -4,6 +4,7 @@
 
 #include "program/destination.h"
 #include "tools/backup/notes.h"
+#include "tools/common/shard_facts.h"
 #include "tools/shell/commands.h"
 
 struct shard_directory;
@@ -29,8 +30,9 @@ struct backup_job {
     bool has_made_room;
     struct placed_backup stored; /* only in a place */
     struct backup_origin origin; /* the same */
-    /* Set if a single destination cannot take the backup. Nothing was stored or printed then. */
-    const struct shard_directory *shards;
+    struct shard_facts shard;    /* of the stored file */
+    /* The cluster has several shards, and the client is for none. Nothing was stored or printed. */
+    bool needs_set;
 };
 
 /* Prints the result, and returns the exit status. */
@@ -39,7 +41,8 @@ enum exit_status backup_job_run(struct backup_job *job);
 /* For a stored backup with `defers_trim`. Prints any failure, and returns the exit status. */
 enum exit_status backup_job_trim(struct backup_job *job);
 
-/* Sets the client's directory if a backup must cover several shards, and NULL otherwise. */
+/* Sets the client's directory if a backup must cover several shards, and NULL otherwise. A cluster
+ * counts as one without shards until its first split moves slots. */
 int backup_find_shards(struct cli *cli, const struct shard_directory **ret_directory);
 
 /* Prints a failure, with the number of the shard if the client has one. Returns the exit status. */

@@ -116,6 +116,12 @@ bool backup_place_init(struct backup_place *place, const char *word)
     return true;
 }
 
+void backup_place_set_identity(struct backup_place *place, const char *identity)
+{
+    free(place->identity);
+    place->identity = memory_copy_string(identity);
+}
+
 void backup_place_done(struct backup_place *place)
 {
     if (place->is_bucket) {

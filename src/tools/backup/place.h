@@ -65,6 +65,9 @@ void backup_place_write_name_with(char name[BACKUP_NAME_SIZE], time_t time, uint
 /* Parses what backup_place_write_name has written. Returns false for any other name. */
 bool backup_place_read_name(const char *name, struct placed_backup *ret_backup);
 
+/* Makes the cluster know the place by another place's identity. */
+void backup_place_set_identity(struct backup_place *place, const char *identity);
+
 /* Returns the path or URL of a file there; the caller frees it. */
 char *backup_place_path(const struct backup_place *place, const char *name);
 

@@ -2,6 +2,7 @@
 
 #include "base/fixed_text.h"
 #include "client/client.h"
+#include "tools/backup/backup_file.h"
 
 #include <stdlib.h>
 
@@ -36,7 +37,60 @@ static int find_file(struct cli *cli, struct backup_place *place, struct manifes
     return err;
 }
 
-static int publish_in(struct cli *cli, struct backup_place *place,
+void set_publisher_note_file(struct set_publisher *publisher, struct shard_facts facts,
+                             uint64_t cluster_id, uint64_t index)
+{
+    (void)pthread_mutex_lock(&publisher->mutex);
+    publisher->files[facts.number] = (struct known_file){cluster_id, index, facts.count};
+    (void)pthread_mutex_unlock(&publisher->mutex);
+}
+
+static bool read_file(struct cli *cli, struct backup_place *place, size_t shard, const char *name,
+                      struct shard_facts *ret_facts)
+{
+    struct backup_place own;
+    struct backup_file file;
+    bool is_read = backup_set_init_place(&own, place, shard);
+    if (is_read) {
+        is_read = backup_file_open_in(&file, &own, name);
+        if (is_read) {
+            is_read = cli->backups->verify(file.path, ret_facts, own.error, sizeof own.error) == 0;
+            backup_file_name_it(&file, own.error, sizeof own.error);
+            backup_file_close(&file);
+        }
+        backup_place_done(&own);
+    }
+    return is_read || EXPLAINED(false, place->error, sizeof place->error, "%s", own.error);
+}
+
+/* The directory may be older than a file, which then lacks the slots of a shard that the manifest
+ * does not list. Reads a file only if another process has stored it, and no manifest has it yet. */
+static int check_coverage(struct set_publisher *publisher, struct cli *cli,
+                          struct backup_place *place, const struct manifest *manifest)
+{
+    struct manifest newest;
+    backup_set_read_newest(place, &newest);
+    for (size_t i = 0; i < manifest->count; i++) {
+        const struct manifest_file *file = &manifest->files[i];
+        struct known_file *known = &publisher->files[i];
+        if (newest.count <= manifest->count && manifest_has_file(&newest, i, manifest)) {
+            continue;
+        }
+        if (known->cluster_id != file->cluster_id || known->index != file->backup.index) {
+            struct shard_facts facts;
+            if (!read_file(cli, place, i, file->backup.name, &facts)) {
+                return KV_ERR_IO;
+            }
+            *known = (struct known_file){file->cluster_id, file->backup.index, facts.count};
+        }
+        if (known->shard_count > manifest->count) {
+            return KV_ERR_NOT_FOUND;
+        }
+    }
+    return 0;
+}
+
+static int publish_in(struct set_publisher *publisher, struct cli *cli, struct backup_place *place,
                       const struct shard_directory *directory)
 {
     struct manifest manifest = {.origin = directory->origin, .count = directory->count};
@@ -52,6 +106,11 @@ static int publish_in(struct cli *cli, struct backup_place *place,
             return EXPLAINED(err, place->error, sizeof place->error, "%s", own.error);
         }
     }
+    const int err = check_coverage(publisher, cli, place, &manifest);
+    if (err != 0) {
+        return err;
+    }
+    publisher->count = manifest.count;
     char name[BACKUP_NAME_SIZE];
     if (!backup_set_write(place, &manifest, name)) {
         return KV_ERR_IO;
@@ -76,7 +135,7 @@ int set_publisher_publish(struct set_publisher *publisher, struct cli *cli,
     } else if (backup_place_init(&place, publisher->place)) {
         place.s3.interrupted = cli->interrupted;
         (void)pthread_mutex_lock(&publisher->mutex);
-        err = publish_in(cli, &place, report.directory);
+        err = publish_in(publisher, cli, &place, report.directory);
         (void)pthread_mutex_unlock(&publisher->mutex);
         backup_place_done(&place);
     } else {

@@ -35,7 +35,18 @@ struct schedule {
     uint64_t make_room_ns;
     bool has_spoken;    /* The user knows that the program works. */
     bool has_explained; /* The notes about a failure were printed. */
+    bool has_backup;    /* The place is known to have one. */
+    bool needs_set;
 };
+
+bool backup_plan_init_place(const struct backup_plan *plan, struct backup_place *place)
+{
+    const bool exists = backup_place_init(place, plan->place);
+    if (exists && plan->publisher != NULL) {
+        backup_place_set_identity(place, plan->publisher->identity);
+    }
+    return exists;
+}
 
 uint64_t backup_plan_retry_ms(const struct backup_plan *plan)
 {
@@ -75,11 +86,26 @@ static uint64_t wait_ms_for(struct schedule *schedule, struct backup_place *plac
     return is_told ? wait_ms : least(wait_ms, backup_plan_retry_ms(schedule->plan));
 }
 
+/* The notes of shard 0 may describe a backup from before the first split, which no set can list. */
+static bool lacks_first_file(struct schedule *schedule, struct backup_place *place)
+{
+    struct placed_backups list;
+    if (schedule->plan->publisher == NULL || schedule->cli->connection->options.shard != 0 ||
+        schedule->has_backup || !backup_place_list(place, &list)) {
+        return false;
+    }
+    const struct placed_backup *newest = placed_backups_newest(&list, INT64_MAX);
+    schedule->has_backup = newest != NULL && newest->time > schedule->plan->publisher->plain_time;
+    free(list.at);
+    return !schedule->has_backup;
+}
+
 /* Takes a backup if it is time. Returns when the next round begins. */
 static uint64_t run_round(struct schedule *schedule, struct backup_place *place)
 {
     backup_notes_claim(schedule->cli, place, &schedule->claim);
-    const uint64_t wait_ms = schedule->is_extra ? 0 : wait_ms_for(schedule, place);
+    const uint64_t wait_ms =
+        schedule->is_extra || lacks_first_file(schedule, place) ? 0 : wait_ms_for(schedule, place);
     const uint64_t began_ns = clock_now_ns();
     if (wait_ms > 0 || cli_is_interrupted(schedule->cli)) {
         return began_ns + wait_ms * NS_PER_MS;
@@ -100,6 +126,7 @@ static uint64_t run_round(struct schedule *schedule, struct backup_place *place)
         cli_explain_failure(schedule->cli);
     }
     const uint64_t next_ns = began_ns + schedule->plan->every_ms * NS_PER_MS;
+    schedule->needs_set = job.needs_set;
     if (job.is_stored) {
         return next_ns;
     }
@@ -111,15 +138,21 @@ static uint64_t run_round(struct schedule *schedule, struct backup_place *place)
     return clock_now_ns() + pause_ms * NS_PER_MS;
 }
 
-/* Waits for the next round. Returns false after Ctrl-C. */
+/* Waits for the next round. Returns false if the schedule must end. */
 static bool await_round(struct schedule *schedule, uint64_t next_ns)
 {
     struct backup_companion *companion = schedule->companion;
     schedule->is_extra = false;
+    if (schedule->needs_set) {
+        return false;
+    }
     while (companion != NULL && clock_now_ns() < next_ns && !cli_is_interrupted(schedule->cli)) {
         if (companion->wants_backup(companion)) {
             schedule->is_extra = true;
             return true;
+        }
+        if (companion->needs_set) {
+            return false;
         }
         const uint64_t nap_ns = (uint64_t)NAP_MS * NS_PER_MS;
         (void)cli_wait_until(schedule->cli, least(next_ns, clock_now_ns() + nap_ns));
@@ -136,7 +169,7 @@ void backup_schedule_run(struct cli *cli, const struct backup_plan *plan,
     while (await_round(&schedule, next_ns)) {
         struct backup_place place;
         cli_read_login_again(cli);
-        if (backup_place_init(&place, plan->place)) {
+        if (backup_plan_init_place(plan, &place)) {
             place.s3.interrupted = cli->interrupted;
             next_ns = run_round(&schedule, &place);
             backup_place_done(&place);

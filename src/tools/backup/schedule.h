@@ -26,12 +26,17 @@ struct backup_companion {
                       const struct backup_facts *stored, uint64_t *ret_spare_count);
     /* Called after each round, whether it attempted a backup or left that to another process. */
     void (*on_round)(struct backup_companion *companion, struct backup_retention retention);
+    bool needs_set; /* The cluster has been split for the first time, so the schedule must end. */
 };
+
+/* As backup_place_init, for the plan's place. */
+bool backup_plan_init_place(const struct backup_plan *plan, struct backup_place *place);
 
 /* Returns the pause after a failure. */
 uint64_t backup_plan_retry_ms(const struct backup_plan *plan);
 
-/* Takes backups until SIGINT or SIGTERM. Continues after any failure. `companion` may be NULL. */
+/* Takes backups until SIGINT or SIGTERM, or until a cluster without shards is split. Continues
+ * after any failure. `companion` may be NULL. */
 void backup_schedule_run(struct cli *cli, const struct backup_plan *plan,
                          struct backup_companion *companion);
 

@@ -31,6 +31,9 @@ bool backup_set_init_place(struct backup_place *own, const struct backup_place *
     char *word = backup_set_shard_place(place->name, shard);
     const bool exists = backup_place_init(own, word);
     own->s3.interrupted = place->s3.interrupted;
+    if (exists) {
+        backup_place_set_identity(own, place->identity);
+    }
     free(word);
     return exists;
 }
@@ -109,7 +112,7 @@ static bool read_manifest(struct backup_place *place, const char *name, struct m
                          : "is damaged; specify an older manifest, or each shard's own file");
 }
 
-static bool has_file(const struct manifest *manifest, size_t shard, const struct manifest *other)
+bool manifest_has_file(const struct manifest *manifest, size_t shard, const struct manifest *other)
 {
     return manifest->origin == other->origin && shard < manifest->count &&
            strcmp(manifest->files[shard].backup.name, other->files[shard].backup.name) == 0;
@@ -186,6 +189,16 @@ enum set_result backup_set_open(struct backup_set *set, const char *word, char *
         (void)snprintf(error, error_size, "%s", place.error);
     }
     return result;
+}
+
+void backup_set_read_newest(struct backup_place *place, struct manifest *ret_manifest)
+{
+    struct placed_backups list = {0};
+    if (!backup_place_list_with(place, MANIFEST_SUFFIX, &list) || list.count == 0 ||
+        !read_manifest(place, placed_backups_newest(&list, INT64_MAX)->name, ret_manifest)) {
+        *ret_manifest = (struct manifest){0};
+    }
+    free(list.at);
 }
 
 void backup_set_close(struct backup_set *set)
@@ -374,7 +387,7 @@ bool backup_set_drop_incomplete(struct backup_place *place, uint64_t origin, siz
     for (size_t i = 0; i < manifests.count && is_done; i++) {
         struct manifest manifest;
         if (read_manifest(place, manifests.at[i].name, &manifest) && manifest.origin == origin &&
-            manifest.count == count && !is_complete(&manifest, lists)) {
+            manifest.count <= count && !is_complete(&manifest, lists)) {
             is_done = backup_place_delete(place, manifests.at[i].name);
         }
     }
@@ -401,8 +414,8 @@ bool backup_set_drop_superseded(struct backup_place *place)
     }
     free(list.at);
     for (size_t i = 0; is_superseded && i < manifests[MIDDLE].count; i++) {
-        is_superseded = has_file(&manifests[NEWER], i, &manifests[MIDDLE]) ||
-                        has_file(&manifests[OLDER], i, &manifests[MIDDLE]);
+        is_superseded = manifest_has_file(&manifests[NEWER], i, &manifests[MIDDLE]) ||
+                        manifest_has_file(&manifests[OLDER], i, &manifests[MIDDLE]);
     }
     return !is_superseded || backup_place_delete(place, names[MIDDLE].name);
 }

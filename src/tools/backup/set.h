@@ -10,6 +10,12 @@
  * log. A manifest is written after its files, and is never changed. Its name has the time of its
  * newest file and the sum of the revisions, so processes that list the same files write the same
  * manifest. docs/reference/backup-jobs.md has the format.
+ *
+ * No file knows of more shards than its manifest lists, so every slot is in the file of its owner.
+ * A file may be from before a split, and then also has keys that the assembly drops.
+ *
+ * The shards know their places by the identity of PLACE. So the notes about backups and archives
+ * stay valid when a cluster becomes shard 0, and when a child inherits them.
  */
 #ifndef TOOLS_BACKUP_SET_H
 #define TOOLS_BACKUP_SET_H
@@ -27,6 +33,9 @@ struct manifest {
     size_t count;
     struct manifest_file files[SHARDS_MAX];
 };
+
+/* Whether `manifest` lists the same file for a shard as `other`. */
+bool manifest_has_file(const struct manifest *manifest, size_t shard, const struct manifest *other);
 
 /* Returns "PLACE/shard-N", which the caller frees. */
 char *backup_set_shard_place(const char *place, size_t shard);
@@ -53,6 +62,9 @@ enum set_result backup_set_open(struct backup_set *set, const char *word, char *
                                 size_t error_size);
 void backup_set_close(struct backup_set *set);
 
+/* Returns a manifest without files if there is none, or the newest one cannot be read. */
+void backup_set_read_newest(struct backup_place *place, struct manifest *ret_manifest);
+
 /* Returns the path or URL of a shard's file, which the caller frees. */
 char *backup_set_file_path(const struct backup_set *set, size_t shard);
 
@@ -74,7 +86,8 @@ bool backup_set_write(struct backup_place *place, const struct manifest *manifes
 bool backup_set_find_listed(struct backup_place *place, size_t shard, uint64_t cluster_id,
                             uint64_t count, struct placed_backups *files);
 
-/* Deletes the manifests of this cluster that list a file which no longer exists. */
+/* Deletes the manifests of this cluster, with at most `count` shards, that list a file which no
+ * longer exists. */
 bool backup_set_drop_incomplete(struct backup_place *place, uint64_t origin, size_t count);
 
 /* Deletes the second newest manifest if its two neighbors list all its files. A schedule writes a

@@ -52,7 +52,7 @@ static bool check_file(const struct backup_set *set, size_t shard, const struct 
         backup_file_name_it(file, error, error_size);
         return false;
     }
-    return shard_facts_check(facts, wanted, file->name, error, error_size) &&
+    return shard_facts_check_source(facts, wanted, file->name, error, error_size) &&
            is_listed(set, shard, header.cluster_id, header.index, error, error_size);
 }
 

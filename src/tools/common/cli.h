@@ -10,6 +10,7 @@
 struct backup_place;
 struct backup_plan;
 struct cli;
+struct shard_facts;
 
 enum { BACKUP_START_SIZE = 4096 }; /* covers the header, the membership and the time */
 
@@ -32,9 +33,9 @@ struct backup_facts {
 /* The operations on backup files that src/tools/shell needs. The shell must not depend on
  * src/storage, so src/server/process passes in these functions. */
 struct backup_functions {
-    /* Checks every byte. Returns 0, or KV_ERR_DAMAGED, KV_ERR_VERSION or KV_ERR_IO with a message
-     * that names the file. */
-    int (*verify)(const char *path, char *error, size_t error_size);
+    /* Checks every byte, and finds out which shard the file holds. Returns 0, or KV_ERR_DAMAGED,
+     * KV_ERR_VERSION or KV_ERR_IO with a message that names the file. */
+    int (*verify)(const char *path, struct shard_facts *ret_facts, char *error, size_t error_size);
     /* Parses the first BACKUP_START_SIZE bytes of a backup. Returns false if they are invalid. */
     bool (*read)(struct slice bytes, struct backup_facts *ret_facts);
     /* Takes scheduled backups and archives the log. Returns an exit status. */

@@ -42,8 +42,9 @@ static void on_chunk(void *map, struct slice chunk)
     }
 }
 
-int shard_facts_of_backup(const char *path, struct shard_facts *ret_facts, char *error,
-                          size_t error_size)
+int shard_directory_of_backup(const char *path, struct shard_facts *ret_facts,
+                              struct shard_directory **ret_directory, char *error,
+                              size_t error_size)
 {
     struct kv *records = kv_new(&kv_options_default);
     struct map *map = &kv_store(records)->map;
@@ -51,8 +52,18 @@ int shard_facts_of_backup(const char *path, struct shard_facts *ret_facts, char 
     const int err = backup_verify_each(path, on_chunk, map, error, error_size);
     if (err == 0) {
         *ret_facts = shard_facts_of(map);
+        *ret_directory = shard_directory_decode(shard_stored_directory(map));
     }
     kv_free(records);
+    return err;
+}
+
+int shard_facts_of_backup(const char *path, struct shard_facts *ret_facts, char *error,
+                          size_t error_size)
+{
+    struct shard_directory *directory = NULL;
+    const int err = shard_directory_of_backup(path, ret_facts, &directory, error, error_size);
+    free(directory);
     return err;
 }
 
@@ -75,8 +86,17 @@ bool shard_facts_check(struct shard_facts found, struct shard_facts wanted, cons
         return EXPLAINED(false, error, error_size, "%s holds shard %zu, not shard %zu", name,
                          found.number, wanted.number);
     }
-    return wanted.count == 0 || found.count == wanted.count ||
+    return wanted.count == 0 || found.count <= wanted.count ||
            EXPLAINED(false, error, error_size,
                      "%s is from a cluster with %zu shards, but %zu are given", name, found.count,
                      wanted.count);
+}
+
+bool shard_facts_check_source(struct shard_facts found, struct shard_facts wanted, const char *name,
+                              char *error, size_t error_size)
+{
+    if (found.count != 0 && wanted.number >= found.count) {
+        wanted.number = found.number;
+    }
+    return shard_facts_check(found, wanted, name, error, error_size);
 }

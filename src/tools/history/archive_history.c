@@ -345,8 +345,8 @@ enum archive_log archive_history_find_log(const char *word, char *error, size_t 
     return objects.count > 0 ? ARCHIVE_LOG_FOUND : ARCHIVE_LOG_NONE;
 }
 
-struct history *archive_history_open(const char *word, enum archive_check check, char *error,
-                                     size_t error_size)
+struct history *archive_history_open_any(const char *word, enum archive_check check, char *error,
+                                         size_t error_size)
 {
     struct archive_history *archive = memory_new(1, sizeof *archive);
     struct history *history = &archive->history;
@@ -361,8 +361,22 @@ struct history *archive_history_open(const char *word, enum archive_check check,
     const bool is_listed =
         catalog_refresh(&archive->catalog, &archive->place) || fail_with_place(archive);
     publish(archive);
-    if (is_listed && archive_history_check(history, check) &&
-        (history->range_count > 0 || check == ARCHIVE_CHECK_ALL || explain_nothing(archive))) {
+    if (is_listed && archive_history_check(history, check)) {
+        if (history->range_count == 0) {
+            (void)explain_nothing(archive);
+        }
+        return history;
+    }
+    (void)snprintf(error, error_size, "%s", history->error);
+    history_free(history);
+    return NULL;
+}
+
+struct history *archive_history_open(const char *word, enum archive_check check, char *error,
+                                     size_t error_size)
+{
+    struct history *history = archive_history_open_any(word, check, error, error_size);
+    if (history == NULL || history->range_count > 0 || check == ARCHIVE_CHECK_ALL) {
         return history;
     }
     (void)snprintf(error, error_size, "%s", history->error);

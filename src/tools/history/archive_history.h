@@ -30,6 +30,10 @@ enum archive_log archive_history_find_log(const char *word, char *error, size_t 
 struct history *archive_history_open(const char *word, enum archive_check check, char *error,
                                      size_t error_size);
 
+/* The same, but also returns an archive without ranges, whose `error` says why it has none. */
+struct history *archive_history_open_any(const char *word, enum archive_check check, char *error,
+                                         size_t error_size);
+
 /* Verifies more of an open history, which invalidates pointers to its ranges. Does nothing unless
  * the history is an archive. Returns false with history->error if the place cannot be accessed. */
 bool archive_history_check(struct history *history, enum archive_check check);

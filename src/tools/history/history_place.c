@@ -7,6 +7,7 @@
 #include "tools/common/storage_blocking.h"
 #include "tools/common/time_text.h"
 #include "tools/history/directory_history.h"
+#include "tools/history/joined_history.h"
 #include "tools/inspection/inspection.h"
 
 #include <ctype.h>
@@ -61,7 +62,7 @@ static struct history *open_place(const char *word, enum archive_check check, ch
     struct inspection inspection;
     if (inspection_open(&inspection, word, error, error_size) != 0) {
         if (archive_history_is_at(word)) {
-            return archive_history_open(word, check, error, error_size);
+            return joined_history_open(word, check, error, error_size);
         }
         explain_wrong_place(word, error, error_size);
         return NULL;

@@ -28,8 +28,7 @@ struct counting {
 
 static bool on_write(struct logged_writes *writes, const struct logged_write *write)
 {
-    const bool is_note =
-        slice_has_prefix(slice_of_string(logged_write_name(write)), slice_of_string("kv.backup"));
+    const bool is_note = logged_write_is_backup_note(write) || logged_write_is_sweep(write);
     CONTAINER_OF(writes, struct counting, writes)->count += is_note ? 0 : 1;
     return is_note;
 }

@@ -36,7 +36,7 @@ bool shard_places_find(struct shard_places *places, const char *word, char *erro
     } else if (result == SET_NONE && !s3_is_url(word)) {
         places->count = count_subdirectories(word);
     }
-    for (size_t i = 0; i < places->count; i++) {
+    for (size_t i = 0; places->count > 0 && i < SHARDS_MAX; i++) {
         places->at[i] = backup_set_shard_place(places->has_set ? places->set.place : word, i);
     }
     return result != SET_FAILED;
@@ -44,7 +44,7 @@ bool shard_places_find(struct shard_places *places, const char *word, char *erro
 
 void shard_places_done(struct shard_places *places)
 {
-    for (size_t i = 0; i < places->count; i++) {
+    for (size_t i = 0; i < SHARDS_MAX; i++) {
         free(places->at[i]);
     }
     if (places->has_set) {
@@ -59,9 +59,13 @@ const char *shard_places_choose(const struct shard_places *places, const char *w
     if (places->count == 0 || !options_given(options, OPTION_SHARD)) {
         return word;
     }
-    return shard < places->count
-               ? places->at[shard]
-               : EXPLAINED(NULL, error, error_size, "%s has no shard %zu", word, shard);
+    char ignored[HISTORY_ERROR_SIZE];
+    const bool exists =
+        shard < places->count ||
+        (shard < SHARDS_MAX &&
+         archive_history_find_log(places->at[shard], ignored, sizeof ignored) == ARCHIVE_LOG_FOUND);
+    return exists ? places->at[shard]
+                  : EXPLAINED(NULL, error, error_size, "%s has no shard %zu", word, shard);
 }
 
 struct history *shard_places_open(const struct shard_places *places, size_t shard, char *error,

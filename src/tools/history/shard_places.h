@@ -11,6 +11,7 @@
 
 struct shard_places {
     size_t count; /* 0: the place has the history of one cluster or shard, if any */
+    /* Unless `count` is 0, all are set: a new shard has a log before a manifest lists it. */
     char *at[SHARDS_MAX];
     bool has_set;
     struct backup_set set; /* zero without a manifest */

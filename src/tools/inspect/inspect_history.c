@@ -163,7 +163,7 @@ static bool on_write(struct logged_writes *writes, const struct logged_write *wr
     }
     const struct write_origin origin = logged_writes_origin(writes, write);
     const enum write_match match = write_search_match(&search->filter, write, origin);
-    const bool is_note = logged_write_is_backup_note(write);
+    const bool is_note = logged_write_is_backup_note(write) || logged_write_is_sweep(write);
     if (match == WRITE_DIFFERS || (is_note && search->filter.command == NULL)) {
         return true;
     }

@@ -110,7 +110,7 @@ static int verify_opened(const struct backup_file *file)
     }
     printf("%s: valid backup up to revision %" PRIu64 " of cluster %016" PRIx64, file->name,
            header.index, header.cluster_id);
-    if (facts.count != 0) {
+    if (facts.count > 1) {
         printf(", which is shard %zu of %zu", facts.number, facts.count);
     }
     printf("\n");

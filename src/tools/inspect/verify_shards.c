@@ -53,6 +53,13 @@ static int verify_archives(const struct shard_places *places, const struct optio
             exit_status = worse(exit_status, verify_place(places->at[i], options));
         }
     }
+    /* The shards' histories may begin with this log, from before the first split. */
+    char ignored[HISTORY_ERROR_SIZE];
+    if (archive_history_find_log(places->set.place, ignored, sizeof ignored) == ARCHIVE_LOG_FOUND) {
+        printf("\n");
+        (void)fflush(stdout);
+        exit_status = worse(exit_status, verify_place(places->set.place, options));
+    }
     return exit_status;
 }
 

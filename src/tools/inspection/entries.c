@@ -8,11 +8,14 @@
 #include "protocol/peer/quarantine.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"
+#include "state/commands/shards/records.h"
 #include "state/etcd/calls.h"
 #include "state/etcd/describe.h"
 #include "storage/log_walk.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 enum { KEY_SHOWN_MAX = 200, VALUE_SHOWN_MAX = 100, COMMANDS_SHOWN_MAX = 20 };
 
@@ -189,12 +192,47 @@ static void append_etcd_word(struct buf *out, struct slice bytes)
     append_word(out, bytes, VALUE_SHOWN_MAX);
 }
 
+static void describe_directory(struct slice bytes, struct buf *out)
+{
+    struct shard_directory *directory = shard_directory_decode(bytes);
+    if (directory == NULL) {
+        append_word(out, bytes, VALUE_SHOWN_MAX);
+        return;
+    }
+    buf_print(out, " (slots of each shard:");
+    for (unsigned i = 0; i < directory->count; i++) {
+        buf_print(out, "%s %u", i == 0 ? "" : ",", shard_directory_count_slots(directory, i));
+    }
+    buf_print(out, ")");
+    free(directory);
+}
+
+/* The arguments of KV.SHARD are binary, and a page of users has password hashes. */
+static void describe_shard_call(const struct command *call, struct buf *out)
+{
+    struct reader arguments = reader_of(call->arguments);
+    const struct slice word = reader_sized(&arguments);
+    append_word(out, word, VALUE_SHOWN_MAX);
+    if (slice_is_word(word, "users")) {
+        append_word(out, reader_sized(&arguments), VALUE_SHOWN_MAX);
+        buf_print(out, " (a page of users and settings)");
+        return;
+    }
+    for (size_t i = 0; i < COMMANDS_SHOWN_MAX && arguments.left > 0; i++) {
+        describe_directory(reader_sized(&arguments), out);
+    }
+}
+
 /* Appends the first COMMANDS_SHOWN_MAX arguments. */
 static void describe_call(const struct command *call, struct buf *out)
 {
     const struct command_row *row = call_row(call->number);
     if (command_is_internal(call)) {
         etcd_call_describe(call, append_etcd_word, out);
+        return;
+    }
+    if (call->number == SHARD_NUMBER) {
+        describe_shard_call(call, out);
         return;
     }
     struct reader arguments = reader_of(call->arguments);
@@ -286,6 +324,11 @@ static void describe_member(const struct raft_member *member, bool joint, struct
                            ? (member->keep_learner ? "becoming a learner" : "leaving")
                        : member->keep_learner ? "permanent learner"
                                               : "learner";
+    char of_child[sizeof "new server of shard 255"];
+    if (member->child != 0) {
+        (void)snprintf(of_child, sizeof of_child, "new server of shard %u", member->child);
+        role = of_child;
+    }
     buf_print(out, "%" PRIu64 "=", member->id);
     escape_text(slice_of_string(member->address), out);
     buf_print(out, "%s", member->witness ? " as a witness" : "");

@@ -7,6 +7,7 @@
 #include "state/commands/call.h"
 #include "state/commands/check.h"
 #include "state/commands/large/uploads.h"
+#include "state/commands/shards/records.h"
 #include "state/etcd/calls.h"
 #include "state/etcd/messages.h"
 #include "tools/inspection/inspection.h"
@@ -463,6 +464,14 @@ bool logged_write_is_backup_note(const struct logged_write *write)
 {
     return slice_has_prefix(slice_of_string(logged_write_name(write)),
                             slice_of_string("kv.backup"));
+}
+
+bool logged_write_is_sweep(const struct logged_write *write)
+{
+    const struct command *command = write->command;
+    struct reader arguments = reader_of(command->arguments);
+    return command->operation == OPERATION_CALL && command->number == SHARD_NUMBER &&
+           slice_is_word(reader_sized(&arguments), "sweep");
 }
 
 enum write_target logged_write_target(const struct logged_write *write)

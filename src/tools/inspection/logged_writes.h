@@ -62,6 +62,9 @@ bool logged_write_deletes(const struct logged_write *write);
 /* Whether it is a note about backups. An archiver logs its progress all the time. */
 bool logged_write_is_backup_note(const struct logged_write *write);
 
+/* Whether it is one of the many steps that delete the keys which a split has moved. */
+bool logged_write_is_sweep(const struct logged_write *write);
+
 /* What a write changes. Search indexes count as keys. Undo cannot restore WRITES_OTHER, such as
  * settings. */
 enum write_target { WRITES_KEYS, WRITES_FUNCTIONS, WRITES_USERS, WRITES_OTHER };

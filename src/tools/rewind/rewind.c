@@ -1,6 +1,7 @@
 /* The result is an ordinary backup of the old cluster, so restore, verify and export accept it. */
 #include "tools/rewind/rewind.h"
 
+#include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "program/destination.h"
@@ -158,7 +159,7 @@ static void report(const struct rewinding *rewinding)
                       keys == 1 ? "key" : "keys", etcd_revision(kv_map(kv)));
     }
     const struct shard_facts shard = shard_facts_of(kv_map(kv));
-    if (shard.count != 0) {
+    if (shard.count > 1) {
         (void)fprintf(out, ", of shard %zu of %zu", shard.number, shard.count);
     }
     (void)fputs("\n", out);
@@ -170,11 +171,12 @@ static void suggest_restore(const struct rewinding *rewinding)
     const struct shard_facts shard = shard_facts_of(kv_map(kv));
     const uint64_t index = kv_applied_index(kv);
     FILE *out = rewinding->out;
-    if (shard.count != 0) {
+    if (shard.count > 1 || rewinding->shard.number != 0) {
+        const size_t number = rewinding->has_shard ? rewinding->shard.number : shard.number;
         (void)fprintf(out, "\nTo restore it, on each member of shard %zu:\n\n    kvapp restore",
-                      shard.number);
+                      number);
         shell_quote_print_path(out, rewinding->output);
-        (void)fprintf(out, " --shard %zu --config FILE\n", shard.number);
+        (void)fprintf(out, " --shard %zu --config FILE\n", number);
     } else {
         (void)fputs("\nTo create a new single-node cluster from it:\n\n    kvapp restore", out);
         shell_quote_print_path(out, rewinding->output);
@@ -232,10 +234,11 @@ static bool load_moment(struct rewinding *rewinding, struct history *history)
 
 static bool is_right_shard(const struct rewinding *rewinding, struct history *history)
 {
-    return !rewinding->has_shard ||
-           shard_facts_check(shard_facts_of(kv_map(rewinding->replay.moment.state.kv)),
-                             rewinding->shard, history->name, history->error,
-                             sizeof history->error);
+    const struct shard_facts found = shard_facts_of(kv_map(rewinding->replay.moment.state.kv));
+    /* The moment may be before the first split, and then the state has the keys of all shards. */
+    return !rewinding->has_shard || (found.count == 0 && rewinding->shard.origin == 0) ||
+           shard_facts_check_source(found, rewinding->shard, history->name, history->error,
+                                    sizeof history->error);
 }
 
 static int run(struct rewinding *rewinding, const char *place)
@@ -284,8 +287,9 @@ static int rewind_one(struct rewinding *rewinding, const char *place, const stru
 
 /* ---- all shards ---- */
 
-/* Writes the loaded state into the set, and adds it to the manifest. */
-static bool write_shard(struct rewinding *rewinding, const struct backup_place *place,
+/* Writes the loaded state into the set, and adds it to the manifest. The state of a cluster that
+ * had no shards yet becomes an ordinary backup in the place itself. */
+static bool write_shard(struct rewinding *rewinding, struct backup_place *place,
                         struct manifest *manifest)
 {
     const struct moment *moment = &rewinding->replay.moment;
@@ -295,9 +299,15 @@ static bool write_shard(struct rewinding *rewinding, const struct backup_place *
         .backup = {.time = (time_t)(kv_time_ms(kv) / 1000), .index = kv_applied_index(kv)},
         .cluster_id = moment->range->cluster_id};
     backup_place_write_name(file->backup.name, file->backup.time, file->backup.index);
-    manifest->origin = shard_facts_of(kv_map(kv)).origin;
-    char *path = backup_set_file_path(
-        &(struct backup_set){.place = place->name, .manifest = *manifest}, rewinding->shard.number);
+    const struct shard_facts facts = shard_facts_of(kv_map(kv));
+    manifest->origin = facts.origin;
+    manifest->count = larger(manifest->count, facts.count);
+    if (manifest->count > 1 && !backup_set_prepare(place, manifest->count)) {
+        return EXPLAINED(false, rewinding->error, sizeof rewinding->error, "%s", place->error);
+    }
+    const struct backup_set set = {.place = place->name, .manifest = *manifest};
+    char *path = manifest->count > 1 ? backup_set_file_path(&set, rewinding->shard.number)
+                                     : backup_place_path(place, file->backup.name);
     const struct destination_options how = {.force = true}; /* It is from an interrupted run. */
     struct stat about;
     rewinding->output = path;
@@ -311,6 +321,10 @@ static bool write_shard(struct rewinding *rewinding, const struct backup_place *
     if (is_written) {
         file->backup.size = stat(path, &about) == 0 ? (uint64_t)about.st_size : 0;
         report(rewinding);
+        if (manifest->count == 1) {
+            printf("The cluster had no shards at that moment.\n");
+            suggest_restore(rewinding);
+        }
         (void)fflush(stdout);
     }
     rewinding->output = NULL;
@@ -319,28 +333,47 @@ static bool write_shard(struct rewinding *rewinding, const struct backup_place *
 }
 
 /* Only one shard's state is in memory at a time. */
-static int write_set(struct rewinding *rewinding, struct history **histories,
-                     struct backup_place *place, struct manifest *manifest,
-                     const struct options *options)
+static int rewind_shard(struct rewinding *rewinding, const struct shard_places *places,
+                        struct backup_place *place, struct manifest *manifest,
+                        const struct options *options)
 {
+    char *error = rewinding->error;
+    const size_t size = sizeof rewinding->error;
+    struct history *history = shard_places_open(places, rewinding->shard.number, error, size);
+    if (history == NULL) {
+        return tool_error("rewind", EXIT_USAGE, "%s", error);
+    }
+    CHECK(log_replay_init(&rewinding->replay, history->name, options, error, size));
+    int exit_status = EXIT_DONE;
+    if (!load_moment(rewinding, history) || !is_right_shard(rewinding, history)) {
+        exit_status = history_report(history, "rewind");
+    } else if (write_shard(rewinding, place, manifest)) {
+        warn_if_incomplete(rewinding, history);
+    } else {
+        exit_status = tool_error("rewind", EXIT_FAILED, "%s", error);
+    }
+    moment_done(&rewinding->replay.moment);
+    history_free(history);
+    return exit_status;
+}
+
+/* The states tell which shards existed at that moment, so the manifest grows with them. */
+static int write_set(struct rewinding *rewinding, const struct shard_places *places,
+                     struct backup_place *place, const struct options *options)
+{
+    struct manifest *manifest = &(struct manifest){.count = 1};
     int exit_status = EXIT_DONE;
     rewinding->has_shard = true;
     for (size_t i = 0; i < manifest->count && exit_status == EXIT_DONE; i++) {
-        CHECK(histories[i] != NULL);
-        CHECK(log_replay_init(&rewinding->replay, histories[i]->name, options, rewinding->error,
-                              sizeof rewinding->error));
-        rewinding->shard =
-            (struct shard_facts){.count = manifest->count, .number = i, .origin = manifest->origin};
-        if (!load_moment(rewinding, histories[i]) || !is_right_shard(rewinding, histories[i])) {
-            exit_status = history_report(histories[i], "rewind");
-        } else if (write_shard(rewinding, place, manifest)) {
-            warn_if_incomplete(rewinding, histories[i]);
-        } else {
-            exit_status = tool_error("rewind", EXIT_FAILED, "%s", rewinding->error);
+        rewinding->shard = (struct shard_facts){
+            .count = places->has_set ? 0 : places->count, .number = i, .origin = manifest->origin};
+        exit_status = rewind_shard(rewinding, places, place, manifest, options);
+        /* The archive of a parent may end before the split, and that of its child after it. */
+        if (rewinding->target.kind == MOMENT_END && manifest->count > 1) {
+            manifest->count = larger(manifest->count, places->set.manifest.count);
         }
-        moment_done(&rewinding->replay.moment);
     }
-    if (exit_status != EXIT_DONE) {
+    if (exit_status != EXIT_DONE || manifest->count == 1) {
         return exit_status;
     }
     char name[BACKUP_NAME_SIZE];
@@ -356,7 +389,7 @@ static int write_set(struct rewinding *rewinding, struct history **histories,
 }
 
 /* Restore takes the newest set in a directory, which need not be the one that was written last. */
-static bool open_output(struct rewinding *rewinding, size_t count, struct backup_place *place)
+static bool open_output(struct rewinding *rewinding, struct backup_place *place)
 {
     char *error = rewinding->error;
     const size_t size = sizeof rewinding->error;
@@ -368,17 +401,15 @@ static bool open_output(struct rewinding *rewinding, size_t count, struct backup
     const enum set_result result = backup_set_open(&set, output, error, size);
     if (result == SET_FOUND) {
         backup_set_close(&set);
-        (void)snprintf(error, size, "%s already has a backup; specify a new directory", output);
+    }
+    if (result == SET_FOUND || archive_history_is_at(output)) {
+        return EXPLAINED(false, error, size, "%s already has a backup; specify a new directory",
+                         output);
     }
     if (result != SET_NONE || !backup_set_make_directory(output, error, size)) {
         return false;
     }
-    bool is_open = backup_place_init(place, output);
-    if (is_open && !backup_set_prepare(place, count)) {
-        backup_place_done(place);
-        is_open = false;
-    }
-    return is_open || EXPLAINED(false, error, size, "%s", place->error);
+    return backup_place_init(place, output) || EXPLAINED(false, error, size, "%s", place->error);
 }
 
 static int rewind_all(struct rewinding *rewinding, const struct shard_places *places,
@@ -393,24 +424,12 @@ static int rewind_all(struct rewinding *rewinding, const struct shard_places *pl
     if (!history_option_target(options, "rewind", stdout, &rewinding->target)) {
         return EXIT_USAGE;
     }
-    struct history *histories[SHARDS_MAX] = {0};
     struct backup_place place;
-    bool is_open = true;
-    for (size_t i = 0; i < places->count && is_open; i++) {
-        histories[i] = shard_places_open(places, i, error, size);
-        is_open = histories[i] != NULL;
+    if (!open_output(rewinding, &place)) {
+        return tool_error("rewind", EXIT_USAGE, "%s", error);
     }
-    int exit_status;
-    if (is_open && open_output(rewinding, places->count, &place)) {
-        struct manifest manifest = {.count = places->count};
-        exit_status = write_set(rewinding, histories, &place, &manifest, options);
-        backup_place_done(&place);
-    } else {
-        exit_status = tool_error("rewind", EXIT_USAGE, "%s", error);
-    }
-    for (size_t i = 0; i < places->count; i++) {
-        history_free(histories[i]);
-    }
+    const int exit_status = write_set(rewinding, places, &place, options);
+    backup_place_done(&place);
     return exit_status;
 }
 

@@ -5,6 +5,8 @@
 #include "tools/connection/shard_discovery.h"
 #include "tools/connection/transaction.h"
 
+#include <stdlib.h>
+
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 // NOLINTBEGIN(misc-unused-parameters)
 
@@ -172,6 +174,12 @@ int client_shard_report(struct kvapp_client *client, bool is_for_assembly,
 {
     *ret_report = (struct shard_report){0};
     return 0;
+}
+
+void client_learn_shards(struct kvapp_client *client, struct shard_directory *directory,
+                         unsigned source)
+{
+    free(directory);
 }
 
 int client_shard_directory(struct kvapp_client *client,

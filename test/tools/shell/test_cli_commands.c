@@ -1,4 +1,5 @@
 /* The commands of `kvapp client`: what they do, and their exact output as text and as JSON. */
+#include "tools/common/shard_facts.h"
 #include "tools/shell/commands.h"
 #include "tools/shell/shell_words.h"
 
@@ -807,16 +808,20 @@ static void other_commands_reject_the_options_of_list(void **state)
 
 /* ---- backup ---- */
 
-static int say_whole(const char *path, char *error, size_t error_size)
+static int say_whole(const char *path, struct shard_facts *ret_facts, char *error,
+                     size_t error_size)
 {
     (void)path;
     (void)error;
     (void)error_size;
+    *ret_facts = (struct shard_facts){0};
     return 0;
 }
 
-static int say_damaged(const char *path, char *error, size_t error_size)
+static int say_damaged(const char *path, struct shard_facts *ret_facts, char *error,
+                       size_t error_size)
 {
+    (void)ret_facts;
     (void)snprintf(error, error_size, "%s: damaged", path);
     return KV_ERR_DAMAGED;
 }
