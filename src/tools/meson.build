@@ -151,6 +151,7 @@ tools_lib = static_library(
     'recovery/recover_candidates.c',
     'recovery/reset_admin.c',
     'recovery/restore.c',
+    'recovery/restore_shard.c',
     'recovery/restore_trust.c',
     'rewind/rewind.c',
     'setup/cluster_directory.c',

@@ -71,7 +71,7 @@ static int read_old(struct recovery *recovery)
         const struct shard_facts wanted = {.number = options_number(options, OPTION_SHARD)};
         recovery->shard = shard_facts_of(kv_map(recovery->replay.moment.state.kv));
         if (options_given(options, OPTION_SHARD) &&
-            !shard_facts_check(recovery->shard, wanted, history->name, sentence, size)) {
+            !shard_facts_check_source(recovery->shard, wanted, history->name, sentence, size)) {
             err = KV_ERR_INVALID;
         }
     }
@@ -270,6 +270,18 @@ static bool are_of_one_cluster(const struct recover_candidate *candidates, size_
     return true;
 }
 
+static bool are_of_one_shard(const struct recover_candidate *candidates, size_t count,
+                             const struct recover_candidate *best)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (candidates[i].unusable[0] == '\0' &&
+            recover_candidates_are_split(&candidates[i], best)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static int report(const struct options *options, const struct log_replay *replay)
 {
     char error[OPTIONS_ERROR_SIZE];
@@ -288,6 +300,10 @@ static int report(const struct options *options, const struct log_replay *replay
     if (best != NULL && !are_of_one_cluster(candidates, count, best)) {
         exit_status =
             tool_error("recover", EXIT_FAILED, "the directories belong to different clusters");
+    } else if (best != NULL && !are_of_one_shard(candidates, count, best)) {
+        exit_status = tool_error("recover", EXIT_FAILED,
+                                 "the directories belong to different shards, which share a "
+                                 "cluster id since a split: specify only those of one shard");
     } else if (has_dispute && count > 1) {
         exit_status = tool_error("recover", EXIT_FAILED,
                                  "the servers have diverged, so the most recent log may belong to "

@@ -158,6 +158,30 @@ void recover_candidate_print(const struct recover_candidate *candidate)
     }
 }
 
+/* A new server belongs to the child even before it has one of the child's entries. */
+static uint64_t generation_of(const struct recover_candidate *candidate)
+{
+    const struct raft_member *self =
+        raft_find_member(&candidate->membership, candidate->identity.node_id);
+    return (candidate->last_term >> RAFT_GENERATION_SHIFT) + (self != NULL && self->child != 0);
+}
+
+static bool lists(const struct recover_candidate *candidate, const struct recover_candidate *other)
+{
+    const struct raft_member *member =
+        raft_find_member(&candidate->membership, other->identity.node_id);
+    return member != NULL &&
+           (member->incarnation == 0 || member->incarnation == other->identity.incarnation);
+}
+
+bool recover_candidates_are_split(const struct recover_candidate *a,
+                                  const struct recover_candidate *b)
+{
+    /* Two children may have the same generation, but they never list each other's servers. */
+    return generation_of(a) != generation_of(b) ||
+           (generation_of(a) > 0 && !lists(a, b) && !lists(b, a));
+}
+
 const struct recover_candidate *recover_candidates_best(const struct recover_candidate *candidates,
                                                         size_t count)
 {

@@ -25,6 +25,10 @@ void recover_candidate_read(struct recover_candidate *candidate, const char *pat
 
 void recover_candidate_print(const struct recover_candidate *candidate);
 
+/* Whether two directories with the same cluster id are on different sides of a split. */
+bool recover_candidates_are_split(const struct recover_candidate *a,
+                                  const struct recover_candidate *b);
+
 /* Returns the usable candidate with the most recent log, by the rule for elections (§5.4.1 of the
  * Raft paper), or NULL. */
 const struct recover_candidate *recover_candidates_best(const struct recover_candidate *candidates,

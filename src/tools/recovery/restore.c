@@ -41,6 +41,7 @@
 #include "tools/inspection/inspection.h"
 #include "tools/recovery/data_dir_replace.h"
 #include "tools/recovery/new_revisions.h"
+#include "tools/recovery/restore_shard.h"
 #include "tools/recovery/restore_trust.h"
 
 #include <inttypes.h>
@@ -52,6 +53,7 @@
 struct restoring {
     const struct options *options;
     bool has_file;
+    bool is_of_set;
     struct backup_file file;
     const char *directory;
     const struct config_file *config_file; /* NULL: none */
@@ -119,18 +121,31 @@ static uint64_t new_cluster_id(const struct restoring *restoring)
 /* ---- the new files ---- */
 
 /* Gives the state its new revisions, if this member knows them, and encodes the members of that
- * state. The feature level stays that of the backup. */
-static int renew_state(const struct restoring *restoring, struct kv *kv, struct slice old_members,
-                       struct buf *out)
+ * state. The feature level stays that of the backup, unless a shard needs more. Explains a
+ * failure in `store`. */
+static int renew_state(const struct restoring *restoring, struct blocking_storage *store,
+                       struct kv *kv, struct slice old_members, struct buf *out)
 {
     struct raft_membership before;
     const int err = membership_decode(old_members, &before);
     if (err != 0) {
-        return err;
+        return EXPLAINED(err, store->sentence, sizeof store->sentence,
+                         "%s: its list of members cannot be read: %s", restoring->file.name,
+                         kvapp_err_sentence(err));
     }
     struct raft_membership members;
     membership_of_list(&restoring->config.members, &members);
     members.level = before.level;
+    const struct shard_restore shard = {
+        .name = restoring->file.name,
+        .cluster_id = restoring->header.cluster_id,
+        .members = &members,
+        .has_shard = options_given(restoring->options, OPTION_SHARD),
+        .is_of_set = restoring->is_of_set,
+    };
+    if (!restore_shard_records(&shard, kv, store->sentence, sizeof store->sentence)) {
+        return KV_ERR_INVALID;
+    }
     if (restoring->revision != 0) {
         new_revisions_apply(kv, restoring->revision, members.level);
     } else {
@@ -148,21 +163,9 @@ static int fill(struct restoring *restoring, struct blocking_storage *store,
     struct kv *kv = NULL;
     struct buf members = {0};
     int err = blocking_storage_load(store, reading, &kv);
-    const struct shard_facts shard =
-        err == 0 ? shard_facts_of(kv_map(kv)) : (struct shard_facts){0};
-    if (shard.count != 0 && !options_given(restoring->options, OPTION_SHARD)) {
-        err = EXPLAINED(KV_ERR_INVALID, store->sentence, sizeof store->sentence,
-                        "%s holds only shard %zu of %zu; restore it with --shard %zu",
-                        restoring->file.name, shard.number, shard.count, shard.number);
-    }
     if (err == 0) {
         buf_append_slice(&restoring->protections, trust_protections(kv_map(kv)));
-        err = renew_state(restoring, kv, buf_slice(&reading->walk.membership), &members);
-        if (err != 0) {
-            (void)snprintf(store->sentence, sizeof store->sentence,
-                           "%s: its list of members cannot be read: %s", restoring->file.name,
-                           kvapp_err_sentence(err));
-        }
+        err = renew_state(restoring, store, kv, buf_slice(&reading->walk.membership), &members);
     }
     if (err == 0) {
         err = blocking_storage_begin_with(store, kv, restoring->header.term, buf_slice(&members));
@@ -347,11 +350,13 @@ static int open_backup(struct restoring *restoring, const char *word, const stru
     const struct shard_facts wanted = {.count = listed == 1 ? 0 : listed,
                                        .number = options_number(options, OPTION_SHARD)};
     if (set != NULL && (wanted.number >= set->manifest.count ||
-                        (wanted.count != 0 && wanted.count != set->manifest.count))) {
+                        (wanted.count != 0 && wanted.count < set->manifest.count))) {
         return tool_error("restore", EXIT_FAILED,
-                          "%s has %zu shards, and the new cluster must have the same number",
+                          "%s has %zu shards, and a new cluster must have the same number. For a "
+                          "shard that a later split has created, specify its parent's file",
                           set->path, set->manifest.count);
     }
+    restoring->is_of_set = set != NULL;
     restoring->has_file =
         set != NULL
             ? backup_set_open_file(set, wanted.number, &restoring->file, error, sizeof error)
@@ -365,7 +370,9 @@ static int open_backup(struct restoring *restoring, const char *word, const stru
     }
     struct shard_facts found;
     return shard_facts_of_backup(restoring->file.path, &found, error, sizeof error) == 0 &&
-                   shard_facts_check(found, wanted, restoring->file.name, error, sizeof error)
+                   (found.count == 0 ||
+                    shard_facts_check_source(found, wanted, restoring->file.name, error,
+                                             sizeof error))
                ? EXIT_DONE
                : refuse_backup(restoring, error, sizeof error);
 }

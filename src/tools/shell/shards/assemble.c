@@ -76,11 +76,24 @@ int shards_describe(struct kvapp_client *client, struct shard_candidate *candida
     return 0;
 }
 
+/* A cluster whose first split has not ended is the only shard of its directory. */
+static bool describe_only_shard(struct assembling *assembling)
+{
+    struct shard_candidate *candidate = &assembling->candidates[0];
+    assembling->clients[0] = assembling->cli->client;
+    assembling->count = 1;
+    return shards_describe(assembling->clients[0], candidate) == 0 &&
+           candidate->report.directory != NULL && candidate->report.directory->count == 1;
+}
+
 static enum exit_status describe_all(struct assembling *assembling)
 {
     struct cli *cli = assembling->cli;
     uint32_t count = 0;
     int status = kvapp_shard_count(cli->client, &count);
+    if (status == KV_ERR_REFUSED && describe_only_shard(assembling)) {
+        return EXIT_DONE;
+    }
     if (status == KV_ERR_REFUSED || (status == 0 && count == 0)) {
         return refuse(cli, "list the members of every shard, as in --cluster A,B,C/D,E,F. `kvapp "
                            "init --shards N` writes such a list");
@@ -104,26 +117,83 @@ static enum exit_status describe_all(struct assembling *assembling)
 
 /* ---- what needs --force ---- */
 
-/* Whether the cluster that has had a row still has a leader. */
-static bool is_running(struct cli *cli, const struct shard_row *row, uint64_t successor)
+/* Returns the number of members. */
+static size_t ask_row(struct cli *cli, const struct shard_row *row,
+                      struct kvapp_member members[MEMBERS_MAX])
 {
-    struct kvapp_member members[MEMBERS_MAX];
     struct kvapp_client *client = NULL;
     struct buf list = {0};
     size_t count = 0;
     shard_row_put_cluster(row, &list);
-    if (row->member_count > 0 && row->cluster_id != successor &&
+    if (row->member_count > 0 &&
         client_new_for_server(cli->client, (const char *)list.data, &client) == 0) {
         (void)kvapp_status(client, STATUS_WAIT_MS, members, &count);
     }
     kvapp_client_free(client);
     buf_done(&list);
+    return count;
+}
+
+/* Whether the cluster that has had a row still has a leader. */
+static bool is_running(struct cli *cli, const struct shard_row *row, uint64_t successor)
+{
+    struct kvapp_member members[MEMBERS_MAX];
+    const size_t count = row->cluster_id == successor ? 0 : ask_row(cli, row, members);
     bool has_leader = false;
     for (size_t i = 0; i < count; i++) {
         has_leader |= members[i].reachable && members[i].cluster_id == row->cluster_id &&
                       members[i].leader != 0;
     }
     return has_leader;
+}
+
+/* Returns the generation of the terms of a listed cluster, which a restore does not change. */
+static uint64_t find_generation(struct kvapp_client *client)
+{
+    struct kvapp_member members[MEMBERS_MAX];
+    size_t count = 0;
+    uint64_t term = 0;
+    (void)kvapp_status(client, STATUS_WAIT_MS, members, &count);
+    for (size_t i = 0; i < count; i++) {
+        term = larger(term, members[i].reachable ? members[i].term : 0);
+    }
+    return term >> RAFT_GENERATION_SHIFT;
+}
+
+/* The copy of a parent may lack the RELEASE that the original has committed. Any one new server
+ * that has heard of it can start the child, so all of them must deny that. */
+static enum exit_status check_child(const struct assembling *assembling, size_t shard)
+{
+    const struct shard_report *report = &assembling->candidates[shard].report;
+    if (assembling->plan.steps[shard] == ASSEMBLY_KEPT || report->phase == SPLIT_NONE ||
+        report->child < assembling->count) {
+        return EXIT_DONE;
+    }
+    const struct shard_row *row = &report->child_row;
+    struct kvapp_member members[MEMBERS_MAX];
+    const size_t count = ask_row(assembling->cli, row, members);
+    const uint64_t generation = find_generation(assembling->clients[shard]);
+    const char *doubtful = count == 0 ? row->members[0].address : NULL;
+    for (const struct kvapp_member *member = members; member < members + count; member++) {
+        const bool is_new_server = member->reachable && member->cluster_id == row->cluster_id;
+        if (is_new_server && member->term >> RAFT_GENERATION_SHIFT > generation) {
+            return refuse(assembling->cli,
+                          "a split of shard %zu has created shard %u at %s: add its servers to "
+                          "--cluster. To discard that shard with its newer writes, stop its "
+                          "servers, and use --force",
+                          shard, report->child, member->address);
+        }
+        if (!member->reachable || (is_new_server && member->leader != 0)) {
+            doubtful = member->address;
+        }
+    }
+    return doubtful == NULL
+               ? EXIT_DONE
+               : refuse(assembling->cli,
+                        "shard %zu was being split, and shard %u may have taken its slots, because "
+                        "the new server at %s does not reply, or still follows the old servers: "
+                        "start it and stop those, or use --force to discard that shard",
+                        shard, report->child, doubtful);
 }
 
 static enum exit_status check_losses(const struct assembling *assembling)
@@ -141,6 +211,10 @@ static enum exit_status check_losses(const struct assembling *assembling)
                           "the old servers of shard %zu are still running at %s, and their newer "
                           "writes would be lost: stop them, or use --force",
                           i, plan->replaced[i].members[0].address);
+        }
+        const enum exit_status exit_status = check_child(assembling, i);
+        if (exit_status != EXIT_DONE) {
+            return exit_status;
         }
     }
     return EXIT_DONE;
