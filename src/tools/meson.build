@@ -245,6 +245,7 @@ tools_lib = static_library(
     'undo/merge.c',
     'undo/trial.c',
     'undo/mistake.c',
+    'undo/moved_keys.c',
     'undo/patch.c',
     'undo/plan.c',
     'undo/redis_writer.c',

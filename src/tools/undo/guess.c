@@ -2,6 +2,7 @@
 
 #include "base/fixed_text.h"
 #include "state/commands/call.h"
+#include "state/commands/shards/records.h"
 #include "state/etcd/calls.h"
 
 struct description {
@@ -81,7 +82,8 @@ void guess_after_entry(struct guess *guess, const struct map *map, const struct 
     const struct slice command = entry_command(entry->kind, entry->payload);
     struct changes changes = {0};
     struct description description = {0};
-    if (command.size > 0 && command_call_number(command) != ETCD_CALL_END_LEASES) {
+    if (command.size > 0 && command_call_number(command) != ETCD_CALL_END_LEASES &&
+        command_call_number(command) != SHARD_NUMBER) {
         changes = count_changes(guess, map);
     }
     if (changes.changed > 0) {

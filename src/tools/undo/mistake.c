@@ -1,6 +1,9 @@
 #include "tools/undo/mistake.h"
 
 #include "base/glob.h"
+#include "state/commands/shards/records.h"
+#include "state/etcd/calls.h"
+#include "tools/undo/moved_keys.h"
 #include "tools/undo/selection.h"
 
 bool mistake_spans(const struct mistake *mistake, const struct entry *entry, uint64_t first_index)
@@ -20,11 +23,17 @@ bool mistake_has_write(const struct mistake *mistake, const struct logged_write 
            (!mistake->is_search || logged_write_matches(write, &mistake->filter));
 }
 
+bool mistake_ignores(const struct command *command)
+{
+    return command_is_call(command->operation) &&
+           (command->number == ETCD_CALL_END_LEASES || command->number == SHARD_NUMBER);
+}
+
 /* The change stream describes writes, so it is never restored. */
 bool mistake_has_key(const struct mistake *mistake, const struct map *map, struct key_name key)
 {
     const struct write_filter *filter = &mistake->filter;
-    if ((mistake->databases >> key.database & 1) == 0) {
+    if ((mistake->databases >> key.database & 1) == 0 || key_is_foreign(map, key)) {
         return false;
     }
     if (key.database == USERS_DATABASE || key.database == LIBRARIES_DATABASE) {

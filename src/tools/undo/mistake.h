@@ -37,6 +37,10 @@ bool mistake_spans(const struct mistake *mistake, const struct entry *entry, uin
 bool mistake_has_write(const struct mistake *mistake, const struct logged_write *write,
                        uint64_t first_index);
 
+/* Whether the servers log the command on their own to end leases or to split a shard, so that it
+ * is neither a part of the mistake nor a later write. */
+bool mistake_ignores(const struct command *command);
+
 bool mistake_has_key(const struct mistake *mistake, const struct map *map, struct key_name key);
 
 #endif

@@ -115,11 +115,24 @@ static enum outcome decide_conflict(const struct plan *plan, struct planned_key 
                                   : OUTCOME_DELETED;
 }
 
-/* Returns OUTCOMES for a key that existed only during the mistake. */
+/* A key that was settled before the split, or had no value to restore, is not lost. */
+static enum outcome decide_stranded(const struct plan *plan, struct planned_key *key)
+{
+    const struct affected_keys *keys = &plan->tracker->keys;
+    const struct store *store = key->note.state == KEY_CONFLICT ? keys->old : keys->intended;
+    key->intended = key_value_find(&store->map, key->key, plan->now_ms, &key->rooms[0]);
+    return key->intended != NULL ? OUTCOME_MOVED : OUTCOMES;
+}
+
+/* Returns OUTCOMES for a key that existed only during the mistake, or is another shard's. */
 static enum outcome decide(const struct plan *plan, struct planned_key *key)
 {
     const struct map *intended = &plan->tracker->keys.intended->map;
     const struct key_note *note = &key->note;
+    const enum key_home home = moved_keys_find(plan->moved, plan->present, key->key, note->first);
+    if (home != KEY_IS_HERE) {
+        return home == KEY_IS_STRANDED ? decide_stranded(plan, key) : OUTCOMES;
+    }
     if (note->state == KEY_RESTORED) {
         return note->has_own && note->attempts > 0 ? OUTCOME_RESTORED : OUTCOME_SAME;
     }

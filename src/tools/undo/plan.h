@@ -3,6 +3,7 @@
 #ifndef TOOLS_UNDO_PLAN_H
 #define TOOLS_UNDO_PLAN_H
 
+#include "tools/undo/moved_keys.h"
 #include "tools/undo/tracker.h"
 
 enum outcome {
@@ -24,6 +25,7 @@ enum outcome {
     OUTCOME_REVOKED, /* The mistake has revoked its lease. */
     OUTCOME_RACED,   /* The server has rejected each write, because the key had changed. */
     OUTCOME_REFUSED,
+    OUTCOME_MOVED, /* KEY_IS_STRANDED */
     OUTCOMES,
 };
 
@@ -40,6 +42,7 @@ static inline bool outcome_is_lost(enum outcome outcome)
 struct plan {
     struct tracker *tracker;
     const struct map *present; /* the cluster's state at the replay's position */
+    struct moved_keys *moved;  /* required if the cluster has shards */
     uint64_t now_ms;
     struct glob *settled; /* or NULL */
     bool merges;

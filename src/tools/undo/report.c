@@ -34,6 +34,7 @@ static const char *const outcome_texts[OUTCOMES] = {
     [OUTCOME_REVOKED] = "skipped, the mistake has revoked the lease",
     [OUTCOME_RACED] = "kept, the cluster has a newer value",
     [OUTCOME_REFUSED] = "refused by the cluster",
+    [OUTCOME_MOVED] = "out of reach, moved to another shard by a split",
 };
 
 /* ---- keys and values ---- */
@@ -207,6 +208,12 @@ static void print_lost(const struct plan *plan, const struct tally *tally)
                "or accept it as it is with --settled PATTERN. --output FILE saves the whole old\n"
                "values as an RDB file.\n");
     }
+    if (tally->counts[OUTCOME_MOVED] > 0) {
+        printf(
+            "To restore the moved keys, run undo for their shard too, with a history from before\n"
+            "the mistake. If there is none, --shard with --output FILE saves their old values as\n"
+            "an RDB file, without the writes that followed the split.\n");
+    }
     if (has_counter) {
         printf("\nWarning: a counter has a conflict. If it issues ids, as in a job queue, new "
                "records\ncan overwrite restored ones. First pause its users, and set it above both "
@@ -223,7 +230,7 @@ static void print_counts(const struct plan *plan, const struct tally *tally)
                    tally->counts[i] > SAMPLES_MAX ? ", ..." : "");
         }
     }
-    if (plan->merges && tally->lost > 0) {
+    if ((plan->merges && tally->lost > 0) || tally->counts[OUTCOME_MOVED] > 0) {
         print_lost(plan, tally);
     }
     if (tally->needing_merge > 0) {

@@ -20,6 +20,7 @@ struct undo_request {
     bool shifts_ttls;
     bool is_foreign; /* The history is not this cluster's, so its revisions mean nothing. */
     bool is_part;    /* The same command also undoes the mistake in other shards. */
+    const uint64_t *first_indexes; /* with `is_part`: moved_keys.h */
 };
 
 /* Whether all selected keys are reset to their values at the restore point, regardless of what

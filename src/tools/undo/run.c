@@ -26,6 +26,7 @@ struct undo {
     struct tracker tracker;
     struct undo_replay replay;
     struct plan plan;
+    struct moved_keys moved;
     bool has_match;
     struct map nothing; /* has no keys */
     char error[HISTORY_ERROR_SIZE];
@@ -52,13 +53,13 @@ static bool is_right_shard(struct undo *undo, const struct history *history)
     if (undo->request->is_foreign) {
         (void)kvapp_shard_count(undo->client, &count);
     }
-    if (found.count != 0 && (count != 0 || !undo->request->is_foreign)) {
+    if (found.count > 1 && (count > 1 || !undo->request->is_foreign)) {
         return EXPLAINED(false, undo->error, sizeof undo->error,
                          "%.500s holds only shard %zu of %zu; add --shard %zu, or specify the "
                          "directory that has the history of all shards",
                          history->name, found.number, found.count, found.number);
     }
-    return count == 0 ||
+    return count <= 1 ||
            EXPLAINED(false, undo->error, sizeof undo->error,
                      "copying keys from a cluster without shards does not work with shards; use "
                      "`kvapp rewind`, `kvapp export --backup` and `kvapp import`");
@@ -181,7 +182,7 @@ static int finish(struct undo *undo, const struct tally *tally)
     if (output != NULL && !report_write_lost(&undo->plan, output)) {
         return tool_error("undo", EXIT_FAILED, "%s: %s", output, strerror(errno));
     }
-    if (selection_is_partial(&undo->request->selection)) {
+    if (selection_is_partial(&undo->request->selection) || tally->counts[OUTCOME_MOVED] > 0) {
         return EXIT_STILL_LOST;
     }
     return undo->request->merges && tally->lost > 0 ? EXIT_STILL_LOST : EXIT_DONE;
@@ -248,6 +249,7 @@ static int carry_out(struct undo *undo)
     undo->plan = (struct plan){
         .tracker = &undo->tracker,
         .present = request->is_foreign ? &undo->nothing : kv_map(undo_replay_state(&undo->replay)),
+        .moved = &undo->moved,
         .now_ms = time_text_now_ms(),
         .settled = request->settled,
         .merges = request->merges,
@@ -294,6 +296,7 @@ static int run(struct undo *undo, struct history *history)
         report_blind_spots(&undo->replay);
     }
     kvapp_client_free(undo->client);
+    moved_keys_done(&undo->moved);
     undo_replay_done(&undo->replay);
     tracker_done(&undo->tracker);
     return exit_status;
@@ -302,7 +305,10 @@ static int run(struct undo *undo, struct history *history)
 int undo_run(struct undo_request *request, const struct cli_connection *connection,
              struct undo_totals *totals)
 {
-    struct undo undo = {.request = request, .connection = connection, .totals = totals};
+    struct undo undo = {.request = request,
+                        .connection = connection,
+                        .totals = totals,
+                        .moved.first_indexes = request->first_indexes};
     struct history *history =
         kept_history_open(&undo.kept, request, &undo.start, undo.error, sizeof undo.error);
     if (history == NULL) {

@@ -404,8 +404,7 @@ static enum write_role role_of(struct tracker *tracker, const struct command *co
 {
     const struct logged_write write = {tracker->entry, command};
     const bool is_call = command_is_call(command->operation);
-    if (operation_has(command->operation, CHANGES_UPLOAD) ||
-        (is_call && command->number == ETCD_CALL_END_LEASES)) {
+    if (operation_has(command->operation, CHANGES_UPLOAD) || mistake_ignores(command)) {
         return ROLE_NONE;
     }
     if (tracker->entry_role != ROLE_NONE) {

@@ -43,6 +43,12 @@ static bool has_cluster(const struct history *history, uint64_t cluster_id)
     return false;
 }
 
+/* Returns the first entry from which a replay reaches the present without a gap. */
+static uint64_t first_index_of(const struct history *history)
+{
+    return history->ranges[history->range_count - 1].first.index + 1;
+}
+
 static int refuse_history(const struct history *history, size_t shard,
                           const struct shard_directory *directory)
 {
@@ -60,16 +66,19 @@ static int refuse_history(const struct history *history, size_t shard,
 }
 
 static int check_places(const struct undo_request *request, const struct shard_places *places,
-                        const struct shard_directory *directory)
+                        const struct shard_directory *directory, uint64_t *ret_first_indexes)
 {
-    if (directory == NULL || directory->count != places->count) {
+    /* The newest manifest may be from before a split. */
+    const bool may_have_more = places->has_set && !request->is_foreign;
+    if (directory == NULL || directory->count < places->count ||
+        (directory->count > places->count && !may_have_more)) {
         return tool_error("undo", EXIT_FAILED,
                           "%s has the history of %zu shards, but the cluster has %zu; check "
                           "--cluster, or choose a shard with --shard",
                           request->place, places->count, directory == NULL ? 0 : directory->count);
     }
     int exit_status = EXIT_DONE;
-    for (size_t i = 0; i < places->count && exit_status == EXIT_DONE; i++) {
+    for (size_t i = 0; i < directory->count && exit_status == EXIT_DONE; i++) {
         char error[HISTORY_ERROR_SIZE];
         struct history *history = shard_places_open(places, i, error, sizeof error);
         if (history == NULL) {
@@ -78,6 +87,7 @@ static int check_places(const struct undo_request *request, const struct shard_p
         if (!request->is_foreign && !has_cluster(history, directory->rows[i].cluster_id)) {
             exit_status = refuse_history(history, i, directory);
         }
+        ret_first_indexes[i] = first_index_of(history);
         history_free(history);
     }
     return exit_status;
@@ -113,7 +123,7 @@ static int run_shards(const struct undo_request *request, const struct shard_pla
     struct undo_totals totals = {0};
     size_t failures = 0;
     int exit_status = EXIT_DONE;
-    for (size_t i = 0; i < places->count; i++) {
+    for (size_t i = 0; i < directory->count; i++) {
         const int own = interrupt_pending()
                             ? EXIT_NO_ANSWER
                             : run_shard(request, places->at[i], connection, directory, i, &totals);
@@ -136,7 +146,7 @@ static int run_shards(const struct undo_request *request, const struct shard_pla
                    : tool_error("undo", EXIT_FAILED, "nothing matches in any shard");
     }
     (void)tool_error("undo", EXIT_FAILED, "failed in %zu of %zu shards; --shard selects one",
-                     failures, places->count);
+                     failures, directory->count);
     if (writes) {
         (void)fputs(REPORT_UNFINISHED, stderr);
         report_command_for_shards(request, larger(totals.last_ms, began_ms), stderr);
@@ -156,12 +166,16 @@ static int undo_all(const struct undo_request *request, const struct shard_place
         return tool_error("undo", EXIT_NO_ANSWER, "%s", connection->reason);
     }
     const struct shard_directory *directory = NULL;
+    uint64_t first_indexes[SHARDS_MAX];
+    memset(first_indexes, 0xff, sizeof first_indexes); /* A split may add a shard meanwhile. */
     const int err = client_shard_directory(client, &directory);
-    int exit_status = err == 0 ? check_places(request, places, directory)
+    int exit_status = err == 0 ? check_places(request, places, directory, first_indexes)
                                : tool_error("undo", EXIT_NO_ANSWER, "%s: %s",
                                             kvapp_err_sentence(err), kvapp_client_error(client));
     if (exit_status == EXIT_DONE) {
-        exit_status = run_shards(request, places, connection, directory);
+        struct undo_request each = *request;
+        each.first_indexes = first_indexes;
+        exit_status = run_shards(&each, places, connection, directory);
     }
     kvapp_client_free(client);
     return exit_status;
