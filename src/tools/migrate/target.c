@@ -123,13 +123,23 @@ static bool check_shard(struct target *target, struct response report)
     for (int i = 0; i < 3; i++) {
         (void)response_next(&report);
     }
+    const struct slice encoded = response_next(&report).text;
     if (target->directory == NULL) {
-        target->directory = shard_directory_decode(response_next(&report).text);
+        target->directory = shard_directory_decode(encoded);
     }
     const struct shard_directory *directory = target->directory;
     if (directory == NULL || report.type != '*') {
         channel->is_refused = true;
         return channel_fail(channel, "it is not a shard; check --cluster");
+    }
+    (void)response_next(&report); /* the ticket */
+    (void)response_next(&report); /* whether it is sweeping */
+    if (response_next(&report).number != SPLIT_NONE) {
+        channel->is_refused = true;
+        return channel_fail(channel,
+                            "shard %" PRId64 " is being split; wait for that, or run `kvapp client "
+                            "shard cancel`",
+                            number);
     }
     if (is_first_contact && !target_choose_shard(target, 0, directory)) {
         return false;

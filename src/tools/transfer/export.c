@@ -8,7 +8,8 @@
  *     --backup FILE ─────────────────────────────► ▲
  *
  * With shards, the first state shows which others exist. Their backups are all fetched before
- * writing begins, and then loaded one at a time, so memory is needed for only one shard.
+ * writing begins, and then loaded one at a time, so memory is needed for only one shard. During a
+ * split, the child is exported only if the backup of its parent no longer has its slots.
  *
  * Ctrl-C interrupts any step, and leaves an existing file unchanged. SIGINT is blocked only while
  * there is something to clean up. At other times it kills the process immediately, even during a
@@ -32,6 +33,8 @@
 #include "tools/common/cli.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/progress.h"
+#include "tools/common/shard_facts.h"
+#include "tools/common/shard_wait.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/transfer/export_file.h"
 
@@ -130,7 +133,7 @@ static bool load_other(struct export *export, const struct other_shard *other)
     free(directory);
     return is_right || EXPLAINED(false, export->sentence, SENTENCE_SIZE,
                                  "the servers of shard %u have the data of another shard or "
-                                 "cluster; check --cluster",
+                                 "cluster; check --cluster, or wait for the end of its split",
                                  other->number);
 }
 
@@ -178,22 +181,13 @@ static int fetch(struct export *export, const struct other_shard *other, int fil
 {
     struct kvapp_client_options options = export->connection.options;
     struct kvapp_client *client;
-    struct buf members = {0};
+    char members[SHARD_LIST_SIZE];
     char place[16] = "";
     if (other != NULL) {
-        const struct shard_row *row = &export->directory->rows[other->number];
         (void)snprintf(place, sizeof place, "shard %u: ", other->number);
-        options.has_shard = true;
-        options.shard = other->number;
-        if (address_list_count_shards(options.cluster) != export->directory->count) {
-            shard_row_put_cluster(row, &members);
-            options.cluster = (const char *)members.data;
-            options.client_port_offset = row->client_port_offset;
-        }
+        shard_choice_pin(&options, export->directory, other->number, members);
     }
-    const int err = kvapp_client_new(&options, &client);
-    buf_done(&members);
-    if (err != 0) {
+    if (kvapp_client_new(&options, &client) != 0) {
         return tool_error("export", EXIT_NO_ANSWER, "%s%s", place, export->connection.reason);
     }
     kvapp_client_interrupt_when(client, is_interrupted, NULL);
@@ -202,7 +196,9 @@ static int fetch(struct export *export, const struct other_shard *other, int fil
         .file = file,
         .progress = &export->progress,
     };
-    const int status = kvapp_backup(client, &fetching.backup);
+    const bool is_child = other != NULL && export->directory->rows[other->number].has_parent;
+    int status = is_child ? shard_await_own_state(client, &options) : 0;
+    status = status != 0 ? status : kvapp_backup(client, &fetching.backup);
     progress_end(&export->progress);
     int exit_status = EXIT_DONE;
     if (status != 0) {
@@ -216,16 +212,39 @@ static int fetch(struct export *export, const struct other_shard *other, int fil
     return exit_status;
 }
 
+/* Adds the children that a split has created before the backup of their parent was taken. */
+static int find_children(struct export *export, const struct other_shard *other, bool *is_wanted)
+{
+    struct shard_facts facts;
+    struct shard_directory *own = NULL;
+    if (shard_directory_of_backup(other->backup.path, &facts, &own, export->sentence,
+                                  SENTENCE_SIZE) != 0) {
+        return tool_error("export", EXIT_FAILED, "%s", export->sentence);
+    }
+    if (own != NULL && shard_directory_is_related(own, export->directory)) {
+        shard_directory_extend(export->directory, own);
+        for (size_t i = 0; i < own->count; i++) {
+            is_wanted[i] |= own->rows[i].has_parent && own->rows[i].parent == other->number;
+        }
+    }
+    free(own);
+    return EXIT_DONE;
+}
+
 static int fetch_other_shards(struct export *export)
 {
     const struct map *map = kv_map(export->kv);
     int exit_status = EXIT_DONE;
     export->directory = shard_directory_decode(shard_stored_directory(map));
     CHECK(export->directory != NULL); /* Loading has validated it. */
+    bool is_wanted[SHARDS_MAX] = {0};
+    for (size_t i = 0; i < export->directory->count; i++) {
+        is_wanted[i] = i != map->shard.number;
+    }
     interrupt_hold();
     for (unsigned i = 0; i < export->directory->count && exit_status == EXIT_DONE; i++) {
         struct other_shard *other = &export->others[export->other_count];
-        if (i == map->shard.number) {
+        if (!is_wanted[i]) {
             continue;
         }
         if (!spool_open(&other->backup, export->sentence, SENTENCE_SIZE)) {
@@ -235,6 +254,9 @@ static int fetch_other_shards(struct export *export)
         other->number = i;
         export->other_count++;
         exit_status = fetch(export, other, other->backup.file);
+        if (exit_status == EXIT_DONE) {
+            exit_status = find_children(export, other, is_wanted);
+        }
     }
     interrupt_release();
     return exit_status;
@@ -262,7 +284,7 @@ static int load_from_cluster(struct export *export)
     }
     const struct kvapp_client_options *options = &export->connection.options;
     const struct shard_state *shard = &kv_map(export->kv)->shard;
-    if (!options->has_shard && shard->is_set) {
+    if (!options->has_shard && shard_facts_of(kv_map(export->kv)).count > 1) {
         return fetch_other_shards(export);
     }
     const bool is_expected = options->has_shard ? shard->is_set && shard->number == options->shard
@@ -303,7 +325,7 @@ static int load_from_file(struct export *export, const char *word)
             backup_file_name_it(&file, export->sentence, SENTENCE_SIZE);
             backup_file_advise(&file, set_advice, export->sentence, SENTENCE_SIZE);
             exit_status = tool_error("export", EXIT_USAGE, "%s", export->sentence);
-        } else if (kv_map(export->kv)->shard.is_set) {
+        } else if (shard_facts_of(kv_map(export->kv)).count > 1) {
             (void)fprintf(
                 stderr,
                 "Warning: this is a backup of shard %u, so the file gets only that shard's keys\n",

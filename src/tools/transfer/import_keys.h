@@ -50,7 +50,6 @@ struct import_keys {
     /* Called several times per second while waiting for the cluster. */
     void (*waiting)(struct import_keys *keys);
 
-    bool has_shard_count;
     uint32_t shard_count; /* 0: The cluster has no shards. */
 
     /* Requests in flight. */

@@ -8,20 +8,19 @@
 
 static const char unfinished_suffix[] = ":kvapp-import";
 
-/* Asks only when it matters, and only once. */
+/* Asks only when it matters, and again while there are no shards, since a split may add some. */
 static bool count_shards(struct import_keys *keys)
 {
     const struct shard_directory *directory = NULL;
-    if (keys->has_shard_count) {
+    if (keys->shard_count > 0) {
         return true;
     }
     keys->in_flight++;
     const int status = client_shard_directory(keys->client, &directory);
     keys->in_flight--;
     keys->answers++;
-    keys->has_shard_count = status == 0;
     keys->shard_count = directory == NULL ? 0 : (uint32_t)directory->count;
-    return keys->has_shard_count || import_fail_request(keys, status);
+    return status == 0 || import_fail_request(keys, status);
 }
 
 /* Every slot has a decimal tag below 110,000. */
@@ -49,6 +48,22 @@ bool import_name_unfinished(struct import_keys *keys, const struct rdb_key *key,
     return true;
 }
 
+/* A child that was split off before the step has not inherited its effect. Only the leader of the
+ * parent is sure to know of that child. */
+static bool count_children(struct import_keys *keys, struct kvapp_client *whole)
+{
+    struct shard_report report = {0};
+    keys->in_flight++;
+    const int status = client_shard_report(keys->client, true, &report);
+    keys->in_flight--;
+    keys->answers++;
+    if (report.directory != NULL) {
+        keys->shard_count = (uint32_t)larger(keys->shard_count, report.directory->count);
+        client_learn_shards(whole, report.directory, report.number);
+    }
+    return status == 0 || import_fail_request(keys, status);
+}
+
 enum import_result import_in_each_shard(struct import_keys *keys,
                                         enum import_result (*step)(struct import_keys *keys,
                                                                    const void *context),
@@ -58,18 +73,29 @@ enum import_result import_in_each_shard(struct import_keys *keys,
     if (!count_shards(keys)) {
         return IMPORT_FAILED;
     }
-    if (keys->shard_count == 0 || whole->addressed != 0) {
+    if (whole->addressed != 0) {
         return step(keys, context);
     }
     enum import_result all = IMPORT_EXISTS;
-    for (uint32_t i = 0; i < keys->shard_count && (all == IMPORT_EXISTS || all == IMPORT_DONE);
+    uint32_t first = 0;
+    if (keys->shard_count == 0) {
+        all = step(keys, context);
+        first = 1;
+        if (all != IMPORT_FAILED && !count_shards(keys)) {
+            return IMPORT_FAILED;
+        }
+    }
+    for (uint32_t i = first; i < keys->shard_count && (all == IMPORT_EXISTS || all == IMPORT_DONE);
          i++) {
         const int status = kvapp_shard_client(whole, i, &keys->client);
         if (status != 0) {
             (void)import_fail_request(keys, status);
             return IMPORT_FAILED;
         }
-        const enum import_result result = step(keys, context);
+        enum import_result result = step(keys, context);
+        if (result != IMPORT_FAILED && !count_children(keys, whole)) {
+            result = IMPORT_FAILED;
+        }
         keys->client = whole;
         all = result == IMPORT_EXISTS ? all : result;
     }

@@ -167,6 +167,10 @@ static bool start(struct store *store, struct reader *arguments)
         (link.keyspace == FOLLOWED_REDIS && !slice_is_word(keyspace, "redis"))) {
         return fail_syntax(store);
     }
+    if (store->map.shard.phase != SPLIT_NONE) { /* The link would not cover the moved slots. */
+        return fail(store, "ERR this shard is being split: wait for that, or run `kvapp client "
+                           "shard cancel`");
+    }
     const bool exists = link_find(&store->map, link.name, &old);
     if (exists && old.keyspace != link.keyspace) {
         return fail(store, "ERR this link belongs to the other keyspace");
