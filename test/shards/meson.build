@@ -14,6 +14,8 @@ foreach file : [
     'test_shell.py',
     'test_split.py',
     'test_split_command.py',
+    'test_split_backup.py',
+    'test_split_history.py',
     'test_supervisor.py',
     'test_transfer.py',
     'test_users.py',

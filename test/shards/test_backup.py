@@ -17,27 +17,12 @@ from bucket import Bucket
 from cluster import Environment
 from machines import Machines
 from regular_backups import RegularBackups
-from shard_backups import fill, keys_in, restore_all, restore_shard, tool
+from shard_backups import (back_up, files_of, fill, keys_in, manifests_in, restore_all,
+                           restore_shard, tool)
 from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
 
 REVOKED = "ab" * 32
-
-
-def manifests_in(place: Path) -> list[Path]:
-    return sorted(place.glob("*.manifest"),
-                  key=lambda path: [path.stem.split("-")[1], int(path.stem.split("-")[2])])
-
-
-def files_of(manifest: Path) -> list[Path]:
-    listed = json.loads(manifest.read_text(encoding="utf-8"))["shards"]
-    return [manifest.parent / f"shard-{number}" / one["file"] for number, one in enumerate(listed)]
-
-
-def back_up(shards: Shards, name: str = "set") -> Path:
-    place = Path(shards.env.folder, name)
-    shards.succeed("backup", str(place))
-    return place
 
 
 def write_machine_file(shards: Shards, position: int, numbers: list[int]) -> Path:

@@ -2,10 +2,8 @@
 
 import os
 import re
-import shlex
 import shutil
 import sys
-import time
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -13,24 +11,9 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from bucket import Bucket
 from cluster import Environment
 from regular_backups import RegularBackups
-from shard_backups import fill, keys_in, restore_all, tool
+from shard_backups import ARCHIVING, fill, keys_in, moment, restore_all, suggested, tool
 from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
-
-ARCHIVING = ("--every", "1h", "--keep", "2", "--log-every", "200ms")
-
-
-def moment() -> str:
-    """Returns a time that is after all earlier writes, and before all later ones."""
-    time.sleep(0.3)
-    now = time.time()
-    time.sleep(0.3)
-    return f"@{now:.3f}"
-
-
-def suggested(output: str) -> list[str]:
-    """Returns the words of the last undo command in the output."""
-    return shlex.split(re.findall(r"(?m)^    kvapp (undo .*)", output)[-1])
 
 
 def machine_of(shards: Shards, name: str, order: list[int | None]) -> Path:
