@@ -26,16 +26,17 @@ def new_place(env: Environment) -> Path:
 def await_archived(shards: Shards, place: str | Path, **variables: str) -> None:
     """Waits until a backup and the log of every shard restore all writes so far."""
     count, output = len(shards.clusters), Path(shards.env.folder, "probe")
-    now = moment()
+    first = f"Backup of {count} shards".encode() if count > 1 else b", revisions "
+    wait_until(lambda: first in shards.env.run("inspect", place, environment=variables).stdout, 60,
+               "every shard has a backup")
+    now = moment()  # No earlier moment than that of the first backup can be restored.
 
     def is_archived() -> bool:
         if output.is_dir():
             shutil.rmtree(output)
         output.unlink(missing_ok=True)
-        listing = shards.env.run("inspect", place, environment=variables).stdout
-        return (count == 1 or f"Backup of {count} shards".encode() in listing) and shards.env.run(
-            "rewind", place, "--to-time", now, "--output", output,
-            environment=variables).returncode == 0
+        return bool(shards.env.run("rewind", place, "--to-time", now, "--output", output,
+                                   environment=variables).returncode == 0)
 
     wait_until(is_archived, 60, "the archive is complete")
 
@@ -237,7 +238,8 @@ def undo_names_the_moved_keys_that_it_cannot_reach(env: Environment) -> None:
         expect_equal(set(re.findall(r'"(\w+)": out of reach', output)), moved, output)
         expect_equal(set(keys_in(shards)), set(written) - moved)
     saved = Path(env.folder, "moved.rdb")
-    tool(env, "undo", shards.servers[0].data, "--shard", "0", "--output", saved, *undo, status=4)
+    tool(env, "undo", shards.servers[0].data, "--shard", "0", "--merge", "--output", saved, *undo,
+         status=4)
     expect_equal({key for key in written if f"value of {key}".encode() in saved.read_bytes()} &
                  moved, moved)
     tool(env, "undo", shards.servers[1].data, "--shard", "1", *undo)

@@ -211,8 +211,8 @@ static void print_lost(const struct plan *plan, const struct tally *tally)
     if (tally->counts[OUTCOME_MOVED] > 0) {
         printf(
             "To restore the moved keys, run undo for their shard too, with a history from before\n"
-            "the mistake. If there is none, --shard with --output FILE saves their old values as\n"
-            "an RDB file, without the writes that followed the split.\n");
+            "the mistake. If there is none, --shard, --merge and --output FILE save their old\n"
+            "values as an RDB file, without the writes that followed the split.\n");
     }
     if (has_counter) {
         printf("\nWarning: a counter has a conflict. If it issues ids, as in a job queue, new "
