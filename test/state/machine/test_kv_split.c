@@ -6,6 +6,7 @@
 #include "kv_snapshots.h"
 #include "state/commands/call.h"
 #include "state/commands/shards/records.h"
+#include "state/commands/shards/shared_items.h"
 #include "state/commands/store.h"
 
 #include <inttypes.h>
@@ -151,6 +152,44 @@ static void only_the_first_outcome_for_a_freeze_counts(void **state)
     assert_int_equal(put(&parent, "a", "1").status, KV_ERR_WRONG_SHARD);
     assert_int_equal(put(&parent, "b", "1").status, 0);
     driver_done(&parent);
+}
+
+static bool copy_users(struct driver *shard, const struct driver *source, uint64_t version)
+{
+    struct buf page = {0};
+    struct buf arguments = {0};
+    char line[32];
+    (void)snprintf(line, sizeof line, "users %" PRIu64, version);
+    (void)command_of(SHARD_NUMBER, line, &arguments);
+    shared_items_put_page(kv_map(source->kv), slice_of(NULL, 0), &page);
+    buf_put_sized(&arguments, slice_of(NULL, 0));
+    buf_put_sized(&arguments, buf_slice(&page));
+    (void)apply(shard, command_call(call_row(SHARD_NUMBER), 0, buf_slice(&arguments)));
+    buf_done(&page);
+    buf_done(&arguments);
+    return shard_users_version(kv_map(shard->kv)).complete == version;
+}
+
+static void a_frozen_shard_takes_no_users_that_its_child_would_lack(void **state)
+{
+    (void)state;
+    struct prng chance;
+    prng_init(&chance, 1);
+    struct driver shards[2] = {driver_new(10, 10)};
+    shards[1] = hand_over(&shards[0], begin(&shards[0]));
+    finish(&shards[0]);
+    const struct split_wish wish = wish_for(1, "third:8080");
+    struct split_plan *plan = plan_for(shards, 2, &wish, &chance);
+    assert_int_equal(step_with(&shards[1], "prepare", plan->ticket, &plan->before), 1);
+    assert_int_equal(step_with(&shards[1], "split", plan->ticket, &plan->after), 1);
+    const uint64_t index = freeze(&shards[1], plan->after.rows[2].identity);
+    const uint64_t version = shard_users_version(kv_map(shards[1].kv)).complete + 1;
+    assert_false(copy_users(&shards[1], &shards[0], version));
+    assert_int_equal(step_with(&shards[1], "release", index, NULL), 1);
+    assert_true(copy_users(&shards[1], &shards[0], version));
+    free(plan);
+    driver_done(&shards[0]);
+    driver_done(&shards[1]);
 }
 
 static void the_parent_answers_the_retry_of_a_write_whose_key_has_moved(void **state)
@@ -347,6 +386,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_frozen_shard_reads_but_applies_no_write_until_the_outcome),
         cmocka_unit_test(only_the_first_outcome_for_a_freeze_counts),
+        cmocka_unit_test(a_frozen_shard_takes_no_users_that_its_child_would_lack),
         cmocka_unit_test(the_parent_answers_the_retry_of_a_write_whose_key_has_moved),
         cmocka_unit_test(a_batch_with_a_moved_key_has_no_effect),
         cmocka_unit_test(each_key_is_visible_on_one_side_and_swept_from_the_other),

@@ -103,8 +103,10 @@ static void take_users(struct store *store, struct reader *arguments)
         (void)fail(store, "ERR the page is malformed");
         return;
     }
+    /* The child of a split would lack a change that this shard has confirmed. */
     reply_put_integer(&store->page,
-                      shared_items_take_page(&store->map, (uint64_t)version, after, page));
+                      store->map.shard.phase != SPLIT_FROZEN &&
+                          shared_items_take_page(&store->map, (uint64_t)version, after, page));
 }
 
 static void execute_shard(struct store *store, struct reader *arguments, struct reply *reply)
