@@ -29,7 +29,7 @@ class Unknown(Exception):
 
 
 def fill(shards: Shards, keys: Iterable[str], value: bytes | str = "v",
-         *words: Any) -> list[str]:
+         words: Iterable[Any] = ()) -> list[str]:
     """Writes the keys to their owners, and returns those that were accepted."""
     by_owner = collections.defaultdict(list)
     for key in keys:

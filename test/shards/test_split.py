@@ -215,8 +215,8 @@ def listings_hide_moved_keys_before_the_sweep(env: Environment) -> None:
 def moved_keys_expire_on_time(env: Environment) -> None:
     shards = Shards(env, 0).start()
     deadline_ms = int(time.time() * 1000) + 3600 * 1000
-    fill(shards, KEYS[:200], "v", "PXAT", deadline_ms)
-    fill(shards, KEYS[200:], "v", "PX", 3000)
+    fill(shards, KEYS[:200], "v", ["PXAT", deadline_ms])
+    fill(shards, KEYS[200:], "v", ["PX", 3000])
     shards.split(0)
     expect_equal(shards.ask(1, "PEXPIRETIME", MOVED[0]), deadline_ms)
     wait_until(lambda: shards.ask(0, "DBSIZE") + shards.ask(1, "DBSIZE") == 200, 10,
