@@ -528,7 +528,7 @@ static void cluster_rows(struct front *front, struct renderer *renderer)
     const struct statistic rows[] = {
         {"cluster_enabled", .value = members_mode(front) != KVAPP_REDIS_STANDALONE},
         {"kvapp_slot_violations", "kvapp_slot_violations_total", COUNTER,
-         "Requests that would fail with shards. They are counted unless check-slots is off.",
+         "Requests that break the slot rules. They are counted unless check-slots is off.",
          .value = front->slot_check.failure_count, .is_reset = true},
     };
     RENDER(renderer, rows);
