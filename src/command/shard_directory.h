@@ -34,7 +34,7 @@ struct shard_row {
 
 /* It has more than 50 KB, so it belongs on the heap. */
 struct shard_directory {
-    uint64_t origin; /* random; the same in all backups, and in all clusters restored from them */
+    uint64_t origin; /* names the cluster, its backups, and all clusters restored from them */
     uint64_t id;     /* random, and new when all shards are restored together */
     size_t count;
     struct shard_row rows[SHARDS_MAX];

@@ -485,7 +485,7 @@ static const struct cli_command own_commands[] = {
     {
         .name = "shard",
         .arguments = "list|assemble|check|move|split|cancel ...",
-        .help = "Show, assemble, move and split shards, or check whether applications are ready",
+        .help = "Show, assemble, move and split shards, or check applications for them",
         .details =
             "    shard list           each shard's slots, keys, memory, load and members\n"
             "    shard assemble       assigns the slots; --cluster must list every shard\n"
