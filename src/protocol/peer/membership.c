@@ -45,12 +45,12 @@ static void member_fields(struct codec *codec, uint32_t level, struct raft_membe
     codec_u64(codec, &member->id);
     codec_u64(codec, &member->incarnation);
     codec_many_flags(codec, flags, sizeof flags / sizeof flags[0]);
+    membership_address_field(codec, member->address);
+    codec_require(codec, member->address[0] != '\0');
     if (is_new_server) {
         codec_u8(codec, &member->child);
         codec_require(codec, member->child != 0 && member->child < SHARDS_MAX);
     }
-    membership_address_field(codec, member->address);
-    codec_require(codec, member->address[0] != '\0');
 }
 
 void membership_encode(const struct raft_membership *membership, struct buf *out)

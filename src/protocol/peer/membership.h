@@ -6,7 +6,7 @@
  *
  * A cluster on the feature level of the first release uses version 1, the only one that release can
  * decode. The flags of a member are 1 voter, 2 voter of the old set, 4 permanent learner, 8 witness
- * and 16 new server of a split. With 16, the child's number u8 follows the flags. Members are
+ * and 16 new server of a split. With 16, the child's number u8 comes at the end. Members are
  * sorted by id.
  */
 #ifndef PROTOCOL_PEER_MEMBERSHIP_H

@@ -8,8 +8,8 @@
  *     PeerHello       protocol_min u16 │ protocol_max u16 │ purpose u32 │ cluster_id u64 │ from u64
  *                     │ to u64 │ incarnation u64 │ membership_index u64 │ priority u32
  *                     │ flags u32 (1: unheard, 2: lost, 4: witness, 8: has shard)
- *                     │ shard u32, with flag 8 │ term u64 │ last_index u64
- *                     │ address (size u32, bytes)
+ *                     │ term u64 │ last_index u64 │ address (size u32, bytes)
+ *                     │ shard u32, with flag 8
  *     PeerWelcome     status i32 │ protocol u16 │ zero u16 │ cluster_id u64 │ id u64
  *                     │ text (size u32, bytes)
  *     SnapshotOffer   from u64 │ to u64 │ term u64 │ index u64 │ index_term u64 │ size u64
@@ -68,13 +68,13 @@ static void peer_hello_fields(struct codec *codec, struct peer_hello *hello)
     bool has_shard = hello->shard != 0;
     bool *const flags[] = {&hello->unheard, &hello->lost, &hello->witness, &has_shard};
     codec_many_flags(codec, flags, sizeof flags / sizeof flags[0]);
+    codec_u64(codec, &hello->term);
+    codec_u64(codec, &hello->last_index);
+    codec_sized(codec, &hello->address);
     if (has_shard) {
         codec_u32(codec, &hello->shard);
         codec_require(codec, hello->shard != 0 && hello->shard < SHARDS_MAX);
     }
-    codec_u64(codec, &hello->term);
-    codec_u64(codec, &hello->last_index);
-    codec_sized(codec, &hello->address);
     const bool joins = hello->purpose == PEER_JOIN;
     const struct slice address = hello->address;
     codec_require(codec, hello->protocol_min != 0 && hello->protocol_min <= hello->protocol_max);

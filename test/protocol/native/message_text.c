@@ -60,10 +60,10 @@ void membership_text(const struct raft_membership *membership, struct buf *out)
         NUMBER(member, keep_learner);
         NUMBER(member, witness);
         text_put_number(out, "new_server", member->child != 0);
+        STRING(member, address);
         if (member->child != 0) {
             NUMBER(member, child);
         }
-        STRING(member, address);
     }
 }
 
@@ -337,12 +337,12 @@ static void hello_text(const struct peer_hello *hello, struct buf *out)
     NUMBER(hello, lost);
     NUMBER(hello, witness);
     text_put_number(out, "has_shard", hello->shard != 0);
-    if (hello->shard != 0) {
-        NUMBER(hello, shard);
-    }
     NUMBER(hello, term);
     NUMBER(hello, last_index);
     BYTES(hello, address);
+    if (hello->shard != 0) {
+        NUMBER(hello, shard);
+    }
 }
 
 static void append_text(const struct raft_append_request *append, struct buf *out)
