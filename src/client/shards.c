@@ -468,7 +468,7 @@ int client_shard_directory(struct kvapp_client *client,
 
 static bool is_any_asked(const struct client_shards *shards)
 {
-    return memchr(shards->is_asked, true, sizeof shards->is_asked) != NULL;
+    return memchr(shards->is_asked, 1, sizeof shards->is_asked) != NULL;
 }
 
 /* Waits for the first directory. Once a shard has replied that it has none, the cluster is probably

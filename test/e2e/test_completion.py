@@ -35,7 +35,7 @@ def subcommands_commands_options_and_choices_are_offered(env):
             (("client", "put"), ["put", "put-if"]),
             (("client", "hse"), ["hset", "hsetnx", "hsetex"]),
             (("--cluster", "a:1", "client", "member", "re"), ["remove", "replace"]),
-            (("client", "shard", ""), ["list", "assemble"]),
+            (("client", "shard", ""), ["list", "assemble", "check", "move", "split", "cancel"]),
             (("client", "put", "--tt"), ["--ttl"]),
             (("server", "--rea"), ["--reads"]),
             (("server", "--reads", "l"), ["leader", "linearizable", "lease"]),

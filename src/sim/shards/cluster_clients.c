@@ -239,7 +239,7 @@ static void take_redirection(struct cluster_client *client, const struct key_req
 
 static bool contains(struct slice text, const char *words)
 {
-    return memmem(text.data, text.size, words, strlen(words)) != NULL;
+    return text.size > 0 && memmem(text.data, text.size, words, strlen(words)) != NULL;
 }
 
 static void take_key_reply(struct cluster_client *client, const struct key_request *request,

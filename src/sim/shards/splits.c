@@ -77,7 +77,8 @@ static void take_release(struct shard_node *server, const struct map *map,
 {
     struct sharded *run = server->group->run;
     const unsigned parent = server->group->shard;
-    if (server->group != run->child->parent || directory->count != run->count + 1) {
+    if (run->child == NULL || server->group != run->child->parent ||
+        directory->count != run->count + 1) {
         simulation_fail(&run->simulation, "ownership", "%s knows of a shard before its RELEASE",
                         server->name);
         return;

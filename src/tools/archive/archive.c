@@ -130,7 +130,7 @@ static bool trim_log(const struct archive *archive, struct backup_place *place,
     for (size_t i = 0; i < catalog->chain_count; i++) {
         const struct archive_chain *chain = &catalog->chains[i];
         size_t count = stalled ? archive_chain_find(chain, chain->tail.last.index) : 0;
-        if (chain == based && !stalled && may_continue_split(archive, chain)) {
+        if (based != NULL && chain == based && !stalled && may_continue_split(archive, chain)) {
             count = 0;
         } else if (chain->needed_index != UINT64_MAX) {
             count = archive_chain_find(chain, chain->needed_index + 1);

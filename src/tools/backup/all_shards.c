@@ -298,6 +298,7 @@ static enum exit_status run_schedules(struct all_shards *all, time_t plain_time)
     for (size_t turn = 0; (exit_status = start_threads(all, &publisher, &started)) == EXIT_DONE &&
                           cli_wait_until(all->cli, clock_now_ns() + pause_ns);
          turn++) {
+        CHECK(started > 0);
         watch_shard(all, turn % started);
         (void)add_parts(all); /* The next turn tries again. */
     }

@@ -204,7 +204,7 @@ static bool find_leader(struct target *target, char ret_leader[ADDRESS_SIZE_MAX]
 static bool open_server(struct target *target, const char *address)
 {
     struct channel *channel = &target->channel;
-    struct response reply;
+    struct response reply = {0};
     char leader[ADDRESS_SIZE_MAX] = "";
     return channel_open(channel, address) && find_leader(target, leader) &&
            (strcmp(leader, channel->address) == 0 ||

@@ -60,9 +60,11 @@ static bool plan(struct cluster *cluster)
     for (size_t i = 0; i < COUNT; i++) {
         const struct map *map = map_of(cluster, i);
         candidates[i] = (struct shard_candidate){
-            .report = {shard_directory_decode(shard_stored_directory(map)),
-                       shard_stored_own(map).number, shard_stored_own(map).identity,
-                       shard_users_version(map).complete, shard_users_version(map).newest},
+            .report = {.directory = shard_directory_decode(shard_stored_directory(map)),
+                       .number = shard_stored_own(map).number,
+                       .identity = shard_stored_own(map).identity,
+                       .users_complete = shard_users_version(map).complete,
+                       .users_newest = shard_users_version(map).newest},
             .row = {.cluster_id = cluster->cluster_ids[i],
                     .member_count = 1,
                     .members = {{.id = 1, .address = "db:8080"}}},
@@ -318,7 +320,9 @@ static void list_copy(struct family *family, size_t number, struct shard_directo
                       unsigned from)
 {
     family->listed[number] = (struct shard_candidate){
-        .report = {directory, from, directory == NULL ? 0 : directory->rows[from].identity},
+        .report = {.directory = directory,
+                   .number = from,
+                   .identity = directory == NULL ? 0 : directory->rows[from].identity},
         .row = {.cluster_id = prng_next(&family->chance),
                 .member_count = 1,
                 .members = {{.id = 1, .address = "copy:8080"}}},

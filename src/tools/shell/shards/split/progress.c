@@ -109,7 +109,7 @@ static void put_unreachable(const struct split_progress *progress, const char *l
 /* The leader names only the first missing server, so the list of all is better. */
 static bool is_about_unreachable(const struct split_progress *progress)
 {
-    return memchr(progress->is_reachable, false, progress->row.member_count) != NULL &&
+    return memchr(progress->is_reachable, 0, progress->row.member_count) != NULL &&
            strstr(progress->obstacle.sentence, "is not connected") != NULL;
 }
 
