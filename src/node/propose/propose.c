@@ -286,17 +286,7 @@ static uint64_t stage_first(struct kvapp_node *node, uint64_t index, uint64_t ti
     stage_command(node, index, time_ms, buf_slice(command), slice_of(NULL, 0), NULL);
     buf_done(command);
     node->proposer.first_index = index;
-    node->shared.more_work = true; /* for the queued writes */
     return 1;
-}
-
-static bool skips_queue(const struct kvapp_node *node)
-{
-    const struct proposer *proposer = &node->proposer;
-    return (proposer->holds_writes ||
-            (proposer->first_command.size > 0 &&
-             disk_full_has_room(&node->disk_full, proposer->first_command.size))) &&
-           !node->shared.is_script_running;
 }
 
 /* Stages as many queued writes as there is room for; returns their number. */
@@ -304,7 +294,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
 {
     const uint64_t first = raft_last_index(node->core.raft) + 1;
     const uint64_t time_ms = cluster_clock_now_ms(node);
-    if (skips_queue(node)) {
+    if (node->proposer.holds_writes && !node->shared.is_script_running) {
         return room > 0 ? stage_first(node, first, time_ms) : 0;
     }
     if (founding_is_due(node) && !node->shared.is_script_running) {
@@ -319,6 +309,10 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
     }
     if (node->shared.is_script_running) {
         return count;
+    }
+    /* After the scripts: they wait until all entries are applied, so a sweep would starve them. */
+    if (count < room && !node->proposer.holds_writes) {
+        count += stage_first(node, first + count, time_ms);
     }
     struct request request;
     struct slice command;

@@ -39,7 +39,7 @@ static inline void propose_lose_leadership(struct proposer *proposer)
     buf_done(&proposer->first_command);
 }
 
-/* Leader: logs a small write of the server itself, before all queued ones. There must be no other
+/* Leader: logs a small write of the server itself, before the queued ones. There must be no other
  * such write that is not applied yet: see propose_has_first. */
 void propose_first(struct kvapp_node *node, const struct command *command);
 bool propose_has_first(const struct kvapp_node *node);

@@ -85,10 +85,10 @@ static bool may_log(const struct kvapp_node *node)
            !propose_has_first(node);
 }
 
-/* A sweep would copy every leaf that a snapshot holds. */
+/* During a snapshot, a sweep would copy every leaf. Like a delete, it runs on a full disk. */
 static void sweep(struct kvapp_node *node)
 {
-    if (may_log(node) && snapshot_is_idle(&node->snapshot) && !disk_is_full(&node->disk_full)) {
+    if (may_log(node) && snapshot_is_idle(&node->snapshot)) {
         split_log(node, "sweep", 0, NULL);
     }
 }
@@ -108,7 +108,7 @@ static bool drive(struct kvapp_node *node, struct split_driver *driver)
             ? shard_row_member(&driver->row, node->config.id) != NULL
             : raft_term(node->core.raft) >> RAFT_GENERATION_SHIFT > split->generation;
     if (split->phase == SPLIT_FROZEN && is_child) {
-        /* It is sure to follow FREEZE, so the leader need not wait for its no-op. */
+        /* The child's log has FREEZE, so its leader need not wait for its no-op. */
         if (node_leads(node) && !propose_has_first(node)) {
             split_log(node, "own", 1, &split->index);
         }
