@@ -97,6 +97,8 @@ static void take_stored(struct shard_server *server, struct shard_directory *sto
     const bool has_changed = !is_related || learn(server, stored);
     server->is_directory_stored = !is_related || !shard_directory_merge(stored, known);
     server->directory_version += has_changed;
+    /* A lagging server may apply a whole first split in one turn. */
+    shards->slot_losses += !is_related && stored->count > 1;
     shards->directory = stored;
     free(known);
 }

@@ -58,6 +58,7 @@ struct sent_batch {
     uint64_t found_count;  /* blocking commands that have found elements in a row */
     const char *obstacle;  /* why it cannot be sent although there is a leader; or NULL */
     bool was_refused;      /* The last attempt has reached a server that was busy. */
+    bool may_have_moved;   /* A split may have moved its keys since they were checked. */
 };
 
 /* MULTI and WATCH: cmd_transactions.c. */

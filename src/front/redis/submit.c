@@ -115,7 +115,8 @@ static void on_result(struct client_connection *connection, const struct request
     if (!connection_is_open(connection)) {
         continuation_drop(connection->front->loans, &result->reply);
         pipeline_batch_clear(&redis->batch);
-    } else if (status == KV_ERR_WRONG_SHARD && moved_redirect_batch(connection)) {
+    } else if ((status == KV_ERR_WRONG_SHARD || status == KV_ERR_UPLOAD_GONE) &&
+               moved_redirect_batch(connection)) {
         redis->sent.found_count = 0; /* The rest of the batch is sent again. */
     } else if (status != 0 && retry_after(&redis->sent.retry, request, cause) == RETRY_AGAIN) {
         redis->sent.obstacle = view_outage(connection->front->node);
@@ -264,6 +265,14 @@ static void send_batch(struct client_connection *connection)
     redis->sent.was_refused = false;
     if (!features_may_use_batch(connection)) {
         return;
+    }
+    /* A wait that finds nothing logs nothing, so the store would not notice a foreign key. */
+    if (redis->sent.may_have_moved && redis->batch.is_blocking &&
+        !blocking_batch_is_shared(redis)) {
+        redis->sent.may_have_moved = false;
+        if (moved_redirect_batch(connection)) {
+            return;
+        }
     }
     const bool may_lend = view_level(connection->front->node) >= LEVEL_LARGE_STRINGS;
     const bool is_first_alone = redis->sent.alone_count > 0 ||

@@ -133,6 +133,7 @@ void moved_step(struct front *front)
         if (connection->protocol != &redis_protocol || !connection_is_open(connection)) {
             continue;
         }
+        redis_of(connection)->sent.may_have_moved = true;
         if (connection->caller.wait != 0) {
             redirect_blocked(connection, &own);
         }
