@@ -42,11 +42,16 @@ void state_digest_send(struct kvapp_node *node)
     const struct state_digest digest = {.index = index, .digest = kv_digest(node->machine.kv)};
     digests->sent_index = index;
     digests->sent_ms = now_ms;
-    const struct raft_membership *membership = newest_members(node);
+    const struct raft_membership *membership = logged_members(node);
     for (size_t i = 0; i < membership->count; i++) {
-        struct send_buffer *out = shared_send_buffer(&node->shared, membership->members[i].id);
+        const struct raft_member *member = &membership->members[i];
+        /* The entries of a split's child differ from its parent's after the cut. */
+        if (member->child != 0 && index > new_servers_limit(&node->new_servers, member->child)) {
+            continue;
+        }
+        struct send_buffer *out = shared_send_buffer(&node->shared, member->id);
         if (out != NULL) {
-            dispute_announce(node, membership->members[i].id);
+            dispute_announce(node, member->id);
             state_digest_encode(&digest, send_buffer_begin(out));
             send_buffer_end(out);
         }
