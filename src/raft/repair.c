@@ -87,7 +87,8 @@ void repair_advance(struct raft *raft)
 static bool needs_new_term(const struct raft *raft, struct peer *peer)
 {
     struct progress *progress = &peer->progress;
-    if (!peer->voter || !progress->repairing || progress->match < raft->caught_up_index) {
+    const bool will_vote = peer->voter || peer->child != 0;
+    if (!will_vote || !progress->repairing || progress->match < raft->caught_up_index) {
         progress->repair_heartbeats = 0;
         return false;
     }

@@ -8,7 +8,8 @@
 /* Returns the last entry from which this server could serve immediately. */
 static uint64_t progress(const struct kvapp_node *node)
 {
-    if (catch_up_awaits_snapshot(node) || storage_snapshot_is_missing(node->core.storage)) {
+    if (catch_up_awaits_snapshot(node) || storage_snapshot_is_missing(node->core.storage) ||
+        raft_is_repairing(node->core.raft)) {
         return 0;
     }
     if (!node->config.is_witness &&
@@ -24,7 +25,9 @@ static void report(struct kvapp_node *node)
     struct split *split = &node->split;
     const uint64_t index = progress(node);
     const uint64_t capacity = node->config.is_witness ? UINT64_MAX : memory_capacity(&node->memory);
-    split_send(node, split->prober, (struct split_notice){SPLIT_PROGRESS, index, capacity});
+    const enum split_notice_kind kind =
+        raft_is_repairing(node->core.raft) ? SPLIT_REPAIRING : SPLIT_PROGRESS;
+    split_send(node, split->prober, (struct split_notice){kind, index, capacity});
     split->prober = index >= split->probed_index ? 0 : split->prober;
 }
 

@@ -9,6 +9,7 @@ struct kvapp_node;
 
 /* A new server's last report to this leader. */
 struct new_server_report {
+    bool is_repairing;
     bool is_heard;
     uint64_t index;
     uint64_t capacity;

@@ -114,7 +114,10 @@ void split_parent_take_progress(struct split_driver *driver, uint64_t from,
     const struct shard_member *member = shard_row_member(&driver->row, from);
     if (member != NULL) {
         driver->attempt.reports[member - driver->row.members] =
-            (struct new_server_report){true, notice->index, notice->value};
+            (struct new_server_report){.is_heard = true,
+                                       .is_repairing = notice->kind == SPLIT_REPAIRING,
+                                       .index = notice->index,
+                                       .capacity = notice->value};
     }
 }
 
@@ -319,6 +322,10 @@ static bool explain_server(const struct kvapp_node *node, const struct split_dri
         buf_print(out, "must be started %s --witness", member->is_witness ? "with" : "without");
         return true;
     }
+    if (report->is_repairing) {
+        buf_print(out, "is repairing its log: if that does not end, restart this shard's leader");
+        return true;
+    }
     buf_print(out,
               "has room for %" PRIu64 " MB, but must hold all %" PRIu64
               " MB of this shard until the split ends: give it more memory",
@@ -336,7 +343,9 @@ bool split_explain(const struct kvapp_node *node, char *sentence, size_t sentenc
     struct buf cause = {0};
     bool is_stuck = !can_add(node, &driver->row);
     buf_print(&cause,
-              "this shard has a member with a new server's id, or too many members: remove it");
+              newest_members(node)->count + driver->row.member_count > RAFT_MEMBERS_MAX
+                  ? "this shard has too many members to add the new servers: remove one"
+                  : "a member of this shard has the id of a new server: replace that member");
     for (size_t i = 0; !is_stuck && i < driver->row.member_count; i++) {
         is_stuck = explain_server(node, driver, i, &cause);
     }

@@ -8,6 +8,7 @@ enum split_notice_kind {
     SPLIT_PROBE,    /* The leader asks for a report now, and another when `index` is applied. */
     SPLIT_PROGRESS, /* A new server has applied `index`, and has room for `value` bytes of state. */
     SPLIT_RELEASE,  /* The child begins after `index`, at the cluster time `value`. */
+    SPLIT_REPAIRING, /* like SPLIT_PROGRESS, from a server that has lost its log */
     SPLIT_NOTICE_KINDS,
 };
 
