@@ -49,7 +49,13 @@ int handshake_check_member(const struct kvapp_node *node, const struct peer_hell
                          "node %" PRIu64 " was removed from the cluster by entry %" PRIu64,
                          hello->from, raft_membership(node->core.raft)->index);
     }
-    if (member != NULL && member->incarnation != 0 && member->incarnation != hello->incarnation) {
+    /* A server that catches up also adopts the memberships of a cancelled split, whose ids the
+     * next split has used again. */
+    const bool is_superseded = hello->shard != 0 && hello->membership_index != PEER_NO_MEMBERSHIP &&
+                               member != NULL &&
+                               hello->membership_index > raft_membership(node->core.raft)->index;
+    if (member != NULL && member->incarnation != 0 && member->incarnation != hello->incarnation &&
+        !is_superseded) {
         return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,
                          "node %" PRIu64
                          " has a different data directory than before, so it lacks the writes that "
@@ -109,7 +115,7 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
         return err;
     }
     if (handshake_check_member(node, hello, ret_text) == KV_ERR_WRONG_SHARD) {
-        return KV_ERR_WRONG_SHARD; /* It is no mistake of the operator, whatever its cluster id. */
+        return KV_ERR_WRONG_SHARD; /* Expected after a split, even if the cluster ids differ. */
     }
     if (hello->cluster_id != node->cluster_id) {
         return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,
