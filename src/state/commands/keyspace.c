@@ -12,8 +12,8 @@
 #include "state/commands/shards/ownership.h"
 #include "state/values/victims.h"
 
-/* RANDOM looks at this many items for one that has not expired, which takes about 10 µs. If all of
- * them have expired, their removal is far behind and will soon catch up. */
+/* RANDOM looks at this many items for a live one, which takes about 10 µs. If all of them have
+ * expired or moved, their removal is far behind and will soon catch up. */
 enum { RANDOM_STEPS_MAX = 1000 };
 
 /* ---- operations ---- */
@@ -27,9 +27,11 @@ void keyspace_random(struct store *store, const struct command *command, struct 
     struct elements_place place;
     struct item room;
     elements_seek(&items->elements, rank, &place);
-    for (unsigned step = 0; step < RANDOM_STEPS_MAX && step < count; step++, rank++) {
-        if (rank == count) {
-            elements_seek(&items->elements, 0, &place);
+    /* The keys of one hash tag are neighbors, and a split moves all of them. */
+    const uint64_t stride = store->map.shard.has_foreign_keys ? 1 + count / RANDOM_STEPS_MAX : 1;
+    for (unsigned step = 0; step < RANDOM_STEPS_MAX && step < count; step++, rank += stride) {
+        if (rank == count || stride > 1) {
+            elements_seek(&items->elements, rank % count, &place);
         }
         const struct item *item = items_next(items, &place, &room);
         if (!map_is_expired(&store->map, item)) {
