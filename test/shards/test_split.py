@@ -211,6 +211,66 @@ def listings_hide_moved_keys_before_the_sweep(env: Environment) -> None:
     expect_equal(shards.ask(0, "DBSIZE") + shards.ask(1, "DBSIZE"), len(KEYS) + 30000)
 
 
+@case(timeout=60)
+def scripts_run_during_the_sweep(env: Environment) -> None:
+    shards = Shards(env, 0).start()
+    keys = [f"more{index}" for index in range(60000)]
+    fill(shards, keys)
+    script = "redis.call('SET', KEYS[1], 'v') return redis.call('DBSIZE')"
+    child = shards.new_servers(0)
+    with shards.connect(0) as connection:
+        sizes = [connection.ask("EVAL", script, 1, KEPT[0])]
+        kept_count = 1 + sum(slot_of(key) < SLOTS // 2 for key in keys)
+        shards.begin_split(0, child)
+        child.start(wait=False)
+        while sizes[-1] != kept_count:
+            sizes.append(connection.ask("EVAL", script, 1, KEPT[0]))
+    expect(len(set(sizes)) > 4, "the script waited for the end of the sweep", set(sizes))
+
+
+@case(timeout=60)
+def a_follower_that_missed_the_split_redirects_its_blocked_clients(env: Environment) -> None:
+    shards = Shards(env, 0, size=3).start()
+    leader = shards.await_leader(0)
+    follower = next(server for server in shards.servers[1:] if server is not leader)
+    with resp.Connection(follower.client_address) as popper:
+        popper.pipeline([("PING",)])
+        popper.send(resp.encode("BLPOP", MOVED[0], 0))
+        with resp.Connection(follower.client_address) as observer:
+            wait_until(lambda: b"blocked_clients:1" in observer.ask("INFO", "clients"), 10,
+                       "the client waits")
+        child = shards.new_servers(0, size=1)
+        shards.begin_split(0, child)
+        follower.pause()
+        child.start(wait=False)
+        shards.finish_split(child)
+        follower.resume()
+        expect_moved(popper.receive(), MOVED[0], child.servers[0])
+
+
+@case(timeout=90)
+def a_server_joins_a_shard_whose_first_split_was_cancelled(env: Environment) -> None:
+    shards = Shards(env, 0).start()
+    first = shards.new_servers(0, size=2)
+    shards.begin_split(0, first)
+    first.servers[0].start()
+    fill(shards, KEYS, b"v" * 20000)  # The joining server gets these entries in many appends.
+    shards.succeed("shard", "cancel")
+    first.servers[0].kill()
+    child = shards.split(0)
+    joiner = env.cluster(ids=[105], start=False, arguments=["--shard", "1"]).servers[0]
+    at = joiner.arguments.index("--cluster")
+    joiner.arguments[at:at + 2] = ["--join", child.servers[0].address]
+    joiner.start()
+    shards.succeed("--shard", "1", "member", "add", f"105={joiner.address}")
+
+    def votes() -> bool:
+        listed = json.loads(shards.succeed("--shard", "1", "--json", "member", "list"))
+        return [member["voter"] for member in listed["members"]] == [True, True]
+
+    wait_until(votes, 30, "the server has caught up")
+
+
 @case()
 def moved_keys_expire_on_time(env: Environment) -> None:
     shards = Shards(env, 0).start()
