@@ -109,7 +109,7 @@ static int take_refusal(struct outbound *outbound, const struct peer_welcome *we
     if (outbound->refused != welcome->status) {
         outbound->refused = welcome->status;
         outbound->is_failure_logged = true;
-        /* After a split, the two sides part like this. */
+        /* WRONG_SHARD is expected after a split. */
         TRACE(&node->trace, welcome->status == KV_ERR_WRONG_SHARD ? TRACE_INFO : TRACE_WARN,
               "the server at %s refused this server: %.*s", outbound->address,
               (int)welcome->text.size, (const char *)welcome->text.data);

@@ -148,8 +148,8 @@ void leader_propose(struct raft *raft, uint64_t count)
 
 /*
  * After a membership is committed, sends its entry to the servers that it removed, so that they
- * learn of their removal. The new servers of a split get no such entry. This message is sent once.
- * A server that does not receive it has no leader any more and asks for votes in vain.
+ * learn of their removal. This message is sent once. A server that does not receive it has no
+ * leader any more and asks for votes in vain. The new servers of a split get no such entry.
  */
 static void notify_removed(struct raft *raft)
 {

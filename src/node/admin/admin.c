@@ -156,7 +156,7 @@ static void follow_proposal(struct kvapp_node *node, struct admin_wait *wait, in
                NULL);
     } else if (err == KV_ERR_REFUSED) {
         answer(node, wait, err,
-               "the new servers of a split have that id, or the remaining places: wait for the "
+               "a new server of a split has that id, or the membership is full: wait for the "
                "split, or run `kvapp client shard cancel`",
                NULL);
     } else {

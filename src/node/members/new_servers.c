@@ -31,8 +31,8 @@ bool new_servers_ignore(const struct kvapp_node *node, const struct raft_message
                   node->new_servers.generation_min);
 }
 
-/* A server that is catching up also adopts old memberships, in which another one may have its id.
- */
+/* A server that is catching up also adopts old memberships, in which its id may belong to another
+ * server. */
 bool new_servers_admit(const struct kvapp_node *node, uint64_t id, uint32_t shard)
 {
     if (shard == own_shard_option(node)) {

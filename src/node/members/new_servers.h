@@ -1,6 +1,6 @@
 /*
- * The new servers of a split, which are learners of the parent until the cut, and have its cluster
- * id for ever. This file keeps the two sides apart. ../split/README.md has the rules.
+ * The new servers of a split, which are learners of the parent until the cut, and keep its
+ * cluster id. This file keeps the two sides apart. ../split/README.md has the rules.
  */
 #ifndef NODE_MEMBERS_NEW_SERVERS_H
 #define NODE_MEMBERS_NEW_SERVERS_H
