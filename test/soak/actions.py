@@ -5,6 +5,7 @@ the applications' occasional jobs. Several actions can run at once. Each ends it
 
 import contextlib
 import functools
+import json
 import random
 import re
 import threading
@@ -17,6 +18,7 @@ from clients import Client, Http, error_of
 from deployment import PORT, Deployment, Member, host_of
 from recovery import await_recovery
 from small_disk import fill, frozen, make_room
+from splits import await_end_of_split, begin_split, cancel_split, retire_newcomers
 from timeline import Span
 
 ROLES = ("leader", "follower", "third")  # The third server is the witness, if there is one.
@@ -24,7 +26,7 @@ DURATIONS_S = (1, 4, 10, 10)
 
 
 class Stage:
-    """What the actions of a round share."""
+    """What the actions of a step share."""
 
     def __init__(self, site: Deployment, applications: dict[str, Any],
                  watch: Callable[[Member], None]) -> None:
@@ -34,9 +36,10 @@ class Stage:
     def positions(self, shard: int) -> dict[str, int]:
         """The position of the member that has each role in a shard now."""
         leader = self.site.timeline.leader(shard)
-        members = self.site.servers_of(shard)
-        ranked = sorted(members, key=lambda member: (not member.has_data, member.id != leader))
-        return dict(zip(ROLES, map(members.index, ranked)))
+        ids = [member.id for member in self.site.members]
+        ranked = sorted(self.site.servers_of(shard),
+                        key=lambda server: (not server.has_data, server.id != leader))
+        return {role: ids.index(server.id) for role, server in zip(ROLES, ranked)}
 
 
 class Context(NamedTuple):
@@ -54,18 +57,26 @@ class Context(NamedTuple):
         return self.site.members[self.position]
 
     def application(self, name: str) -> Any:
-        return self.stage.applications[name][self.shard]
+        """An instance in the action's shard, unless a split has left it none."""
+        return min(self.stage.applications[name],
+                   key=lambda one: one.client.member.shard != self.shard)
 
     def span(self, is_large_write: bool = False) -> contextlib.AbstractContextManager[Span]:
         return self.site.timeline.span(self.name, is_large_write=is_large_write)
 
     @contextlib.contextmanager
-    def client(self) -> Iterator[Client]:
-        """Connects to the action's member, unless that is a witness."""
+    def client(self, application: Application | None = None) -> Iterator[Client]:
+        """
+        Connects to the action's member, if that has the data. The client can use the keys of
+        `application`.
+        """
         name = f"{self.chance.getrandbits(32):x}"
-        with Client(self.site, self.chance, name, self.shard) as client:
-            if (server := self.member.servers[self.shard]).has_data:
-                client.member = server
+        shard = application.client.member.shard if application else self.shard
+        tag = application.tag if application else self.site.draw_tag(shard, self.chance)
+        servers = self.site.data_members(shard)
+        server = next((one for one in servers if one.id == self.member.id),
+                      self.chance.choice(servers))
+        with Client(self.site, server, name, tag) as client:
             yield client
 
     @contextlib.contextmanager
@@ -87,7 +98,7 @@ class Context(NamedTuple):
             yield
             self.site.impaired.difference_update(troubled)
             for position in positions:
-                for server in self.site.members[position].servers:
+                for server in self.site.members[position].servers.values():
                     await_recovery(self.site, lambda one=server: why_not_voter(self.site, one))
 
 
@@ -108,9 +119,14 @@ def stop(site: Deployment, member: Member) -> None:
 # ---- procedures ----
 
 def backup(context: Context) -> None:
-    with context.span():
-        path = f"{context.site.env.folder}/{context.chance.getrandbits(32):x}.backup"
-        context.site.run("client", "backup", path)
+    site, shard_count = context.site, len(context.site.slots)
+    with context.span() as span:
+        path = Path(site.env.folder, f"{context.chance.getrandbits(32):x}.backup")
+        site.run("client", "backup", path)
+        for manifest in path.glob("*.manifest"):
+            if (count := len(json.loads(manifest.read_bytes())["shards"])) < shard_count:
+                site.timeline.violate(6, f"a backup has only {count} of {shard_count} shards",
+                                      since=span.start)
 
 
 def snapshot(context: Context) -> None:
@@ -136,18 +152,19 @@ def replacement(context: Context) -> None:
     """A machine is lost with its disk. No cluster survives that during another failure."""
     site = context.site
     with context.trouble(is_exclusive=True):
-        old, number = context.member, len(site.machines) + 1
+        old, number = context.member, next(site.numbers)
         old.kill()
         site.pause(3)  # until the leader considers it dead
 
         def why_not_replaced(shard: int) -> str:
-            done = site.run("client", *site.shard_option(shard), "member", "replace", old.id,
-                            f"{host_of(number)}:{PORT + shard}")
-            file = site.terminal.directory / f"server-{number}.conf"
-            is_done = file.exists() and (shard == 0 or f"[shard {shard}]" in file.read_text())
+            with site.editing:
+                done = site.run("client", *site.shard_option(shard), "member", "replace", old.id,
+                                f"{host_of(number)}:{PORT + shard}")
+                file = site.file_of(number)
+                is_done = file and (shard == 0 or f"[shard {shard}]" in file.read_text())
             return "" if is_done else f"member replace fails: {done.stderr.decode().strip()}"
 
-        for shard in site.setup.shard_numbers:
+        for shard in old.servers:
             await_recovery(site, functools.partial(why_not_replaced, shard))
         new = site.install(number, old.has_data)
         site.start(new)
@@ -158,12 +175,41 @@ def replacement(context: Context) -> None:
 def undo(context: Context) -> None:
     """Reverts a DEL from the log in a member's data directory."""
     prefix = f"Order:{context.chance.getrandbits(32):x}:"
-    keys = [f"{prefix}{number}{context.site.tag_of(context.shard)}" for number in range(200)]
     with context.span(), context.client() as client:
+        keys = [f"{prefix}{number}{client.tag}" for number in range(200)]
         client.send("transaction", *(["SET", key, "paid"] for key in keys))
         client.ask("DEL", *keys)
         context.site.run("undo", client.member.data, "--command", "del", "--pattern", prefix + "*",
-                         "--merge", "--yes", *context.site.shard_option(context.shard))
+                         "--merge", "--yes", *context.site.shard_option(client.member.shard))
+
+
+def split(context: Context) -> None:
+    """Moves half of a shard's slots to three new machines, unless the operator cancels in time."""
+    site, chance = context.site, context.chance
+    child = len(site.timeline.shard_numbers)
+    cancels, restarts = chance.random() < 0.3, chance.random() < 0.3
+    with site.timeline.span(f"split of shard {context.shard}"):
+        machines = begin_split(site, context.shard, child)
+        # A split that lacks a server waits, so it can always be cancelled.
+        for machine in machines[:chance.choice((2, 3)) if cancels else 3]:
+            site.start(machine)
+            site.newcomers.append(machine)
+        site.pause(chance.uniform(0, 2))
+        if restarts:
+            machine = chance.choice(site.newcomers)
+            machine.kill()
+            site.start(machine)
+        if cancels and cancel_split(site, child):
+            await_end_of_split(site, child)
+            retire_newcomers(site)
+            return
+        for machine in machines:
+            machine.expected_end = False  # in case that a cancellation came too late
+        site.learn_shards(await_end_of_split(site, child + 1))
+        for machine in machines:
+            context.stage.watch(machine)
+        with site.editing:
+            site.run("client", "shard", "split")  # adds the new shard to admin.conf
 
 
 # ---- accidents ----
@@ -254,10 +300,10 @@ def forgotten_option(context: Context) -> None:
 def mass_deletion(context: Context) -> None:
     """Deletes half of the sessions, as a range or from an unsorted list."""
     sessions = context.application("sessions")
-    with context.span(is_large_write=True), context.client() as client:
+    with context.span(is_large_write=True), context.client(sessions) as client:
         if context.chance.random() < 0.2:
-            context.site.run("client", *context.site.shard_option(context.shard), "delete-range",
-                             "--start", sessions.key(0).decode(),
+            context.site.run("client", *context.site.shard_option(client.member.shard),
+                             "delete-range", "--start", sessions.key(0).decode(),
                              "--end", sessions.key(sessions.count // 2).decode())
             return
         command = context.chance.choice(("DEL", "UNLINK"))
@@ -270,7 +316,7 @@ def mass_deletion(context: Context) -> None:
 def bulk_import(context: Context) -> None:
     """Adds sessions as fast as it can, and retries what is refused."""
     sessions = context.application("sessions")
-    with context.span(is_large_write=True), context.client() as client:
+    with context.span(is_large_write=True), context.client(sessions) as client:
         for _ in range(context.site.setup.capacity // 2 // BATCH_BYTES):
             if error_of(client.send("transaction", sessions.batch(BATCH_BYTES))):
                 context.site.pause(0.03)
@@ -286,7 +332,8 @@ def upload(context: Context) -> None:
 
 
 def bitop(context: Context) -> None:
-    with context.span(is_large_write=True), context.client() as client:
+    bitmaps = context.application("bitmaps")
+    with context.span(is_large_write=True), context.client(bitmaps) as client:
         client.send(context.chance.choice(("alone", "transaction")),
                     ["BITOP", "NOT", "Absent" + client.tag, "Visitors" + client.tag])
         client.ask("DEL", "Absent" + client.tag)
@@ -335,7 +382,7 @@ class Action(NamedTuple):
 
 ACTIONS = (
     Action(backup, 0.4), Action(snapshot, 0.15), Action(leader_transfer, 0.35),
-    Action(restart, 0.3), Action(replacement, 0.15), Action(undo, 0.15),
+    Action(restart, 0.3), Action(replacement, 0.15), Action(undo, 0.15), Action(split, 0.6),
     Action(kill, 0.3), Action(hang, 0.15), Action(full_disk, 0.35), Action(stalled_disk, 0.15),
     Action(power_failure, 0.1), Action(restart_elsewhere, 0.1), Action(forgotten_option, 0.2),
     Action(process_crash, 0.4), Action(upload, 0.3), Action(bulk_import, 0.25, Sessions),

@@ -2,6 +2,7 @@
 The applications that a round may draw. Each loads its share of the data, and then takes one small
 step after another. Their keys begin with a capital letter, so that drawn commands never name them.
 With shards, each shard gets its own instance of an application, whose keys have a hash tag.
+A split moves some of the instances to the new shard.
 """
 
 import itertools
@@ -27,8 +28,9 @@ class Application:
 
     def __init__(self, site: Deployment, chance: random.Random, shard: int) -> None:
         self.site, self.chance = site, chance
-        self.client = Client(site, chance, self.name, shard, self.user)
-        self.tag = self.client.tag
+        self.tag = site.draw_tag(shard, chance)
+        self.client = Client(site, chance.choice(site.data_members(shard)), self.name, self.tag,
+                             self.user)
 
     def load(self, size: int) -> None:
         """Stores about so many bytes, unless the cluster is full earlier."""
@@ -152,15 +154,15 @@ class Documents(Application):
 
     def __init__(self, site: Deployment, chance: random.Random, shard: int) -> None:
         super().__init__(site, chance, shard)
-        self.is_json = chance.random() < 0.3
+        # The instances of all shards share one index, so they must agree on the type.
+        self.is_json = chance.random() < 0.3 and not site.setup.shards
         vocabulary = [chance.randbytes(4).hex() for _ in range(20_000)]
         frequencies = itertools.accumulate(1 / rank for rank in range(1, len(vocabulary) + 1))
         self.words = chance.choices(vocabulary, cum_weights=list(frequencies), k=100_000)
         self.count = 1
 
-    @staticmethod
-    def key(number: int) -> bytes:
-        return b"Document:%d" % number
+    def key(self, number: int) -> bytes:
+        return b"Document:%d" % number + self.tag.encode()
 
     def field(self, name: str, kind: str) -> list[str]:
         return [f"$.{name}", "AS", name, kind] if self.is_json else [name, kind]
@@ -173,10 +175,12 @@ class Documents(Application):
         return ["HSET", self.key(number), *itertools.chain(*fields.items())]
 
     def load(self, size: int) -> None:
-        self.insist(["FT.CREATE", "Documents", "ON", "JSON" if self.is_json else "HASH", "PREFIX",
-                     1, "Document:", "SCHEMA", *self.field("kind", "TAG"),
-                     *self.field("body", "TEXT")])
-        for first in range(0, min(self.COUNT_MAX, size // self.BYTES_EACH), 200):
+        if self.client.member.shard == 0:
+            self.insist(["FT.CREATE", "Documents", "ON", "JSON" if self.is_json else "HASH",
+                         "PREFIX", 1, "Document:", "SCHEMA", *self.field("kind", "TAG"),
+                         *self.field("body", "TEXT")])
+        count_max = self.COUNT_MAX // len(self.site.timeline.shard_numbers)
+        for first in range(0, min(count_max, size // self.BYTES_EACH), 200):
             self.count = first + 200
             if not self.insist(*map(self.document, range(first, self.count))):
                 break
@@ -269,7 +273,7 @@ class Edits(Application):
 
     def __init__(self, site: Deployment, chance: random.Random, shard: int) -> None:
         super().__init__(site, chance, shard)
-        self.client = Console(site, chance, self.name, shard)
+        self.client = Console(site, chance.choice(site.data_members(shard)), self.name, self.tag)
 
     def step(self) -> None:
         key = "Edited" + self.tag

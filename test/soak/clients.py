@@ -3,7 +3,6 @@
 import base64
 import http.client
 import json
-import random
 import select
 import socket
 import urllib.parse
@@ -15,6 +14,7 @@ import resp
 from activity import Meter
 from deployment import ETCD_PORT, GONE, TIMEOUT_S, Deployment, Member
 from promises import Counter
+from sharded_cluster import slot_of
 
 QUICK_S = 0.05  # A shorter wait is not worth measuring.
 TICK_S = 0.1
@@ -110,12 +110,15 @@ class Redis(Waiter):
 
 
 class Client(Redis):
-    """An application's client of one shard. It moves to another data member if its server fails."""
+    """
+    An application's client of one hash tag. It moves to another data member if its server fails,
+    and follows MOVED with its next request.
+    """
 
-    def __init__(self, site: Deployment, chance: random.Random, name: str, shard: int,
+    def __init__(self, site: Deployment, member: Member, name: str, tag: str,
                  user: str = "app") -> None:
-        super().__init__(site, chance.choice(site.data_members(shard)), user)
-        self.tag = site.tag_of(shard)
+        super().__init__(site, member, user)
+        self.tag = tag
         self.key = f"Counter:{name}{self.tag}"
         self.counter = Counter(site.timeline, self.key)
 
@@ -126,7 +129,20 @@ class Client(Redis):
             members = self.site.data_members(self.member.shard)
             position = members.index(self.member) if self.member in members else 0
             self.member = members[(position + 1) % len(members)]
+        # Drawn commands also name keys of other slots, whose MOVED is ignored.
+        moved = f"MOVED {slot_of(self.tag)} "
+        if errors := [error for error in map(error_of, replies) if error.startswith(moved)]:
+            self.follow(errors[0].removeprefix(moved))
         return replies
+
+    def follow(self, address: str) -> None:
+        self.close()
+        for machine in self.site.machines:
+            for server in machine.servers.values():
+                if server.has_data and server.client_address == address:
+                    self.member = server
+                    return
+        self.site.timeline.violate(6, f"MOVED names {address}, which is not a data member")
 
     def send(self, form: str, *requests: Request) -> Any:
         """

@@ -3,7 +3,8 @@ A cluster as users deploy it: the files of `kvapp init`, and for each server a m
 address, home directory, control group and volume. It needs a network namespace of its own.
 
 With shards, a machine's service runs one server for each shard. Troubles hit a whole `Member`,
-which is the machine, and clients connect to one of its `servers`.
+which is the machine, and clients connect to one of its `servers`. All servers of a machine have the
+same node id, which is also the machine's `id`. A split puts the new shard on three new machines.
 """
 
 import concurrent.futures
@@ -11,6 +12,7 @@ import contextlib
 import itertools
 import json
 import os
+import random
 import re
 import shutil
 import signal
@@ -24,9 +26,9 @@ from typing import Any
 import resp
 from cluster import Environment, Server
 from control_group import container, oom_kills, peak_mib
-from machines import is_alive, process_of
+from machines import is_alive, process_of, sections_of
 from namespaces import add_address
-from sharded_cluster import SLOTS, slot_of
+from sharded_cluster import slot_of
 from small_disk import volume
 from tap import wait_until
 from timeline import Timeline
@@ -35,6 +37,7 @@ from workstation import WAIT_S, Terminal
 PORT = 8081
 ETCD_PORT = 2379
 WITNESS_MIB = 64
+WITNESS_SHARE_MIB = 32  # A service gives the rest of WITNESS_MIB to its data members.
 # Long enough that a busy machine rarely causes an election.
 ELECTIONS = ["--election-timeout-min", "600", "--election-timeout-max", "1200"]
 TIMEOUT_S = 45  # longer than any timeout of the server
@@ -50,13 +53,19 @@ def host_of(number: int) -> str:
     return f"10.77.0.{number}"
 
 
+def tag_in(slots: range, first_number: int = 0) -> str:
+    tags = (f"{{{number}}}" for number in itertools.count(first_number))
+    return next(tag for tag in tags if slot_of(tag) in slots)
+
+
 class Member(Server):
     shard = 0
 
-    def __init__(self, env: Environment, number: int, memory_mib: int, has_data: bool) -> None:
+    def __init__(self, env: Environment, number: int, memory_mib: int, has_data: bool,
+                 node_id: int = 0) -> None:
         self.home = Path(env.folder, f"machine{number}")
         self.config = self.home / "kvapp.conf"
-        super().__init__(env.binary, number, PORT, env.folder,
+        super().__init__(env.binary, node_id or number, PORT, env.folder,
                          ["--config", str(self.config), "--http-host", host_of(number)],
                          host_of(number))
         self.data = str(self.home / "data")  # both ./data, and what `data-dir = auto` selects
@@ -64,11 +73,11 @@ class Member(Server):
         self.group = ""
         self.peak_mib = 0.0
         self.may_refuse = False  # to start, because the operator has made a mistake
-        self.servers: list[Any] = [self]  # by shard
+        self.servers: dict[int, Any] = {0: self}  # by shard
 
     def measure_peak(self) -> None:
         with contextlib.suppress(OSError, KeyError):  # It may be exiting.
-            self.peak_mib = max(self.peak_mib, sum(map(peak_mib, self.servers)))
+            self.peak_mib = max(self.peak_mib, sum(map(peak_mib, self.servers.values())))
 
     def kill_children(self) -> None:
         """Kills the processes that the service has started."""
@@ -112,15 +121,17 @@ class ShardServer(Server):
 
 class ShardedMember(Member):
     def __init__(self, env: Environment, number: int, memory_mib: int, file: str) -> None:
-        roles = ["\nwitness = " not in section for section in file.split("\n[shard ")[1:]]
-        total_mib = sum(memory_mib if has_data else WITNESS_MIB for has_data in roles)
-        super().__init__(env, number, total_mib, has_data=True)
-        self.processes = [ShardServer(self, shard, is_data) for shard, is_data in enumerate(roles)]
-        self.servers = [*self.processes]
+        sections = sections_of(file)
+        roles = {shard: "witness" not in section for shard, section in sections.items()}
+        total_mib = sum(memory_mib if has_data else WITNESS_MIB for has_data in roles.values())
+        [node_id] = {int(section["node-id"]) for section in sections.values()}
+        super().__init__(env, number, total_mib, has_data=True, node_id=node_id)
+        self.processes = [ShardServer(self, shard, has_data) for shard, has_data in roles.items()]
+        self.servers = {server.shard: server for server in self.processes}
 
     def start(self, *more: str, **how: Any) -> None:
         super().start(*more, **how)
-        for server in self.servers:
+        for server in self.processes:
             server.expected_end = True
 
     def send_to_all(self, number: signal.Signals) -> None:
@@ -164,7 +175,11 @@ class Deployment:
         self.env, self.timeline, self.setup, self.stack = env, timeline, timeline.setup, stack
         self.terminal = Terminal(env)
         self.members: list[Member] = []  # A replacement takes the position of the old server.
+        self.newcomers: list[Member] = []  # of a split. They become members after its step.
         self.machines: list[Member] = []  # including those that were replaced
+        self.numbers = itertools.count(4)  # for new machines
+        self.editing = threading.Lock()  # Only one command at a time edits the servers' files.
+        self.slots: list[range] = []  # by shard
         self.impaired: set[int] = set()  # the members whose trouble has not ended, by id
         self.is_over = threading.Event()
         # A server is killed when the thread that started it exits, so one thread starts them all.
@@ -184,16 +199,30 @@ class Deployment:
                         for number in (1, 2, 3)]
         for member in self.members:
             self.start(member)
-        for shard in self.setup.shard_numbers:
+        for shard in self.timeline.shard_numbers:
             self.terminal.wait_for_voters([1, 2, 3], *self.shard_option(shard))
         if self.setup.shards:
             self.terminal.run("client", "shard", "assemble")
+            self.learn_shards(self.json("shard", "list")["shards"])
         self.terminal.run("client", "put", "Planet", "earth")
 
-    def install(self, number: int, has_data: bool) -> Member:
+    def learn_shards(self, listed: list[dict[str, Any]]) -> None:
+        """Takes the rows of `shard list`. Each shard has one range of slots."""
+        self.slots = [range(first, last + 1) for one in listed for first, last in one["slots"]]
+        self.timeline.shard_numbers = range(len(listed))
+
+    def file_of(self, number: int) -> Path | None:
+        """The file that the tools have written for a machine. They choose its name."""
+        return next((file for file in self.terminal.directory.glob("server-*.conf")
+                     if f"\nbind = {host_of(number)}:" in file.read_text()), None)
+
+    def install(self, number: int, has_data: bool = True) -> Member:
         """Sets up a machine, and copies the server's file to it."""
         memory_mib = self.setup.memory_mib
-        file = self.terminal.directory / f"server-{number}.conf"
+        file = self.file_of(number)
+        if self.setup.has_witness and len(sections_of(file.read_text())) == 1:
+            # A new shard's server needs as much memory as any server of the split shard has.
+            memory_mib += WITNESS_MIB - WITNESS_SHARE_MIB
         member = (ShardedMember(self.env, number, memory_mib, file.read_text()) if self.setup.shards
                   else Member(self.env, number, memory_mib if has_data else WITNESS_MIB, has_data))
         add_address(number, member.host)
@@ -216,7 +245,7 @@ class Deployment:
         self.starter.submit(self.check_members).result()
 
     def check_members(self) -> None:
-        for member in self.members:
+        for member in self.in_use:
             if member.running:
                 if cause := member.cause_of_restart():
                     self.timeline.violate(1, f"{self.name_of(member)} {cause}",
@@ -239,11 +268,19 @@ class Deployment:
         return f"{'server' if member.has_data else 'witness'} {member.id}"
 
     @property
+    def in_use(self) -> list[Member]:
+        return self.members + [one for one in self.newcomers if one not in self.members]
+
+    def admit_newcomers(self) -> None:
+        self.members = self.in_use
+        self.newcomers = []
+
+    @property
     def servers(self) -> list[Member]:
-        return [server for member in self.members for server in member.servers]
+        return [server for member in self.in_use for server in member.servers.values()]
 
     def servers_of(self, shard: int) -> list[Member]:
-        return [member.servers[shard] for member in self.members]
+        return [server for server in self.servers if server.shard == shard]
 
     def data_members(self, shard: int = 0) -> list[Member]:
         return [server for server in self.servers_of(shard) if server.has_data]
@@ -252,11 +289,14 @@ class Deployment:
         return ["--shard", str(shard)] if self.setup.shards else []
 
     def tag_of(self, shard: int) -> str:
-        """What a key must end with to belong to a shard."""
-        if not self.setup.shards:
+        """What a key must end with to belong to a shard, and to stay there through two splits."""
+        if not self.slots:
             return ""
-        tags = (f"{{{number}}}" for number in itertools.count())
-        return next(tag for tag in tags if slot_of(tag) * self.setup.shards // SLOTS == shard)
+        return tag_in(self.slots[shard][:len(self.slots[shard]) // 4])
+
+    def draw_tag(self, shard: int, chance: random.Random) -> str:
+        """Like `tag_of`, but a split moves every second tag."""
+        return tag_in(self.slots[shard], chance.randrange(1000)) if self.slots else ""
 
     def add_user(self, name: str, *rules: str) -> None:
         self.passwords[name] = self.json("user", "add", name)["password"]

@@ -168,7 +168,7 @@ def readiness_admits_service(timeline: Timeline) -> Iterator[Violation]:
 
 def health_admits_service(timeline: Timeline) -> Iterator[Violation]:
     """Health speaks for all shards, so a failed SET in any of them justifies it."""
-    by_shard = [series(timeline.of_shard(shard), "SET") for shard in timeline.setup.shard_numbers]
+    by_shard = [series(timeline.of_shard(shard), "SET") for shard in timeline.shard_numbers]
     for member, writes in series(timeline, "SET").items():
         # The machine of a witness has no probes of that shard.
         others = [probe for shard in by_shard if member not in shard
@@ -228,7 +228,7 @@ SHARD_CHECKS = (small_requests_do_not_wait, health_admits_outages, readiness_adm
 def violations(timeline: Timeline) -> list[Violation]:
     """Everything that went wrong, in the order in which it showed."""
     found = timeline.violations + list(health_admits_service(timeline))
-    for shard in timeline.setup.shard_numbers:
+    for shard in timeline.shard_numbers:
         prefix = f"in shard {shard}, " if timeline.setup.shards else ""
         found += [violation._replace(what=prefix + violation.what)
                   for check in SHARD_CHECKS for violation in check(timeline.of_shard(shard))]

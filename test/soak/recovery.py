@@ -91,7 +91,7 @@ def why_other_users(site: Deployment, shard: int) -> str:
 
 
 def check_recovery(site: Deployment, has_index: bool) -> None:
-    for shard in site.setup.shard_numbers:
+    for shard in site.timeline.shard_numbers:
         await_recovery(site, lambda shard=shard: (
             why_unhealthy(site) or why_unserved(site, shard, has_index) or why_unequal(site, shard)
             or why_other_users(site, shard)))

@@ -80,21 +80,22 @@ class Round:
         for member in site.members:
             self.watch(member)
         self.load.repeat(Health(site).step, Health.period_s)
-        stage = Stage(site, self.applications, self.watch)
         for number, step in enumerate(self.plan.steps):
             site.pause(CALM_S)
-            shard = chance_of(self.plan.seed, "shard", number).choice(site.setup.shard_numbers)
+            shard = chance_of(self.plan.seed, "shard", number).choice(self.timeline.shard_numbers)
+            stage = Stage(site, self.applications, self.watch)
             positions = stage.positions(shard)
             for event in step:
                 self.begin(stage, number, event, positions[event.role], shard)
             self.actions.join()
+            site.admit_newcomers()
         site.pause(CALM_S)
         self.load.join()
         self.check_end()
 
     def start_applications(self) -> None:
         plan = self.plan
-        shards = plan.setup.shard_numbers
+        shards = self.timeline.shard_numbers
         for kind in plan.applications:
             chances = [chance_of(plan.seed, kind.name, "requests" + self.site.tag_of(shard))
                        for shard in (shards if kind.is_in_every_shard else [0])]
@@ -110,12 +111,12 @@ class Round:
 
     def watch(self, member: Member) -> None:
         """Starts the member's canaries, which stop when it is replaced."""
-        for server in member.servers:
+        for server in member.servers.values():
             kinds = [*CANARIES, *[LeaseHolder] * (server.shard == 0),
                      *[Searcher] * ("documents" in self.applications)]
             for kind in kinds if server.has_data else []:
                 self.load.repeat(kind(self.site, server).step, kind.period_s,
-                                 lambda: member in self.site.members)
+                                 lambda: member in self.site.in_use)
 
     def begin(self, stage: Stage, number: int, event: Event, position: int, shard: int) -> None:
         def perform() -> None:
@@ -131,7 +132,7 @@ class Round:
         for application in itertools.chain(*self.applications.values()):
             application.client.increment()  # shows the effects of its last requests
         if not self.plan.setup.is_cache:
-            for shard in self.plan.setup.shard_numbers:
+            for shard in self.timeline.shard_numbers:
                 check_freed_memory(self.site, shard)
 
     def end(self) -> None:

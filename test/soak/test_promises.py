@@ -11,7 +11,7 @@ sys.path[1:1] = [os.path.join(TESTS, path) for path in ("lib", "front/etcd")]
 from activity import Meter, usage_of
 from cluster import Environment, Server
 from known_failures import read_known_failures
-from plan import draw
+from plan import NOT_WITH_SHARDS, ONLY_WITH_SHARDS, draw
 from promises import Counter, violations
 from tap import case, expect, expect_equal, run, wait_until
 from timeline import MIB, Timeline, Probe, Reading, Setup, Span
@@ -130,8 +130,9 @@ def each_shard_keeps_the_promises_on_its_own(_: Environment) -> None:
 def shards_change_a_plan_only_by_what_they_cannot_do(_: Environment) -> None:
     for seed in range(20):
         plain, sharded = (set(draw(seed, shards=shards).names()) for shards in (0, 3))
-        expect("documents" not in sharded and "process_crash" not in plain, "an impossible name")
-        expect(sharded - plain <= {"process_crash"}, "the plans differ", plain, sharded)
+        expect(not sharded & set(NOT_WITH_SHARDS) and not plain & set(ONLY_WITH_SHARDS),
+               "an impossible name")
+        expect(sharded - plain <= set(ONLY_WITH_SHARDS), "the plans differ", plain, sharded)
 
 
 def wait_for_cpu_time(server: Server) -> None:

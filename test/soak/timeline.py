@@ -23,17 +23,12 @@ class Setup(NamedTuple):
     memory_mib: int  # of each data member
     is_cache: bool
     has_witness: bool  # in each shard
-    shards: int = 0
+    shards: int = 0  # before any split
 
     def __str__(self) -> str:
         return (f"{'cache' if self.is_cache else 'store'} of {self.memory_mib} MiB"
                 + (" with a witness" if self.has_witness else "")
                 + (f" in each of {self.shards} shards" if self.shards else ""))
-
-    @property
-    def shard_numbers(self) -> range:
-        """A cluster without shards counts as shard 0."""
-        return range(self.shards or 1)
 
     @property
     def capacity(self) -> int:
@@ -89,6 +84,8 @@ class Violation(NamedTuple):
 class Timeline:
     def __init__(self, setup: Setup) -> None:
         self.setup = setup
+        # A cluster without shards counts as shard 0. A split extends the range.
+        self.shard_numbers = range(setup.shards or 1)
         self.start = time.monotonic()
         self.spans: list[Span] = []
         self.probes: list[Probe] = []
