@@ -1,9 +1,11 @@
 """Search across shards: definitions, failures, permissions and limits."""
 
 import os
+import struct
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -237,6 +239,42 @@ def a_query_near_the_size_limit_works_or_fails_without_closing_links(env: Enviro
         middle = (low + high) // 2
         low, high = (middle, high) if works(middle) else (low, middle)
     expect_open_links(shards)
+
+
+# ---- splits ----
+
+@case(timeout=90)
+def searches_during_splits_find_each_document_once(env: Environment) -> None:
+    count = 6000
+    shards = Shards(env, 0).start()
+    vector = "vector VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2".split()
+    expect_equal(shards.ask(0, *CREATE, *vector), b"OK")
+    with shards.connect(0) as connection:
+        connection.pipeline([("HSET", f"doc:{number}", "text", "word", "number", number,
+                              "vector", struct.pack("<2f", number, 0)) for number in range(count)])
+    first = [f"doc:{number}".encode() for number in range(8)]
+    expected = {
+        (*COUNT,): [count],
+        (*"FT.SEARCH index word NOCONTENT SORTBY number LIMIT 0 8".split(),): [count, *first],
+        (*"FT.AGGREGATE index * GROUPBY 0 REDUCE SUM 1 @number AS sum".split(),):
+            [1, [b"sum", b"%d" % sum(range(count))]],
+        ("FT.SEARCH", "index", "*=>[KNN 8 @vector $v AS distance]", "PARAMS", 2, "v", bytes(8),
+         "SORTBY", "distance", "NOCONTENT", "DIALECT", 2): [8, *first]}
+
+    def search(shard: int) -> None:
+        for words, reply in expected.items():
+            expect_equal(shards.ask(shard, *words), reply, str(words))
+
+    for parent in 0, 1:
+        child = shards.new_servers(parent)
+        shards.begin_split(parent, child)
+        child.start(wait=False)
+        with ThreadPoolExecutor(1) as pool:
+            split = pool.submit(shards.finish_split, child)
+            while not split.done():
+                search(0)
+            split.result()
+        search(parent + 1)
 
 
 if __name__ == "__main__":
