@@ -254,6 +254,8 @@ def a_server_joins_a_shard_whose_first_split_was_cancelled(env: Environment) -> 
     first = shards.new_servers(0, size=2)
     shards.begin_split(0, first)
     first.servers[0].start()
+    wait_until(lambda: shards.servers[0].log().count("learners 101") == 2, 20,
+               "a second membership records the new server's incarnation")
     fill(shards, KEYS, b"v" * 20000)  # The joining server gets these entries in many appends.
     shards.succeed("shard", "cancel")
     first.servers[0].kill()
