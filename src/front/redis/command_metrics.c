@@ -83,9 +83,12 @@ uint32_t redis_put_commands(const struct front *front, struct buf *out)
 
 static void count_commands(const struct command_stats_table *table, struct command_counts *counts)
 {
-    const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(table->index, i)) != NULL; i++) {
+    for (size_t i = 0; i < table->row_count; i++) {
         const struct command_stats *stats = &table->stats[i];
+        if (stats->executed == NULL) {
+            continue;
+        }
+        const struct command_row *row = redis_row(table->index, i);
         const uint64_t count =
             command_stats_count(stats->executed) - command_stats_count(stats->failed);
         if ((row->flags & ROW_WRITES) != 0) {
