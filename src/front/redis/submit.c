@@ -81,8 +81,8 @@ static bool changes_shared_items(struct slice bytes)
     return command_decode(bytes, &command) == 0 && command_changes_shared_items(&command);
 }
 
-/* A follower that lags behind the first split sends a change of the users as if there were no other
- * shard, so nothing has waited for that shard. */
+/* Whether a change of users or settings went only to this shard, because this server had not yet
+ * applied the first split when it sent the change. */
 static bool has_missed_a_shard(const struct client_connection *connection,
                                const struct request *request)
 {
@@ -266,7 +266,7 @@ static void send_batch(struct client_connection *connection)
     if (!features_may_use_batch(connection)) {
         return;
     }
-    /* A wait that finds nothing logs nothing, so the store would not notice a foreign key. */
+    /* A blocked command has no log entry, so the store cannot report that its key has moved. */
     if (redis->sent.may_have_moved && redis->batch.is_blocking &&
         !blocking_batch_is_shared(redis)) {
         redis->sent.may_have_moved = false;

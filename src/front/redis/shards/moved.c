@@ -86,7 +86,7 @@ static void redirect_blocked(struct client_connection *connection, const struct 
     const struct redis_request *first = &pipeline_batch_requests(batch)[batch->answered];
     struct buf error = {0};
     if (find_move(connection, own, first, batch->answered_size, &error)) {
-        /* Without "-" and the end of the line. */
+        /* The text of the error, without its leading "-" and trailing CRLF. */
         waits_forbid(&connection->caller, slice_of(error.data + 1, error.size - 3));
     }
     buf_done(&error);
