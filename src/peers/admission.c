@@ -60,8 +60,7 @@ static void finish(struct kvapp_node *node, uint64_t cluster_id)
     node->cluster_id = cluster_id;
     node->peers->admission.is_asking = false;
     node->lacks_data = false;
-    node->peers->join.is_leaving = true;
-    outbound_close(&node->peers->join, NULL);
+    outbound_give_up(&node->peers->join, NULL);
     node->peers->on_joined(node);
 }
 

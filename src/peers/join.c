@@ -40,17 +40,11 @@ void join_verify(struct kvapp_node *node)
     }
 }
 
-static void stop_asking(struct outbound *join)
-{
-    join->is_leaving = true;
-    outbound_close(join, NULL);
-}
-
 static void join(struct kvapp_node *node, uint64_t cluster_id)
 {
     node->cluster_id = cluster_id;
     node->peers->join_began_us = 0;
-    stop_asking(&node->peers->join);
+    outbound_give_up(&node->peers->join, NULL);
     node->peers->on_joined(node);
 }
 
@@ -86,7 +80,7 @@ void join_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome)
         if (welcome->cluster_id != node->cluster_id) {
             other_cluster_note_server(node, welcome->cluster_id, node->config.join);
         }
-        stop_asking(&node->peers->join);
+        outbound_give_up(&node->peers->join, NULL);
         return;
     }
     TRACE(&node->trace, TRACE_INFO,

@@ -291,6 +291,13 @@ static void on_connected(struct io_dial *dial, struct io_stream *stream, int64_t
     send_hello(outbound);
 }
 
+void outbound_give_up(struct outbound *outbound, const char *reason)
+{
+    outbound->is_leaving = true;
+    io_timer_cancel(outbound->node->io, &outbound->retry);
+    outbound_close(outbound, reason);
+}
+
 /* The timer for the next attempt, for the handshake, or set by outbound_set_timeout. */
 static void on_timer(struct io_timer *timer)
 {

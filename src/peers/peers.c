@@ -59,6 +59,7 @@ static void add(struct kvapp_node *node, uint64_t id, const char *address)
 
 static void free_slot(struct peers *peers, size_t slot)
 {
+    CHECK(peers->snapshot_sends[slot].file.backend == NULL);
     io_timer_cancel(peers->node->io, &peers->snapshot_sends[slot].rate_timer);
     outbound_done(&peers->outbounds[slot]);
     outbound_done(&peers->snapshot_sends[slot].outbound);
@@ -95,8 +96,7 @@ static void leave(struct kvapp_node *node, size_t slot)
         if (outbound->state == OUTBOUND_UP) {
             outbound_set_timeout(outbound, LEAVING_US);
         } else {
-            io_timer_cancel(node->io, &outbound->retry);
-            outbound_close(outbound, "the peer is not a member");
+            outbound_give_up(outbound, "the peer is not a member");
         }
     }
     const struct snapshot_send *transfer = &node->peers->snapshot_sends[slot];
@@ -336,8 +336,9 @@ void peers_send(struct kvapp_node *node, const struct raft_message *message)
         return;
     }
     if (message->type == RAFT_SNAPSHOT_REQUEST) {
+        /* A member that was added again gets its snapshot when it has a new slot. */
         snapshot_send_start(&node->peers->snapshot_sends[outbound - node->peers->outbounds],
-                            message, outbound->state == OUTBOUND_UP);
+                            message, outbound->state == OUTBOUND_UP && !outbound->is_leaving);
     } else if (!takes_raft_message(outbound, message)) {
         outbound->failures++;
     } else if (message->type == RAFT_APPEND_REQUEST) {

@@ -111,6 +111,8 @@ void outbound_connect(struct outbound *outbound);
 
 /* Closes the connection, or stops connecting. Logs the reason, unless it is NULL. */
 void outbound_close(struct outbound *outbound, const char *reason);
+/* The same, and never connects again. */
+void outbound_give_up(struct outbound *outbound, const char *reason);
 
 /* Closes the connection after `us`, unless this is called again before. */
 void outbound_set_timeout(struct outbound *outbound, uint64_t us);

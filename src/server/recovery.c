@@ -285,6 +285,7 @@ static bool has_others(const struct node_config *config)
 
 void server_open_storage(struct kvapp_node *node)
 {
+    CHECK(node->core.storage == NULL);
     struct buf initial_members = {0};
     membership_initial(&node->config, &initial_members);
     const struct storage_options storage = {
