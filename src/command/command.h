@@ -132,6 +132,9 @@ enum command_option {
     OPTION_LARGE_MEMBERS = 1 << 16,
     /* MATCH: A missing target means the empty key. Needs LEVEL_LONG_KEYS. */
     OPTION_EMPTY_TARGET = 1 << 17,
+    /* CALL, BATCH: The server that has sent this change of users, settings or indexes knows that
+     * the cluster has shards: shards/changes.c. Needs LEVEL_SHARDS. */
+    OPTION_SHARED = 1 << 18,
 };
 
 struct operation_parts {

@@ -49,7 +49,7 @@ const struct operation_parts operation_parts[OPERATIONS] = {
     [OPERATION_BATCH] = {.required = COMMAND_COMMANDS,
                          .optional = COMMAND_SESSION | COMMAND_OPTIONS | COMMAND_BUDGET,
                          .options = OPTION_RETURN | OPTION_PARTLY | OPTIONS_OF_SERIES |
-                                    OPTION_LARGE | OPTION_UPLOADED},
+                                    OPTION_LARGE | OPTION_UPLOADED | OPTION_SHARED},
     [OPERATION_GUARD] = {.required = COMMAND_KEY | COMMAND_NUMBER,
                          .optional = COMMAND_EXPECT | COMMAND_OPTIONS,
                          .options = OPTION_PRESENT,
@@ -74,7 +74,8 @@ const struct operation_parts operation_parts[OPERATIONS] = {
     [OPERATION_CALL] = {.required = COMMAND_NUMBER | COMMAND_ARGUMENTS,
                         .optional = COMMAND_SESSION | COMMAND_LAST | COMMAND_OPTIONS |
                                     COMMAND_VALUE | COMMAND_PATTERN | COMMAND_BUDGET,
-                        .options = OPTION_LARGE | OPTION_UPLOADED | OPTION_LARGE_MEMBERS,
+                        .options =
+                            OPTION_LARGE | OPTION_UPLOADED | OPTION_LARGE_MEMBERS | OPTION_SHARED,
                         .is_batched = true},
     [OPERATION_READ_CALL] = {.required = COMMAND_NUMBER | COMMAND_ARGUMENTS,
                              .optional = COMMAND_LAST | COMMAND_OPTIONS | COMMAND_PATTERN,

@@ -130,21 +130,26 @@ static void on_executed(struct caller *caller, const struct request *request,
     shard_server_wake(server);
 }
 
-static void execute(struct shard_server *server, struct change *change, struct slice command,
+static void submit_shared(struct request request, struct command command)
+{
+    command.options |= OPTION_SHARED;
+    submit_own(request, &command);
+}
+
+static void execute(struct shard_server *server, struct change *change, struct slice bytes,
                     uint64_t user)
 {
     const struct request request = {
         .caller = &server->changes_caller,
         .id = change->number,
         .user = user,
-        .started_us = io_now_us(server->host.io),
-        .size = (uint32_t)command.size,
         .waits_for_outcome = true,
         .waits_until_applied = true,
     };
+    struct command command;
+    CHECK(command_decode(bytes, &command) == 0);
     change->phase = EXECUTING;
-    request_accept(&request);
-    submit_anywhere(request, command);
+    submit_shared(request, command);
 }
 
 int changes_take_relay(struct link *link, struct slice payload)
@@ -338,9 +343,12 @@ void shards_submit_own(struct shards *shards, struct request request, const stru
 {
     struct shard_server *server = server_of(shards);
     /* A new shard has its own users until it is assembled, so that the operator can log in. */
-    if (server->records_digest == 0 || shards->number == 0 ||
-        !command_changes_shared_items(command)) {
+    if (server->records_digest == 0 || !command_changes_shared_items(command)) {
         submit_own(request, command);
+        return;
+    }
+    if (shards->number == 0) {
+        submit_shared(request, *command);
         return;
     }
     struct buf bytes = {0};

@@ -29,8 +29,6 @@
 
 STATIC_CHECK((int)FORWARDED_MAX >= (int)CLIENTS_MAX, "each client forwards one batch at a time");
 
-enum { SENT_WITHOUT_SHARDS = 1 }; /* the `context` of a request that changes users or settings */
-
 static void send_batch(struct client_connection *connection);
 
 bool redis_sent_write(const struct redis_connection *redis)
@@ -75,37 +73,10 @@ void redis_wait_for_leader(struct client_connection *connection)
 
 /* ---- the result ---- */
 
-static bool changes_shared_items(struct slice bytes)
-{
-    struct command command;
-    return command_decode(bytes, &command) == 0 && command_changes_shared_items(&command);
-}
-
-/* Whether a change of users or settings went only to this shard, because this server had not yet
- * applied the first split when it sent the change. */
-static bool has_missed_a_shard(const struct client_connection *connection,
-                               const struct request *request)
-{
-    struct shards *shards = connection->front->shards;
-    if (request->context != SENT_WITHOUT_SHARDS) {
-        return false;
-    }
-    shards_refresh(shards);
-    return shards->directory != NULL && shards->directory->count > 1;
-}
-
 static void on_result(struct client_connection *connection, const struct request *request,
                       const struct result *result)
 {
-    static const struct result unconfirmed = {
-        .reply.status = KV_ERR_OUTCOME_UNKNOWN,
-        .sentence =
-            "the cluster was split meanwhile, and the new shard may not have the change yet"};
     struct redis_connection *redis = redis_of(connection);
-    if (result->reply.status == 0 && has_missed_a_shard(connection, request)) {
-        continuation_drop(connection->front->loans, &result->reply);
-        result = &unconfirmed;
-    }
     const int status = result->reply.status;
     /* A follower may hear of a split from the leader's refusal before it has applied the split. */
     const int cause = status == KV_ERR_WRONG_SHARD ? KV_ERR_BUSY : status;
@@ -199,13 +170,6 @@ static bool may_stream(const struct redis_connection *redis)
     return true;
 }
 
-static bool searches_all_shards(const struct front *front, struct slice bytes)
-{
-    struct command command;
-    return front->shards->is_sharded && command_decode(bytes, &command) == 0 &&
-           command_searches_all_shards(&command);
-}
-
 /* Submits the batch's command, or what stands for it, or forwards that to the leader. */
 static void send_command(struct client_connection *connection, struct slice command)
 {
@@ -244,12 +208,12 @@ static void send_command(struct client_connection *connection, struct slice comm
         redis_wait_for_leader(connection);
         return;
     }
-    const bool is_shared = request.waits_until_applied && changes_shared_items(command);
-    request.context = is_shared && !front->shards->is_sharded ? SENT_WITHOUT_SHARDS : 0;
     accept_request(connection, &request);
-    if (is_shared && front->shards->is_sharded) {
+    struct command decoded;
+    const bool has_shards = front->shards->is_sharded && command_decode(command, &decoded) == 0;
+    if (has_shards && request.waits_until_applied && command_changes_shared_items(&decoded)) {
         shards_submit_change(front->shards, &request, command, connection->user);
-    } else if (searches_all_shards(front, command)) {
+    } else if (has_shards && command_searches_all_shards(&decoded)) {
         shards_submit_search(front->shards, &request, command);
     } else {
         submit_anywhere(request, command);

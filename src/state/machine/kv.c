@@ -19,7 +19,6 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "base/memory.h"
-#include "base/mutation.h"
 #include "command/command_iterator.h"
 #include "state/commands/admin/follow.h"
 #include "state/commands/check.h"
@@ -127,9 +126,8 @@ static void apply_to_map(struct kv *kv, const struct command *command, struct re
 
 static void apply_write(struct kv *kv, const struct command *command, struct reply *reply)
 {
-    if (kv->store.map.shard.phase == SPLIT_FROZEN && !shard_passes_freeze(command) &&
-        !MUTATION(write_while_frozen)) {
-        reply->status = KV_ERR_BUSY; /* Only a new leader logs writes before it knows of FREEZE. */
+    if (kv->store.map.shard.is_set && shard_defers_write(&kv->store.map.shard, command)) {
+        reply->status = KV_ERR_BUSY;
     } else if (command->operation == OPERATION_OPEN_SESSION) {
         sessions_open(&kv->sessions, kv->store.map.revision);
         reply->revision = kv->store.map.revision;

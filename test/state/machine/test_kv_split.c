@@ -192,6 +192,33 @@ static void a_frozen_shard_takes_no_users_that_its_child_would_lack(void **state
     driver_done(&shards[1]);
 }
 
+static int set_policy(struct driver *shard, const char *line, uint32_t options)
+{
+    struct buf arguments = {0};
+    struct command command =
+        command_of(command_row_named(text("kv.config"))->number, line, &arguments);
+    command.options = options;
+    const int status = apply(shard, command).status;
+    buf_done(&arguments);
+    return status;
+}
+
+static void a_server_that_has_missed_the_split_changes_no_setting(void **state)
+{
+    (void)state;
+    struct driver parent = driver_new(10, 10);
+    const uint64_t identity = begin(&parent);
+    assert_int_equal(set_policy(&parent, "maxmemory-policy allkeys-lru", 0), 0);
+    struct driver child = hand_over(&parent, identity);
+    assert_int_equal(map_policy(kv_map(child.kv)), POLICY_ALLKEYS_LRU);
+    assert_int_equal(set_policy(&parent, "maxmemory-policy noeviction", 0), KV_ERR_BUSY);
+    assert_int_equal(map_policy(kv_map(parent.kv)), POLICY_ALLKEYS_LRU);
+    assert_int_equal(set_policy(&parent, "maxmemory-policy noeviction", OPTION_SHARED), 0);
+    assert_int_equal(map_policy(kv_map(parent.kv)), POLICY_NOEVICTION);
+    driver_done(&parent);
+    driver_done(&child);
+}
+
 static void the_parent_answers_the_retry_of_a_write_whose_key_has_moved(void **state)
 {
     (void)state;
@@ -387,6 +414,7 @@ int main(void)
         cmocka_unit_test(a_frozen_shard_reads_but_applies_no_write_until_the_outcome),
         cmocka_unit_test(only_the_first_outcome_for_a_freeze_counts),
         cmocka_unit_test(a_frozen_shard_takes_no_users_that_its_child_would_lack),
+        cmocka_unit_test(a_server_that_has_missed_the_split_changes_no_setting),
         cmocka_unit_test(the_parent_answers_the_retry_of_a_write_whose_key_has_moved),
         cmocka_unit_test(a_batch_with_a_moved_key_has_no_effect),
         cmocka_unit_test(each_key_is_visible_on_one_side_and_swept_from_the_other),

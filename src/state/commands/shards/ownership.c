@@ -51,11 +51,22 @@ bool shard_owns_batch(struct store *store, const struct command *batch, struct r
     return true;
 }
 
-bool shard_passes_freeze(const struct command *command)
+static bool passes_freeze(const struct command *command)
 {
     return command->operation == OPERATION_CALL ? command->number == SHARD_NUMBER
                                                 : command->operation == OPERATION_OPEN_SESSION ||
                                                       command->operation == OPERATION_CLOSE_SESSION;
+}
+
+bool shard_defers_write(const struct shard_state *shard, const struct command *command)
+{
+    /* Only a new leader logs writes before it knows of FREEZE. */
+    if (shard->phase == SPLIT_FROZEN) {
+        return !passes_freeze(command) && !MUTATION(write_while_frozen);
+    }
+    /* A server that has missed the first split would acknowledge it before the others have it. */
+    return shard->has_children && (command->options & OPTION_SHARED) == 0 &&
+           command_changes_shared_items(command);
 }
 
 bool pattern_stays_in_slot(struct slice pattern, struct slice key)

@@ -17,8 +17,8 @@ int shard_find_foreign_slot(const struct shard_state *shard, const struct comman
 bool shard_owns_command(struct store *store, const struct command *command, struct reply *reply);
 bool shard_owns_batch(struct store *store, const struct command *batch, struct reply *reply);
 
-/* Whether a write is applied between a split's FREEZE and its outcome. */
-bool shard_passes_freeze(const struct command *command);
+/* Whether a split has overtaken a logged write, which must be sent again. */
+bool shard_defers_write(const struct shard_state *shard, const struct command *command);
 
 /* Whether a command, which is not a batch, may be executed. If not, sets KV_ERR_WRONG_SHARD. */
 static inline bool shard_admits(struct store *store, const struct command *command,
