@@ -121,10 +121,24 @@ uint64_t map_weight(const struct map *map)
     return weight;
 }
 
+__attribute__((cold, noinline)) static const struct item *unless_foreign(const struct map *map,
+                                                                         const struct item *item)
+{
+    return map_is_foreign(map, map->database, item->key) ? NULL : item;
+}
+
+/* Like map_is_expired, but its only call is a tail call, so that lookups save no registers. */
+static inline const struct item *if_live(const struct map *map, const struct item *item)
+{
+    if (item == NULL || (item->facts.expires_ms != 0 && map_is_past(map, item->facts.expires_ms))) {
+        return NULL;
+    }
+    return map->shard.has_foreign_keys ? unless_foreign(map, item) : item;
+}
+
 const struct item *map_find(const struct map *map, struct slice key, struct item *room)
 {
-    const struct item *item = items_get(&map->database->items, key, room);
-    return item == NULL || map_is_expired(map, item) ? NULL : item;
+    return if_live(map, items_get(&map->database->items, key, room));
 }
 
 const struct item *map_find_stored(const struct map *map, unsigned database, struct slice key,
@@ -162,8 +176,7 @@ const struct item *map_read(struct map *map, struct slice key, struct item *room
 
 const struct item *map_locate(const struct map *map, struct slice key, struct item_place *ret_place)
 {
-    const struct item *item = items_find(&map->database->items, key, ret_place);
-    return item == NULL || map_is_expired(map, item) ? NULL : item;
+    return if_live(map, items_find(&map->database->items, key, ret_place));
 }
 
 const struct item *map_locate_known(struct map *map, struct slice key,
@@ -171,7 +184,7 @@ const struct item *map_locate_known(struct map *map, struct slice key,
 {
     struct item_place *place = items_find_known(&map->database->items, key);
     *ret_place = place;
-    return !place->is_found || map_is_expired(map, &place->item) ? NULL : &place->item;
+    return if_live(map, place->is_found ? &place->item : NULL);
 }
 
 static inline bool has_consumers(const struct map *map)
