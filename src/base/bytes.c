@@ -81,6 +81,11 @@ bool slice_is_one_of(struct slice bytes, const char *words)
     return false;
 }
 
+bool slice_contains(struct slice bytes, const char *part)
+{
+    return bytes.size > 0 && memmem(bytes.data, bytes.size, part, strlen(part)) != NULL;
+}
+
 bool slice_has_prefix(struct slice bytes, struct slice prefix)
 {
     return bytes.size >= prefix.size &&

@@ -56,6 +56,7 @@ bool slice_is_word(struct slice bytes, const char *word);
 bool slice_starts_with_word(struct slice bytes, const char *word);
 
 bool slice_has_prefix(struct slice bytes, struct slice prefix);
+bool slice_contains(struct slice bytes, const char *part);
 
 /* Takes the next word from a space-separated list. Returns false at the end. */
 bool slice_next_word(const char **text, struct slice *ret_word);

@@ -2,11 +2,6 @@
 
 enum { KEY_SIZE_MIN = 60 }; /* The smallest key, one for Ed25519, has 64 characters as base64. */
 
-static bool has(struct slice text, const char *part)
-{
-    return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
-}
-
 static bool is_base64(struct slice text)
 {
     for (size_t i = 0; i < text.size; i++) {
@@ -24,7 +19,7 @@ bool secret_is_in(struct slice text)
     /* "-----BEGIN" as base64, as in a Secret of Kubernetes; and how every key without its PEM lines
      * begins. */
     static const char *const beginnings[] = {"LS0tLS1CRUdJTi", "MI", "MH", "MC"};
-    if (has(text, "-----BEGIN") || has(text, "PRIVATE KEY")) {
+    if (slice_contains(text, "-----BEGIN") || slice_contains(text, "PRIVATE KEY")) {
         return true;
     }
     for (size_t i = 0; i < sizeof beginnings / sizeof beginnings[0]; i++) {
@@ -37,7 +32,7 @@ bool secret_is_in(struct slice text)
 
 bool secret_is_in_url(struct slice text)
 {
-    return has(text, "://") && has(text, "@");
+    return slice_contains(text, "://") && slice_contains(text, "@");
 }
 
 bool secret_is_setting(struct slice name, struct slice value)

@@ -319,10 +319,10 @@ static bool is_in_key(struct slice line, bool *is_inside)
 {
     *is_inside = *is_inside && !has_value(line);
     const bool was_inside = *is_inside;
-    if (line.size > 0 && memmem(line.data, line.size, "-----BEGIN ", 11) != NULL) {
+    if (slice_contains(line, "-----BEGIN ")) {
         *is_inside = true;
     }
-    if (line.size > 0 && memmem(line.data, line.size, "-----END ", 9) != NULL) {
+    if (slice_contains(line, "-----END ")) {
         *is_inside = false;
     }
     return was_inside;

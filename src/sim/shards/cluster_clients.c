@@ -237,11 +237,6 @@ static void take_redirection(struct cluster_client *client, const struct key_req
     }
 }
 
-static bool contains(struct slice text, const char *words)
-{
-    return text.size > 0 && memmem(text.data, text.size, words, strlen(words)) != NULL;
-}
-
 static void take_key_reply(struct cluster_client *client, const struct key_request *request,
                            const struct redis_reply *reply)
 {
@@ -254,7 +249,8 @@ static void take_key_reply(struct cluster_client *client, const struct key_reque
     if (is_refusal(reply)) {
         keys_refused(run, request, reply->text);
     } else if (reply->kind == '-' && (may_be_foreign || client->group == run->replaced) &&
-               (contains(reply->text, "non local key") || contains(reply->text, "another shard"))) {
+               (slice_contains(reply->text, "non local key") ||
+                slice_contains(reply->text, "another shard"))) {
         simulation_reached(&run->simulation, REACHED_SHARD_FOREIGN);
         keys_refused(run, request, reply->text);
     } else if (is_unknown(reply)) {
@@ -356,7 +352,7 @@ static void take_other_reply(struct cluster_client *client, const struct redis_r
     struct sharded *run = client->run;
     /* A new cluster without shards has no users until all its members have connected. */
     const bool is_too_early =
-        client->group->lacks_option && contains(reply->text, "has not connected");
+        client->group->lacks_option && slice_contains(reply->text, "has not connected");
     if (reply->kind == '-' && !is_refusal(reply) && !is_unknown(reply) && !is_too_early &&
         client->group != run->replaced) {
         fail(client, "redis", "an unexpected reply", reply);
