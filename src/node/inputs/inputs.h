@@ -20,7 +20,8 @@ int inputs_message(struct kvapp_node *node, const struct raft_message *message,
 /* For node_callbacks. */
 void inputs_on_leadership_lost(struct kvapp_node *node);
 
-/* Makes the cut of a split. Returns false if this server's log does not allow it now. */
+/* Turns this new server of a split into a voter of the child. Returns false if its log does not
+ * allow that now. */
 bool inputs_cut(struct kvapp_node *node, struct raft_cut cut);
 
 #endif

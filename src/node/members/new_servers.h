@@ -32,7 +32,7 @@ static inline uint64_t new_servers_limit(const struct new_servers *servers, uint
 /* Whether a member may get the snapshot of this index. */
 bool new_servers_allow_snapshot(const struct kvapp_node *node, uint64_t id, uint64_t index);
 
-/* Whether this server is a new server that has not made the cut. */
+/* Whether this server is a new server that is still a learner of the parent. */
 bool new_servers_include_self(const struct kvapp_node *node);
 
 /* Such a server has heard of RELEASE. */

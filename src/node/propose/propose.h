@@ -3,6 +3,7 @@
 #define NODE_PROPOSE_PROPOSE_H
 
 #include "command/command.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 

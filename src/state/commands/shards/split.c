@@ -182,7 +182,9 @@ static bool begin(struct step *step)
         return fail(step->store, overtaken);
     }
     if (!divides(step->stored, own.number, step->given)) {
-        return fail(step->store, "ERR the directory does not divide this shard's slots");
+        return fail(
+            step->store,
+            "ERR the new shard must take some, but not all, of this shard's slots, and no others");
     }
     if (map->followed != 0) {
         return fail(step->store,
