@@ -177,12 +177,16 @@ def health_admits_service(timeline: Timeline) -> Iterator[Violation]:
 
 
 def ready_servers_can_search(timeline: Timeline) -> Iterator[Violation]:
-    """Covers the searches that promise 2 excuses because their own server has restarted."""
+    """
+    Covers the searches that promise 2 excuses because their own server has restarted. As there, a
+    search may wait for a large write, such as a transaction that uses the index.
+    """
     ready = series(timeline, "ready")
     for probe, since in slow_probes(timeline, "search"):
         reports = within(ready[probe.member], probe.start, probe.end)
         reads = within(series(timeline, "GET")[probe.member], probe.start, probe.end)
         if (probe.member in timeline.troubled(since, probe.end)
+                and not timeline.has_large_write(probe.start, probe.end)
                 and sum(not one.error for one in reports) > 1
                 and sum(not one.error for one in reads) > 1):
             yield Violation(4, f"{waiting(probe)}, but the server was ready", since, probe.end)

@@ -97,6 +97,18 @@ def readiness_must_agree_with_the_writes(_: Environment) -> None:
 
 
 @case()
+def a_restarted_server_that_is_ready_must_search_unless_a_large_write_runs(_: Environment) -> None:
+    def report(start: int, end: int) -> Span:
+        return Span("report_in_transaction", start, end, is_large_write=True)
+
+    parts = down(1), Probe("search", 1, 10, 14, cpu_s=1), *polls("GET")
+    expect_equal(broken(*parts, *polls("ready")), {4}, "ready while a search waits")
+    expect_equal(broken(*parts, *polls("ready", "starting")), set(), "unready")
+    expect_equal(broken(*parts, *polls("ready"), report(11, 14)), set(), "a wait for a transaction")
+    expect_equal(broken(*parts, *polls("ready"), report(5, 8)), {4}, "an earlier transaction")
+
+
+@case()
 def only_a_majority_or_full_memory_may_stop_writes(_: Environment) -> None:
     refusals = list(polls("SET", "OOM node 2 has no room"))
     expect_equal(broken(down(2), reading(9), *refusals), {5}, "refusals with room")
