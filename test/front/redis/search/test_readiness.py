@@ -162,6 +162,20 @@ def a_restarted_follower_forwards_searches_until_it_has_its_index(env: Environme
 
 
 @case(timeout=120, alone=True)
+def a_cluster_that_rebuilds_all_indexes_is_ready_and_serves_its_keys(env: Environment) -> None:
+    [server] = start_slow_index(env, 1)
+    expect_reply(connect(server), "FT.SEARCH i word LIMIT 0 0", [COUNT])
+    server.terminate()
+    server.start()
+    wait_until(lambda: passes(server, "ready"), 30, "the server takes clients")
+    client, waiting = connect(server), connect(server)
+    expect_equal(send(client, "DEL k:0", "HGET k:1 y"), [1, b"new"])
+    waiting.send(resp.encode("FT.SEARCH", "i", "word", "LIMIT", 0, 0))
+    expect(is_indexing(client), "all of that has happened during the rebuild")
+    expect_equal(waiting.receive(), [COUNT - 1])
+
+
+@case(timeout=120, alone=True)
 def the_old_fields_serve_while_new_ones_are_indexed(env: Environment) -> None:
     [server] = start_slow_index(env, 1)
     client, waiting = connect(server), connect(server)
