@@ -205,7 +205,8 @@ static void check_error(struct sharded *run, const struct searcher *searcher,
     /* A new cluster without shards has not reached its feature level yet. */
     static const char early[] = "its version is unknown";
     is_expected |= searcher->round <= WRITE &&
-                   memmem(reply->text.data, reply->text.size, early, sizeof early - 1) != NULL;
+                   (memmem(reply->text.data, reply->text.size, early, sizeof early - 1) != NULL ||
+                    splitter_must_upgrade(run, reply->text));
     if (!is_expected) {
         simulation_fail(&run->simulation, "search", "an unexpected error at %s: %.*s",
                         searcher->link.moved, SLICE_ARGS(reply->text));
