@@ -328,14 +328,20 @@ static void submit(struct shard_server *server, const struct request *request, s
     }
 }
 
+void changes_submit(struct shard_server *server, const struct request *request,
+                    struct slice command, const char *user)
+{
+    submit(server, request, command, user, true);
+}
+
 void shards_submit_change(struct shards *shards, const struct request *request,
                           struct slice command, const char *user)
 {
     if (shards->obstacle != NULL) {
         request_fail(request, shards->is_obstacle_brief ? KV_ERR_BUSY : KV_ERR_REFUSED,
                      shards->obstacle);
-    } else {
-        submit(server_of(shards), request, command, user, true);
+    } else if (!drops_take(server_of(shards), request, command, user)) {
+        changes_submit(server_of(shards), request, command, user);
     }
 }
 
@@ -364,7 +370,7 @@ bool shards_are_drained(const struct shards *shards)
 {
     const struct shard_server *server = server_of(shards);
     return list_empty(&server->changes) && list_empty(&server->searches.queries) &&
-           list_empty(&server->searches.parts);
+           list_empty(&server->searches.parts) && list_empty(&server->searches.drops);
 }
 
 void shards_stop(struct shards *shards)
@@ -376,6 +382,7 @@ void shards_stop(struct shards *shards)
     }
     queries_stop(server);
     query_parts_stop(server);
+    drops_stop(server);
 }
 
 void changes_init(struct shard_server *server)

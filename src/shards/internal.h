@@ -199,6 +199,9 @@ int user_copy_take_page(struct link *link, struct slice payload);
 
 void changes_init(struct shard_server *server);
 void changes_step(struct shard_server *server);
+/* Executes a change at shard 0, and ends the request when all shards have it. */
+void changes_submit(struct shard_server *server, const struct request *request,
+                    struct slice command, const char *user);
 int changes_take_relay(struct link *link, struct slice payload);
 int changes_take_result(struct link *link, struct slice payload);
 

@@ -3,6 +3,7 @@ shards_lib = static_library(
     'admission.c',
     'changes.c',
     'directory.c',
+    'drops.c',
     'link.c',
     'links.c',
     'overview.c',

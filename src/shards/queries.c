@@ -10,6 +10,8 @@
  * setback. A shard that is executing its part needs no deadline here: its own limits apply, and its
  * link closes if it falls silent.
  *
+ * The parts of a deletion (drops.c) have no hits, so that query ends without a merge.
+ *
  * Callbacks only change a query. queries_step alone frees it.
  */
 #include "shards/internal.h"
@@ -51,6 +53,7 @@ struct query {
     struct buf original; /* the client's command */
     struct buf command;  /* that of the current step */
     enum search_step step;
+    bool is_deletion;
     struct shard_reply replies[SHARDS_MAX];
     struct search_parts parts; /* `count` is the number of shards in this attempt. */
     unsigned setbacks;
@@ -457,6 +460,8 @@ static void advance(struct shard_server *server, struct query *query)
     } else if (!search_parts_agree(&query->parts) ||
                (has_statistics && query->step != SEARCH_FIRST)) {
         retry_all(server, query, "a change of the index is still spreading to all shards");
+    } else if (query->is_deletion) {
+        finish(server, query, &(struct result){0});
     } else if (has_statistics) {
         ask_with_statistics(server, query);
     } else {
@@ -496,8 +501,11 @@ void shards_submit_search(struct shards *shards, const struct request *request,
                      shards->obstacle);
         return;
     }
+    struct command decoded;
+    command_decode_checked(command, &decoded);
     struct query *query = memory_new(1, sizeof *query);
     query->request = *request;
+    query->is_deletion = decoded.operation == OPERATION_CALL;
     buf_append_slice(&query->original, command);
     list_init(&query->at);
     list_push(&server->searches.queries, &query->at);

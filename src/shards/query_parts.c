@@ -6,6 +6,8 @@
  *
  * Any other failure goes to the coordinator, which decides whether to ask again. The parts on a
  * link take turns, a chunk each, so a large one does not delay the others.
+ *
+ * The part of a deletion (drops.c) is a write instead, which is safe to repeat.
  */
 #include "shards/internal.h"
 
@@ -102,7 +104,10 @@ static void on_executed(struct caller *caller, const struct request *request,
             (struct shard_query_result){.size = (uint32_t)reply->data.size, .chunk = reply->data});
     } else if (reply->status == 0) {
         keep_result(server, part, reply->data);
-    } else if (retry_after(&part->retry, request, reply->status) == RETRY_AGAIN &&
+    } else if (reply->status == KV_ERR_CONDITION) {
+        fail_part(server, part, KV_ERR_BUSY, "its users or indexes have another version");
+    } else if (request->is_read &&
+               retry_after(&part->retry, request, reply->status) == RETRY_AGAIN &&
                part->retry.read_place != request->read_place) {
         part->phase = PART_QUEUED;
     } else {
@@ -114,14 +119,19 @@ static void on_executed(struct caller *caller, const struct request *request,
 /* May free the part. */
 static void execute(struct shard_server *server, struct query_part *part)
 {
+    struct command command;
+    command_decode_checked(buf_slice(&part->bytes), &command);
+    const bool deletes = command_is_deletion_step(&command);
+    const struct slice user = deletes ? deletion_of(command.arguments).user : slice_of(NULL, 0);
     const struct request request = {
         .caller = &server->searches.part_caller,
         .id = part->number,
+        .user = user.size == 0 ? 0 : submit_user(server->host.node, user),
         .started_us = io_now_us(server->host.io),
         .size = (uint32_t)part->bytes.size,
         .reads = MUTATION(search_stale_parts) ? KVAPP_READS_STALE : KVAPP_READS_LINEARIZABLE,
-        .read_place = part->retry.read_place,
-        .is_read = true,
+        .read_place = deletes ? READ_HERE : part->retry.read_place,
+        .is_read = !deletes,
         .fails_without_leader = true,
         .has_large_reply = true,
     };
@@ -178,7 +188,7 @@ int query_parts_take_query(struct link *link, struct slice payload)
         return 0;
     }
     if (command_decode(query.command, &command) != 0 || command_check(&command) != 0 ||
-        !command_searches_all_shards(&command)) {
+        !(command_searches_all_shards(&command) || command_is_deletion_step(&command))) {
         return KV_ERR_MALFORMED;
     }
     begin(link->server, link->number, &query);

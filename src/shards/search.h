@@ -1,5 +1,5 @@
 /* Searches across shards. queries.c coordinates those of this server's clients, and query_parts.c
- * executes this shard's part of anybody's search. */
+ * executes this shard's part of any server's search. drops.c deletes the documents of an index. */
 #ifndef SHARDS_SEARCH_H
 #define SHARDS_SEARCH_H
 
@@ -25,6 +25,10 @@ struct shard_searches {
     struct caller part_caller;
     uint64_t part_count; /* created so far */
     size_t unsent_size;  /* bytes of the parts that wait for their links */
+
+    struct list drops;
+    struct caller drop_caller;
+    uint64_t drop_count; /* created so far */
 };
 
 /* ---- queries.c ---- */
@@ -49,5 +53,15 @@ int query_parts_take_query(struct link *link, struct slice payload);
 
 /* Executes a query of this server. The result may come immediately. */
 void query_parts_begin_own(struct shard_server *server, const struct shard_query *query);
+
+/* ---- drops.c ---- */
+
+void drops_init(struct shard_server *server);
+void drops_step(struct shard_server *server);
+void drops_stop(struct shard_server *server);
+
+/* Takes a client's change if command_drops_documents holds for it. Otherwise returns false. */
+bool drops_take(struct shard_server *server, const struct request *request, struct slice bytes,
+                const char *user);
 
 #endif

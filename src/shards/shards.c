@@ -18,6 +18,7 @@ struct shards *shards_new(const struct shards_host *host)
     changes_init(server);
     queries_init(server);
     query_parts_init(server);
+    drops_init(server);
     return &server->shared;
 }
 
@@ -30,6 +31,7 @@ void shards_free(struct shards *shards)
     caller_done(&server->changes_caller);
     caller_done(&server->searches.merge_caller);
     caller_done(&server->searches.part_caller);
+    caller_done(&server->searches.drop_caller);
     free(shards->directory);
     free(server);
 }
@@ -83,6 +85,7 @@ void shards_step(struct shards *shards)
         (shards->directory != NULL && view_leader(node) != server->status.leader)) {
         look(server);
     }
+    drops_step(server);
     changes_step(server);
     query_parts_step(server);
     queries_step(server);

@@ -51,7 +51,6 @@ COUNTED: list[tuple[str, str, Requests]] = [
     ("cross-database", "copy", [("COPY", "b", "b", "DB", 3)]),
     ("cross-database", "select", transaction(("GET", "b"), ("SELECT", 1))),
     ("search-option", "ft.create", [("FT.CREATE", "j", "SKIPINITIALSCAN", "SCHEMA", "a", "TAG")]),
-    ("search-option", "ft.dropindex", [("FT.DROPINDEX", "j", "DD")]),
     ("per-shard", "keys", [("KEYS", "*")]),
     ("per-shard", "scan", [("SCAN", 0)]),
     ("per-shard", "flushall", [("FLUSHALL",)]),

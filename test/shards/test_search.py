@@ -1,6 +1,7 @@
 """Search across shards: definitions, failures, permissions and limits."""
 
 import os
+import random
 import struct
 import sys
 import threading
@@ -90,9 +91,7 @@ def what_would_cover_only_one_shard_is_refused(env: Environment) -> None:
                 expect_error(replies[2], b"EXECABORT")
                 expect_error(connection.ask("EVAL", "return redis.call(unpack(ARGV))", 0, *request),
                              b"script cannot")
-            for words, remedy in [("FT.DROPINDEX index DD", b"without DD"),
-                                  ("FT.DROP index", b"without DD"),
-                                  ("FT.CREATE new SKIPINITIALSCAN SCHEMA a TAG", b"omit"),
+            for words, remedy in [("FT.CREATE new SKIPINITIALSCAN SCHEMA a TAG", b"omit"),
                                   ("FT.SYNUPDATE index 1 SKIPINITIALSCAN a b", b"omit"),
                                   ("FT.PROFILE index SEARCH QUERY *", b"FT.EXPLAIN")]:
                 expect_error(connection.ask(*words.split()), b"with shards", remedy)
@@ -131,6 +130,74 @@ def a_user_needs_permission_for_the_keys_of_the_index(env: Environment) -> None:
         expect_equal(connection.ask("FT.SEARCH", "index", "word", "WITHSCORES")[0], 30)
         shards.ask(0, "ACL", "SETUSER", "app", "-ft.search")
         expect_error(connection.ask(*COUNT), b"NOPERM")
+
+
+# ---- dropping documents ----
+
+def key_count(shards: Shards) -> int:
+    return sum(shards.ask(number, "DBSIZE") for number in range(len(shards.clusters)))
+
+
+@case(timeout=90)
+def any_server_drops_an_index_with_the_documents_of_all_shards(env: Environment) -> None:
+    shards = Shards(env, 2, 3, witness=True).start()
+    shards.ask_owner("HSET", "other", "text", "word")
+    shards.ask_owner("SET", "doc:string", "word")
+    drops = ["FT.DROPINDEX index DD", "FT.DROP index", "FT._DROPIFX index", "FT.DROPINDEX alias dd"]
+    for address, drop in zip(data_members(shards), drops, strict=True):
+        add_documents(shards, 30)
+        with resp.Connection(address) as connection:
+            replies = connection.pipeline([CREATE, ("FT.ALIASADD", "alias", "index"), drop.split(),
+                                           ("FT._LIST",), ("FT.DROPINDEX", "index", "DD"),
+                                           ("FT._DROPINDEXIFX", "index", "DD")])
+        expect_equal(replies, [b"OK"] * 3 + [[], b"Unknown Index name", b"OK"], drop)
+        expect_equal(key_count(shards), 2, "the keys that are not documents")
+    shards.ask(0, *CREATE)
+    add_documents(shards, 30)
+    expect_error(shards.ask(1, "FT.DROPINDEX", "index", "DD", "more"), b"Unknown argument")
+    expect_equal(key_count(shards), 32, "the keys after an invalid command")
+    shards.succeed("FT.DROPINDEX", "index", "DD")
+    expect_equal(key_count(shards), 2, "the keys after the shell's command")
+
+
+@case()
+def dropping_documents_needs_write_permission_and_logs_the_user(env: Environment) -> None:
+    shards = with_index(Shards(env, 2))
+    shards.ask(0, "ACL", "SETUSER", "app", "on", ">secret", "%R~doc:*", "+ft.dropindex")
+    with shards.connect(0) as connection:
+        connection.ask("AUTH", "app", "secret")
+        refusal = connection.ask("FT.DROPINDEX", "index", "DD")
+        expect_equal(refusal.code, "NOPERM")
+        expect_equal(shards.ask(1, *COUNT), [30])
+        shards.ask(0, "ACL", "SETUSER", "app", "~doc:*")
+        expect_equal(connection.ask("FT.DROPINDEX", "index", "DD"), b"OK")
+    expect_equal(key_count(shards), 0)
+    logged = env.run("inspect", shards.servers[1].data, "--by-user", "app").stdout
+    expect(b"dropindex" in logged.lower(), "the other shard has not logged the user", logged)
+
+
+@case(timeout=90)
+def no_document_is_dropped_while_a_shard_is_down(env: Environment) -> None:
+    shards = with_index(Shards(env, 2))
+    shards.servers[1].kill()
+    with resp.Connection(shards.servers[0].client_address, timeout=30) as connection:
+        expect_error(connection.ask("FT.DROPINDEX", "index", "DD"), b"CLUSTERDOWN", b"shard 1")
+        shards.servers[1].start()
+        wait_until(lambda: connection.ask(*COUNT) == [30], 20, "all documents are there")
+
+
+@case(timeout=120)
+def a_drop_that_overlaps_a_failover_can_be_repeated(env: Environment) -> None:
+    shards = with_index(Shards(env, 2, 3), 3000)
+    with resp.Connection(shards.clusters[1].followers()[0].client_address, timeout=30) as client:
+        victim = shards.clusters[random.randrange(2)].wait_settled()
+        client.send(resp.encode("FT.DROPINDEX", "index", "DD"))
+        time.sleep(random.random() / 20)
+        victim.kill()
+        reply = client.receive()
+        expect(reply == b"OK" or reply.code in ("UNKNOWN", "CLUSTERDOWN"), "another reply", reply)
+        wait_until(lambda: client.ask("FT._DROPINDEXIFX", "index", "DD") == b"OK", 30, "a retry")
+    expect_equal(key_count(shards), 0)
 
 
 # ---- failures ----
@@ -275,6 +342,29 @@ def searches_during_splits_find_each_document_once(env: Environment) -> None:
                 search(0)
             split.result()
         search(parent + 1)
+
+
+@case(timeout=90)
+def dropping_an_index_during_a_split_leaves_no_document(env: Environment) -> None:
+    shards = Shards(env, 0).start()
+    child = shards.new_servers(0)
+    shards.begin_split(0, child)
+    child.start(wait=False)
+    keys = [f"doc:{number}" for number in range(20)]
+
+    def ask_owner(*words: Any) -> Any:
+        reply = shards.ask(0, *words)
+        is_moved = isinstance(reply, resp.Error) and reply.code == "MOVED"
+        return resp.ask(reply.split()[2].decode(), *words) if is_moved else reply
+
+    with ThreadPoolExecutor(1) as pool:
+        split = pool.submit(shards.finish_split, child)
+        while not split.done():
+            expect_equal([ask_owner("HSET", key, "text", "word") for key in keys], [1] * len(keys))
+            expect_equal(shards.ask(0, *CREATE), b"OK")
+            expect_equal(shards.ask(0, "FT.DROPINDEX", "index", "DD"), b"OK")
+            expect_equal([ask_owner("EXISTS", key) for key in keys], [0] * len(keys))
+        split.result()
 
 
 if __name__ == "__main__":

@@ -44,9 +44,10 @@ const struct slot_problem_row slot_problem_rows[SLOT_PROBLEMS] = {
         {"search-in-transaction", SLOT_FAILS,
          "A transaction or script cannot search or change an index. Send the "
          "command on its own."},
-    [SLOT_SEARCH_OPTION] = {"search-option", SLOT_FAILS,
-                            "FT.PROFILE, SKIPINITIALSCAN, and dropping an index with its documents "
-                            "are refused. Omit the option, or delete the keys separately."},
+    [SLOT_SEARCH_OPTION] =
+        {"search-option", SLOT_FAILS,
+         "FT.PROFILE and SKIPINITIALSCAN are refused. Use FT.EXPLAIN, or omit the "
+         "option."},
     [SLOT_SENTINEL] = {"sentinel", SLOT_FAILS,
                        "Sentinel does not work with shards. Use a Redis Cluster client."},
     [SLOT_PLAIN_CLIENT] = {"plain-client", SLOT_PROBABLY_FAILS,
@@ -161,16 +162,6 @@ static bool skips_initial_scan(const struct used_command *used)
     return false;
 }
 
-static bool asks_to_delete_documents(const struct used_command *used)
-{
-    return used->count > 2 && slice_is_word(used->words[2], "dd");
-}
-
-static bool deletes_documents_by_default(const struct used_command *used)
-{
-    return used->count == 2 || used->words[2].size == 0 || asks_to_delete_documents(used);
-}
-
 static const struct {
     const char *name;
     enum slot_problem problem;
@@ -181,8 +172,6 @@ static const struct {
     {"flushall", SLOT_PER_SHARD, always},
     {"flushdb", SLOT_PER_SHARD, is_in_database_0},
     {"ft.create", SLOT_SEARCH_OPTION, skips_initial_scan},
-    {"ft.drop", SLOT_SEARCH_OPTION, deletes_documents_by_default},
-    {"ft.dropindex", SLOT_SEARCH_OPTION, asks_to_delete_documents},
     {"ft.profile", SLOT_SEARCH_OPTION, always},
     {"ft.synupdate", SLOT_SEARCH_OPTION, skips_initial_scan},
     {"function|delete", SLOT_PER_SHARD, always},

@@ -202,11 +202,62 @@ static void parts_from_both_sides_of_a_split_do_not_cover_the_slots(void **state
     stores_done(stores);
 }
 
+/* Returns the status of a shard's step of FT.DROPINDEX DD. */
+static int delete_documents(struct driver *driver, uint64_t version)
+{
+    struct buf arguments = {0};
+    char line[64];
+    (void)snprintf(line, sizeof line, "i DD %" PRIu64 " app", version);
+    struct command command = command_of(number_of("ft.dropindex"), line, &arguments);
+    command.last = (int64_t)SEARCH_FIRST << SEARCH_STEP_SHIFT;
+    const struct reply reply = apply(driver, command);
+    assert_false(reply_is_error(&reply));
+    buf_done(&arguments);
+    return reply.status;
+}
+
+static size_t count_stored(const struct driver *driver)
+{
+    return items_count(&kv_map(driver->kv)->databases[0].items);
+}
+
+static void each_shard_deletes_only_its_own_documents(void **state)
+{
+    struct driver stores[STORES];
+    (void)state;
+    stores_init(stores);
+    end_split(&stores[PARENT], "release");
+    end_split(&stores[CHILD], "own");
+    const uint64_t version = shard_users_version(kv_map(stores[PARENT].kv)).complete;
+    assert_int_equal(delete_documents(&stores[PARENT], version), 0);
+    assert_int_equal(delete_documents(&stores[CHILD], version), 0);
+    assert_in_range(count_stored(&stores[PARENT]), 1, DOCUMENTS - 1);
+    assert_int_equal(count_stored(&stores[PARENT]) + count_stored(&stores[CHILD]), DOCUMENTS);
+    stores_done(stores);
+}
+
+static void a_delayed_deletion_spares_the_documents_of_a_new_index(void **state)
+{
+    struct driver stores[STORES];
+    struct driver *shard = &stores[PARENT];
+    (void)state;
+    stores_init(stores);
+    end_split(shard, "release");
+    const uint64_t version = shard_users_version(kv_map(shard->kv)).complete;
+    assert_int_equal(run(shard, number_of("ft.dropindex"), "i").kind, VALUE_OK);
+    assert_int_equal(run(shard, number_of("ft.create"), "i SCHEMA tag TAG").kind, VALUE_OK);
+    assert_int_equal(delete_documents(shard, version), KV_ERR_CONDITION);
+    assert_int_equal(count_stored(shard), DOCUMENTS);
+    stores_done(stores);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(results_and_scores_leave_out_moved_documents),
         cmocka_unit_test(parts_from_both_sides_of_a_split_do_not_cover_the_slots),
+        cmocka_unit_test(each_shard_deletes_only_its_own_documents),
+        cmocka_unit_test(a_delayed_deletion_spares_the_documents_of_a_new_index),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

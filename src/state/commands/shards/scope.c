@@ -9,7 +9,7 @@
 static bool changes_shared(const struct command *command)
 {
     if (command->operation == OPERATION_CALL && row_changes_catalog(call_row(command->number))) {
-        return true;
+        return !command_is_deletion_step(command);
     }
     if (command->operation != OPERATION_CALL || command->number == SHARD_NUMBER ||
         (call_row(command->number)->flags & (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS)) == 0) {

@@ -1,7 +1,48 @@
 #include "state/commands/shards/search_parts.h"
 
 #include "base/amounts.h"
+#include "base/number.h"
 #include "command/reply_value.h"
+
+/* ---- dropping an index with its documents ---- */
+
+enum { DROP_IF_EXISTS = 4605, DROPINDEX_IF_EXISTS = 4606, DROP = 4613, DROPINDEX = 4614 };
+
+static bool is_drop(const struct command *command)
+{
+    const int64_t number = command->number;
+    return command->operation == OPERATION_CALL &&
+           (number == DROP || number == DROP_IF_EXISTS || number == DROPINDEX ||
+            number == DROPINDEX_IF_EXISTS);
+}
+
+bool command_drops_documents(const struct command *command)
+{
+    struct reader arguments = reader_of(command->arguments);
+    (void)reader_sized(&arguments);
+    const struct slice option = reader_sized(&arguments);
+    const bool deletes_by_default = command->number == DROP || command->number == DROP_IF_EXISTS;
+    return is_drop(command) && command->database == 0 && arguments.left == 0 &&
+           (option.size == 0 ? deletes_by_default : slice_is_word(option, "dd"));
+}
+
+bool command_is_deletion_step(const struct command *command)
+{
+    return is_drop(command) && search_step_of((uint64_t)command->last) == SEARCH_FIRST;
+}
+
+struct deletion deletion_of(struct slice arguments)
+{
+    struct reader words = reader_of(arguments);
+    struct deletion deletion;
+    (void)reader_sized(&words);
+    (void)reader_sized(&words);
+    const bool has_version = number_parse_digits(reader_sized(&words), &deletion.version);
+    deletion.user = reader_sized(&words);
+    return has_version && reader_finished(&words) ? deletion : (struct deletion){0};
+}
+
+/* ---- parts ---- */
 
 void search_part_set_header(const struct search_part *part, struct buf *encoded)
 {

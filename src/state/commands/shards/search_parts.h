@@ -59,6 +59,24 @@ static inline uint64_t search_step_of(uint64_t last)
     return last >> SEARCH_STEP_SHIFT;
 }
 
+/* ---- dropping an index with its documents: src/shards/drops.c ---- */
+
+/* Whether it is a client's FT.DROPINDEX with DD, or its FT.DROP without KEEPDOCS. */
+bool command_drops_documents(const struct command *command);
+
+/* Whether it is the SEARCH_FIRST of such a command, which deletes one shard's documents and keeps
+ * the index. Its reply is a part without a body. */
+bool command_is_deletion_step(const struct command *command);
+
+/* The arguments of that step are: index DD version user. */
+struct deletion {
+    uint64_t version;  /* of the users and indexes; any other one gives KV_ERR_CONDITION */
+    struct slice user; /* whom the log records; empty: the default user */
+};
+
+/* The version is 0 if the arguments are malformed. */
+struct deletion deletion_of(struct slice arguments);
+
 /* ---- parts ---- */
 
 enum {

@@ -9,6 +9,7 @@
 #include "state/access/selector.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
+#include "state/commands/shards/search_parts.h"
 #include "state/commands/shards/shared_items.h"
 #include "state/search/commands/newer_options.h"
 #include "state/search/commands/synonym_dump.h"
@@ -17,6 +18,7 @@
 #include "state/search/definitions/drop.h"
 #include "state/search/definitions/shared_catalog.h"
 #include "state/search/definitions/synonym_list.h"
+#include "state/search/shards/deletion.h"
 
 enum {
     NAMES_MAX = LIMIT(1024, 8), /* indexes, and as many aliases */
@@ -203,9 +205,8 @@ static void drop_index(struct change *change, struct reader arguments, struct re
         /* Redis OM for Node drops an index before it creates one, and compares the whole text. */
         search_error_set(&change->error, "Unknown Index name");
     } else if (!is_missing && deletes && store->map.shard.is_set) {
-        search_error_set(&change->error, "ERR with shards, dropping an index cannot delete its "
-                                         "documents: use FT.DROPINDEX without DD, and delete the "
-                                         "keys with SCAN and UNLINK at each shard");
+        search_error_set(&change->error, "ERR with shards, a batch cannot drop an index with its "
+                                         "documents: send the command on its own");
     } else if (!is_missing &&
                open_index(change, change->name, deletes ? KEY_READ_WRITE : KEY_READ) &&
                (!deletes || drop_documents(store, change->schema, reply))) {
@@ -216,6 +217,10 @@ static void drop_index(struct change *change, struct reader arguments, struct re
 static void execute_drop(struct store *store, struct reader *arguments, struct reply *reply)
 {
     struct change change;
+    if (store->map.shard.is_set && search_step_of(store->random) == SEARCH_FIRST) {
+        search_execute_deletion(store, *arguments, reply);
+        return;
+    }
     if (begin(&change, store, arguments)) {
         drop_index(&change, *arguments, reply);
     }

@@ -43,6 +43,12 @@ static const struct item *next_item(const struct items *items, struct slice pref
     return item != NULL && slice_has_prefix(item->key, prefix) ? item : NULL;
 }
 
+/* A key that a split has moved is left to the sweep, which causes no events. */
+static bool is_foreign(const struct map *map, const struct item *item)
+{
+    return map->shard.has_foreign_keys && !shard_state_owns_key(&map->shard, item->key);
+}
+
 static void mark_documents(struct drop *drop, struct slice prefix)
 {
     const struct items *items = &drop->store->map.databases[0].items;
@@ -55,12 +61,13 @@ static void mark_documents(struct drop *drop, struct slice prefix)
     for (const struct item *item;
          drop->reply->status == 0 && (item = next_item(items, prefix, &place, &room)) != NULL;
          drop->visited++) {
-        const bool has_type = (item->type & ITEM_TYPE) == drop->schema->key_type;
+        const bool is_candidate = (item->type & ITEM_TYPE) == drop->schema->key_type &&
+                                  !is_foreign(&drop->store->map, item);
         if (drop->visited % 8 == 0) {
             buf_put_u8(&drop->marks, 0);
         }
-        if (spend_work(drop->store, has_type ? WORK_DOCUMENT : 2 * WORK_KEY, drop->reply) &&
-            has_type &&
+        if (spend_work(drop->store, is_candidate ? WORK_DOCUMENT : 2 * WORK_KEY, drop->reply) &&
+            is_candidate &&
             extract_document(&extraction, &source, drop->schema, item->key) == EXTRACT_DOCUMENT) {
             drop->marks.data[drop->visited / 8] |= (uint8_t)(1U << drop->visited % 8);
         }

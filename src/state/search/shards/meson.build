@@ -1,4 +1,5 @@
 search_sources += files(
+    'deletion.c',
     'foreign_documents.c',
     'merge.c',
     'merged_info.c',
