@@ -160,6 +160,7 @@ static void set_step(struct query *query, enum search_step step, struct slice st
     struct command command;
     struct buf arguments = {0};
     command_decode_checked(buf_slice(&query->original), &command);
+    command.database = 0; /* Indexes cover only this database, and most shards have no other. */
     command.last = (command.last & SEARCH_PROTOCOL_MASK) | (int64_t)step << SEARCH_STEP_SHIFT;
     if (statistics.size > 0) {
         buf_append_slice(&arguments, command.arguments);

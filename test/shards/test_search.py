@@ -70,6 +70,12 @@ def every_server_sees_each_acknowledged_write_and_definition(env: Environment) -
 
 
 @case()
+def a_client_that_has_selected_another_database_searches_all_shards(env: Environment) -> None:
+    with with_index(Shards(env, 2)).connect(0) as connection:
+        expect_equal(connection.pipeline([("SELECT", 1), COUNT]), [b"OK", [30]])
+
+
+@case()
 def a_flush_keeps_the_indexes(env: Environment) -> None:
     shards = with_index(Shards(env, 2))
     left = shards.ask(1, "DBSIZE")
