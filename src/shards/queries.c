@@ -6,9 +6,9 @@
  *       └─────┘ with the statistics of all shards, or again from the beginning
  *
  * A shard that cannot reply is asked again. If the parts do not cover each slot once, or are from
- * different definitions, all shards are asked again. Both stop a few seconds after the first
- * setback. A shard that is executing its part needs no deadline here: its own limits apply, and its
- * link closes if it falls silent.
+ * different definitions, all shards are asked again. Either event is a setback, and the retries end
+ * a few seconds after the first one. A shard that is executing its part needs no deadline here: its
+ * own limits apply, and its link closes if it falls silent.
  *
  * The parts of a deletion (drops.c) have no hits, so that query ends without a merge.
  *
@@ -33,16 +33,16 @@ enum {
     RETRY_DOUBLINGS_MAX = 6,
     MERGES_MAX = 8,
     HELD_SIZE_MAX = 4 * LOCAL_REPLY_SIZE_MAX,
-    HELD_SIZE_FREE =
-        LIMIT(256 * 1024, 16 * 1024), /* Small searches must also work on a full server. */
+    /* This much is always available, so that small searches work on a full server. */
+    HELD_SIZE_FREE = LIMIT(256 * 1024, 16 * 1024),
 };
 
-/* What a query has of one shard. */
+/* One shard's reply to the current step of a query. */
 struct shard_reply {
     enum { REPLY_UNASKED, REPLY_AWAITED, REPLY_COMPLETE } state;
     uint64_t tag;
     uint64_t link; /* 0: the shard is this one */
-    size_t size;   /* that it will have; 0: not known yet */
+    size_t size;   /* of the whole reply; 0 before its first chunk */
     struct buf bytes;
 };
 
@@ -320,7 +320,8 @@ static bool may_serve(const struct link *link)
     return link != NULL && link->has_status && link->status.leader != 0 && link->status.is_serving;
 }
 
-/* This server's own link comes first, since those of all servers spread over the members. */
+/* Prefers the link that this server has dialed, because different servers dial different members.
+ */
 static struct link *choose_link(const struct shard_server *server, size_t shard)
 {
     if (may_serve(server->dialers[shard].link)) {

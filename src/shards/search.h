@@ -19,7 +19,7 @@ struct shard_searches {
     struct caller merge_caller;
     uint64_t tag_count;    /* used so far */
     size_t merge_count;    /* in progress */
-    size_t collected_size; /* bytes of the parts that the queries have, or expect */
+    size_t collected_size; /* bytes reserved for the parts that the queries receive */
 
     struct list parts;
     struct caller part_caller;

@@ -26,7 +26,7 @@ static enum redis_taken before(struct handler_call *call)
     return pipeline_batch_is_empty(&call->redis->batch) ? REDIS_NOT_HANDLED : REDIS_NEXT_BATCH;
 }
 
-/* As with a change of the users, the next requests wait for the reply. */
+/* A change of an index ends its batch, so that later requests see it on this server. */
 static void taken(const struct handler_call *call)
 {
     struct redis_connection *redis = call->redis;

@@ -116,7 +116,8 @@ bool search_parse(struct search *search, struct query *query, struct slice text,
                   struct query_options *options);
 
 /* Finds all hits, in an order that differs between servers. The query must outlive their use.
- * Returns false without an error if a shard's part has got statistics instead. */
+ * A shard that needs the statistics of all shards puts its own into its part instead, and returns
+ * false without an error. */
 bool search_match(struct search *search, const struct query *query, bool needs_scores);
 
 /* Ties are broken by key, and missing values come last. */

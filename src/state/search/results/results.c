@@ -365,7 +365,7 @@ static void put_hit(struct results *results, size_t hit)
 }
 
 /* A shard sends all hits of a KNN, because any of them may be among the k nearest of all shards. If
- * the order is by that distance, the later ones need no content. */
+ * they are sorted by ascending distance, hits after the requested page need no content. */
 static void put_part(struct results *results)
 {
     struct search *search = results->search;

@@ -1,5 +1,5 @@
-/* After a split, a shard stores keys of another one until it has deleted them. Its indexes have
- * those documents like any others, so each search must leave them out. */
+/* After a split, a shard still stores the other shard's keys until the sweep deletes them. They
+ * remain in its indexes, so each search must filter them out. */
 #ifndef STATE_SEARCH_SHARDS_FOREIGN_DOCUMENTS_H
 #define STATE_SEARCH_SHARDS_FOREIGN_DOCUMENTS_H
 

@@ -2,8 +2,8 @@
  * The statistics on which scores depend. A hash stands for each term, so that a pattern with many
  * terms fits into a command. The functions are declared in part.h.
  *
- * Documents may change between the two steps. A new term then has only this shard's count, and
- * no term has more documents than the index.
+ * Documents may change between the two steps. So a term without statistics uses this shard's
+ * count, and each count is capped at the number of documents.
  */
 #include "state/search/shards/part.h"
 

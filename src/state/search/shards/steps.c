@@ -6,7 +6,8 @@
 #include "state/search/shards/merge.h"
 #include "state/search/shards/part.h"
 
-/* While a change spreads, the shards would read a query differently. */
+/* Hashes everything that affects how a query is interpreted. The shards' hashes differ while a
+ * change is spreading, and their parts must not be merged then. */
 static uint64_t hash_definition(const struct search *search)
 {
     const struct map *map = &search->store->map;
