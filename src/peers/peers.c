@@ -475,6 +475,7 @@ bool peers_find(const struct peers *peers, uint64_t id, struct peer_view *ret_vi
     ret_view->is_witness = outbound->is_witness;
     ret_view->protocol = outbound->protocol;
     ret_view->snapshot_index = snapshot_send_index(&peers->snapshot_sends[slot]);
+    ret_view->snapshot_percent = snapshot_send_percent(&peers->snapshot_sends[slot]);
     ret_view->has_transfer = peers->snapshot_sends[slot].state != SNAPSHOT_SEND_IDLE;
     ret_view->tls_error = outbound->tls_error[0] == '\0' ? NULL : outbound->tls_error;
     if (inbound != NULL) {

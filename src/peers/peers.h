@@ -201,6 +201,7 @@ void snapshot_send_start(struct snapshot_send *transfer, const struct raft_messa
 /* Returns the last entry of the snapshot that the member is being sent, or will be sent when it is
  * reachable again; 0: none. */
 uint64_t snapshot_send_index(const struct snapshot_send *transfer);
+unsigned snapshot_send_percent(const struct snapshot_send *transfer);
 
 /* The transfer's connection is up, has received a frame, has sent everything, or is down. */
 void snapshot_send_up(struct outbound *outbound);

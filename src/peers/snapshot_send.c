@@ -172,6 +172,12 @@ uint64_t snapshot_send_index(const struct snapshot_send *transfer)
     return transfer->file.backend == NULL ? 0 : transfer->file.offer.index;
 }
 
+unsigned snapshot_send_percent(const struct snapshot_send *transfer)
+{
+    const uint64_t size = larger(transfer->file.offer.size, 1);
+    return (unsigned)(100 * least(transfer->offset_max, size) / size);
+}
+
 void snapshot_send_start(struct snapshot_send *transfer, const struct raft_message *message,
                          bool is_reachable)
 {

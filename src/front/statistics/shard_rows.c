@@ -60,6 +60,19 @@ static void put_metric(const struct shard_overview *overview, unsigned shard, un
     statistics_render(renderer, &rows[metric], 1);
 }
 
+/* `kvapp client shard split` shows these. */
+static void put_transfers(const struct front *front, struct renderer *renderer)
+{
+    const struct members servers = view_new_servers(front->node);
+    for (const struct member_view *at = servers.at; at < servers.at + servers.count; at++) {
+        char field[64];
+        (void)snprintf(field, sizeof field, "split_snapshot_percent_%" PRIu64, at->id);
+        const struct statistic row = {field, .value = at->peer.snapshot_percent,
+                                      .no_info = at->peer.snapshot_index <= at->match_index};
+        statistics_render(renderer, &row, 1);
+    }
+}
+
 void shard_statistics_rows(struct front *front, struct renderer *renderer)
 {
     const struct shards *shards = front->shards;
@@ -78,6 +91,7 @@ void shard_statistics_rows(struct front *front, struct renderer *renderer)
     if (count == 0) {
         return;
     }
+    put_transfers(front, renderer);
     struct shard_overview overviews[SHARDS_MAX];
     unsigned slots[SHARDS_MAX];
     shards_count_slots(shards, slots);

@@ -382,6 +382,10 @@ static void persistence_rows(struct front *front, struct renderer *renderer)
 {
     const struct view_stats stats = view_stats(front->node);
     const uint64_t applied_index = view_of(front->node).applied_index;
+    uint64_t disk_free = 0;
+    uint64_t disk_size = 0;
+    const bool knows_disk = renderer->output == OUTPUT_INFO && front->process != NULL &&
+                            io_disk_space(front->config->data_dir, &disk_free, &disk_size);
     const struct statistic rows[] = {
         {"loading", .value = 0},
         {"async_loading", .value = 0},
@@ -392,6 +396,8 @@ static void persistence_rows(struct front *front, struct renderer *renderer)
         {"aof_enabled", .value = 1},
         {"aof_rewrite_in_progress", .value = 0},
         {"aof_last_write_status", .text = stats.is_disk_full ? "err" : "ok"},
+        {"kvapp_disk_free", .value = disk_free, .no_info = !knows_disk},
+        {"kvapp_disk_needed", .value = stats.disk_needed},
         {"log_entries", "kvapp_log_entries_total", COUNTER, "Entries written to the log.",
          .json = "log_entries", .value = stats.log.entries, .no_metric = !stats.has_log},
         {"log_bytes", "kvapp_log_written_bytes_total", COUNTER,

@@ -37,6 +37,25 @@ uint64_t small_disk_snapshot_size(const struct kvapp_node *node)
     return least(state, disk->newest_size + changes);
 }
 
+uint64_t small_disk_needed(const struct kvapp_node *node)
+{
+    return 2 * small_disk_snapshot_size(node) + SPARE_SEGMENTS * node->options.segment_size;
+}
+
+static uint64_t own_files_size(const struct kvapp_node *node, const struct storage_stats *stats)
+{
+    const struct small_disk *disk = &node->small_disk;
+    return stats->segment_count * node->options.segment_size + disk->newest_size + disk->older_size;
+}
+
+uint64_t small_disk_read_capacity(const struct kvapp_node *node)
+{
+    struct storage_stats stats;
+    uint64_t free = 0;
+    storage_stats(node->core.storage, &stats);
+    return small_disk_read(node, &free) ? free + own_files_size(node, &stats) : 0;
+}
+
 static void note_snapshots(struct kvapp_node *node)
 {
     struct small_disk *disk = &node->small_disk;
@@ -84,8 +103,7 @@ static void find_state_max(struct kvapp_node *node, const struct storage_stats *
     struct small_disk *disk = &node->small_disk;
     const uint64_t now_us = io_now_us(node->io);
     const uint64_t segment = node->options.segment_size;
-    const uint64_t capacity =
-        disk->free + stats->segment_count * segment + disk->newest_size + disk->older_size;
+    const uint64_t capacity = disk->free + own_files_size(node, stats);
     if (capacity >= disk->capacity || now_us - disk->capacity_us >= SHRINK_US) {
         disk->capacity = capacity;
         disk->capacity_us = now_us;

@@ -54,6 +54,12 @@ bool small_disk_read(const struct kvapp_node *node, uint64_t *ret_free);
 /* Estimates the size of the next snapshot, erring on the high side. */
 uint64_t small_disk_snapshot_size(const struct kvapp_node *node);
 
+/* Returns the disk space that a copy of this server needs: two snapshots, and spare segments. */
+uint64_t small_disk_needed(const struct kvapp_node *node);
+
+/* Reads the free bytes, and adds those of the log and the snapshots. Returns 0 if unknown. */
+uint64_t small_disk_read_capacity(const struct kvapp_node *node);
+
 /* Whether the disk is full, or this server needs all of it for its own log and snapshots. */
 bool small_disk_lacks_space(const struct kvapp_node *node);
 

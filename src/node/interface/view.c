@@ -184,6 +184,18 @@ struct member_view view_of_member(const struct kvapp_node *node, uint64_t id)
     return view;
 }
 
+struct members view_new_servers(const struct kvapp_node *node)
+{
+    struct members servers = {0};
+    for (size_t i = 0; node->core.hides_new_servers && i < logged_members(node)->count; i++) {
+        const struct raft_member *member = &logged_members(node)->members[i];
+        if (member->child != 0) {
+            servers.at[servers.count++] = view_of_member(node, member->id);
+        }
+    }
+    return servers;
+}
+
 struct members view_members(const struct kvapp_node *node)
 {
     const struct core *core = &node->core;
@@ -274,6 +286,7 @@ struct view_stats view_stats(const struct kvapp_node *node)
         storage_stats(node->core.storage, &log);
         stats.log =
             (struct log_counts){log.writes, log.syncs, log.entries, log.bytes, log.write_durations};
+        stats.disk_needed = small_disk_needed(node);
         stats.snapshot_index = storage_snapshot_newest(node->core.storage);
     }
     return stats;

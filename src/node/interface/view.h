@@ -150,8 +150,9 @@ struct peer_view {
     uint32_t level;       /* the newest feature level that the peer understands, 0: not known */
     bool is_witness;      /* as of its last handshake; not known while `level` is 0 */
     uint32_t protocol;    /* version of the peer protocol on the connection to the peer */
-    uint64_t snapshot_index; /* the last entry of the snapshot that this server is sending to the
-                                peer, 0: none */
+    uint64_t snapshot_index;   /* the last entry of the snapshot that this server is sending to the
+                                  peer, 0: none */
+    unsigned snapshot_percent; /* how much of that snapshot has been sent */
     bool has_transfer;     /* A snapshot transfer has not ended yet, even if it has no file now. */
     const char *tls_error; /* why TLS with the peer fails; NULL: it does not */
     const struct io_stream *stream;      /* the connection to the peer; NULL: is_reached is false */
@@ -187,6 +188,8 @@ struct members {
 };
 
 struct members view_members(const struct kvapp_node *node);
+/* The new servers of a split, which view_members omits. */
+struct members view_new_servers(const struct kvapp_node *node);
 
 /* Whether these servers are a quorum of the newest membership; if that is joint, of both its sets.
  */
@@ -284,6 +287,7 @@ struct view_stats {
     uint64_t elections;
     uint64_t led_since_ms;        /* leader: when it was elected */
     uint64_t reads_out_of_memory; /* refused because there was no memory for their reply */
+    uint64_t disk_needed;         /* bytes that a new member needs */
     bool is_taking_snapshot;
     bool has_snapshot_failed;
     bool is_disk_full;

@@ -1,6 +1,7 @@
-/* A new server's part: it reports its progress to the parent's leader, and makes the cut. */
+/* A new server's part: it reports its progress to the parent's leader, and starts the child. */
 #include "node/split/driver.h"
 
+#include "base/amounts.h"
 #include "node/node.h"
 
 #include <inttypes.h>
@@ -27,7 +28,9 @@ static void report(struct kvapp_node *node)
     const uint64_t capacity = node->config.is_witness ? UINT64_MAX : memory_capacity(&node->memory);
     const enum split_notice_kind kind =
         raft_is_repairing(node->core.raft) ? SPLIT_REPAIRING : SPLIT_PROGRESS;
-    split_send(node, split->prober, (struct split_notice){kind, index, capacity});
+    split->disk_capacity = larger(split->disk_capacity, small_disk_read_capacity(node));
+    split_send(node, split->prober,
+               (struct split_notice){kind, index, capacity, split->disk_capacity});
     split->prober = index >= split->probed_index ? 0 : split->prober;
 }
 

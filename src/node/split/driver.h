@@ -13,6 +13,7 @@ struct new_server_report {
     bool is_heard;
     uint64_t index;
     uint64_t capacity;
+    uint64_t disk_capacity; /* 0: unknown */
 };
 
 /* What a leader has done for one split. It starts again in each term. */

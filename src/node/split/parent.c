@@ -117,7 +117,8 @@ void split_parent_take_progress(struct split_driver *driver, uint64_t from,
             (struct new_server_report){.is_heard = true,
                                        .is_repairing = notice->kind == SPLIT_REPAIRING,
                                        .index = notice->index,
-                                       .capacity = notice->value};
+                                       .capacity = notice->value,
+                                       .disk_capacity = notice->disk_capacity};
     }
 }
 
@@ -125,6 +126,11 @@ static bool is_too_small(const struct kvapp_node *node, const struct new_server_
 {
     return memory_is_too_small(report->capacity, kv_memory(node_kv(node)),
                                memory_reports(&node->memory)->nearest.memory.state_max);
+}
+
+static bool lacks_disk(const struct kvapp_node *node, const struct new_server_report *report)
+{
+    return report->disk_capacity != 0 && report->disk_capacity < small_disk_needed(node);
 }
 
 static bool has_wrong_role(const struct kvapp_node *node, const struct shard_member *listed)
@@ -137,7 +143,7 @@ static bool all_have_room(const struct kvapp_node *node, const struct split_driv
     bool have_room = true;
     for (size_t i = 0; have_room && i < driver->row.member_count; i++) {
         const struct new_server_report *report = &driver->attempt.reports[i];
-        have_room = report->is_heard && !is_too_small(node, report) &&
+        have_room = report->is_heard && !is_too_small(node, report) && !lacks_disk(node, report) &&
                     !has_wrong_role(node, &driver->row.members[i]);
     }
     return have_room;
@@ -203,7 +209,7 @@ static void copy(struct kvapp_node *node, struct split_driver *driver)
         }
         send_entries(node);
     }
-    send_to_all(node, driver, (struct split_notice){SPLIT_PROBE, attempt->probe_index, 0});
+    send_to_all(node, driver, (struct split_notice){SPLIT_PROBE, attempt->probe_index, 0, 0});
 }
 
 /* ---- the outcome ---- */
@@ -214,7 +220,7 @@ static void announce(struct kvapp_node *node, struct split_driver *driver, uint6
     if (now_ms >= driver->notice_ms) {
         driver->notice_ms = now_ms + heartbeat_ms(node);
         send_to_all(node, driver,
-                    (struct split_notice){SPLIT_RELEASE, driver->split.index, time_ms});
+                    (struct split_notice){SPLIT_RELEASE, driver->split.index, time_ms, 0});
     }
 }
 
@@ -324,6 +330,13 @@ static bool explain_server(const struct kvapp_node *node, const struct split_dri
     }
     if (report->is_repairing) {
         buf_print(out, "is repairing its log: if that does not end, restart this shard's leader");
+        return true;
+    }
+    if (lacks_disk(node, report)) {
+        buf_print(out,
+                  "has %" PRIu64 " MB of disk space, but needs %" PRIu64
+                  " MB for this shard's snapshots and log: free or add disk space",
+                  report->disk_capacity >> 20, small_disk_needed(node) >> 20);
         return true;
     }
     buf_print(out,

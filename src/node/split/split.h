@@ -12,6 +12,8 @@ struct split {
     /* A new server: the leader that waits until it has applied `probed_index`; 0: none does. */
     uint64_t prober;
     uint64_t probed_index;
+    /* The highest reading, because a partly received snapshot is neither free nor counted. */
+    uint64_t disk_capacity;
 };
 
 /* Call it in each turn, after entries were applied. */

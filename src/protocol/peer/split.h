@@ -16,6 +16,7 @@ struct split_notice {
     enum split_notice_kind kind;
     uint64_t index;
     uint64_t value;
+    uint64_t disk_capacity; /* in a report: bytes for the log and the snapshots; 0: unknown */
 };
 
 /* These follow the rules of native.h. */

@@ -686,6 +686,9 @@ static void notice_text(const struct message *message, struct buf *out)
         NUMBER(&message->split, kind);
         NUMBER(&message->split, index);
         NUMBER(&message->split, value);
+        if (message->split.disk_capacity != 0) {
+            NUMBER(&message->split, disk_capacity);
+        }
     } else {
         BYTES(&message->revoked, hashes);
     }

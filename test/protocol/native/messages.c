@@ -735,6 +735,7 @@ static void any_split_notice(struct prng *prng, struct split_notice *notice)
     notice->kind = (uint32_t)(any_u64(prng) % SPLIT_NOTICE_KINDS);
     notice->index = any_u64(prng);
     notice->value = any_u64(prng);
+    notice->disk_capacity = any_u64(prng);
 }
 
 static void any_newest(struct prng *prng, struct buf *arena, struct message *message)

@@ -601,7 +601,7 @@ static void record_snapshot(struct buf *out)
     message = (struct message){.kind = MESSAGE_INTRODUCTION};
     message.introduction = (struct introduction){1000, slice_of_string("db2:8080,db4:8080")};
     record(out, "introduction", "entry 1000 has two members", &message);
-    message = (struct message){.kind = MESSAGE_SPLIT_NOTICE, .split = {SPLIT_RELEASE, 1000, 77}};
+    message = (struct message){.kind = MESSAGE_SPLIT_NOTICE, .split = {SPLIT_RELEASE, 1000, 77, 0}};
     record(out, "split_notice", "the child of a split begins after entry 1000", &message);
     message = (struct message){.kind = MESSAGE_DISPUTE_NOTICE, .dispute = {1000, DISPUTE_AGREES}};
     record(out, "dispute_notice", "a follower has the leader's digest at entry 1000", &message);
