@@ -17,12 +17,13 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 import native
 import resp
-from cluster import CLIENT_OFFSET, Environment, environment_of
+from cluster import CLIENT_OFFSET, ELECTIONS, SMALL_SEGMENTS, Environment, environment_of
 from control_group import RESERVED_MIB
 from machines import Machines, sections_of
 from sharded_cluster import SLOTS, Shards
+from split_load import fill
 from tap import case, expect, expect_equal, run, wait_until
-from workstation import WAIT_S
+from workstation import WAIT_S, start_and_wait
 
 
 class Move:
@@ -124,6 +125,58 @@ def roles_and_priorities_move_also_from_a_dead_machine(env: Environment) -> None
     machines.expect_all("first")
 
 
+def split_first_cluster(env: Environment, host: int) -> Machines:
+    """Machine 1 becomes shard 0, and keeps its file. Shard 1 gets file 2, on the given host."""
+    machines = Machines(env, 2)
+    machines.run("init", machines.host(1), "--io", env.io, *env.threads, *ELECTIONS,
+                 *SMALL_SEGMENTS)
+    start_and_wait(machines.machine(1), environment=machines.variables)
+    machines.write_all("first")
+    machines.run("client", "shard", "split", "0", machines.host(host), "--yes", "--force",
+                 "--no-wait")
+    machines.boot(machines.machine(2))
+    machines.run("client", "shard", "split")
+    for server in machines.servers.values():
+        server.expected_end = True
+    return machines
+
+
+@case(timeout=120)
+def both_sides_of_a_split_move_and_are_split_again(env: Environment) -> None:
+    machines = split_first_cluster(env, 2)
+    said = move_member(machines, 1, 2, 3)
+    expect("(node 102)" in said and "Stop and disable" in said and "revoke server 2" in said, said)
+    machines.servers[2].kill()
+    said = move_member(machines, 0, 1, 3)
+    expect("Stop and disable" in said and "revoke server 1" in said and "shard-0" not in said, said)
+    machines.servers[1].kill()
+    machines.servers[3].terminate()
+    machines.boot(machines.servers[3])
+    machines.expect_all("first")
+    machines.run("client", "shard", "split", "1", machines.host(4), "--yes", "--no-wait")
+    machines.boot(machines.machine(4))
+    machines.run("client", "shard", "split")
+    machines.expect_all("first")
+    machines.run("client", "health")
+
+
+@case(timeout=120)
+def a_machine_with_two_services_is_told_which_one_to_stop(env: Environment) -> None:
+    machines = split_first_cluster(env, 1)
+    said = move_member(machines, 1, 1, 3)
+    expect("has no other member" not in said and "server-2.conf" in said, said)
+    machines.servers[2].kill()
+    shutil.rmtree(machines.directory / "data-server-2")
+    with moving(env, words_for(machines, 1, 3, 1), machines.variables) as move:
+        machines.boot(machines.servers[2])
+        expect("second service" in move.end(), move.said())
+    shutil.rmtree(machines.directory / "data-server-3")
+    machines.servers[3].kill()
+    said = move_member(machines, 0, 1, 3)
+    expect("service that uses server-1.conf" in said and "section" not in said, said)
+    machines.expect_all("first")
+
+
 @case(timeout=120)
 def an_interrupted_move_continues_and_a_finished_one_changes_nothing(env: Environment) -> None:
     machines = Machines(env, 2)
@@ -216,6 +269,34 @@ def without_the_directory_the_section_is_printed(env: Environment) -> None:
         return (row["keys"], [member["address"] for member in row["members"]]) == (1, [address])
 
     wait_until(has_moved, 10, "the list has only the new member")
+
+
+@case(timeout=120)
+def members_of_both_sides_of_a_split_move_by_snapshot(env: Environment) -> None:
+    shards = Shards(env, 0, 3, witness=True).start()
+    keys = [f"key{index}" for index in range(50)]
+    fill(shards, keys)
+    shards.split(0)
+    for number, place, new_id in (1, 2, 104), (1, 0, 105), (0, 0, 4):
+        old = shards.clusters[number].servers[place]
+        address = f"127.0.0.{2 + place}:{env.ports.take()}"
+        old.expected_end = True
+        shards.succeed("--shard", str(number), "snapshot", "compact")
+        words = ["--cluster", shards.text, "shard", "move", str(number), old.address, address]
+        with moving(env, words, {}) as move:
+            lines = re.findall(r"(?m)^    (.*)$", move.said())
+            expect(f"node-id = {new_id}" in lines and ("witness = yes" in lines) == old.is_witness,
+                   "another section", lines)
+            path = Path(env.folder, f"{new_id}.conf")
+            path.write_text("\n".join(lines) + "\n", encoding="utf-8")
+            new = env.lone_server(["--config", str(path)])
+            new.start("--data-dir", f"{new.data}-{new_id}")
+            expect_equal("has no section" in move.end(), number == 0, move.said())
+    for cluster in shards.clusters:
+        cluster.servers[1].kill()  # The new data members must lead now.
+    rest = shards.clusters[0].servers[2].address + "," + address
+    done = env.run("client", "--cluster", rest, "list", timeout=WAIT_S)
+    expect_equal(sorted(done.stdout.decode().split()), sorted(keys), done.stderr)
 
 
 @case(timeout=90)

@@ -16,6 +16,7 @@ from console import admitted_console
 from control_group import RESERVED_MIB
 from machines import Machines, sections_of
 from sharded_cluster import Shards
+from small_disk import small_disk
 from split_load import expect_stored, fill
 from tap import case, expect, expect_equal, run, wait_until
 from terminal import PROMPT, Terminal
@@ -193,6 +194,45 @@ def a_server_that_is_too_small_gets_no_data_and_limits_nobody(env: Environment) 
     expect_stored(shards, KEYS[:20], value)
 
 
+@case(timeout=90)
+def a_witness_without_disk_space_gets_no_data_until_it_has_some(env: Environment) -> None:
+    shards = Shards(env, 0, arguments=SMALL_SEGMENTS).start()
+    value = os.urandom(50 * 1000)
+    fill(shards, KEYS, value)
+    child = shards.new_servers(0, witness=True)
+    plan = shards.succeed("--json", *shards.split_words(0, child), "--dry-run", "--force")
+    needed = json.loads(plan)["servers"][2]["disk_bytes"]
+    expect(2 * len(KEYS) * len(value) < needed < 50 << 20, "another estimate", needed)
+    witness = child.servers[2]
+    with small_disk(witness.data):
+        ballast = Path(witness.data, "ballast")
+        ballast.write_bytes(bytes((64 << 20) - needed + (2 << 20)))
+        shards.begin_split(0, child)
+        child.start(wait=False)
+        wait_until(lambda: re.search(r"node 103 .* MB of disk space, but needs .*: free or add",
+                                     split_of(shards, 0)["problem"] or ""), WAIT_S, "the cause")
+        expect_equal([one["index"] for one in split_of(shards, 0)["servers"]], [0, 0, 0])
+        os.truncate(ballast, ballast.stat().st_size - (4 << 20))
+        shards.finish_split(child)
+        expect_stored(shards, KEYS[:20], value)
+        witness.kill()
+
+
+@case(timeout=90)
+def the_progress_of_a_snapshot_is_shown(env: Environment) -> None:
+    shards = Shards(env, 0, arguments=["--snapshot-rate", "1M"]).start()
+    fill(shards, KEYS[:40], os.urandom(100 * 1000))
+    shards.succeed("snapshot", "compact")
+    child = shards.new_servers(0)
+    shards.begin_split(0, child)
+    child.start(wait=False)
+    wait_until(lambda: re.search(r"node 101 has [1-9]\d?% of a snapshot",
+                                 shards.succeed("shard", "list")), WAIT_S, "a percentage")
+    wait_until(lambda: (split_of(shards, 0)["servers"][0]["snapshot_percent"] or 0) >= 50, WAIT_S,
+               "the percentage rises")
+    shards.finish_split(child)
+
+
 # ---- after a split ----
 
 @case(timeout=60)
@@ -347,6 +387,22 @@ def a_machine_without_room_is_refused(env: Environment) -> None:
     expect_equal(done.returncode, 0, done.stderr)
     expect_in("would have room for", machines.run(*words, status=1))
     machines.run(*words, "--force")
+
+
+@case(timeout=90)
+def a_machine_without_disk_space_is_refused(env: Environment) -> None:
+    machines = Machines(env, 2)
+    host = machines.host(1)
+    machines.create(host)
+    with small_disk(str(machines.directory / "data-server-1")):
+        machines.bring_up(1)
+        words = ["client", "shard", "split", "0", "--dry-run", host]
+        expect(re.search(r"MEMORY +DISK\n.* MiB +12(\.0)? MiB", machines.run(*words)), "no column")
+        more = [host, host, "--witness", host, "--witness", host]
+        said = machines.run(*words, *more, status=1)
+        expect(re.search(r"of free disk space, but needs 60.* add disk space", said), said)
+        machines.run(*words, *more, "--force")
+        machines.servers[1].kill()
 
 
 if __name__ == "__main__":

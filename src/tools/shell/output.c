@@ -462,6 +462,16 @@ enum exit_status output_refusal(struct output *output, const char *name, const c
     return EXIT_NOT;
 }
 
+enum exit_status output_refuse(struct output *output, const char *format, ...)
+{
+    char message[1400];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(message, sizeof message, format, arguments);
+    va_end(arguments);
+    return output_refusal(output, "refused", message);
+}
+
 /* ---- lists ---- */
 
 void output_list_begin(struct output_list *list, struct output *output, bool values)

@@ -72,6 +72,10 @@ enum exit_status output_error(struct output *output, int status, const char *det
 /* Prints an error that has no status; `name` is its name in JSON. Returns EXIT_NOT. */
 enum exit_status output_refusal(struct output *output, const char *name, const char *message);
 
+/* The same, with the name "refused". */
+__attribute__((format(printf, 2, 3))) enum exit_status output_refuse(struct output *output,
+                                                                     const char *format, ...);
+
 /* Prints a usage error. Returns EXIT_USAGE. */
 __attribute__((format(printf, 2, 3))) enum exit_status output_usage(struct output *output,
                                                                     const char *format, ...);

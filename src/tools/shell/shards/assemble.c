@@ -17,17 +17,6 @@ struct assembling {
     struct shard_assembly plan;
 };
 
-__attribute__((format(printf, 2, 3))) static enum exit_status refuse(struct cli *cli,
-                                                                     const char *format, ...)
-{
-    char text[1400];
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
-    return output_refusal(&cli->output, "refused", text);
-}
-
 static enum exit_status fail_at(struct cli *cli, size_t shard, int status)
 {
     char text[1200];
@@ -95,8 +84,9 @@ static enum exit_status describe_all(struct assembling *assembling)
         return EXIT_DONE;
     }
     if (status == KV_ERR_REFUSED || (status == 0 && count == 0)) {
-        return refuse(cli, "list the members of every shard, as in --cluster A,B,C/D,E,F. `kvapp "
-                           "init --shards N` writes such a list");
+        return output_refuse(&cli->output,
+                             "list the members of every shard, as in --cluster A,B,C/D,E,F. `kvapp "
+                             "init --shards N` writes such a list");
     }
     if (status != 0) {
         return cli_show_error(cli, status);
@@ -177,11 +167,12 @@ static enum exit_status check_child(const struct assembling *assembling, size_t 
     for (const struct kvapp_member *member = members; member < members + count; member++) {
         const bool is_new_server = member->reachable && member->cluster_id == row->cluster_id;
         if (is_new_server && member->term >> RAFT_GENERATION_SHIFT > generation) {
-            return refuse(assembling->cli,
-                          "a split of shard %zu has created shard %u at %s: add its servers to "
-                          "--cluster. To discard that shard with its newer writes, stop its "
-                          "servers, and use --force",
-                          shard, report->child, member->address);
+            return output_refuse(
+                &assembling->cli->output,
+                "a split of shard %zu has created shard %u at %s: add its servers to "
+                "--cluster. To discard that shard with its newer writes, stop its "
+                "servers, and use --force",
+                shard, report->child, member->address);
         }
         if (!member->reachable || (is_new_server && member->leader != 0)) {
             doubtful = member->address;
@@ -189,11 +180,12 @@ static enum exit_status check_child(const struct assembling *assembling, size_t 
     }
     return doubtful == NULL
                ? EXIT_DONE
-               : refuse(assembling->cli,
-                        "shard %zu was being split, and shard %u may have taken its slots, because "
-                        "the new server at %s does not reply, or still follows the old servers: "
-                        "start it and stop those, or use --force to discard that shard",
-                        shard, report->child, doubtful);
+               : output_refuse(
+                     &assembling->cli->output,
+                     "shard %zu was being split, and shard %u may have taken its slots, because "
+                     "the new server at %s does not reply, or still follows the old servers: "
+                     "start it and stop those, or use --force to discard that shard",
+                     shard, report->child, doubtful);
 }
 
 static enum exit_status check_losses(const struct assembling *assembling)
@@ -201,16 +193,18 @@ static enum exit_status check_losses(const struct assembling *assembling)
     const struct shard_assembly *plan = &assembling->plan;
     for (size_t i = 0; i < assembling->count; i++) {
         if (plan->steps[i] == ASSEMBLY_EMPTY) {
-            return refuse(assembling->cli,
-                          "the servers of shard %zu have none of its data: restore its backup "
-                          "there, or use --force to continue without its keys",
-                          i);
+            return output_refuse(
+                &assembling->cli->output,
+                "the servers of shard %zu have none of its data: restore its backup "
+                "there, or use --force to continue without its keys",
+                i);
         }
         if (is_running(assembling->cli, &plan->replaced[i], plan->directory.rows[i].cluster_id)) {
-            return refuse(assembling->cli,
-                          "the old servers of shard %zu are still running at %s, and their newer "
-                          "writes would be lost: stop them, or use --force",
-                          i, plan->replaced[i].members[0].address);
+            return output_refuse(
+                &assembling->cli->output,
+                "the old servers of shard %zu are still running at %s, and their newer "
+                "writes would be lost: stop them, or use --force",
+                i, plan->replaced[i].members[0].address);
         }
         const enum exit_status exit_status = check_child(assembling, i);
         if (exit_status != EXIT_DONE) {
@@ -331,7 +325,7 @@ static enum exit_status run(struct assembling *assembling, const uint8_t *owners
     enum exit_status exit_status = describe_all(assembling);
     if (exit_status == EXIT_DONE && !shard_assembly_plan(assembling->candidates, assembling->count,
                                                          owners, &chance, &assembling->plan)) {
-        return refuse(assembling->cli, "%s", assembling->plan.error);
+        return output_refuse(&assembling->cli->output, "%s", assembling->plan.error);
     }
     exit_status = exit_status != EXIT_DONE || is_forced ? exit_status : check_losses(assembling);
     exit_status = exit_status != EXIT_DONE ? exit_status : send_all(assembling);

@@ -28,7 +28,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { POLL_NS = 200 * 1000000L, SENTENCE_SIZE = 1024 };
+enum { POLL_NS = 200 * 1000000L };
 
 struct move {
     unsigned shard;
@@ -43,19 +43,9 @@ struct move {
     bool has_files;
     struct cluster_directory files;
     struct machine_section section; /* of the old member; its `number` is 0 if there is none */
+    bool has_plain_file;            /* `section` stands for a whole file without sections. */
     struct new_member new;
 };
-
-__attribute__((format(printf, 2, 3))) static enum exit_status refuse(struct cli *cli,
-                                                                     const char *format, ...)
-{
-    char sentence[SENTENCE_SIZE];
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(sentence, sizeof sentence, format, arguments);
-    va_end(arguments);
-    return output_refusal(&cli->output, "refused", sentence);
-}
 
 /* ---- finding the members ---- */
 
@@ -66,8 +56,8 @@ static enum exit_status refuse_unknown_host(struct cli *cli, const struct move *
         buf_print(&members, "%s%s", i == 0 ? "" : ", ", move->peers.at[i].address);
     }
     const enum exit_status exit_status =
-        refuse(cli, "shard %u has no member on %s; its members are %.*s", move->shard,
-               move->from.name, SLICE_ARGS(buf_slice(&members)));
+        output_refuse(&cli->output, "shard %u has no member on %s; its members are %.*s",
+                      move->shard, move->from.name, SLICE_ARGS(buf_slice(&members)));
     buf_done(&members);
     return exit_status;
 }
@@ -88,13 +78,15 @@ static enum exit_status find_members(struct cli *cli, struct move *move)
             continue;
         }
         if (move->old != NULL) {
-            return refuse(cli, "shard %u has several members on %s; add the port, as in %s",
-                          move->shard, move->from.name, peer->address);
+            return output_refuse(&cli->output,
+                                 "shard %u has several members on %s; add the port, as in %s",
+                                 move->shard, move->from.name, peer->address);
         }
         move->old = peer;
     }
     if (move->old != NULL && machine_place_has(&move->to, move->old->address)) {
-        return refuse(cli, "the member is on %s already; name another machine", move->to.name);
+        return output_refuse(&cli->output, "the member is on %s already; name another machine",
+                             move->to.name);
     }
     for (const struct kvapp_peer *peer = move->peers.at; peer < move->peers.at + move->peers.count;
          peer++) {
@@ -113,10 +105,11 @@ static enum exit_status find_members(struct cli *cli, struct move *move)
     }
     return neighbor == NULL || move->is_forced
                ? EXIT_DONE
-               : refuse(cli,
-                        "shard %u already has node %" PRIu64 " at %s, so one failure would cost it "
-                        "two members; choose another machine, or add --force",
-                        move->shard, neighbor->id, neighbor->address);
+               : output_refuse(&cli->output,
+                               "shard %u already has node %" PRIu64
+                               " at %s, so one failure would cost it "
+                               "two members; choose another machine, or add --force",
+                               move->shard, neighbor->id, neighbor->address);
 }
 
 /* ---- checks ---- */
@@ -131,47 +124,46 @@ static enum exit_status choose_address(struct cli *cli, struct move *move)
         move->shards->rows[move->shard].client_port_offset, address);
     return is_found && (!move->to.has_port || strcmp(address, move->to.address) == 0)
                ? EXIT_DONE
-               : refuse(
-                     cli,
+               : output_refuse(
+                     &cli->output,
                      "%s would share a port with another member; omit the port to get a free one",
                      move->to.address);
 }
 
-static uint64_t size_of_shard(struct cli *cli, const struct move *move)
+static struct member_needs ask_needs(struct cli *cli, const struct move *move)
 {
-    uint64_t size = 0;
-    for (size_t i = 0; i < move->peers.count && size == 0; i++) {
+    struct member_needs needs = {0};
+    for (size_t i = 0; i < move->peers.count && needs.disk == 0; i++) {
         const struct kvapp_peer *peer = &move->peers.at[i];
-        size = peer->voter && peer->connected && !peer->witness
-                   ? machine_room_size_of(cli, peer->address)
-                   : 0;
+        if (peer->voter && peer->connected && !peer->witness) {
+            needs = member_needs_ask(cli, peer->address);
+        }
     }
-    return size;
+    return needs;
 }
 
 static enum exit_status check_room(struct cli *cli, const struct move *move)
 {
-    char texts[2][SIZE_TEXT];
-    if (move->new.is_witness || host_is_same(move->old->address, move->to.address)) {
+    if (move->is_forced || host_is_same(move->old->address, move->to.address)) {
         return EXIT_DONE;
     }
-    const uint64_t size = size_of_shard(cli, move);
-    const struct machine_room room = machine_room_ask(cli, move->shards, move->to.address);
-    if (room.member_count == 0) {
+    const struct machine_guests guest = {.address = move->to.address,
+                                         .count = 1,
+                                         .witness_count = move->new.is_witness,
+                                         .needs = ask_needs(cli, move)};
+    bool is_known = false;
+    const enum exit_status exit_status = machine_room_check(cli, move->shards, &guest, &is_known);
+    if (!is_known) {
+        char memory[SIZE_TEXT];
+        char disk[SIZE_TEXT];
         (void)fprintf(stderr,
-                      "Note: no data member on %s can report its memory. Shard %u has %s of data\n",
-                      move->to.name, move->shard, overview_describe_size(size, texts[0]));
-        return EXIT_DONE;
+                      "Note: %s has no running data member, so its memory and disk were not "
+                      "checked. Shard %u has %s of data, and a member needs %s of disk space\n",
+                      move->to.name, move->shard,
+                      overview_describe_size(guest.needs.memory, memory),
+                      overview_describe_size(guest.needs.disk, disk));
     }
-    if (larger(size, room.largest) > room.share && !move->is_forced) {
-        return refuse(cli,
-                      "%s would have room for about %s in each of its %zu data members, but one "
-                      "has %s; choose another machine, add memory, or add --force",
-                      move->to.name, overview_describe_size(room.share, texts[0]),
-                      room.member_count + 1,
-                      overview_describe_size(larger(size, room.largest), texts[1]));
-    }
-    return EXIT_DONE;
+    return exit_status;
 }
 
 /* ---- the membership ---- */
@@ -212,8 +204,9 @@ static enum exit_status await_successor(struct cli *cli, const struct move *move
         }
         const struct kvapp_peer *peer = status == 0 ? member_output_find(&peers, id) : NULL;
         if (status == 0 && peer == NULL) {
-            return refuse(cli, "node %" PRIu64 " was removed from shard %u meanwhile", id,
-                          move->shard);
+            return output_refuse(&cli->output,
+                                 "node %" PRIu64 " was removed from shard %u meanwhile", id,
+                                 move->shard);
         }
         if (peer != NULL && (peer->voter || (peer->keep_learner && peer->connected))) {
             new_member_update_admin_file(cli, &peers);
@@ -283,8 +276,8 @@ static void print_plan(const struct cli *cli, const struct move *move)
 /* Whether the old machine still has a server. The directory may not know of this move yet. */
 static bool stays_in_use(const struct move *move)
 {
-    if (move->section.number != 0) {
-        return !move->section.is_last;
+    if (move->section.number != 0 && !move->section.is_last) {
+        return true;
     }
     for (size_t shard = 0; shard < move->shards->count; shard++) {
         const struct shard_row *row = &move->shards->rows[shard];
@@ -297,13 +290,41 @@ static bool stays_in_use(const struct move *move)
     return false;
 }
 
+/* The data directory of a server from before the first split may contain those of other shards. */
+static void print_deletion(FILE *out, const struct move *move)
+{
+    const char *data_dir = move->section.data_dir;
+    const bool may_be_plain = move->section.number == 0 && move->shard == 0 &&
+                              move->shards->origin == move->shards->rows[0].cluster_id;
+    if (move->has_plain_file) {
+        (void)fprintf(out,
+                      "Then delete its data directory on %s, except any subdirectory shard-N.\n",
+                      move->from.name);
+    } else if (data_dir[0] != '\0') {
+        (void)fprintf(out, "Then delete %s on %s.\n", data_dir, move->from.name);
+    } else {
+        (void)fprintf(out, "Then delete shard-%u in the data directory on %s.\n", move->shard,
+                      move->from.name);
+    }
+    if (may_be_plain) {
+        (void)fputs(
+            "A server from before the first split has no section. Disable its service instead, "
+            "and\ndelete its data directory, except any subdirectory shard-N.\n",
+            out);
+    }
+}
+
 static void print_cleanup(const struct cli *cli, const struct move *move, const char *path)
 {
     const struct machine_section *section = &move->section;
     FILE *out = cli->output.out;
     (void)fprintf(out, "\nThe member of shard %u has moved to %s.\n", move->shard,
                   move->new.member.address);
-    if (!stays_in_use(move)) {
+    if (section->is_last) {
+        (void)fprintf(
+            out, "Stop and disable the kvapp service that uses server-%" PRIu64 ".conf on %s.\n",
+            section->number, move->from.name);
+    } else if (!stays_in_use(move)) {
         (void)fprintf(out, "Stop and disable the kvapp service on %s, which has no other member.\n",
                       move->from.name);
     } else if (section->number == 0) {
@@ -321,13 +342,8 @@ static void print_cleanup(const struct cli *cli, const struct move *move, const 
         instructions_print_reload(&instructions);
         (void)fputc('\n', out);
     }
-    if (section->data_dir[0] != '\0') {
-        (void)fprintf(out, "Then delete %s on %s.\n", section->data_dir, move->from.name);
-    } else {
-        (void)fprintf(out, "Then delete shard-%u in the data directory on %s.\n", move->shard,
-                      move->from.name);
-    }
-    if (section->number != 0 && section->is_last) {
+    print_deletion(out, move);
+    if (section->is_last) {
         (void)fprintf(out, "To revoke its certificate, run '%srevoke server %" PRIu64 "'.\n",
                       output_program(&cli->output), section->number);
     }
@@ -366,9 +382,11 @@ static enum exit_status finish(struct cli *cli, struct move *move)
     char path[CLUSTER_FILE_SIZE] = "";
     if (move->section.number != 0) {
         (void)cluster_directory_server_path(&move->files, move->section.number, path);
-        if (!move->is_dry_run && machine_files_remove(&move->files, &move->section) != 0) {
-            return refuse(cli, "%s. The member has moved; fix this, and run the same command again",
-                          cluster_directory_error(&move->files));
+        if (!move->is_dry_run && !move->has_plain_file &&
+            machine_files_remove(&move->files, &move->section) != 0) {
+            return output_refuse(
+                &cli->output, "%s. The member has moved; fix this, and run the same command again",
+                cluster_directory_error(&move->files));
         }
     }
     if (cli->output.json) {
@@ -397,8 +415,20 @@ static enum exit_status open_files(struct cli *cli, struct move *move)
         place.has_port = true;
         text_copy(place.address, sizeof place.address, slice_of_string(move->old->address));
     }
-    (void)machine_files_find(&move->files, &place, &move->section);
+    if (!machine_files_find(&move->files, &place, &move->section) && move->shard == 0) {
+        move->section.number = machine_find_plain_file(&move->files, move->shards->rows, &place);
+        move->section.is_last = move->has_plain_file = move->section.number != 0;
+    }
     return EXIT_DONE;
+}
+
+static void note_second_service(struct move *move)
+{
+    struct machine_place host = move->to;
+    host.has_port = false;
+    if (move->has_files && machine_find_plain_file(&move->files, move->shards->rows, &host) != 0) {
+        buf_print(&move->new.notes, MACHINE_SECOND_SERVICE_NOTE);
+    }
 }
 
 static enum exit_status run_steps(struct cli *cli, struct move *move)
@@ -420,6 +450,7 @@ static enum exit_status run_steps(struct cli *cli, struct move *move)
         print_plan(cli, move);
     }
     if (!move->is_dry_run) {
+        note_second_service(move);
         exit_status = exit_status == EXIT_DONE ? replace(cli, move) : exit_status;
         exit_status = exit_status == EXIT_DONE ? await_successor(cli, move) : exit_status;
     }
@@ -465,10 +496,11 @@ enum exit_status shard_move_run(struct cli *cli, const struct cli_call *call)
         return cli_show_error(cli, status);
     }
     if (shards == NULL) {
-        return refuse(cli, "this cluster has no shards; use `member replace`");
+        return output_refuse(&cli->output, "this cluster has no shards; use `member replace`");
     }
     if (shard >= shards->count) {
-        return refuse(cli, "there is no shard %" PRIu64 "; `shard list` shows the shards", shard);
+        return output_refuse(&cli->output,
+                             "there is no shard %" PRIu64 "; `shard list` shows the shards", shard);
     }
     struct cli_call of_shard = *call;
     of_shard.command = &in_shard;

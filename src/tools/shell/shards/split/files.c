@@ -13,6 +13,7 @@
 #include "tools/setup/running_options.h"
 #include "tools/shell/member_output.h"
 #include "tools/shell/new_member.h"
+#include "tools/shell/shards/machine_room.h"
 #include "tools/shell/start_advice.h"
 
 #include <inttypes.h>
@@ -111,18 +112,9 @@ static bool has_first_file(struct split_job *job, const char *address)
 {
     const struct shard_directory *shards = job->reports[job->parent].directory;
     const struct shard_row *row = &(shards != NULL ? shards : &job->plan.before)->rows[0];
-    bool has_file = false;
-    job->files.shard = 0;
-    for (size_t i = 0; i < row->member_count; i++) {
-        struct listed_member member = {.id = row->members[i].id};
-        memcpy(member.address, row->members[i].address, ADDRESS_SIZE_MAX);
-        struct config_file *file = cluster_directory_read_server(
-            &job->files, cluster_directory_find_server(&job->files, &member));
-        has_file |= file != NULL && !config_file_has_sections(file) &&
-                    host_is_same(member.address, address);
-        config_file_free(file);
-    }
-    return has_file;
+    struct machine_place host = {0};
+    memcpy(host.address, address, ADDRESS_SIZE_MAX);
+    return machine_find_plain_file(&job->files, row, &host) != 0;
 }
 
 static struct machine_steps *steps_new(const struct split_job *job)
@@ -186,9 +178,7 @@ static enum exit_status write_section(struct split_job *job, const struct shard_
                       member->address);
     }
     if (add_machine(job, &section, steps) && section.is_last) {
-        buf_print(&new->notes,
-                  "Note: that machine's server of shard 0 keeps its own file. Run this file as a "
-                  "second service, and give each service its own memory limit\n");
+        buf_print(&new->notes, MACHINE_SECOND_SERVICE_NOTE);
     }
     return EXIT_DONE;
 }

@@ -37,8 +37,7 @@ static inline bool split_has_flag(const struct split_job *job, enum option_id id
     return options_number(job->options, id) != 0;
 }
 
-__attribute__((format(printf, 2, 3))) enum exit_status split_refuse(const struct split_job *job,
-                                                                    const char *format, ...);
+#define split_refuse(job, ...) output_refuse(&(job)->cli->output, __VA_ARGS__)
 
 /* ---- plan.c ---- */
 

@@ -29,6 +29,7 @@ struct amount {
 struct estimate {
     struct amount whole;
     struct amount moved;
+    struct member_needs needs;
     bool is_enforced; /* the setting check-slots */
 };
 
@@ -65,12 +66,12 @@ static enum exit_status ask_parent(const struct split_job *job, struct estimate 
     struct kvapp_reply info;
     int status = ask_setting(link, estimate);
     if (status == 0 && !info_ask(link, "everything", &info)) {
-        status = KV_ERR_CONNECTION;
+        status = info.status;
     }
     if (status == 0) {
         struct amount *whole = &estimate->whole;
-        whole->bytes =
-            info_number(&info, "used_memory_dataset") + info_number(&info, "used_memory_indexes");
+        estimate->needs = member_needs_of(&info);
+        whole->bytes = estimate->needs.memory;
         whole->keys = info_number(&info, "etcd_keys");
         for (unsigned database = 0; database < REDIS_DATABASES; database++) {
             whole->keys += keys_of_database(&info, database);
@@ -111,40 +112,42 @@ static json_t *add_side(const struct split_job *job, unsigned shard, struct amou
 }
 
 static json_t *add_server(const struct split_job *job, const struct shard_member *member,
-                          uint64_t bytes, struct text_table *table)
+                          struct member_needs needs, struct text_table *table)
 {
     char size[SIZE_TEXT];
     /* Servers keep a tenth of the memory free. */
-    bytes = BASE_MEMORY + (member->is_witness ? 0 : bytes + bytes / 9);
+    const uint64_t bytes = BASE_MEMORY + (member->is_witness ? 0 : needs.memory + needs.memory / 9);
     text_table_add_number(table, member->id);
     text_table_add(table, member->address);
     text_table_add_number(table, host_port(member->address) + job->row.client_port_offset);
     text_table_add(table, member->is_witness ? "witness" : "data member");
     text_table_add(table, overview_describe_size(bytes, size));
-    return json_pack("{s:I, s:o, s:b, s:I}", "id", (json_int_t)member->id, "address",
+    text_table_add(table, overview_describe_size(needs.disk, size));
+    return json_pack("{s:I, s:o, s:b, s:I, s:I}", "id", (json_int_t)member->id, "address",
                      output_json_text(member->address), "witness", member->is_witness,
-                     "memory_bytes", (json_int_t)bytes);
+                     "memory_bytes", (json_int_t)bytes, "disk_bytes", (json_int_t)needs.disk);
 }
 
 static void show(struct split_job *job, const struct estimate *estimate)
 {
     static const char *const side_titles[] = {"SHARD", "SLOTS", "KEYS", "MEMORY"};
     static const bool side_numbers[] = {true, false, true, true};
-    static const char *const server_titles[] = {"NODE", "ADDRESS", "CLIENT PORT", "ROLE", "NEEDS"};
-    static const bool server_numbers[] = {true, false, true, false, true};
+    static const char *const server_titles[] = {"NODE", "ADDRESS", "CLIENT PORT",
+                                                "ROLE", "MEMORY",  "DISK"};
+    static const bool server_numbers[] = {true, false, true, false, true, true};
     const struct amount kept = {estimate->whole.keys - estimate->moved.keys,
                                 minus(estimate->whole.bytes, estimate->moved.bytes)};
     struct text_table sides;
     struct text_table servers;
     text_table_init(&sides, side_titles, side_numbers, 4);
-    text_table_init(&servers, server_titles, server_numbers, 5);
+    text_table_init(&servers, server_titles, server_numbers, 6);
     json_t *array = json_array();
     output_add(array, add_side(job, job->parent, kept, &sides));
     output_add(array, add_side(job, job->child, estimate->moved, &sides));
     output_set(job->result, "shards", array);
     array = json_array();
     for (size_t i = 0; i < job->row.member_count; i++) {
-        output_add(array, add_server(job, &job->row.members[i], estimate->whole.bytes, &servers));
+        output_add(array, add_server(job, &job->row.members[i], estimate->needs, &servers));
     }
     output_set(job->result, "servers", array);
     if (job->cli->output.json) {
@@ -161,7 +164,8 @@ static void show(struct split_job *job, const struct estimate *estimate)
     (void)fprintf(out, "Splitting shard %u creates shard %u. If the keys are spread evenly:\n\n",
                   job->parent, job->child);
     text_table_print(&sides, out);
-    (void)fprintf(out, "\nEach new data member holds all of shard %u until the split ends:\n\n",
+    (void)fprintf(out,
+                  "\nThe new servers hold all of shard %u until the split ends, so they need:\n\n",
                   job->parent);
     text_table_print(&servers, out);
     (void)fputc('\n', out);
@@ -170,27 +174,20 @@ static void show(struct split_job *job, const struct estimate *estimate)
 
 /* ---- checks ---- */
 
-/* Only a machine with running members can tell. The leader checks each new server again. */
-static enum exit_status check_room(const struct split_job *job, const char *address, uint64_t size)
+/* Only a machine with running members can be checked here. The leader checks every new server. */
+static enum exit_status check_room(const struct split_job *job, const char *address,
+                                   struct member_needs needs)
 {
-    char texts[2][SIZE_TEXT];
-    char host[ADDRESS_SIZE_MAX];
-    const struct machine_room room = machine_room_ask(job->cli, &job->plan.before, address);
-    size_t count = room.member_count;
+    struct machine_guests guests = {.address = address, .needs = needs};
+    bool is_known = false;
     for (size_t i = 0; i < job->row.member_count; i++) {
         const struct shard_member *member = &job->row.members[i];
-        count += !member->is_witness && host_is_same(member->address, address);
+        if (host_is_same(member->address, address)) {
+            guests.count++;
+            guests.witness_count += member->is_witness;
+        }
     }
-    const uint64_t share = room.share / count * (room.member_count + 1);
-    if (room.member_count == 0 || larger(size, room.largest) <= share) {
-        return EXIT_DONE;
-    }
-    address_host(address, host);
-    return split_refuse(job,
-                        "%s would have room for about %s in each of its %zu data members, but one "
-                        "needs %s; choose another machine, add memory, or add --force",
-                        host, overview_describe_size(share, texts[0]), count,
-                        overview_describe_size(larger(size, room.largest), texts[1]));
+    return machine_room_check(job->cli, &job->plan.before, &guests, &is_known);
 }
 
 enum exit_status split_preview(struct split_job *job)
@@ -213,9 +210,7 @@ enum exit_status split_preview(struct split_job *job)
                             program);
     }
     for (size_t i = 0; i < job->row.member_count && exit_status == EXIT_DONE; i++) {
-        const struct shard_member *member = &job->row.members[i];
-        exit_status =
-            member->is_witness ? EXIT_DONE : check_room(job, member->address, estimate.whole.bytes);
+        exit_status = check_room(job, job->row.members[i].address, estimate.needs);
     }
     return exit_status;
 }

@@ -1,6 +1,7 @@
 #include "tools/shell/shards/split/progress.h"
 
 #include "base/amounts.h"
+#include "tools/shell/status/info.h"
 #include "tools/shell/status/status.h"
 
 #include <inttypes.h>
@@ -47,6 +48,22 @@ static bool ask_new_servers(struct kvapp_client *shard, struct split_progress *p
     return reached == progress->row.member_count;
 }
 
+static void ask_for_snapshots(struct kvapp_client *shard, const char *leader,
+                              struct split_progress *progress)
+{
+    struct redis_link *link = redis_link_new(shard, leader, STATUS_WAIT_MS);
+    struct kvapp_reply info;
+    const bool has_replied = info_ask(link, "cluster", &info);
+    for (size_t i = 0; has_replied && i < progress->row.member_count; i++) {
+        char field[64];
+        (void)snprintf(field, sizeof field, "split_snapshot_percent_%" PRIu64,
+                       progress->row.members[i].id);
+        progress->snapshots[i] =
+            (struct split_snapshot){info_text(&info, field).size > 0, info_number(&info, field)};
+    }
+    redis_link_free(link);
+}
+
 static void ask_leader(struct kvapp_client *shard, struct split_progress *progress)
 {
     struct kvapp_member members[MEMBERS_MAX];
@@ -58,8 +75,11 @@ static void ask_leader(struct kvapp_client *shard, struct split_progress *progre
         if (member->reachable && leader != 0) {
             progress->commit_index = larger(progress->commit_index, member->commit_index);
         }
-        if (member->reachable && member->id == leader &&
-            kvapp_health(shard, member->address, &health) != 0) {
+        if (!member->reachable || member->id != leader) {
+            continue;
+        }
+        ask_for_snapshots(shard, member->address, progress);
+        if (kvapp_health(shard, member->address, &health) != 0) {
             health.count = 0;
         }
     }
@@ -113,15 +133,14 @@ static bool is_about_unreachable(const struct split_progress *progress)
            strstr(progress->obstacle.sentence, "is not connected") != NULL;
 }
 
-/* A server that gets a snapshot has no entries until it has loaded all of it. */
-static void put_shares(const struct split_progress *progress, struct buf *out)
+static void put_percentages(const struct split_progress *progress, struct buf *out)
 {
     buf_print(out, "copying %" PRIu64 " entries:", progress->commit_index);
     for (size_t i = 0; i < progress->row.member_count; i++) {
         const uint64_t index = least(progress->indexes[i], progress->commit_index);
         buf_print(out, "%s node %" PRIu64, i == 0 ? "" : ",", progress->row.members[i].id);
-        if (index == 0) {
-            buf_print(out, " awaits a snapshot or the first entry");
+        if (progress->snapshots[i].is_sent) {
+            buf_print(out, " has %" PRIu64 "%% of a snapshot", progress->snapshots[i].percent);
         } else {
             buf_print(out, " has %" PRIu64 "%%", 100 * index / progress->commit_index);
         }
@@ -131,7 +150,8 @@ static void put_shares(const struct split_progress *progress, struct buf *out)
 void split_progress_describe(const struct split_progress *progress, struct buf *out)
 {
     if (progress->stage == STAGE_SWEEPING) {
-        buf_print(out, "sweeping: shard %u deletes the keys of the other side", progress->parent);
+        buf_print(out, "sweeping: shard %u is deleting the keys that it no longer owns",
+                  progress->parent);
     } else if (progress->stage == STAGE_HANDING_OVER) {
         buf_print(out, "handing over the slots");
         put_unreachable(progress, "; no reply from ", out);
@@ -142,7 +162,7 @@ void split_progress_describe(const struct split_progress *progress, struct buf *
     } else if (progress->commit_index == 0) {
         buf_print(out, "waiting for a leader of shard %u", progress->parent);
     } else {
-        put_shares(progress, out);
+        put_percentages(progress, out);
     }
 }
 
@@ -178,10 +198,14 @@ json_t *split_progress_json(const struct split_progress *progress)
     json_t *servers = json_array();
     for (size_t i = 0; i < progress->row.member_count; i++) {
         const struct shard_member *member = &progress->row.members[i];
-        output_add(servers, json_pack("{s:I, s:o, s:b, s:b, s:I}", "id", (json_int_t)member->id,
-                                      "address", output_json_text(member->address), "witness",
-                                      member->is_witness, "reachable", progress->is_reachable[i],
-                                      "index", (json_int_t)progress->indexes[i]));
+        const struct split_snapshot *snapshot = &progress->snapshots[i];
+        json_t *percent =
+            snapshot->is_sent ? json_integer((json_int_t)snapshot->percent) : json_null();
+        output_add(servers,
+                   json_pack("{s:I, s:o, s:b, s:b, s:I, s:o}", "id", (json_int_t)member->id,
+                             "address", output_json_text(member->address), "witness",
+                             member->is_witness, "reachable", progress->is_reachable[i], "index",
+                             (json_int_t)progress->indexes[i], "snapshot_percent", percent));
     }
     output_set_number(object, "new_shard", progress->child);
     output_set_number(object, "slot_count", progress->slot_count);

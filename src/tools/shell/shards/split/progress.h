@@ -21,8 +21,12 @@ struct split_progress {
     struct shard_row row;           /* the new servers */
     bool is_reachable[MEMBERS_MAX]; /* in the order of the row */
     uint64_t indexes[MEMBERS_MAX];  /* the last entry that each has applied, or a witness stored */
-    uint64_t commit_index;          /* of the parent; 0: it has no leader */
-    struct kvapp_finding obstacle;  /* what the leader waits for; its sentence may be empty */
+    struct split_snapshot {
+        bool is_sent; /* The leader is sending one, or the server is loading it. */
+        uint64_t percent;
+    } snapshots[MEMBERS_MAX];
+    uint64_t commit_index;         /* of the parent; 0: it has no leader */
+    struct kvapp_finding obstacle; /* what the leader waits for; its sentence may be empty */
 };
 
 /* Completes a shard's report with what its leader and the new servers say. `shard` is its client.
@@ -30,7 +34,7 @@ struct split_progress {
 void split_progress_ask(struct kvapp_client *shard, const struct shard_report *report,
                         struct split_progress *ret_progress);
 
-/* Appends the stage and its details as a phrase, such as "copying: node 101 has 40%". */
+/* Appends the stage and its details as a phrase, such as "copying 90 entries: node 101 has 40%". */
 void split_progress_describe(const struct split_progress *progress, struct buf *out);
 
 /* Appends a line or two for a listing, or nothing without a split. */

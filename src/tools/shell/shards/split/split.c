@@ -18,16 +18,6 @@ enum {
     SENTENCE_SIZE = 1400,
 };
 
-enum exit_status split_refuse(const struct split_job *job, const char *format, ...)
-{
-    char sentence[SENTENCE_SIZE];
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(sentence, sizeof sentence, format, arguments);
-    va_end(arguments);
-    return output_refusal(&job->cli->output, "refused", sentence);
-}
-
 static enum exit_status fail_at(const struct split_job *job, size_t shard, int status)
 {
     char text[SENTENCE_SIZE];
