@@ -271,14 +271,13 @@ static bool begin_large(struct importing *importing)
     const struct rdb_key *key = importing->key;
     const struct command stat = command_read_key((uint8_t)key->database, key->name, false);
     struct kvapp_reply reply;
-    if (!may_overwrite(keys)) {
-        const int status = call(keys, &stat, &reply);
-        importing->result = status == 0 ? IMPORT_EXISTS : IMPORT_DONE;
-        if (status != 0 && status != KV_ERR_NOT_FOUND) {
-            return import_fail_request(keys, status);
-        }
+    import_name_unfinished(key->name, &importing->unfinished);
+    if (may_overwrite(keys)) {
+        return true;
     }
-    return import_name_unfinished(keys, key, &importing->unfinished);
+    const int status = call(keys, &stat, &reply);
+    importing->result = status == 0 ? IMPORT_EXISTS : IMPORT_DONE;
+    return status == 0 || status == KV_ERR_NOT_FOUND || import_fail_request(keys, status);
 }
 
 /* Replaces the first words of a call by those for the other key. */

@@ -4,8 +4,6 @@
 #include "base/slots.h"
 #include "client/shards.h"
 
-#include <stdio.h>
-
 static const char unfinished_suffix[] = ":kvapp-import";
 
 /* Asks only when it matters, and again while there are no shards, since a split may add some. */
@@ -23,29 +21,20 @@ static bool count_shards(struct import_keys *keys)
     return status == 0 || import_fail_request(keys, status);
 }
 
-/* Every slot has a decimal tag below 110,000. */
-static void put_hash_tag(unsigned slot, struct buf *out)
+void import_name_unfinished(struct slice key, struct buf *out)
 {
-    char tag[16];
-    unsigned number = 0;
-    do {
-        (void)snprintf(tag, sizeof tag, "{%u}", number++);
-    } while (key_slot(slice_of_string(tag)) != slot);
-    buf_append_slice(out, slice_of_string(tag));
-}
-
-bool import_name_unfinished(struct import_keys *keys, const struct rdb_key *key, struct buf *out)
-{
-    if (!count_shards(keys)) {
-        return false;
-    }
-    if (keys->shard_count > 0) {
-        put_hash_tag(key_slot(key->name), out);
-    }
-    const size_t room = SHORT_KEY_SIZE_MAX - out->size - (sizeof unfinished_suffix - 1);
-    buf_append(out, key->name.data, least(key->name.size, room));
+    enum { NUMBER_SIZE = sizeof "-000000" - 1, NUMBERS = 1000 * 1000 };
+    const unsigned slot = key_slot(key);
+    const size_t room = SHORT_KEY_SIZE_MAX - (sizeof unfinished_suffix - 1) - NUMBER_SIZE;
+    buf_append(out, key.data, least(key.size, room));
     buf_append_slice(out, slice_of_string(unfinished_suffix));
-    return true;
+    const size_t size = out->size;
+    /* The CRC is linear, so these numbers reach every slot after any prefix without a hash tag. */
+    for (unsigned number = 0; key_slot(buf_slice(out)) != slot; number++) {
+        CHECK(number < NUMBERS);
+        out->size = size;
+        buf_print(out, "-%06u", number);
+    }
 }
 
 /* A child that was split off before the step has not inherited its effect. Only the leader of the

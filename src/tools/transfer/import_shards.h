@@ -4,9 +4,10 @@
 
 #include "tools/transfer/import_keys.h"
 
-/* Appends the name of the temporary key for a large value. With shards, it has the slot of `key`,
- * so that it can be renamed. Returns false after an error. */
-bool import_name_unfinished(struct import_keys *keys, const struct rdb_key *key, struct buf *out);
+/* Appends the name of the temporary key for a large value. It begins like `key`, for the
+ * user's key patterns, and has its slot even without shards, because a split may come before the
+ * rename. */
+void import_name_unfinished(struct slice key, struct buf *out);
 
 /* Calls `step` with keys->client set to each shard's client, or just once for a cluster without
  * shards or for the option --shard. Stops at the first refusal or failure, and returns it. The

@@ -333,7 +333,7 @@ def a_large_value_survives_its_leader_and_is_named_if_it_cannot_be_deleted(env):
             server.kill()
         process.send_signal(signal.SIGINT)
         complaint = process.communicate(timeout=20)[1]
-    expect(b'remain in the key "visits:kvapp-import"' in complaint, "the note", complaint)
+    expect(b'remain in the key "visits:kvapp-import-' in complaint, "the note", complaint)
     followers[0].start()
     done = transfer(env, cluster, "import", "-", stdin=BEGIN + large_hash(b"visits", 120) + END)
     expect_equal(done.returncode, 0, "exit status of %s" % (done,))
