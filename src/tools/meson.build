@@ -229,6 +229,7 @@ tools_lib = static_library(
     'shell/top/top_report.c',
     'transfer/export.c',
     'transfer/export_file.c',
+    'transfer/export_moved.c',
     'transfer/import.c',
     'transfer/import_indexes.c',
     'transfer/import_keys.c',

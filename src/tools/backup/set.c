@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "tools/common/spool.h"
 
 #include <errno.h>
@@ -24,6 +25,28 @@ char *backup_set_shard_place(const char *place, size_t shard)
     buf_print(&path, "%s/shard-%zu", place, shard);
     buf_put_u8(&path, 0);
     return (char *)path.data;
+}
+
+char *backup_set_parse_shard_place(const char *word, uint64_t *ret_shard)
+{
+    static const char prefix[] = "shard-";
+    size_t end = strlen(word);
+    while (end > 0 && word[end - 1] == '/') {
+        end--;
+    }
+    size_t start = end;
+    while (start > 0 && word[start - 1] != '/') {
+        start--;
+    }
+    const size_t digits = start + strlen(prefix);
+    if (strncmp(word + start, prefix, strlen(prefix)) != 0 ||
+        !number_parse_digits(slice_of(word + digits, end - digits), ret_shard) ||
+        *ret_shard >= SHARDS_MAX) {
+        return NULL;
+    }
+    char *name = memory_copy_string(start == 0 ? "." : word);
+    name[larger(minus(start, 1), 1)] = '\0';
+    return name;
 }
 
 bool backup_set_init_place(struct backup_place *own, const struct backup_place *place, size_t shard)
@@ -364,6 +387,22 @@ static bool list_shard(struct backup_place *place, size_t shard, struct placed_b
         backup_place_done(&own);
     }
     return is_listed || EXPLAINED(false, place->error, sizeof place->error, "%s", own.error);
+}
+
+bool backup_set_limit_count(struct backup_place *place, uint64_t *count)
+{
+    struct manifest newest;
+    backup_set_read_newest(place, &newest);
+    *count = newest.count == 0 ? 0 : *count;
+    for (size_t shard = 0; shard < newest.count; shard++) {
+        struct placed_backups list;
+        if (!list_shard(place, shard, &list)) {
+            return false;
+        }
+        *count = least(*count, list.count);
+        free(list.at);
+    }
+    return true;
 }
 
 static bool is_complete(const struct manifest *manifest, const struct placed_backups *lists)

@@ -40,6 +40,9 @@ bool manifest_has_file(const struct manifest *manifest, size_t shard, const stru
 /* Returns "PLACE/shard-N", which the caller frees. */
 char *backup_set_shard_place(const char *place, size_t shard);
 
+/* Returns PLACE for "PLACE/shard-N", which the caller frees; or NULL for any other word. */
+char *backup_set_parse_shard_place(const char *word, uint64_t *ret_shard);
+
 /* As backup_place_init, for the place of a shard. */
 bool backup_set_init_place(struct backup_place *own, const struct backup_place *place,
                            size_t shard);
@@ -85,6 +88,9 @@ bool backup_set_write(struct backup_place *place, const struct manifest *manifes
  * damaged manifests. The caller frees files->at, also after a failure. */
 bool backup_set_find_listed(struct backup_place *place, size_t shard, uint64_t cluster_id,
                             uint64_t count, struct placed_backups *files);
+
+/* Lowers *count to the number of files that any shard of the newest manifest has. */
+bool backup_set_limit_count(struct backup_place *place, uint64_t *count);
 
 /* Deletes the manifests of this cluster, with at most `count` shards, that list a file which no
  * longer exists. */

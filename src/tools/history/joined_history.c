@@ -3,7 +3,6 @@
 #include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
-#include "base/number.h"
 #include "command/command.h"
 #include "state/commands/shards/records.h"
 #include "tools/archive/ranges.h"
@@ -34,7 +33,7 @@ static const struct archive_chain *later_chain(const struct joined_history *join
 
 /* ---- the ranges ---- */
 
-/* Gives the newest range the bases of a part's range, up to an index. */
+/* Copies the bases of one of the part's ranges, up to `last_index`, to the last joined range. */
 static void add_bases(struct history *history, const struct history *part, size_t range,
                       uint64_t last_index)
 {
@@ -88,7 +87,7 @@ static void add_later(struct joined_history *joined, size_t position)
     add_bases(history, joined->later, position, UINT64_MAX);
 }
 
-/* Fills the two lists in place. The parts only lose bases, so the lists never need more room. */
+/* Rebuilds the ranges and the bases in place. A part never gains bases, so the arrays suffice. */
 static void publish(struct joined_history *joined)
 {
     const struct history *later = joined->later;
@@ -264,7 +263,7 @@ static bool skip_mark(struct history_visitor *visitor, uint64_t index, uint64_t 
     return true;
 }
 
-/* Other shards have the same chain and the same indexes, but only the parent has FREEZE there. */
+/* Other shards have the same chain and indexes, but only the parent has FREEZE at the seam. */
 static bool is_parent(struct history *history, const struct archive_chain *child)
 {
     const uint64_t seam = seam_of(child);
@@ -360,34 +359,11 @@ static struct history *join_shard(const struct set_place *set, size_t shard, str
     return history;
 }
 
-/* Returns PLACE for PLACE/shard-N, which the caller frees; or NULL. */
-static char *find_set(const char *word, uint64_t *ret_shard)
-{
-    static const char prefix[] = "shard-";
-    size_t end = strlen(word);
-    while (end > 0 && word[end - 1] == '/') {
-        end--;
-    }
-    size_t start = end;
-    while (start > 0 && word[start - 1] != '/') {
-        start--;
-    }
-    const size_t digits = start + strlen(prefix);
-    if (strncmp(word + start, prefix, strlen(prefix)) != 0 ||
-        !number_parse_digits(slice_of(word + digits, end - digits), ret_shard) ||
-        *ret_shard >= SHARDS_MAX) {
-        return NULL;
-    }
-    char *name = memory_copy_string(start == 0 ? "." : word);
-    name[larger(minus(start, 1), 1)] = '\0';
-    return name;
-}
-
 struct history *joined_history_open(const char *word, enum archive_check check, char *error,
                                     size_t error_size)
 {
     uint64_t shard = 0;
-    const struct set_place set = {find_set(word, &shard), check};
+    const struct set_place set = {backup_set_parse_shard_place(word, &shard), check};
     if (set.name == NULL) {
         return archive_history_open(word, check, error, error_size);
     }

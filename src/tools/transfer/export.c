@@ -24,6 +24,7 @@
 #include "program/destination.h"
 #include "program/interrupt.h"
 #include "state/commands/shards/records.h"
+#include "state/commands/store.h"
 #include "state/etcd/keyspace.h"
 #include "state/machine/kv.h"
 #include "state/rdb/format.h"
@@ -37,6 +38,7 @@
 #include "tools/common/shard_wait.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/transfer/export_file.h"
+#include "tools/transfer/export_moved.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -324,6 +326,9 @@ static int load_from_file(struct export *export, const char *word)
             explain_manifest(export, file.path);
             backup_file_name_it(&file, export->sentence, SENTENCE_SIZE);
             backup_file_advise(&file, set_advice, export->sentence, SENTENCE_SIZE);
+            exit_status = tool_error("export", EXIT_USAGE, "%s", export->sentence);
+        } else if (!export_hide_moved_keys(&kv_store(export->kv)->map, path, export->sentence,
+                                           SENTENCE_SIZE)) {
             exit_status = tool_error("export", EXIT_USAGE, "%s", export->sentence);
         } else if (shard_facts_of(kv_map(export->kv)).count > 1) {
             (void)fprintf(
