@@ -1,7 +1,9 @@
 """Backups, restores, recoveries, exports and imports across a split."""
 
+import json
 import os
 import re
+import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -11,12 +13,13 @@ from typing import Any
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 from bucket import Bucket
-from cluster import Environment
+from cluster import Environment, environment_of
 from migrating import Redis, contents
 from regular_backups import RegularBackups
 from shard_backups import (back_up, files_of, fill, find_step, keys_in, manifests_in, restore_all,
                            restore_plain, restore_shard, tool)
-from sharded_cluster import Shards
+from sharded_cluster import SLOTS, Shards, slot_of
+from small_disk import small_disk
 from tap import case, expect, expect_equal, run, wait_until
 
 
@@ -133,7 +136,7 @@ def a_set_is_restored_with_a_parent_that_is_older_than_its_child(env: Environmen
 def a_schedule_follows_two_splits_and_keeps_complete_sets(env: Environment) -> None:
     shards, place = Shards(env, 0).start(), Path(env.folder, "sets")
     place.mkdir()
-    old = fill(shards, "old", 40)
+    fill(shards, "old", 40)
 
     def await_set(count: int) -> None:
         wait_until(lambda: f"Backup of {count} shards".encode() in env.run("inspect", place).stdout,
@@ -153,8 +156,44 @@ def a_schedule_follows_two_splits_and_keeps_complete_sets(env: Environment) -> N
     expect(len(list(place.glob("shard-*/*.backup"))) <= 9, "backups pile up")
     tool(env, "verify", place)
     expect_equal(keys_in(restore_all(env, 3, place)), written)
-    for plain in place.glob("*.backup"):
-        expect_equal(keys_in(restore_plain(env, plain)), old)
+    expect_equal(list(place.glob("*.backup")), [], "the backups from before the first split")
+
+
+@case(timeout=120)
+def sets_displace_the_backups_from_before_the_first_split(env: Environment) -> None:
+    shards, other, place = Shards(env, 0).start(), Shards(env, 0).start(), Path(env.folder, "sets")
+    place.mkdir()
+    other.succeed("backup", str(place), "--keep", "3")
+    foreign = list(place.glob("*.backup"))
+
+    def keep_three() -> list[Path]:
+        shards.ask(0, "INCR", "b")
+        shards.succeed("backup", str(place), "--keep", "3")
+        return sorted(set(place.glob("*.backup")) - set(foreign),
+                      key=lambda path: int(path.stem.split("-")[2]))
+
+    plain = [keep_three() for _ in range(3)][-1]
+    child = shards.split(0)
+    expect_equal(keep_three(), plain[1:])
+    child.stop()
+    expect(shards.run("backup", str(place), "--keep", "3", "--timeout", "1s").returncode != 0, "OK")
+    child.start()
+    expect_equal(keep_three(), plain[2:], "a failed run has displaced a backup")
+    expect_equal(keys_in(restore_plain(env, plain[2])), {"b": b"3"})
+    expect_equal(keep_three(), [])
+    expect(foreign[0].exists(), "the backup of another cluster was deleted")
+
+
+@case(timeout=120)
+def a_full_destination_gives_up_a_backup_from_before_the_first_split(env: Environment) -> None:
+    shards, place = Shards(env, 0).start(), Path(env.folder, "sets")
+    with small_disk(str(place), 5):
+        for _ in range(2):
+            shards.ask(0, "SET", "b", os.urandom(2 << 20))
+            shards.succeed("backup", str(place), "--keep", "5")
+        shards.split(0)
+        shards.succeed("backup", str(place), "--keep", "5")
+        expect_equal((len(list(place.glob("*.backup"))), len(manifests_in(place))), (1, 1))
 
 
 def recover_frozen(shards: Shards) -> None:
@@ -253,6 +292,28 @@ def an_export_from_a_backup_leaves_out_the_keys_that_await_the_sweep(env: Enviro
                      {key for key in written if shards.owner(key) == number})
 
 
+@case(timeout=120)
+def the_subdirectories_of_a_set_export_every_key_once(env: Environment) -> None:
+    shards, place = Shards(env, 2).start(), Path(env.folder, "sets")
+    written = fill(shards, "old", 20)
+    before = files_of(manifests_in(back_up(shards, "sets"))[0])[0]
+    shards.split(0)
+    manifest = manifests_in(back_up(shards, "sets"))[-1]
+    # This is the set that a backup gets if the split comes after the parent's file.
+    files_of(manifest)[0].unlink()
+    listed = json.loads(manifest.read_text(encoding="utf-8"))
+    listed["shards"][0] |= {"file": before.name, "bytes": before.stat().st_size}
+    manifest.write_text(json.dumps(listed), encoding="utf-8")
+    for number in range(3):
+        expect_equal(exported_keys(env, f"{number}.rdb", "--backup", place / f"shard-{number}"),
+                     {key for key in written if shards.owner(key) == number})
+    expect_equal(exported_keys(env, "file.rdb", "--backup", before),
+                 {key for key in written if shards.owner(key) != 1})
+    files_of(manifest)[2].unlink()
+    output = tool(env, "export", "--backup", place / "shard-0", Path(env.folder, "no"), status=2)
+    expect("specify the file" in output, "no remedy", output)
+
+
 @case(timeout=240)
 def exports_and_imports_during_splits_have_every_key_once(env: Environment) -> None:
     redis, shards = Redis(env), Shards(env, 0).start()
@@ -302,6 +363,27 @@ def a_large_value_is_imported_at_every_stage_of_the_first_split(env: Environment
     child.start(wait=False)
     shards.finish_split(child)
     expect_import()
+
+
+@case(timeout=120)
+def the_first_split_may_end_in_the_middle_of_a_large_value(env: Environment) -> None:
+    redis, shards = Redis(env), Shards(env, 0).start()
+    name = next(key for key in map("large{}".format, range(99))
+                if slot_of(key) >= SLOTS // 2 > slot_of(key + ":kvapp-import"))
+    elements = [os.urandom(100_000) for _ in range(60)]
+    redis.send(("RPUSH", name, *elements), ("SAVE",))
+    dump = Path(redis.folder, "dump.rdb").read_bytes()
+    with subprocess.Popen([env.binary, "import", "--cluster", shards.text, "-"],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          env=environment_of()) as process:
+        assert process.stdin is not None
+        process.stdin.write(dump[:len(dump) // 2])
+        wait_until(lambda: shards.ask(0, "DBSIZE") == 1, 30, "the first part is stored")
+        shards.split(0)
+        output = process.communicate(dump[len(dump) // 2:], 60)[0]
+    expect_equal(process.returncode, 0, output)
+    expect(shards.ask(1, "LRANGE", name, 0, -1) == elements, "the list differs")
+    expect_swept(shards, 1)
 
 
 @case(timeout=120)

@@ -11,8 +11,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from bucket import Bucket
 from cluster import Environment
 from regular_backups import RegularBackups
-from shard_backups import (ARCHIVING, fill, find_step, keys_in, manifests_in, moment, restore_all,
-                           restore_plain, suggested, tool)
+from shard_backups import (ARCHIVING, files_of, fill, find_step, keys_in, manifests_in, moment,
+                           restore_all, restore_plain, suggested, tool)
 from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
 
@@ -175,6 +175,42 @@ def the_log_of_a_split_is_deleted_when_it_is_older_than_all_backups(env: Environ
     expect("damaged" not in backups.output(), backups.output())
     tool(env, "verify", place, "--apply")
     expect_equal(rewound_keys(env, place, time, 3), written)
+
+
+@case(timeout=180)
+def the_archive_from_before_the_first_split_is_deleted_in_time(env: Environment) -> None:
+    shards, place = Shards(env, 0).start(), new_place(env)
+    with RegularBackups(env, shards, str(place), "--every", "2s", "--keep", "3", "--log-every",
+                        "200ms") as backups:
+        await_archived(shards, place)
+        written = fill(shards, "old", 20)
+        shards.split(0)
+        wait_until(lambda: manifests_in(place), 30, "a set")
+        expect(list(place.glob("*.backup")) and list(place.glob("log/*.log")), "deleted too early")
+        wait_until(lambda: not [*place.glob("*.backup"), *place.glob("log/*.log")], 60,
+                   "the old files are deleted")
+        time = moment()
+        await_archived(shards, place)
+    expect("damaged" not in backups.output() and "Error" not in backups.output(), backups.output())
+    tool(env, "verify", place, "--apply")
+    expect_equal(rewound_keys(env, place, time, 2), written)
+
+
+@case(timeout=120)
+def an_archiver_keeps_the_files_of_the_newest_manifest(env: Environment) -> None:
+    shards, place = Shards(env, 2).start(), new_place(env)
+    backups = RegularBackups(env, shards, str(place), "--every", "1h", "--keep", "1", "--log-every",
+                             "200ms")
+    with backups:
+        await_archived(shards, place)
+    unlisted = set()
+    for prefix in "first", "second":
+        fill(shards, prefix)
+        said = shards.succeed("--shard", "1", "backup", str(place / "shard-1"), "--keep", "9")
+        unlisted.add(said.split(":")[0])
+    with backups:
+        wait_until(lambda: not all(map(os.path.exists, unlisted)), 30, "the archiver rotates")
+    expect(all(path.exists() for path in files_of(manifests_in(place)[-1])), "an incomplete set")
 
 
 @case(timeout=180)

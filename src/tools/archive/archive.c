@@ -13,7 +13,9 @@
 #include "state/commands/admin/archives.h"
 #include "tools/archive/archiver.h"
 #include "tools/archive/scrub.h"
+#include "tools/backup/job.h"
 #include "tools/backup/notes.h"
+#include "tools/backup/publisher.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -38,6 +40,7 @@ struct archive {
     struct archiver *archiver;
 
     struct catalog catalog;
+    struct catalog plain_catalog; /* shard 0: of the archive from before the first split */
     struct scrub scrub;
     uint64_t surveyed_chain; /* 0: a survey is needed */
     uint64_t survey_ns;      /* when the next one is due anyway */
@@ -142,6 +145,45 @@ static bool trim_log(const struct archive *archive, struct backup_place *place,
         }
     }
     return true;
+}
+
+/* The place of the set has the log from before the first split. Nothing extends it anymore, so a
+ * chain without a base there is useless. */
+static bool trim_plain_log(struct archive *archive, struct backup_place *place, uint64_t cluster_id)
+{
+    struct catalog *catalog = &archive->plain_catalog;
+    bool is_done = catalog_refresh(catalog, place);
+    for (size_t i = 0; is_done && i < catalog->chain_count; i++) {
+        const struct archive_chain *chain = &catalog->chains[i];
+        const size_t count = chain->needed_index == UINT64_MAX
+                                 ? chain->count
+                                 : archive_chain_find(chain, chain->needed_index + 1);
+        is_done =
+            chain->tail.cluster_id != cluster_id || delete_objects(archive, place, chain, count);
+    }
+    return is_done;
+}
+
+/* Does nothing unless this is the archiver of shard 0, and its chain has a base. */
+static void trim_before_first_split(struct archive *archive)
+{
+    struct cli *cli = archive->cli;
+    const struct set_publisher *publisher = archive->plan->publisher;
+    const struct archive_chain *own = catalog_find_chain(&archive->catalog, archive->based_chain);
+    if (publisher == NULL || cli->connection->options.shard != 0 || archive->plan->keep == 0 ||
+        own == NULL) {
+        return;
+    }
+    struct backup_place place;
+    bool is_done = backup_place_init(&place, publisher->place);
+    if (is_done) {
+        place.s3.interrupted = cli->interrupted;
+        is_done = trim_plain_log(archive, &place, own->tail.cluster_id);
+        backup_place_done(&place);
+    }
+    if (!is_done && !cli_is_interrupted(cli)) {
+        (void)backup_show_failure(cli, KV_ERR_IO, place.error);
+    }
 }
 
 /* ---- damage ---- */
@@ -290,12 +332,15 @@ static bool rotate(struct archive *archive, struct backup_place *place,
     if (newest == NULL) {
         return true;
     }
+    const struct set_publisher *publisher = archive->plan->publisher;
     const struct backup_rotation rotation = {
         .place = place,
         .functions = archive->cli->backups,
         .origin = newest->facts.origin,
         .span_ms = retention.span_ms,
         .spare_count = count_spares(&archive->catalog, &newest->facts),
+        .set_place = publisher == NULL ? NULL : publisher->place,
+        .shard = publisher == NULL ? 0 : archive->cli->connection->options.shard,
     };
     const int deleted = backup_rotation_trim(&rotation, newest->file.name, retention.count);
     return deleted == 0 || (deleted > 0 && refresh(archive, place, progress));
@@ -386,6 +431,7 @@ static void on_round(struct backup_companion *companion, struct backup_retention
         !cli_is_interrupted(archive->cli)) {
         survey(archive, &progress,
                archive->has_rotated || archive->plan->keep == 0 ? NULL : &retention);
+        trim_before_first_split(archive);
     }
     archive->has_rotated = false;
     if (archive->surveyed_chain != 0 && progress.bytes < archive->due_bytes) {
@@ -414,6 +460,7 @@ int archive_run(struct cli *cli, const struct backup_plan *plan)
     backup_schedule_run(cli, plan, &archive.companion);
     archiver_free(archive.archiver);
     catalog_done(&archive.catalog);
+    catalog_done(&archive.plain_catalog);
     return EXIT_DONE;
 }
 

@@ -52,8 +52,7 @@ static enum exit_status run_schedule(struct cli *cli, const struct backup_plan *
     for (bool has_run = false; await_shards(cli, plan, &directory); has_run = true) {
         if (directory != NULL && has_run) {
             (void)fprintf(cli->remarks,
-                          "Note: the cluster has been split, so backups continue in %s/shard-N; "
-                          "--keep does not delete the earlier ones\n",
+                          "Note: the cluster has been split, so backups continue in %s/shard-N\n",
                           plan->place);
         }
         if (directory != NULL) {

@@ -296,27 +296,9 @@ static struct backup_rotation rotation_of(const struct backup_job *job,
         .functions = job->cli->backups,
         .origin = *origin,
         .cli = job->companion == NULL ? job->cli : NULL,
+        .set_place = job->set_place,
+        .shard = job->set_place == NULL ? 0 : job->cli->connection->options.shard,
     };
-}
-
-/* A failed run leaves files that no manifest lists, which must not displace those of the `count`
- * newest sets. Returns false with a message in job->place->error. The caller frees listed.at. */
-static bool spare_sets(const struct backup_job *job, uint64_t count,
-                       struct backup_rotation *rotation)
-{
-    if (job->set_place == NULL || count == BACKUPS_ALL) {
-        return true;
-    }
-    struct backup_place place;
-    bool is_read = backup_place_init(&place, job->set_place);
-    if (is_read) {
-        place.s3.interrupted = job->cli->interrupted;
-        is_read = backup_set_find_listed(&place, job->cli->connection->options.shard,
-                                         rotation->origin.cluster_id, count, &rotation->listed);
-        backup_place_done(&place);
-    }
-    return is_read ||
-           EXPLAINED(false, job->place->error, sizeof job->place->error, "%s", place.error);
 }
 
 /* Returns 0 if there is no leader. */
@@ -357,10 +339,7 @@ static bool make_room(struct backup_job *job, const struct attempt *attempt)
     if (rotation.origin.cluster_id == 0) { /* There was no room even for an empty file. */
         rotation.origin = ask_origin(job->cli);
     }
-    const int deleted = spare_sets(job, 1, &rotation)
-                            ? backup_rotation_make_room(&rotation, attempt->backup.size)
-                            : -1;
-    free(rotation.listed.at);
+    const int deleted = backup_rotation_make_room(&rotation, attempt->backup.size);
     if (deleted < 0) {
         (void)fprintf(job->cli->remarks, "Note: %s\n", job->place->error);
     } else if (deleted > 0) {
@@ -396,11 +375,7 @@ static int trim(const struct backup_job *job, char error[BACKUP_ERROR_SIZE])
     }
     backup_notes_claim(job->cli, job->place, job->claim);
     rotation.span_ms = job->claim->shared.span_ms;
-    const uint64_t keep = job->claim->shared.count;
-    const bool is_trimmed = spare_sets(job, keep, &rotation) &&
-                            backup_rotation_trim(&rotation, job->stored.name, keep) >= 0;
-    free(rotation.listed.at);
-    if (!is_trimmed) {
+    if (backup_rotation_trim(&rotation, job->stored.name, job->claim->shared.count) < 0) {
         memcpy(error, job->place->error, sizeof job->place->error);
         return KV_ERR_IO;
     }

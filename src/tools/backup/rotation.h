@@ -9,6 +9,9 @@
  *
  * Several jobs may share a place. Each job then applies the largest retention that any of them has
  * claimed (notes.h), and only an archiver deletes backups that the archived log has reached.
+ *
+ * In a set (set.h), the files that the newest manifests list are never deleted. The backups from
+ * before the first split count as the oldest sets, and the rotation of shard 0 deletes them.
  */
 #ifndef TOOLS_BACKUP_ROTATION_H
 #define TOOLS_BACKUP_ROTATION_H
@@ -28,10 +31,11 @@ struct backup_rotation {
     struct backup_place *place;
     const struct backup_functions *functions;
     struct backup_origin origin;
-    struct cli *cli;      /* to look for an archived log; NULL if the caller is the archiver */
-    uint64_t span_ms;     /* of the retention */
-    uint64_t spare_count; /* backups to keep in addition to the retention */
-    struct placed_backups listed; /* files that a manifest needs (set.h), which are never deleted */
+    struct cli *cli;       /* to look for an archived log; NULL if the caller is the archiver */
+    uint64_t span_ms;      /* of the retention */
+    uint64_t spare_count;  /* backups to keep in addition to the retention */
+    const char *set_place; /* has the manifests, if `place` is a shard's part of it; or NULL */
+    size_t shard;
 };
 
 /*
