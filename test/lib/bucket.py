@@ -192,6 +192,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 class Server(http.server.ThreadingHTTPServer):
     bucket = None
+    request_queue_size = 128  # Each shard has its own connections, and TCP retries only slowly.
 
     def handle_error(self, request, client_address):
         """Tests kill clients in the middle of requests, and let them refuse certificates."""
