@@ -304,6 +304,10 @@ struct kvapp_node_options {
      * assemble` has given that shard its slots. See docs/SHARDS.md [false]. */
     bool has_shard;
     uint32_t shard;
+    /* The node's shard is created by `kvapp client shard split`. With an empty data directory, the
+     * node never creates a cluster: it joins the split that names its address, or replaces a lost
+     * member. Requires `replace_lost`, and a `shard` above 0 [false]. */
+    bool await_split;
 };
 
 /* ---- changing options while the node runs ---- */

@@ -79,6 +79,13 @@ SERVER_OPTION(REPLACE_LOST, "replace-lost", OPTION_FLAG, NULL, GROUP_CLUSTER,
             "new id, as soon as all other members are healthy. A new cluster is bootstrapped only "
             "if no server in --cluster has data.")
 
+SERVER_OPTION(AWAIT_SPLIT, "await-split", OPTION_FLAG, NULL, GROUP_CLUSTER,
+    .is_new = true,
+    .help = "For the servers of a shard that `kvapp client shard split` creates, instead of "
+            "--join. If the data directory is empty, the server never bootstraps a cluster: it "
+            "joins the split that names its --bind, or replaces a lost member. Needs "
+            "--replace-lost and --shard.")
+
 SHARED_OPTION(WITNESS, "witness", OPTION_FLAG, NULL, GROUP_CLUSTER,
     OWNER_INIT | OWNER_MEMBER | OWNER_SHARD,
     .is_new = true, .gathered = OWNER_INIT | OWNER_SHARD,

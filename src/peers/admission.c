@@ -11,6 +11,11 @@
  * disk. A server that loses its data later finds at least one that is not new, unless all have lost
  * their data.
  *
+ * With --await-split, the server never founds a cluster. It does not know which shard will be
+ * split, but that shard's members connect to their new servers. So it also asks the servers of
+ * other shards that have connected to it, whose leader tells it its id. The id in their hello is
+ * not used, because the hello may be meant for a server that had this IP address before.
+ *
  * The second half of this file handles these requests. The leader decides in replace_lost.c, and
  * replies only once the new member is committed, so no id is given to two servers.
  */
@@ -37,6 +42,25 @@ enum {
 static bool is_fresh(const struct kvapp_node *node, const struct admission_answer *answer)
 {
     return answer->heard_us != 0 && io_now_us(node->io) - answer->heard_us <= FRESH_US;
+}
+
+static size_t count_servers(const struct kvapp_node *node)
+{
+    return node->config.members.count + node->peers->admission.callers.count;
+}
+
+static const char *address_at(const struct kvapp_node *node, size_t place)
+{
+    const struct address_list *members = &node->config.members;
+    return place < members->count
+               ? members->at[place].address
+               : node->peers->admission.callers.at[place - members->count].address;
+}
+
+static bool is_self(const struct kvapp_node *node, size_t place)
+{
+    const struct address_list *members = &node->config.members;
+    return place < members->count && members->at[place].id == node->config.id;
 }
 
 /* Whether every other server has no data either, and would begin the same cluster. */
@@ -75,7 +99,7 @@ static void begin_cluster(struct kvapp_node *node)
 static void put_answer(const struct kvapp_node *node, size_t place, struct buf *out)
 {
     const struct admission_answer *answer = &node->peers->admission.answers[place];
-    const char *address = node->config.members.at[place].address;
+    const char *address = address_at(node, place);
     const char *state = "has no data either";
     if (!is_fresh(node, answer)) {
         state = "does not respond";
@@ -99,23 +123,27 @@ static void report(struct kvapp_node *node)
     }
     admission->report_us = now_us + REPEAT_US;
     struct buf text = {0};
-    for (size_t i = 0; i < node->config.members.count; i++) {
-        if (node->config.members.at[i].id != node->config.id) {
+    for (size_t i = 0; i < count_servers(node); i++) {
+        if (!is_self(node, i)) {
             put_answer(node, i, &text);
         }
     }
-    TRACE(
-        &node->trace, TRACE_WARN,
-        "the data directory %s is empty. This server is waiting until all others report that they "
-        "have no data, or until the leader lets it replace the member that had its address: %.*s",
-        node->config.data_dir, (int)text.size, (const char *)text.data);
+    TRACE(&node->trace, TRACE_WARN,
+          "the data directory %s is empty. This server is waiting until %s, or until the leader "
+          "lets it replace the member that had its address%s%.*s",
+          node->config.data_dir,
+          node->options.await_split ? "`kvapp client shard split` names it"
+                                    : "all others report that they have no data",
+          text.size == 0 ? "" : ": ", (int)text.size,
+          text.size == 0 ? "" : (const char *)text.data);
     buf_done(&text);
 }
 
-/* Chooses the server that is asked next. */
+/* Chooses the server that is asked next. A server that awaits a split alone asks itself, which
+ * keeps the loop running until another one connects. */
 static void choose(struct kvapp_node *node)
 {
-    const struct address_list *members = &node->config.members;
+    const size_t count = count_servers(node);
     struct admission *admission = &node->peers->admission;
     struct outbound *join = &node->peers->join;
     join->backoff_us = PAUSE_US;
@@ -126,10 +154,9 @@ static void choose(struct kvapp_node *node)
     admission->is_plain = false;
     join->has_failed_tls = false;
     do {
-        admission->asked = (admission->asked + 1) % members->count;
-    } while (members->at[admission->asked].id == node->config.id);
-    memcpy(join->member_address, members->at[admission->asked].address,
-           sizeof join->member_address);
+        admission->asked = (admission->asked + 1) % count;
+    } while (count > 1 && is_self(node, admission->asked));
+    memcpy(join->member_address, address_at(node, admission->asked), sizeof join->member_address);
 }
 
 void admission_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_node *node))
@@ -137,7 +164,7 @@ void admission_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_nod
     struct admission *admission = &node->peers->admission;
     node->peers->on_joined = on_joined;
     outbound_init(&node->peers->join, node, 0, node->config.address, PEER_JOIN);
-    if (node->config.members.count == 1) {
+    if (node->config.members.count == 1 && !node->options.await_split) {
         begin_cluster(node);
         return;
     }
@@ -150,6 +177,26 @@ void admission_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_nod
     choose(node);
     outbound_connect(&node->peers->join);
     inbound_resume(node); /* Others may have asked while the directory was opened. */
+}
+
+void admission_greeted(struct inbound *inbound, const struct peer_hello *hello)
+{
+    struct kvapp_node *node = inbound->node;
+    struct admission *admission = &node->peers->admission;
+    struct address_list *callers = &admission->callers;
+    char address[ADDRESS_SIZE_MAX];
+    if (!node->options.await_split || !admission->is_asking || hello->purpose != PEER_MESSAGES ||
+        hello->shard == own_shard_option(node) ||
+        (node->tls.mode == KVAPP_TLS_REQUIRE && !io_tls_is_on(inbound->stream)) ||
+        membership_address_decode(hello->address, address) != 0 ||
+        !inbound_is_at(inbound, address) || address_list_find_address(callers, address) != NULL) {
+        return;
+    }
+    const size_t place = admission->next_caller;
+    admission->next_caller = (place + 1) % MEMBERS_MAX;
+    callers->count += callers->count == place;
+    memcpy(callers->at[place].address, address, sizeof address);
+    admission->answers[node->config.members.count + place] = (struct admission_answer){0};
 }
 
 bool admission_failed(struct kvapp_node *node, const char *reason)
@@ -198,11 +245,12 @@ int admission_answered(struct kvapp_node *node, struct slice payload)
         return err;
     }
     if (response.state == ADMISSION_ADMITTED) {
-        TRACE(&node->trace, TRACE_WARN,
+        const bool is_split = admission->asked >= node->config.members.count;
+        TRACE(&node->trace, is_split ? TRACE_INFO : TRACE_WARN,
               "the data directory is empty. This server joins cluster %016" PRIx64
-              " as node %" PRIu64
-              ", copies the data from the others, and replaces the member that had its address",
-              response.cluster_id, response.id);
+              " as node %" PRIu64 ", copies the data from the others, and %s",
+              response.cluster_id, response.id,
+              is_split ? "serves when the split ends" : "replaces the member that had its address");
         node->config.id = response.id;
         memcpy(node->config.join, node->peers->join.address, sizeof node->config.join);
         finish(node, response.cluster_id);
@@ -214,7 +262,7 @@ int admission_answered(struct kvapp_node *node, struct slice payload)
     answer->cluster_id = response.cluster_id;
     (void)snprintf(answer->text, sizeof answer->text, "%.*s", (int)response.text.size,
                    (const char *)response.text.data);
-    if (all_are_new(node)) {
+    if (!node->options.await_split && all_are_new(node)) {
         begin_cluster(node);
     } else {
         outbound_close(&node->peers->join, NULL);
@@ -289,6 +337,38 @@ static void explain_no_leader(struct kvapp_node *node, const char *address,
     }
 }
 
+/* Tells a new server of a split its id, unless it has lost a data directory with that id. Only the
+ * leader does, because a follower may be replaying the membership of an earlier split. */
+static void respond_to_other_shard(struct inbound *inbound, const char *address)
+{
+    const struct kvapp_node *node = inbound->node;
+    const struct raft_membership *logged = logged_members(node);
+    const struct raft_member *member = NULL;
+    for (size_t i = 0; i < logged->count && view_is_leader(node); i++) {
+        if (logged->members[i].child != 0 && strcmp(logged->members[i].address, address) == 0) {
+            member = &logged->members[i];
+        }
+    }
+    char text[REFUSAL_TEXT_SIZE];
+    if (member == NULL) {
+        (void)snprintf(text, sizeof text, "of shard %" PRIu32, own_shard_option(node));
+    } else if (member->child != inbound->shard) {
+        (void)snprintf(text, sizeof text,
+                       "its split creates shard %u, not shard %" PRIu32
+                       ": run `kvapp client shard cancel`, and name the servers of shard %u",
+                       member->child, inbound->shard, member->child);
+    } else if (member->incarnation != 0) {
+        (void)snprintf(text, sizeof text,
+                       "node %" PRIu64 " has lost its data directory during the split: unless the "
+                       "slots have moved, run `kvapp client shard cancel`, and split again",
+                       member->id);
+    } else {
+        respond(inbound, ADMISSION_ADMITTED, member->id, "");
+        return;
+    }
+    respond(inbound, ADMISSION_REFUSED, 0, text);
+}
+
 int admission_receive(struct inbound *inbound, const struct frame *frame)
 {
     struct kvapp_node *node = inbound->node;
@@ -312,6 +392,8 @@ int admission_receive(struct inbound *inbound, const struct frame *frame)
         respond(inbound, ADMISSION_REFUSED, 0, "the certificate is not valid for that address");
     } else if (node->core.raft == NULL) {
         respond(inbound, ADMISSION_EMPTY, 0, "");
+    } else if (inbound->shard != own_shard_option(node)) {
+        respond_to_other_shard(inbound, address);
     } else if (is_new(node)) {
         respond(inbound, ADMISSION_NEW, 0, "");
     } else if (view_is_leader(node) && admission->inbound == NULL) {

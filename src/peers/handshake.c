@@ -224,7 +224,6 @@ static void accept_peer(struct inbound *inbound, const struct peer_hello *hello)
     inbound->last_index = hello->last_index;
     inbound->purpose = hello->purpose;
     inbound->priority = hello->priority;
-    inbound->shard = hello->shard;
     if (hello->purpose == PEER_MESSAGES) {
         io_timer_cancel(node->io, &inbound->deadline);
         char address[ADDRESS_SIZE_MAX];
@@ -251,11 +250,13 @@ int handshake_receive(struct inbound *inbound, const struct frame *frame)
     const bool may_ask = hello.purpose == PEER_JOIN && hello.protocol_max >= LEVEL_ADMISSION;
     if (node->core.raft == NULL && !(may_ask && node->peers->admission.is_asking)) {
         join_greeted(inbound, &hello);
+        admission_greeted(inbound, &hello);
         return FRAME_READER_RETRY; /* This server is still starting. */
     }
     char text[REFUSAL_TEXT_SIZE] = "";
     err = check_hello(inbound, &hello, text);
     inbound->may_ask = err == 0 && may_ask;
+    inbound->shard = hello.shard;
     send_welcome(inbound, &hello, err, text);
     if (err == 0) {
         forget_refusal(node, &hello);

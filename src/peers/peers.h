@@ -5,6 +5,7 @@
 #ifndef PEERS_PEERS_H
 #define PEERS_PEERS_H
 
+#include "base/address_list.h"
 #include "base/limits.h"
 #include "base/list.h"
 #include "io/io.h"
@@ -396,10 +397,13 @@ struct admission_answer {
 struct admission {
     /* The side that asks. */
     bool is_asking;
-    size_t asked;  /* the server that is asked now: its position in --cluster */
+    /* --await-split: the latest servers of other shards that have connected to this one */
+    struct address_list callers;
+    size_t next_caller; /* the position that the next one takes */
+    size_t asked;  /* the server that is asked now: its position in --cluster, then in `callers` */
     bool is_plain; /* TLS has failed, so the request is retried without it. */
-    struct admission_answer answers[MEMBERS_MAX]; /* by position in --cluster */
-    uint64_t report_us;                           /* when to log what this server waits for */
+    struct admission_answer answers[2 * MEMBERS_MAX]; /* by the same position */
+    uint64_t report_us;                               /* when to log what this server waits for */
 
     /* The side that is asked. A leader admits one server at a time. */
     struct inbound *inbound; /* the connection of that server; NULL: there is none */
@@ -416,6 +420,8 @@ struct admission {
 /* Asks the other servers, and calls `on_joined` when node->cluster_id and node->config.id are
  * known. */
 void admission_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_node *node));
+/* Takes a hello that arrives before this server has a data directory. */
+void admission_greeted(struct inbound *inbound, const struct peer_hello *hello);
 /* The server that is asked cannot be reached. Returns false if this server asks nobody. */
 bool admission_failed(struct kvapp_node *node, const char *reason);
 /* The connection to the server that was asked is closed. Chooses the next one. */

@@ -460,6 +460,12 @@ int node_config_init(const struct kvapp_node_options *options, struct node_confi
             KV_ERR_INVALID, error, error_size,
             "--replace-lost needs --cluster with all servers, and cannot be used with --join");
     }
+    if (options->await_split &&
+        (!options->replace_lost || !options->has_shard || options->shard == 0)) {
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "--await-split needs --replace-lost, and --shard with the number of the "
+                         "new shard, which is at least 1");
+    }
     if (options->witness && options->cluster == NULL && options->join == NULL) {
         return EXPLAINED(KV_ERR_INVALID, error, error_size,
                          "a witness needs two data members: name all three servers with --cluster, "

@@ -98,6 +98,7 @@ int server_options_fill_member(const struct options *options,
     node_options->cluster = cluster;
     node_options->join = join;
     node_options->replace_lost = options_number(options, OPTION_REPLACE_LOST) != 0;
+    node_options->await_split = options_number(options, OPTION_AWAIT_SPLIT) != 0;
     node_options->witness = options_number(options, OPTION_WITNESS) != 0;
     node_options->has_shard = options_given(options, OPTION_SHARD);
     node_options->shard = (uint32_t)options_number(options, OPTION_SHARD);

@@ -175,6 +175,9 @@ static bool collides(const struct survey *survey, enum option_id id, const char 
 static void inherit(const struct survey *survey, enum option_id id, const char *address,
                     struct option_set *options, struct buf *notes)
 {
+    if (id == OPTION_AWAIT_SPLIT) { /* It needs replace-lost, which is not inherited either. */
+        return;
+    }
     bool differ;
     const char *value = choose(survey, id, &differ);
     if (id == OPTION_DATA_DIR) { /* Only an absolute path says on which disk the data belongs. */
