@@ -208,11 +208,39 @@ static enum exit_status prepare_server(struct split_job *job, const struct shard
     return exit_status;
 }
 
+static bool parent_replaces_lost(const struct split_job *job)
+{
+    struct kvapp_client *parent = job->clients[job->parent];
+    struct kvapp_peers peers;
+    struct option_set options = {0};
+    const bool replaces =
+        kvapp_members(parent, &peers) == 0 &&
+        running_options_read(parent, member_output_find(&peers, peers.answered)->address,
+                             &options) == 0 &&
+        options.at[OPTION_REPLACE_LOST] != NULL;
+    option_set_done(&options);
+    return replaces;
+}
+
+/* The new servers may be running already, although the progress does not show them yet. */
+static void print_await_advice(const struct split_job *job)
+{
+    (void)fprintf(job->cli->output.out,
+                  "The new servers join automatically if they run with --shard %u --replace-lost "
+                  "--await-split,\nand are in their own --cluster list. In Kubernetes, the chart's "
+                  "value `splits` starts them.\n",
+                  job->child);
+}
+
 enum exit_status split_files_write(struct split_job *job, const bool is_running[MEMBERS_MAX])
 {
+    output_set(job->result, "files", json_array());
+    if (!job->has_files && !job->cli->output.json && parent_replaces_lost(job)) {
+        print_await_advice(job);
+        return EXIT_DONE;
+    }
     struct machine_steps *steps = steps_new(job);
     enum exit_status exit_status = EXIT_DONE;
-    output_set(job->result, "files", json_array());
     for (size_t i = 0; i < job->row.member_count && exit_status == EXIT_DONE; i++) {
         exit_status = is_running[i] ? EXIT_DONE : prepare_server(job, &job->row.members[i], steps);
     }
