@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: fef202c9192bf7de7b53bb5b3fb8abfb18ec1d34ab53300c763bd45e2975c7f4
+# Checksum of the chart: d2baaab141763ac67717b22251f649ac8500e1640d3dbd746c99ff82f1dd2323
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

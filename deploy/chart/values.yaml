@@ -5,8 +5,12 @@
 replicas: 3
 
 # Divides the keys among 2 to 16 shards, each with its own `replicas`, witness and volumes.
-# Applications then need a Redis Cluster client. Read "Shards" first: the chart cannot split them.
+# Applications then need a Redis Cluster client. Read "Shards" first. This cannot change later.
 shards: 0
+# The number of shards that were added after installation. To grow online, raise it by one, and run
+# the `kvapp client shard split` command that Helm prints. The new pods are not ready before that,
+# so omit --wait. Never lower it or roll back after the split.
+splits: 0
 # Omits the job that gives new shards their slots. Set it at installation to migrate from a Redis
 # Cluster, and run `kvapp client shard assemble --like URL` yourself.
 skipAssemble: false

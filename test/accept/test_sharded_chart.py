@@ -1,10 +1,11 @@
-"""The chart with `shards`: its objects, and its containers in the network of test_pods.py."""
+"""The chart with `shards` and `splits`: its objects, and its containers in a pod network."""
 # packages: iproute2 openssl util-linux python3-yaml
 
 import contextlib
 import json
 import os
 import pathlib
+import re
 import signal
 import sys
 from typing import Any
@@ -13,14 +14,19 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 from certificates import Authority
 from cluster import Environment
+from control_plane import find_programs
 from manual import commands_of
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
 import chart
-from pod_network import Pod, Pods, container_of, start_network, write_secret
+from live_release import installed
+from pod_network import Pod, Pods, Writer, container_of, start_network, write_secret
 
 Object = dict[str, Any]
 WITH_WITNESSES = {"shards": 2, "replicas": 2, "witness": {"enabled": True}}
+SECURE = {"tls": {"secret": "kvapp-tls"}, "users": {"secret": "kvapp-users"},
+          "backup": {"enabled": True}, "options": {"requirepass-file": "/users/password"}}
+DOMAIN = ".kvapp-members.default.svc"
 WAIT_S = 90
 
 
@@ -36,6 +42,73 @@ def selected(found: list[Object], selector: Object) -> list[str]:
 
     return sorted(name for name, one in of_kind(found, "StatefulSet").items()
                   if matches(chart.pod_of(one)["metadata"]["labels"]))
+
+
+def write_secrets(env: Environment) -> None:
+    authority = Authority(env.folder)
+    own = authority.sign("kvapp", names="DNS:*" + DOMAIN)
+    trusted, own = (pathlib.Path(path).read_text("ascii") for path in (authority.path, own))
+    write_secret(env, "kvapp-tls", {"ca.crt": trusted, "tls.crt": own, "tls.key": own})
+    write_secret(env, "kvapp-users", {"password": "a long password", "commands":
+                                      chart.from_manual(r"\$ cat commands\n(.*?\n) +\$ ")})
+
+
+def start_new_pods(pods: Pods, found: list[Object]) -> list[Pod]:
+    """Starts and returns the StatefulSets' pods that do not exist yet."""
+    wanted = {f"{name}-{at}": chart.pod_of(one) for name, one in
+              of_kind(found, "StatefulSet").items() for at in range(one["spec"]["replicas"])}
+    new = [Pod(pods.env, pods.names, name.removeprefix("kvapp-"), template)
+           for name, template in wanted.items() if name not in [pod.name for pod in pods.all]]
+    for pod in new:
+        pods.all.append(pod)
+        pod.start()
+    return new
+
+
+def complete(env: Environment, found: list[Object], component: str) -> str:
+    """Runs a client pod, and returns its output."""
+    pod, = [pod for pod in map(chart.pod_of, found) if pod and
+            pod["metadata"]["labels"]["app.kubernetes.io/component"] == component]
+    words, variables = container_of(env, pod, component)
+    done = env.run(*words, environment=variables, timeout=WAIT_S)
+    expect_equal(done.returncode, 0, f"status of the {component} pod: {done.stderr!r}")
+    return str(done.stdout.decode())
+
+
+def execute(pods: Pods, *words: str) -> bytes:
+    done = pods.all[0].execute("client", "--timeout", "30000", *words)
+    expect_equal(done.returncode, 0, (words, done.stderr))
+    return bytes(done.stdout)
+
+
+def member_ids(pods: Pods, shard: int) -> list[int]:
+    members = json.loads(execute(pods, "--shard", str(shard), "--json", "member", "list"))
+    return sorted(member["id"] for member in members["members"])
+
+
+def wait_ready(some: list[Pod]) -> None:
+    for pod in some:
+        wait_until(pod.is_ready, WAIT_S, f"{pod.name} is ready")
+
+
+def wait_for_log(some: list[Pod], text: str) -> None:
+    for pod in some:
+        wait_until(lambda pod=pod: text in pod.log(), WAIT_S, f"{pod.name} logs {text!r}")
+
+
+def restart(some: list[Pod], loses_volumes: bool = False) -> None:
+    for pod in some:
+        pod.stop(signal.SIGKILL)
+        if loses_volumes:
+            pod.lose_volume()
+    for pod in some:
+        pod.start()
+
+
+def keep_writing(writer: Writer) -> None:
+    count = writer.count + 50
+    wait_until(lambda: writer.count >= count or writer.failure is not None, WAIT_S, "more writes")
+    expect_equal(writer.failure, None, "the failure of a write")
 
 
 @case(timeout=60)
@@ -79,7 +152,9 @@ def long_names_stay_distinct_and_wrong_values_are_refused(_env: Environment) -> 
     expect_equal(len(set(names)), len(names), "distinct names")
     expect_equal(max(map(len, of_kind(found, "StatefulSet"))), 52)
     for values, text in [({"shards": 1}, "from 2 to 16"), ({"shards": "17"}, "from 2 to 16"),
-                         ({"options": {"shard": 1}}, "use shards")]:
+                         ({"options": {"shard": 1}}, "use shards"),
+                         ({"shards": 10, "splits": 7}, "use at most 6"), ({"splits": -1}, "splits"),
+                         ({"options": {"await-split": True}}, "use splits")]:
         done = chart.try_helm("template", "kvapp", chart.CHART, values=values)
         expect(done.returncode != 0 and text in done.stderr, "a refusal", values, done.stderr)
 
@@ -92,55 +167,60 @@ def the_assemble_job_can_be_skipped(_env: Environment) -> None:
     expect_equal(skipped, [one for one in usual if one is not job])
 
 
+@case(timeout=120)
+def raising_splits_changes_no_pod_and_keeps_the_shards_apart(_env: Environment) -> None:
+    for first in ({}, {**WITH_WITNESSES, "shards": 0}, {"shards": 2}, WITH_WITNESSES):
+        values = {**chart.EVERYTHING, **first, "monitoring": {"servers": True}}
+        steps = [chart.objects({**values, "splits": splits}) for splits in range(3)]
+        for before, after in zip(steps, steps[1:]):
+            changed = {(one["kind"], one["metadata"]["name"]) for one in before if one not in after}
+            expect_equal(changed - {("Service", "kvapp-members"), ("NetworkPolicy", "kvapp"),
+                                    ("Ingress", "kvapp"), ("ServiceMonitor", "kvapp")}, set())
+        found = steps[-1]
+        sets, services = of_kind(found, "StatefulSet"), of_kind(found, "Service")
+        for name, one in sets.items():
+            expect_equal(selected(found, one["spec"]["selector"]), [name])
+        for name, one in of_kind(found, "PodDisruptionBudget").items():
+            expect_equal(selected(found, one["spec"]["selector"]),
+                         sorted(sets.keys() & {name, name + "-witness"}))
+            expect_equal(selected(found, {"matchLabels": services[name + "-page"]["spec"][
+                "selector"]}), [name])
+        for selector in (chart.find(found, "NetworkPolicy")["spec"]["podSelector"],
+                         {"matchLabels": services["kvapp-members"]["spec"]["selector"]}):
+            expect_equal(selected(found, selector), sorted(sets))
+        rules = chart.find(found, "ServiceMonitor")["spec"]["endpoints"][0]["relabelings"]
+        for name, one in sets.items():
+            component = chart.pod_of(one)["metadata"]["labels"]["app.kubernetes.io/component"]
+            expect_equal(any(rule["action"] == "drop" and re.fullmatch(rule["regex"], component)
+                             for rule in rules), "witness" in name, f"Prometheus skips {name}")
+
+
 @case(timeout=400)
 def shards_are_assembled_and_return_after_a_lost_volume_and_a_restore(env: Environment) -> None:
-    def complete(component: str) -> str:
-        pod, = [pod for pod in map(chart.pod_of, found) if pod and
-                pod["metadata"]["labels"]["app.kubernetes.io/component"] == component]
-        words, variables = container_of(env, pod, component)
-        done = env.run(*words, environment=variables, timeout=WAIT_S)
-        expect_equal(done.returncode, 0, f"status of the {component} pod: {done.stderr!r}")
-        return str(done.stdout.decode())
-
-    def execute(*words: str) -> bytes:
-        done = pods.all[0].execute("client", "--timeout", "30000", *words)
-        expect_equal(done.returncode, 0, (words, done.stderr))
-        return bytes(done.stdout)
-
-    authority = Authority(env.folder)
-    own = authority.sign("kvapp", names="DNS:*.kvapp-members.default.svc")
-    trusted, own = (pathlib.Path(path).read_text("ascii") for path in (authority.path, own))
-    write_secret(env, "kvapp-tls", {"ca.crt": trusted, "tls.crt": own, "tls.key": own})
-    write_secret(env, "kvapp-users", {"password": "a long password", "commands":
-                                      chart.from_manual(r"\$ cat commands\n(.*?\n) +\$ ")})
-    found = chart.objects({**WITH_WITNESSES, "tls": {"secret": "kvapp-tls"},
-                           "users": {"secret": "kvapp-users"}, "backup": {"enabled": True},
-                           "options": {"requirepass-file": "/users/password"}})
+    write_secrets(env)
+    found = chart.objects({**WITH_WITNESSES, **SECURE})
     sets = of_kind(found, "StatefulSet")
     with Pods(env, chart.pod_of(sets["kvapp-shard0"])) as pods:
-        pods.all = [Pod(env, pods.names, f"{name.removeprefix('kvapp-')}-{at}", chart.pod_of(one))
-                    for name, one in sets.items() for at in range(one["spec"]["replicas"])]
-        for pod in pods.all:
-            pod.start()
+        pods.all.clear()
+        start_new_pods(pods, found)
         for pod in pods.all:
             wait_until(pod.is_ready, WAIT_S, f"{pod.name} is ready before the assembly")
-        expect("shard 1: new" in complete("assemble"), "the first assembly")
-        complete("users")
-        expect("shard 1: unchanged" in complete("assemble"), "the second assembly")
+        expect("shard 1: new" in complete(env, found, "assemble"), "the first assembly")
+        complete(env, found, "users")
+        expect("shard 1: unchanged" in complete(env, found, "assemble"), "the second assembly")
         for key in ("a", "b"):  # of shards 1 and 0
-            execute("put", key, "value")
+            execute(pods, "put", key, "value")
         lost, = [pod for pod in pods.all if pod.name == "kvapp-shard1-1"]
         lost.stop(signal.SIGKILL)
         lost.lose_volume()
         lost.start()
         wait_until(lost.is_ready, WAIT_S, "the replacement is ready")
-        members = json.loads(execute("--shard", "1", "--json", "member", "list"))["members"]
-        expect_equal(sorted(member["id"] for member in members), [1, 3, 1002])
-        expect_equal([execute("get", key) for key in ("a", "b")], [b"value\n"] * 2)
-        complete("test")
+        expect_equal(member_ids(pods, 1), [1, 3, 1002])
+        expect_equal([execute(pods, "get", key) for key in ("a", "b")], [b"value\n"] * 2)
+        complete(env, found, "test")
 
-        complete("backup-job")
-        execute("put", "a", "later")
+        complete(env, found, "backup-job")
+        execute(pods, "put", "a", "later")
         restored = [pod for pod in pods.all if pod.name.startswith("kvapp-shard1")]
         for pod in restored:
             pod.stop()
@@ -154,13 +234,188 @@ def shards_are_assembled_and_return_after_a_lost_volume_and_a_restore(env: Envir
         pods.paste(commands_of("reference/kubernetes.md", "Shards")[0])
         for number, pod in enumerate(restored[1:], 2):
             wait_until(lambda pod=pod: "member add N=" in pod.log(), WAIT_S, "what to do")
-            execute("--shard", "1", "member", "add", f"{number}={pod.host}:8080")
+            execute(pods, "--shard", "1", "member", "add", f"{number}={pod.host}:8080")
             wait_until(pod.is_ready, WAIT_S, f"{pod.name} is ready")
-        expect_equal([execute("get", key) for key in ("a", "b")], [b"value\n"] * 2)
+        expect_equal([execute(pods, "get", key) for key in ("a", "b")], [b"value\n"] * 2)
+
+
+@case(timeout=400)
+def a_release_without_shards_is_split_under_load_and_upgraded(env: Environment) -> None:
+    enforce, upgrade, split = commands_of("reference/kubernetes.md", "Splitting a shard")
+    with installed(env, {}) as release:
+        pods, first = release.servers, release.pods("server").keys()
+        pods.paste(enforce)
+        release.upgrade("shards=2", refusal="raise splits")
+        notes = release.helm(*upgrade.replace("deploy/chart", chart.CHART).split()[1:])
+        expect(" ".join(f"kvapp-shard1-{at}{DOMAIN}" for at in range(3)) in notes, notes)
+        release.wait(lambda: len(pods.all) == 6, "the new pods run")
+        expect("--join" not in pods.paste(split), "no advice to start the servers by hand")
+        release.wait(release.is_settled, "the new pods are ready")
+        expect_equal(release.pods("server").keys(), first, "the first pods")
+        expect_equal(release.endpoints("kvapp"), {f"kvapp-{at}" for at in range(3)})
+        expect_equal(release.endpoints("kvapp-members"), {pod.name for pod in pods.all})
+        for name in ("kvapp-0", "kvapp-shard1-0"):
+            release.wait(lambda name=name: release.may_evict(name), "a drain may proceed")
+        release.upgrade("splits=0", refusal="shards never merge")
+
+        release.upgrade("image.tag=2,splits=2")
+        release.upgrade("splits=1", refusal="kubectl delete statefulset kvapp-shard2")
+        release.kubectl("delete", "statefulset", "kvapp-shard2")
+        release.upgrade("splits=1")
+        release.wait(release.is_settled, "all pods have restarted")
+        expect(not release.pods("server").keys() & first, "new pods")
+
+        for name in ("kvapp-1", "kvapp-shard1-0"):
+            release.kubelet.held = {name}
+            release.wait(lambda: not release.is_settled(), f"{name} is down")
+            next(pod for pod in pods.all if pod.name == name).lose_volume()
+            release.kubelet.held = set()
+            release.wait(release.is_settled, f"{name} is replaced")
+        expect_equal([sorted(member["id"] for member in json.loads(pods.client(
+            "--shard", shard, "--json", "member", "list").stdout)["members"]) for shard in "01"],
+            [[1, 3, 1002], [102, 103, 1101]])
+
+
+@case(timeout=400)
+def a_sharded_release_is_split_under_load_and_its_new_shard_is_restored(env: Environment) -> None:
+    write_secrets(env)
+    before, found = (chart.objects({**WITH_WITNESSES, **SECURE, "splits": splits})
+                     for splits in range(2))
+    with Pods(env, chart.pod_of(of_kind(before, "StatefulSet")["kvapp-shard0"])) as pods:
+        pods.all.clear()
+        wait_ready(start_new_pods(pods, before))
+        complete(env, before, "assemble")
+        complete(env, before, "users")
+        pods.for_clients["KVAPP_PASSWORD_FILE"] = pods.all[0].environment["KVAPP_PASSWORD_FILE"]
+        writer = Writer(pods, "w", pause_s=0.01)
+        writer.start()
+        new = start_new_pods(pods, found)
+        wait_for_log(new, "until `kvapp client shard split` names it")
+        expect(not any(pod.is_ready() for pod in new), "no new pod gets clients before the split")
+        for component in ("users", "assemble", "test"):
+            complete(env, found, component)
+        execute(pods, "shard", "split", "1", new[1].host, "--witness", new[2].host, new[0].host,
+                "--yes")
+        wait_ready(new)
+        expect_equal(member_ids(pods, 2), [201, 202, 203])
+        for pod in new:
+            keep_writing(writer)
+            restart([pod], loses_volumes=True)
+            wait_ready([pod])
+        expect_equal(member_ids(pods, 2), [1201, 1202, 1203])
+        count = writer.finish(pods)
+
+        restart(pods.all)
+        wait_ready(pods.all)
+        expect("shard 2: unchanged" in complete(env, found, "assemble"), "a later assemble job")
+        complete(env, found, "test")
+        complete(env, found, "backup-job")
+        for pod in new:
+            pod.stop()
+            pod.lose_volume()
+        done = env.run("restore", os.path.join(env.folder, "backup-job", "backups"), "--shard", "2",
+                       "--data-dir", new[0].volume, "--cluster", new[0].host + ":8080")
+        expect_equal(done.returncode, 0, done.stderr)
+        for pod in new:
+            pod.start()
+        wait_ready(new[:1])
+        pods.paste(f"kubectl exec {new[0].name} -- kvapp client shard assemble")
+        for number, pod in enumerate(new[1:], 2):
+            wait_for_log([pod], "member add N=")
+            execute(pods, "--shard", "2", "member", "add", f"{number}={pod.host}:8080")
+            wait_ready([pod])
+        expect_equal(len(execute(pods, "--quiet", "list", "w-").splitlines()), count, "keys")
+
+
+@case(timeout=400)
+def five_servers_are_split_onto_three_and_shard_0_is_restored(env: Environment) -> None:
+    write_secrets(env)
+    found = chart.objects({**SECURE, "replicas": 5, "splits": 1})
+    with Pods(env, chart.pod_of(of_kind(found, "StatefulSet")["kvapp"])) as pods:
+        pods.all.clear()
+        start_new_pods(pods, found)
+        old, new = pods.all[:5], pods.all[5:]
+        wait_ready(old)
+        for key in ("a", "b"):  # of shards 1 and 0
+            execute(pods, "put", key, "value")
+        execute(pods, "shard", "split", "0", *(pod.host for pod in new[:3]), "--yes", "--force")
+        for number, pod in enumerate(new[3:], 104):
+            execute(pods, "--shard", "1", "member", "add", f"{number}={pod.host}:8080")
+            wait_ready([pod])
+        for component in ("users", "test", "backup-job"):
+            complete(env, found, component)
+
+        for pod in old:
+            pod.stop()
+            pod.lose_volume()
+        done = env.run("restore", os.path.join(env.folder, "backup-job", "backups"), "--shard", "0",
+                       "--data-dir", old[0].volume, "--cluster", old[0].host + ":8080")
+        expect_equal(done.returncode, 0, done.stderr)
+        for pod in old:
+            pod.start()
+        wait_ready(old[:1])
+        expect("shard 0: restored" in pods.paste(
+            f"kubectl exec {new[0].name} -- kvapp client shard assemble"), "the assembly")
+        execute(pods, "--shard", "0", "member", "add", f"2={old[1].host}:8080")
+        wait_ready(old[:2])
+        expect_equal([execute(pods, "get", key) for key in ("a", "b")], [b"value\n"] * 2)
+
+
+@case(timeout=300)
+def a_split_that_goes_wrong_is_explained_and_can_be_repeated(env: Environment) -> None:
+    found = chart.objects({"replicas": 1, "splits": 2, "options": {"check-slots": "enforce"}})
+    with Pods(env, chart.pod_of(of_kind(found, "StatefulSet")["kvapp"])) as pods:
+        pods.all.clear()
+        first, second, third = start_new_pods(pods, found)
+        wait_ready([first])
+        writer = Writer(pods, "w", pause_s=0.01)
+        writer.start()
+        execute(pods, "shard", "split", "0", third.host, "--yes", "--no-wait")
+        wait_for_log([third], "its split creates shard 1, not shard 2")
+        execute(pods, "shard", "cancel")
+
+        # The missing server keeps this split from ending.
+        execute(pods, "shard", "split", "0", second.host, "kvapp-shard1-1" + DOMAIN, "--yes",
+                "--no-wait")
+        wait_for_log([first], "connected to node 101")
+        keep_writing(writer)
+        restart([second], loses_volumes=True)
+        wait_for_log([second], "node 101 has lost its data directory during the split")
+        execute(pods, "shard", "cancel")
+
+        for parent, pod in enumerate((second, third)):
+            execute(pods, "shard", "split", str(parent), pod.host, "--yes")
+            wait_ready([pod])
+            keep_writing(writer)
+        writer.finish(pods)
+
+        third.stop()
+        os.remove(third.log_path)
+        third.lose_volume()
+        third.start()
+        wait_for_log([third], "is waiting until")
+        expect(not third.is_ready(), "a shard without its data does not start again")
+        third.stop()
+        third.environment = container_of(env, chart.pod_of(of_kind(chart.objects(
+            {"replicas": 1, "splits": 2, "options": {"await-split": "no"}}), "StatefulSet")[
+                "kvapp-shard2"]), third.name)[1]
+        third.start()
+        wait_ready([third])
+        expect("shard 2: emptied" in pods.paste(
+            f"kubectl exec {third.name} -- kvapp client shard assemble --force"), "the assembly")
+
+
+@case(timeout=60)
+def await_split_is_refused_without_the_options_that_it_needs(env: Environment) -> None:
+    for more in (["--shard", "1"], ["--replace-lost"], ["--replace-lost", "--shard", "0"]):
+        done = env.run("server", "--await-split", "--cluster", "127.0.0.1:8080", "--data-dir",
+                       os.path.join(env.folder, "data"), *more)
+        expect(done.returncode != 0 and b"--await-split needs" in done.stderr, more, done.stderr)
 
 
 if __name__ == "__main__":
     with contextlib.suppress(Skip):
         chart.find_helm()  # A download needs the real network.
+        find_programs()
     start_network()
     run()

@@ -50,7 +50,7 @@ begins with a letter. */ -}}
 {{- define "kvapp.selector" -}}
 app.kubernetes.io/name: kvapp
 app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
-{{- with last . }}
+{{- with include "kvapp.component" . }}
 app.kubernetes.io/component: {{ . }}
 {{- end }}
 {{- with (first .).Shard }}
@@ -58,13 +58,26 @@ kvapp/shard: {{ quote . }}
 {{- end }}
 {{- end }}
 
-{{- /* The label selector for all servers, or those of one shard, including the witness */ -}}
+{{- /* The label selector for one shard's servers, including the witness. Without `Shard`, it
+selects the servers of all shards. */ -}}
 {{- define "kvapp.members" -}}
-matchLabels:
+{{- $roots := list . }}
+{{- if and (not (hasKey . "Shard")) (int .Values.splits) }}
+{{- $roots = append $roots (set (omit . "Shard") "Shard" "1") }}
+{{- end }}
+{{- $components := list }}
+{{- range $roots }}
+{{- $components = append $components (include "kvapp.component" (list . "server")) }}
 {{- if (.Values.witness).enabled }}
+{{- $components = append $components (include "kvapp.component" (list . "witness")) }}
+{{- end }}
+{{- end }}
+{{- $components = uniq $components -}}
+matchLabels:
+{{- if rest $components }}
   {{- include "kvapp.selector" (list . "") | nindent 2 }}
 matchExpressions:
-  - {key: app.kubernetes.io/component, operator: In, values: [server, witness]}
+  - {key: app.kubernetes.io/component, operator: In, values: [{{ join ", " $components }}]}
 {{- else }}
   {{- include "kvapp.selector" (list . "server") | nindent 2 }}
 {{- end }}

@@ -17,6 +17,9 @@
 {{- if eq $name "witness" }}
 {{- fail (print "options." $key ": this would apply to all servers; use witness.enabled") }}
 {{- end }}
+{{- if and (eq $name "await-split") (not (has (toString $value) (list "false" "no"))) }}
+{{- fail (print "options." $key ": this would apply to all servers; use splits") }}
+{{- end }}
 {{- if kindIs "bool" $value }}
 {{- /* YAML parses yes, no and off as booleans. */}}
 {{- $words := eq $name "tls" | ternary (list "require" "off") (list "yes" "no") }}
@@ -67,10 +70,15 @@ key: {{ quote $key }}
 {{- join ",\n" $servers }}
 {{- end }}
 
-{{- /* What servers and clients must know: all servers, and how to connect to them */ -}}
+{{- /* What servers and clients must know: the servers, and how to connect to them. The list ends
+with the first shards or with the pod's own, so that a later split does not restart the pod. */ -}}
 {{- define "kvapp.commonOptions" -}}
+{{- $shards := include "kvapp.firstShards" . | fromJsonArray }}
+{{- if include "kvapp.isSplitOff" . }}
+{{- $shards = slice (include "kvapp.shards" . | fromJsonArray) 0 (add1 .Shard) }}
+{{- end }}
 {{- $lists := list }}
-{{- range include "kvapp.shards" . | fromJsonArray }}
+{{- range $shards }}
 {{- $lists = append $lists (include "kvapp.addresses" (set (omit $ "Shard") "Shard" .)) }}
 {{- end -}}
 cluster: {{ join "/\n" $lists | quote }}
@@ -134,6 +142,9 @@ listen: "[::]:8080"
 http-host: "::"
 data-dir: /data
 replace-lost: "yes"
+{{- if include "kvapp.isSplitOff" . }}
+await-split: "yes"
+{{- end }}
 {{- if (.Values.tls).secret }}
 {{- $files := include "kvapp.tlsFiles" . | fromYaml }}
 tls-cert: /tls/{{ $files.certificate }}

@@ -32,14 +32,20 @@ tlsConfig:
 {{- end }}
 {{- $cluster := dict "action" "replace" "targetLabel" "cluster" "replacement" $name }}
 {{- $_ := set $endpoint "relabelings" (prepend ($endpoint.relabelings | default list) $cluster) }}
-{{- if int .Values.shards }}
+{{- if or (int .Values.shards) (int .Values.splits) }}
 {{- $shard := dict "action" "replace" "targetLabel" "shard"
       "sourceLabels" (list "__meta_kubernetes_pod_label_kvapp_shard") }}
 {{- $_ := set $endpoint "relabelings" (append $endpoint.relabelings $shard) }}
+{{- if not (int .Values.shards) }}
+{{- /* The pods of shard 0 have no such label. */}}
+{{- $first := merge (dict "regex" "^$" "replacement" "0") $shard }}
+{{- $_ := set $endpoint "relabelings" (append $endpoint.relabelings $first) }}
+{{- end }}
 {{- end }}
 {{- if (.Values.witness).enabled }}
 {{- /* The data members export the witness's metrics. */}}
-{{- $drop := dict "action" "drop" "regex" "witness"
+{{- $drop := dict "action" "drop"
+      "regex" (int .Values.splits | empty | ternary "witness" "(shard-)?witness")
       "sourceLabels" (list "__meta_kubernetes_pod_label_app_kubernetes_io_component") }}
 {{- $_ := set $endpoint "relabelings" (append $endpoint.relabelings $drop) }}
 {{- end }}

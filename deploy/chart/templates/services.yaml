@@ -9,7 +9,11 @@ selector:
 
 {{- $service := .Values.service | default dict }}
 {{- $count := int .Values.shards }}
-{{- $annotations := eq $count 0 | ternary dict (dict "kvapp/shards" $count) -}}
+{{- $annotations := eq $count 0 | ternary dict (dict "kvapp/shards" $count) }}
+{{- $splits := int .Values.splits }}
+{{- if $splits }}
+{{- $_ := set $annotations "kvapp/splits" $splits }}
+{{- end -}}
 
 # Gives each server a DNS name even before it is ready: servers need each other to become ready.
 apiVersion: v1
@@ -19,10 +23,10 @@ kind: Service
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  {{- /* The witness shares this domain, and thus the certificate. A service cannot select two
-  components, and a new label would take the names of running pods away. So it selects the whole
-  release, whose other pods have none of these ports. */}}
-  {{- $component := empty (.Values.witness).enabled | ternary "server" "" }}
+  {{- /* Witnesses and later shards share this domain, and thus the certificate. A service cannot
+  select two components, and a new label would take the names of running pods away. So it selects
+  the whole release, whose other pods have none of these ports. */}}
+  {{- $component := or (.Values.witness).enabled $splits | empty | ternary "server" "" }}
   {{- include "kvapp.service" (list . $component) | nindent 2 }}
   # Without appProtocol, a service mesh would guess the protocol.
   ports:
