@@ -203,10 +203,9 @@ static void check_error(struct sharded *run, const struct searcher *searcher,
         is_expected |= redis_reply_starts_with(reply, words[i]);
     }
     /* A new cluster without shards has not reached its feature level yet. */
-    static const char early[] = "its version is unknown";
-    is_expected |= searcher->round <= WRITE &&
-                   (memmem(reply->text.data, reply->text.size, early, sizeof early - 1) != NULL ||
-                    splitter_must_upgrade(run, reply->text));
+    is_expected |=
+        searcher->round <= WRITE && (slice_contains(reply->text, "its version is unknown") ||
+                                     splitter_must_upgrade(run, reply->text));
     if (!is_expected) {
         simulation_fail(&run->simulation, "search", "an unexpected error at %s: %.*s",
                         searcher->link.moved, SLICE_ARGS(reply->text));

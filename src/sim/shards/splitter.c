@@ -242,9 +242,7 @@ static void turn(void *context)
 
 bool splitter_must_upgrade(const struct sharded *run, struct slice error)
 {
-    static const char advice[] = "upgrade finish";
-    return run->current[0]->lacks_option &&
-           memmem(error.data, error.size, advice, sizeof advice - 1) != NULL;
+    return run->current[0]->lacks_option && slice_contains(error, "upgrade finish");
 }
 
 bool splitter_is_busy(const struct sharded *run)
