@@ -318,10 +318,10 @@ static bool explain_server(const struct kvapp_node *node, const struct split_dri
     buf_clear(out);
     buf_print(out, "node %" PRIu64 " at %s ", member->id, member->address);
     if (!member_takes_part(&node->shared, member->id)) {
-        buf_print(
-            out,
-            "is not connected, or has lost its data directory: start it with --shard %u and --join",
-            driver->child);
+        buf_print(out,
+                  "is not connected, or has lost its data directory: start it with --shard %u, and "
+                  "--join or --await-split",
+                  driver->child);
         return shared_now_ms(&node->shared) >= driver->attempt.began_ms + patience_ms;
     }
     if (has_wrong_role(node, member)) {
