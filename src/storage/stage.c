@@ -135,6 +135,11 @@ bool storage_is_full(const struct storage *storage)
     return storage->prealloc.full && storage->writer.next_file == NULL;
 }
 
+bool storage_is_preallocating(const struct storage *storage)
+{
+    return storage->prealloc.busy;
+}
+
 uint64_t storage_room(const struct storage *storage)
 {
     const struct writer *writer = &storage->writer;

@@ -224,6 +224,9 @@ void storage_flush(struct storage *storage, uint64_t ticket);
  */
 bool storage_is_full(const struct storage *storage);
 
+/* Whether a log segment is being preallocated, which slows the disk's other writes. */
+bool storage_is_preallocating(const struct storage *storage);
+
 /* How many bytes of entries the log can still take without new space on the disk. */
 uint64_t storage_room(const struct storage *storage);
 

@@ -6,11 +6,27 @@
 
 #include <inttypes.h>
 
-/* Returns the last entry from which this server could serve immediately. */
-static uint64_t progress(const struct kvapp_node *node)
+enum { PREALLOCATION_MS_MAX = 2000 };
+
+/* The pause consists of disk syncs, which take several times as long while a segment is being
+ * filled. That is likely right after the copy. The wait is limited, because the disk of a server
+ * under heavy load may never be idle. */
+static bool awaits_idle_disk(struct kvapp_node *node)
 {
-    if (catch_up_awaits_snapshot(node) || storage_snapshot_is_missing(node->core.storage) ||
-        raft_is_repairing(node->core.raft)) {
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    if (!storage_is_preallocating(node->core.storage)) {
+        node->split.busy_until_ms = 0;
+    } else if (node->split.busy_until_ms == 0) {
+        node->split.busy_until_ms = now_ms + PREALLOCATION_MS_MAX;
+    }
+    return now_ms < node->split.busy_until_ms;
+}
+
+/* Returns the last entry from which this server could serve immediately. */
+static uint64_t progress(struct kvapp_node *node)
+{
+    if (awaits_idle_disk(node) || catch_up_awaits_snapshot(node) ||
+        storage_snapshot_is_missing(node->core.storage) || raft_is_repairing(node->core.raft)) {
         return 0;
     }
     if (!node->config.is_witness &&

@@ -12,6 +12,7 @@ struct split {
     /* A new server: the leader that waits until it has applied `probed_index`; 0: none does. */
     uint64_t prober;
     uint64_t probed_index;
+    uint64_t busy_until_ms; /* It reports no progress until then, or until its disk is idle. */
     /* The highest reading, because a partly received snapshot is neither free nor counted. */
     uint64_t disk_capacity;
 };
