@@ -12,6 +12,7 @@ sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../front/
 # pylint: disable=wrong-import-position
 from cluster import Cluster, Environment, Server
 from planted import attempt, copy_snapshot_to, health, planted, wait_for_writes
+from sharded_cluster import Shards
 from tap import case, expect, expect_equal, run, wait_until
 
 import etcd
@@ -263,6 +264,28 @@ def a_server_that_was_outvoted_while_down_learns_it_from_any_leader(env: Environ
     wrong.start()
     expect_equal(wrong.wait(WAIT_S), 1, "exit status")
     expect_correct(right, third)
+
+
+@case(timeout=120)
+def a_diverged_new_server_stops_while_its_split_waits(env: Environment) -> None:
+    env.binary = planted(env)
+    shards = Shards(env, 0, arguments=["--snapshot-rate", "1M"]).start()
+    expect_equal(shards.ask(0, "SET", "ballast", os.urandom(2 << 20)), b"OK")
+    shards.succeed("snapshot", "compact")
+    child = shards.new_servers(0, size=3)
+    wrong, right, absent = child.servers
+    shards.begin_split(0, child)
+    for server in child.servers:
+        server.start(environment=BUG if server is wrong else None)
+    parent = shards.await_leader(0)
+    wait_until(lambda: f"node {absent.id} is too far behind" in parent.log(), WAIT_S, "the copy")
+    absent.kill()
+    wait_until(lambda: parent.log().count(": installed") == 2, WAIT_S, "two snapshots")
+    wrong.expected_end = True
+    diverge(shards.clusters[0])
+    wait_until(lambda: "state digest mismatch" in wrong.log(), WAIT_S, "the comparison")
+    expect(right.running, "the correct server has stopped")
+    expect_equal(shards.ask(0, "LLEN", KEY), 1)
 
 
 run()

@@ -312,6 +312,27 @@ static void each_key_is_visible_on_one_side_and_swept_from_the_other(void **stat
     driver_done(&child);
 }
 
+static void a_random_key_is_found_after_a_large_hash_tag_that_has_moved(void **state)
+{
+    (void)state;
+    struct driver parent = driver_new(10, 10);
+    for (int i = 0; i < KEYS; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof key, i < KEYS - KEYS / 10 ? "{a}%d" : "{b}%d", i);
+        assert_int_equal(put(&parent, key, "1").status, 0);
+    }
+    struct driver child = hand_over(&parent, begin(&parent));
+    struct prng chance;
+    prng_init(&chance, 1);
+    for (int i = 0; i < 50; i++) {
+        const struct command random = {.operation = OPERATION_RANDOM,
+                                       .number = (int64_t)(prng_next(&chance) >> 1)};
+        assert_true(slice_has_prefix(query(&parent, random).data, text("{b}")));
+    }
+    driver_done(&parent);
+    driver_done(&child);
+}
+
 /* ---- the operator ---- */
 
 static void a_cancelled_first_split_leaves_a_cluster_without_shards(void **state)
@@ -418,6 +439,7 @@ int main(void)
         cmocka_unit_test(the_parent_answers_the_retry_of_a_write_whose_key_has_moved),
         cmocka_unit_test(a_batch_with_a_moved_key_has_no_effect),
         cmocka_unit_test(each_key_is_visible_on_one_side_and_swept_from_the_other),
+        cmocka_unit_test(a_random_key_is_found_after_a_large_hash_tag_that_has_moved),
         cmocka_unit_test(a_cancelled_first_split_leaves_a_cluster_without_shards),
         cmocka_unit_test(of_two_simultaneous_splits_at_most_one_begins),
         cmocka_unit_test(an_impossible_split_is_refused_with_its_cause),
