@@ -236,6 +236,18 @@ static void each_shard_deletes_only_its_own_documents(void **state)
     stores_done(stores);
 }
 
+/* Sends the command as a server with shards does. */
+static void change_index(struct driver *driver, const char *name, const char *line)
+{
+    struct buf arguments = {0};
+    struct command command = command_of(number_of(name), line, &arguments);
+    command.options = OPTION_SHARED;
+    const struct reply reply = apply(driver, command);
+    assert_int_equal(reply.status, 0);
+    assert_false(reply_is_error(&reply));
+    buf_done(&arguments);
+}
+
 static void a_delayed_deletion_spares_the_documents_of_a_new_index(void **state)
 {
     struct driver stores[STORES];
@@ -244,8 +256,8 @@ static void a_delayed_deletion_spares_the_documents_of_a_new_index(void **state)
     stores_init(stores);
     end_split(shard, "release");
     const uint64_t version = shard_users_version(kv_map(shard->kv)).complete;
-    assert_int_equal(run(shard, number_of("ft.dropindex"), "i").kind, VALUE_OK);
-    assert_int_equal(run(shard, number_of("ft.create"), "i SCHEMA tag TAG").kind, VALUE_OK);
+    change_index(shard, "ft.dropindex", "i");
+    change_index(shard, "ft.create", "i SCHEMA tag TAG");
     assert_int_equal(delete_documents(shard, version), KV_ERR_CONDITION);
     assert_int_equal(count_stored(shard), DOCUMENTS);
     stores_done(stores);
