@@ -224,8 +224,8 @@ void drops_step(struct shard_server *server)
 /* The changes and queries have stopped before, which has ended every drop that waited for one. */
 void drops_stop(struct shard_server *server)
 {
-    while (!list_empty(&server->searches.drops)) {
-        struct drop *drop = CONTAINER_OF(server->searches.drops.next, struct drop, at);
+    for (struct list *at; (at = list_pop(&server->searches.drops)) != NULL;) {
+        struct drop *drop = CONTAINER_OF(at, struct drop, at);
         CHECK(!drop->is_waiting);
         if (drop->phase == DROP_DROPPING) {
             fail_midway(drop, slice_of_string("the server is stopping"));

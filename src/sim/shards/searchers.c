@@ -95,7 +95,7 @@ static void on_next(struct redis_link *link)
         group != NULL && run->owners[keys_slot(slice_of_string(key))] == group->shard;
     searcher->round = is_owner && sharded_chance(run, 70) ? WRITE
                       : !all->has_index                   ? CREATE
-                                                          : sharded_draw(run, SEARCH, SUM);
+                                        : (enum round)sharded_draw(run, SEARCH, SUM);
     searcher->losses = all->losses;
     searcher->is_checked = run->renewed == NO_SHARD;
     memcpy(searcher->count_min, all->count_min, sizeof all->count_min);
