@@ -468,6 +468,24 @@ static void an_emptied_first_shard_takes_the_users_of_an_interrupted_copy(void *
     cluster_free(cluster);
 }
 
+static void an_emptied_shard_repeats_no_revision_and_no_session_id(void **state)
+{
+    (void)state;
+    for (size_t number = 0; number < COUNT; number++) {
+        struct cluster *cluster = cluster_assembled(1);
+        struct driver *shard = &cluster->shards[number];
+        uint64_t session = 0;
+        for (unsigned i = 0; i < 20; i++) {
+            session = open_session(shard);
+        }
+        assert_true(session < 100); /* The first assembly skips nothing. */
+        restore(cluster, number, driver_new(10, 10));
+        assemble(cluster);
+        assert_true(open_session(shard) > session);
+        cluster_free(cluster);
+    }
+}
+
 static void assert_same_items(const struct cluster *cluster)
 {
     struct stored_user users[COUNT] = {0};
@@ -556,6 +574,7 @@ int main(void)
         cmocka_unit_test(a_restored_parent_never_takes_back_the_slots_of_a_known_child),
         cmocka_unit_test(a_child_has_had_data_even_if_it_has_never_run),
         cmocka_unit_test(an_emptied_first_shard_takes_the_users_of_an_interrupted_copy),
+        cmocka_unit_test(an_emptied_shard_repeats_no_revision_and_no_session_id),
         cmocka_unit_test(equal_versions_mean_equal_users_whatever_pages_are_late_or_repeated),
         cmocka_unit_test(no_damaged_page_or_directory_harms_the_state),
     };

@@ -6,12 +6,11 @@
 #include "state/commands/call.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/internal_call.h"
+#include "state/commands/unused_revision.h"
 
 #include <stdio.h>
 
 enum { RECORD_SIZE_MAX = 2048, ALL_KEYSPACES = FOLLOWED_REDIS | FOLLOWED_ETCD };
-
-static const uint64_t REVISION_SKIPPED_MAX = 1ULL << 60;
 
 /* ---- the writes of an entry ---- */
 
@@ -256,8 +255,7 @@ static void promote(struct store *store, const struct source_link *link, bool is
     if (!link_find_number(&store->map, link->name, LINK_RECORD_SITE, &last)) {
         return;
     }
-    /* No cluster sustains a million revisions per second, so none is ahead of the clock. */
-    const uint64_t revision = least(larger(last, store->map.time_ms * 1000), REVISION_SKIPPED_MAX);
+    const uint64_t revision = unused_revision(&store->map, last);
     if (link->keyspace == FOLLOWED_REDIS) {
         store->revision_min = revision;
     } else if (!is_drained) {

@@ -4,11 +4,13 @@
  */
 #include "base/local_keys.h"
 #include "base/number.h"
+#include "state/commands/admin/etcd_import.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
 #include "state/commands/shards/records.h"
 #include "state/commands/shards/shared_items.h"
 #include "state/commands/shards/split.h"
+#include "state/commands/unused_revision.h"
 
 #include <stdlib.h>
 
@@ -58,6 +60,16 @@ static const char *assignment_problem(const struct map *map, const struct shard_
     return is_taken ? "this shard is already assembled" : NULL;
 }
 
+/* An empty cluster that replaces a shard must not repeat its fencing tokens and session ids. A
+ * restored one has skipped them already. */
+static void skip_revisions(struct store *store, unsigned number)
+{
+    store->revision_min = unused_revision(&store->map, 0);
+    if (number == 0) {
+        etcd_import_skip(&store->map, (int64_t)store->revision_min);
+    }
+}
+
 /* Replies 1 if the directory has changed, else 0. `assigned` is the row that this cluster takes, or
  * NULL if it only learns of newer rows. */
 static void take_directory(struct store *store, struct slice bytes, const int64_t *assigned)
@@ -83,6 +95,9 @@ static void take_directory(struct store *store, struct slice bytes, const int64_
         if (assigned != NULL) {
             own = (struct shard_own){(unsigned)*assigned, given->rows[*assigned].identity};
             split_forget(map); /* It is the split of the cluster that this one is a copy of. */
+        }
+        if (old == NULL && given->rows[own.number].epoch > 1) {
+            skip_revisions(store, own.number);
         }
         split_store_directory(map, is_related ? old : given, own);
         reply_put_integer(&store->page, 1);
