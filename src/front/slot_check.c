@@ -173,10 +173,10 @@ void slot_check_native(const struct client_connection *connection, const struct 
     if (spans || command_shard(command, one_owner) == SHARD_EACH) {
         struct slot_source source = slot_source_of(connection);
         slot_source_set(&source, SLOT_LIBRARY, slice_of_string("native"));
-        slot_source_set(&source, SLOT_COMMAND,
-                        slice_of_string(operation_is_batch(command->operation)
-                                            ? "batch"
-                                            : command_row(command)->name));
+        const char *name =
+            operation_is_batch(command->operation) ? "batch" : command_row(command)->name;
+        CHECK(name != NULL);
+        slot_source_set(&source, SLOT_COMMAND, slice_of_string(name));
         slot_check_count(connection->front,
                          slot_problem_bit(spans ? SLOT_CROSS_BATCH : SLOT_PER_SHARD), &source);
     }

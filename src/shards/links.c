@@ -108,7 +108,7 @@ void links_lost(struct link *link, const char *reason)
 static const char *choose_address(const struct shard_server *server, unsigned shard)
 {
     const struct shard_row *row = &server->shared.directory->rows[shard];
-    const char *addresses[MEMBERS_MAX];
+    const char *addresses[MEMBERS_MAX] = {0};
     size_t count = 0;
     for (size_t i = 0; i < row->member_count; i++) {
         if (!row->members[i].is_witness) {

@@ -25,8 +25,10 @@ int user_copy_take_request(struct link *link, struct slice payload)
         return KV_ERR_MALFORMED;
     }
     const struct map *map = view_map(link->server->host.node);
-    const struct users_version version =
-        map == NULL ? (struct users_version){0} : shard_users_version(map);
+    struct users_version version = {0};
+    if (map != NULL) {
+        version = shard_users_version(map);
+    }
     const bool has_page =
         version.complete != 0 && (version.complete == version.newest || link->shard == 0);
     struct buf bytes = {0};

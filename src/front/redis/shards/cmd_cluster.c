@@ -164,8 +164,10 @@ static void put_range(const struct resp_writer *writer, const struct slot_range 
     const struct topology_node *listed[MEMBERS_MAX];
     size_t count = 0;
     for (size_t i = 0; i < shard->count; i++) {
-        listed[count] = node_at(shard, i);
-        count += i == 0 || listed[count]->is_reachable;
+        const struct topology_node *node = node_at(shard, i);
+        if (i == 0 || node->is_reachable) {
+            listed[count++] = node;
+        }
     }
     resp_array(writer, 2 + count);
     resp_integer(writer, range->first);

@@ -340,7 +340,7 @@ static bool find_cut_over_shards(struct source *source)
 bool source_load_links(struct source *source)
 {
     const size_t old_count = source->link_count;
-    const size_t step = source->count / source_target_count(source);
+    const size_t step = source->is_paired ? 1 : source->count;
     source->link_count = 0;
     for (size_t i = 0; i < source->count; i += step) {
         if (!load_links(source, &source->shards[i], step)) {

@@ -46,11 +46,12 @@ struct values {
 
 static struct kvapp_value next(struct values *values, enum kvapp_value_kind kind)
 {
+    static const struct kvapp_value none;
     struct kvapp_value value;
     values->is_malformed = values->is_malformed ||
                            !kvapp_reply_value(values->reply, &values->cursor, &value) ||
                            value.kind != kind;
-    return values->is_malformed ? (struct kvapp_value){0} : value;
+    return values->is_malformed ? none : value;
 }
 
 static void next_text(struct values *values, char *text, size_t size)

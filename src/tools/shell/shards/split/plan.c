@@ -113,8 +113,9 @@ static enum exit_status choose_ports(struct split_job *job, struct shard_directo
     struct shard_row *row = &taken->rows[taken->count++];
     row->member_count = 0;
     for (size_t i = 0; i < 2 * job->host_count; i++) {
-        const struct machine_place *host = &job->hosts[i % job->host_count];
-        struct shard_member *member = &job->wish.members[i % job->host_count];
+        const size_t place = i < job->host_count ? i : i - job->host_count;
+        const struct machine_place *host = &job->hosts[place];
+        struct shard_member *member = &job->wish.members[place];
         if (host->has_port != (i < job->host_count)) {
             continue;
         }
