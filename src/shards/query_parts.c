@@ -242,8 +242,8 @@ void query_parts_step(struct shard_server *server)
         has_sent = false;
         for (struct list *at = parts->next; at != parts;) {
             struct query_part *part = CONTAINER_OF(at, struct query_part, at);
-            at = at->next;
             /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed part has left the list. */
+            at = at->next;
             has_sent |= part->phase == PART_SENDING && send_chunk(server, part, &served);
         }
         list_move(parts, &served);
