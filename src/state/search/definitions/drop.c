@@ -43,12 +43,6 @@ static const struct item *next_item(const struct items *items, struct slice pref
     return item != NULL && slice_has_prefix(item->key, prefix) ? item : NULL;
 }
 
-/* A key that a split has moved is left to the sweep, which causes no events. */
-static bool is_foreign(const struct map *map, const struct item *item)
-{
-    return map->shard.has_foreign_keys && !shard_state_owns_key(&map->shard, item->key);
-}
-
 static void mark_documents(struct drop *drop, struct slice prefix)
 {
     const struct items *items = &drop->store->map.databases[0].items;
@@ -61,8 +55,10 @@ static void mark_documents(struct drop *drop, struct slice prefix)
     for (const struct item *item;
          drop->reply->status == 0 && (item = next_item(items, prefix, &place, &room)) != NULL;
          drop->visited++) {
+        /* A key that a split has moved is left to the sweep, which causes no events. */
+        const struct map *map = &drop->store->map;
         const bool is_candidate = (item->type & ITEM_TYPE) == drop->schema->key_type &&
-                                  !is_foreign(&drop->store->map, item);
+                                  !map_is_foreign(map, map->databases, item->key);
         if (drop->visited % 8 == 0) {
             buf_put_u8(&drop->marks, 0);
         }
