@@ -336,7 +336,7 @@ void peers_send(struct kvapp_node *node, const struct raft_message *message)
         return;
     }
     if (message->type == RAFT_SNAPSHOT_REQUEST) {
-        /* A member that was added again gets its snapshot when it has a new slot. */
+        /* A connection that is leaving will be freed, so it must not open the snapshot file. */
         snapshot_send_start(&node->peers->snapshot_sends[outbound - node->peers->outbounds],
                             message, outbound->state == OUTBOUND_UP && !outbound->is_leaving);
     } else if (!takes_raft_message(outbound, message)) {

@@ -8,9 +8,9 @@
 
 enum { PREALLOCATION_MS_MAX = 2000 };
 
-/* The pause consists of disk syncs, which take several times as long while a segment is being
- * filled. That is likely right after the copy. The wait is limited, because the disk of a server
- * under heavy load may never be idle. */
+/* Delays the freeze while a log segment is being preallocated, because that makes the syncs of the
+ * handover several times slower. The delay is limited, because the disk of a server under heavy
+ * load may never be idle. */
 static bool awaits_idle_disk(struct kvapp_node *node)
 {
     const uint64_t now_ms = shared_now_ms(&node->shared);

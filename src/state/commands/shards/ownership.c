@@ -64,7 +64,8 @@ bool shard_defers_write(const struct shard_state *shard, const struct command *c
     if (shard->phase == SPLIT_FROZEN) {
         return !passes_freeze(command) && !MUTATION(write_while_frozen);
     }
-    /* A server that has missed the first split would acknowledge it before the others have it. */
+    /* A server that has missed the first split omits the option, and would acknowledge a change of
+     * users, settings or indexes before the other shards have it. */
     return shard->has_children && (command->options & OPTION_SHARED) == 0 &&
            command_changes_shared_items(command);
 }
