@@ -281,9 +281,8 @@ static void begin_section(struct config_parser *parser, const struct config_line
 /* Remembers where the first certificate and the first key begin. */
 static void note_block(struct config_file *file, const struct config_line *line)
 {
-    const bool is_key = memmem(line->whole.data, line->whole.size, "PRIVATE KEY-----", 16) != NULL;
-    const bool is_certificate =
-        memmem(line->whole.data, line->whole.size, "CERTIFICATE-----", 16) != NULL;
+    const bool is_key = slice_contains(line->whole, "PRIVATE KEY-----");
+    const bool is_certificate = slice_contains(line->whole, "CERTIFICATE-----");
     file->key_line = is_key && file->key_line == 0 ? line->number : file->key_line;
     file->certificate_line =
         is_certificate && file->certificate_line == 0 ? line->number : file->certificate_line;

@@ -103,7 +103,7 @@ enum wrong_port_step wrong_port_reply(const struct wrong_port *client, struct bu
     if (slice_has_prefix(received, slice_of_string("PRI * HTTP/2"))) {
         return reply_grpc(client, text, out);
     }
-    if (received.data[0] != '*' && memmem(received.data, received.size, " HTTP/1.", 8) != NULL) {
+    if (received.data[0] != '*' && slice_contains(received, " HTTP/1.")) {
         put_http1(out, text, client->etcd_port);
     } else {
         buf_print(out, "-ERR %s\r\n", text);

@@ -49,8 +49,7 @@ static void close_now(struct redis_link *link)
  * a witness must pass the owner's checks. */
 static bool is_refusal(struct slice bytes)
 {
-    return bytes.data[0] == '-' &&
-           memmem(bytes.data, bytes.size, "witness", strlen("witness")) != NULL;
+    return bytes.data[0] == '-' && slice_contains(bytes, "witness");
 }
 
 static void on_bytes(struct io_receive *receive, struct slice bytes, int64_t result)

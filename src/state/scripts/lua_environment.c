@@ -224,7 +224,7 @@ static int open_os(lua_State *lua)
 static bool mentions(struct slice text, const char *name)
 {
     pause_point(text.size / PAUSE_COPIED_BYTES);
-    return text.size > 0 && memmem(text.data, text.size, name, strlen(name)) != NULL;
+    return slice_contains(text, name);
 }
 
 /* A script can reach a global only by its name, through _G, or in code that it compiles. */

@@ -101,9 +101,7 @@ bool target_is_wrong_shard(const struct target *target, const struct response *r
 
 static bool fail_report(struct channel *channel, const struct response *error)
 {
-    static const char remedy[] = "shard assemble";
-    const bool is_unassembled =
-        memmem(error->text.data, error->text.size, remedy, strlen(remedy)) != NULL;
+    const bool is_unassembled = slice_contains(error->text, "shard assemble");
     channel->is_refused = is_unassembled || !error_is_transient(error);
     return channel_fail(channel, "%.*s%s", SHOWN(error->text),
                         is_unassembled ? ". For a migration from a Redis Cluster, add --like and "

@@ -64,8 +64,7 @@ static bool has_one_section(const struct config_file *file)
 
 static bool is_retired(const struct config_file *file)
 {
-    return has_one_section(file) &&
-           memmem(file->text.data, file->text.size, RETIRED_LINE, strlen(RETIRED_LINE)) != NULL;
+    return has_one_section(file) && slice_contains(buf_slice(&file->text), RETIRED_LINE);
 }
 
 /* Returns the newest file of the member's host in which no other member has the shard's section,
