@@ -30,6 +30,7 @@ struct store {
     struct map map;
     uint64_t index;                /* of the log entry that is being applied */
     uint64_t revision_min;         /* After this entry, revisions continue above it; else 0. */
+    bool ends_sessions;            /* With revision_min: all sessions end after this entry. */
     size_t room;                   /* bytes that the data of the reply may have */
     struct drain *drain;           /* empties the page: executor/drain.h; or NULL */
     size_t scratch_max;            /* of a read: see scratch_fits; 0: no limit */

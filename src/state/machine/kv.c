@@ -247,7 +247,11 @@ void kv_apply(struct kv *kv, uint64_t index, uint64_t time_ms, struct slice comm
     entry_end(kv);
     if (kv->store.revision_min != 0) {
         kv->store.map.revision = larger(kv->store.map.revision, kv->store.revision_min);
+        if (kv->store.ends_sessions) {
+            sessions_close_all(&kv->sessions);
+        }
         kv->store.revision_min = 0;
+        kv->store.ends_sessions = false;
     }
     kv->applied_work = kv->store.work.spent;
     kv->total_work += kv->applied_work;

@@ -332,6 +332,13 @@ int sessions_close(struct sessions *sessions, uint64_t id)
     return 0;
 }
 
+void sessions_close_all(struct sessions *sessions)
+{
+    while (sessions->count > 0) {
+        discard_least_recent(sessions);
+    }
+}
+
 /* ---- writes ---- */
 
 int sessions_outcome(const struct sessions *sessions, uint64_t id, uint64_t sequence,

@@ -91,6 +91,7 @@ void sessions_open(struct sessions *sessions, uint64_t id);
 
 /* Ends a session. Returns 0 or KV_ERR_SESSION_UNKNOWN. */
 int sessions_close(struct sessions *sessions, uint64_t id);
+void sessions_close_all(struct sessions *sessions);
 
 /*
  * Handles a write with a session, which arrives in entry `index`. Returns true if the write is new:

@@ -486,6 +486,31 @@ static void an_emptied_shard_repeats_no_revision_and_no_session_id(void **state)
     }
 }
 
+static int put_in_session(struct driver *shard, uint64_t session)
+{
+    const struct command write = {
+        .operation = OPERATION_PUT, .key = text("a"), .session = session, .sequence = 1};
+    return apply(shard, write).status;
+}
+
+static void an_old_client_cannot_share_a_session_with_one_of_the_emptied_shard(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_new(1);
+    struct driver *shard = &cluster->shards[1];
+    const uint64_t session = open_session(shard);
+    assemble(cluster);
+    copy_users(cluster, 0);
+    assert_int_equal(put_in_session(shard, session), 0);
+    restore(cluster, 1, driver_new(10, 10));
+    assert_int_equal(open_session(shard), session);
+    assemble(cluster);
+    copy_users(cluster, 0);
+    assert_int_equal(put_in_session(shard, session), KV_ERR_SESSION_UNKNOWN);
+    assert_int_equal(put_in_session(shard, open_session(shard)), 0);
+    cluster_free(cluster);
+}
+
 static void assert_same_items(const struct cluster *cluster)
 {
     struct stored_user users[COUNT] = {0};
@@ -575,6 +600,7 @@ int main(void)
         cmocka_unit_test(a_child_has_had_data_even_if_it_has_never_run),
         cmocka_unit_test(an_emptied_first_shard_takes_the_users_of_an_interrupted_copy),
         cmocka_unit_test(an_emptied_shard_repeats_no_revision_and_no_session_id),
+        cmocka_unit_test(an_old_client_cannot_share_a_session_with_one_of_the_emptied_shard),
         cmocka_unit_test(equal_versions_mean_equal_users_whatever_pages_are_late_or_repeated),
         cmocka_unit_test(no_damaged_page_or_directory_harms_the_state),
     };

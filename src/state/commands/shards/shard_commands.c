@@ -61,10 +61,12 @@ static const char *assignment_problem(const struct map *map, const struct shard_
 }
 
 /* An empty cluster that replaces a shard must not repeat its fencing tokens and session ids. A
- * restored one has skipped them already. */
+ * restored one has skipped them already. The sessions that are open by now must end, because
+ * clients of the old shard may still use their ids. */
 static void skip_revisions(struct store *store, unsigned number)
 {
     store->revision_min = unused_revision(&store->map, 0);
+    store->ends_sessions = true;
     if (number == 0) {
         etcd_import_skip(&store->map, (int64_t)store->revision_min);
     }
