@@ -7,6 +7,7 @@
 #include "state/commands/call.h"
 #include "state/commands/shards/records.h"
 #include "state/commands/shards/shared_items.h"
+#include "state/search/definitions/catalog.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -511,6 +512,36 @@ static void an_old_client_cannot_share_a_session_with_one_of_the_emptied_shard(v
     cluster_free(cluster);
 }
 
+static void change_index(struct cluster *cluster, const char *name, const char *line)
+{
+    struct buf arguments = {0};
+    struct command command = command_of(number_of(name), line, &arguments);
+    command.options |= OPTION_SHARED;
+    const struct reply reply = apply(&cluster->shards[0], command);
+    assert_int_equal(reply.status, 0);
+    assert_int_equal(reply.data.data[0], VALUE_STATUS);
+    buf_done(&arguments);
+}
+
+static void a_shard_that_missed_the_drop_of_an_index_does_not_extend_it(void **state)
+{
+    (void)state;
+    struct cluster *cluster = cluster_assembled(1);
+    change_index(cluster, "ft.create", "i SCHEMA a TEXT");
+    change_index(cluster, "ft.create", "other SCHEMA a TEXT");
+    copy_users(cluster, 0);
+    const uint64_t created = catalog_creation(map_of(cluster, 1), text("i"));
+    change_index(cluster, "ft.alter", "i SCHEMA ADD b TEXT");
+    copy_users(cluster, 0);
+    assert_int_equal(catalog_creation(map_of(cluster, 1), text("i")), created);
+    change_index(cluster, "ft.dropindex", "i");
+    change_index(cluster, "ft.create", "i SCHEMA a TEXT b TEXT c TEXT");
+    copy_users(cluster, 0);
+    assert_true(catalog_creation(map_of(cluster, 1), text("i")) > created);
+    assert_int_equal(catalog_creation(map_of(cluster, 1), text("other")), created);
+    cluster_free(cluster);
+}
+
 static void assert_same_items(const struct cluster *cluster)
 {
     struct stored_user users[COUNT] = {0};
@@ -601,6 +632,7 @@ int main(void)
         cmocka_unit_test(an_emptied_first_shard_takes_the_users_of_an_interrupted_copy),
         cmocka_unit_test(an_emptied_shard_repeats_no_revision_and_no_session_id),
         cmocka_unit_test(an_old_client_cannot_share_a_session_with_one_of_the_emptied_shard),
+        cmocka_unit_test(a_shard_that_missed_the_drop_of_an_index_does_not_extend_it),
         cmocka_unit_test(equal_versions_mean_equal_users_whatever_pages_are_late_or_repeated),
         cmocka_unit_test(no_damaged_page_or_directory_harms_the_state),
     };

@@ -185,8 +185,20 @@ static void delete_between(struct map *map, struct shared_item at, const struct 
     buf_done(&key);
 }
 
+/* Searches take an overwritten definition for FT.ALTER, and continue without its new fields. But a
+ * shard that skips versions may have missed that the index was dropped and created again. */
+static void drop_if_redefined(struct map *map, const struct shared_item *item)
+{
+    struct item room;
+    const struct item *old = map_find_stored(map, INDEXES_DATABASE, item->key, &room);
+    if (old != NULL && !slice_equal(old->value, item->value)) {
+        write_item(map, item, NULL);
+    }
+}
+
 /* Returns the name of the page's last item, or an empty slice if no page follows. */
-static struct slice replace_range(struct map *map, struct slice after, struct slice page)
+static struct slice replace_range(struct map *map, struct slice after, struct slice page,
+                                  bool skips_versions)
 {
     struct reader reader = reader_of(page);
     const bool is_last = reader_u8(&reader) != 0;
@@ -194,6 +206,9 @@ static struct slice replace_range(struct map *map, struct slice after, struct sl
     while (reader.left > 0) {
         const struct shared_item item = read_item(&reader);
         delete_between(map, before, &item);
+        if (item.kind == CATALOG && skips_versions) {
+            drop_if_redefined(map, &item);
+        }
         if (item.kind == NOTIFY) {
             CHECK(event_classes_parse(item.value, &map->notify));
         } else {
@@ -219,7 +234,7 @@ bool shared_items_take_page(struct map *map, uint64_t version, struct slice afte
     }
     own.begun = after.size == 0 ? version : own.begun;
     own.newest = version;
-    own.cursor = replace_range(map, after, page);
+    own.cursor = replace_range(map, after, page, version > own.complete + 1);
     own.complete = own.cursor.size == 0 ? own.begun : own.complete;
     shard_store_users_version(map, &own);
     return true;
