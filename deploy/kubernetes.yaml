@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: d2baaab141763ac67717b22251f649ac8500e1640d3dbd746c99ff82f1dd2323
+# Checksum of the chart: 36702880d8593acd198069f82f25ec6ad709efaec6ba69e3655863915fd398eb
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -202,6 +202,12 @@ spec:
               value: '[::]:8080'
             - name: KVAPP_REPLACE_LOST
               value: "yes"
+            - name: KVAPP_NEXT_SHARD
+              valueFrom:
+                configMapKeyRef:
+                  key: addresses
+                  name: kvapp-next-shard
+                  optional: true
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:

@@ -17,8 +17,9 @@ struct node_config {
     /* The id and the cluster come from the data directory. If it is empty, this server asks its
      * peers. */
     bool replace_lost;
-    bool is_witness;                       /* node/witness/witness.h */
-    char address[ADDRESS_SIZE_MAX];        /* raft address of this server */
+    struct address_list next_shard; /* must have no data either, before a cluster is founded */
+    bool is_witness;                /* node/witness/witness.h */
+    char address[ADDRESS_SIZE_MAX]; /* raft address of this server */
     char client_address[ADDRESS_SIZE_MAX]; /* raft port + offset */
     char listen[ADDRESS_SIZE_MAX]; /* the local address on which to accept peers; `address` is what
                                       other machines connect to */

@@ -9,7 +9,8 @@
  * A new cluster is never founded while a server still has the old data. Its first leader needs the
  * vote of every server (raft_config.first_leader_needs_all), so each of them then has a term on its
  * disk. A server that loses its data later finds at least one that is not new, unless all have lost
- * their data.
+ * their data. Shard 0 then also asks the servers in --next-shard, because without its data and
+ * without --shard, it cannot know that it has been split.
  *
  * With --await-split, the server never founds a cluster. It does not know which shard will be
  * split, but that shard's members connect to their new servers. So it also asks the servers of
@@ -46,7 +47,7 @@ static bool is_fresh(const struct kvapp_node *node, const struct admission_answe
 
 static size_t count_servers(const struct kvapp_node *node)
 {
-    return node->config.members.count + node->peers->admission.callers.count;
+    return node->config.members.count + node->peers->admission.foreign.count;
 }
 
 static const char *address_at(const struct kvapp_node *node, size_t place)
@@ -54,7 +55,7 @@ static const char *address_at(const struct kvapp_node *node, size_t place)
     const struct address_list *members = &node->config.members;
     return place < members->count
                ? members->at[place].address
-               : node->peers->admission.callers.at[place - members->count].address;
+               : node->peers->admission.foreign.at[place - members->count].address;
 }
 
 static bool is_self(const struct kvapp_node *node, size_t place)
@@ -63,15 +64,19 @@ static bool is_self(const struct kvapp_node *node, size_t place)
     return place < members->count && members->at[place].id == node->config.id;
 }
 
-/* Whether every other server has no data either, and would begin the same cluster. */
+static bool has_other_list(const struct kvapp_node *node, size_t place)
+{
+    return place < node->config.members.count &&
+           node->peers->admission.answers[place].cluster_id != node->config.cluster_id;
+}
+
+/* Whether every other server has no data either, and all members would begin the same cluster. */
 static bool all_are_new(const struct kvapp_node *node)
 {
-    const struct address_list *members = &node->config.members;
-    for (size_t i = 0; i < members->count; i++) {
+    for (size_t i = 0; i < count_servers(node); i++) {
         const struct admission_answer *answer = &node->peers->admission.answers[i];
         const bool is_new = answer->state == ADMISSION_EMPTY || answer->state == ADMISSION_NEW;
-        if (members->at[i].id != node->config.id &&
-            (!is_fresh(node, answer) || !is_new || answer->cluster_id != node->config.cluster_id)) {
+        if (!is_self(node, i) && (!is_fresh(node, answer) || !is_new || has_other_list(node, i))) {
             return false;
         }
     }
@@ -105,12 +110,24 @@ static void put_answer(const struct kvapp_node *node, size_t place, struct buf *
         state = "does not respond";
     } else if (answer->state == ADMISSION_REFUSED) {
         state = "has data";
-    } else if (answer->cluster_id != node->config.cluster_id) {
+    } else if (has_other_list(node, place)) {
         state = "has a different --cluster list";
     }
     buf_print(out, "%s%s %s%s%s%s", out->size == 0 ? "" : "; ", address, state,
               answer->text[0] == '\0' ? "" : " (", answer->text,
               answer->text[0] == '\0' ? "" : ")");
+}
+
+/* Whether only the servers in --next-shard report data. */
+static bool is_lost_shard(const struct kvapp_node *node)
+{
+    size_t place = 0;
+    while (place < count_servers(node) &&
+           node->peers->admission.answers[place].state != ADMISSION_REFUSED) {
+        place++;
+    }
+    const size_t first = node->config.members.count;
+    return place >= first && place < first + node->config.next_shard.count;
 }
 
 /* Says what this server waits for, when that lasts. */
@@ -137,6 +154,12 @@ static void report(struct kvapp_node *node)
           text.size == 0 ? "" : ": ", (int)text.size,
           text.size == 0 ? "" : (const char *)text.data);
     buf_done(&text);
+    if (is_lost_shard(node)) {
+        TRACE(&node->trace, TRACE_WARN,
+              "this cluster has been split. If shard 0 has lost all its data, restore it. Without "
+              "a backup, start its servers with --shard 0 (in the chart, set options.await-split "
+              "to no), and run `kvapp client shard assemble --force`");
+    }
 }
 
 /* Chooses the server that is asked next. A server that awaits a split alone asks itself, which
@@ -164,7 +187,8 @@ void admission_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_nod
     struct admission *admission = &node->peers->admission;
     node->peers->on_joined = on_joined;
     outbound_init(&node->peers->join, node, 0, node->config.address, PEER_JOIN);
-    if (node->config.members.count == 1 && !node->options.await_split) {
+    admission->foreign = node->config.next_shard;
+    if (count_servers(node) == 1 && !node->options.await_split) {
         begin_cluster(node);
         return;
     }
@@ -183,7 +207,7 @@ void admission_greeted(struct inbound *inbound, const struct peer_hello *hello)
 {
     struct kvapp_node *node = inbound->node;
     struct admission *admission = &node->peers->admission;
-    struct address_list *callers = &admission->callers;
+    struct address_list *callers = &admission->foreign;
     char address[ADDRESS_SIZE_MAX];
     if (!node->options.await_split || !admission->is_asking || hello->purpose != PEER_MESSAGES ||
         hello->shard == own_shard_option(node) ||

@@ -397,10 +397,10 @@ struct admission_answer {
 struct admission {
     /* The side that asks. */
     bool is_asking;
-    /* --await-split: the latest servers of other shards that have connected to this one */
-    struct address_list callers;
-    size_t next_caller; /* the position that the next one takes */
-    size_t asked;  /* the server that is asked now: its position in --cluster, then in `callers` */
+    /* Servers of other shards: --next-shard, or with --await-split the latest that connected. */
+    struct address_list foreign;
+    size_t next_caller; /* the position in `foreign` for the next server that connects */
+    size_t asked;  /* the server that is asked now: its position in --cluster, then in `foreign` */
     bool is_plain; /* TLS has failed, so the request is retried without it. */
     struct admission_answer answers[2 * MEMBERS_MAX]; /* by the same position */
     uint64_t report_us;                               /* when to log what this server waits for */

@@ -4,6 +4,7 @@ kubelet runs real servers and their readiness probes, so the controllers decide 
 """
 
 import contextlib
+import json
 import os
 import shlex
 import signal
@@ -20,7 +21,7 @@ from tap import expect, expect_equal
 
 import chart
 from kube_namespace import Namespace
-from pod_network import NAMESPACE, Pod, Pods, Writer
+from pod_network import NAMESPACE, Pod, Pods, Writer, write_secret
 
 
 class Kubelet(Nodes):
@@ -73,6 +74,9 @@ class Kubelet(Nodes):
         elif "nodeName" not in pod["spec"] or "broken" in pod["spec"]["containers"][0]["image"]:
             return
         elif name not in self.running:
+            _, listing = self.plane.request("GET", f"/api/v1/namespaces/{NAMESPACE}/configmaps")
+            for one in json.loads(listing)["items"]:
+                write_secret(self.pods.env, one["metadata"]["name"], one.get("data", {}))
             self.running[name] = Pod(self.pods.env, self.pods.names, name[len("kvapp-"):], pod)
             self.running[name].start()
             self.pods.all.append(self.running[name])

@@ -113,7 +113,7 @@ def plain_servers():
 def container_of(env, pod, name):
     """
     The arguments and the environment of a pod's container. Its volumes are folders in env.folder,
-    and its secrets are copied there from the folders that have their names.
+    and its secrets and ConfigMaps come from the folders there that have their names.
     """
     container, root = pod["spec"]["containers"][0], os.path.join(env.folder, name)
     mounts = {one["name"]: one["mountPath"] for one in container["volumeMounts"]}
@@ -133,9 +133,10 @@ def container_of(env, pod, name):
 
     variables = {one["name"]: expand(one["value"]) for one in container["env"] if "value" in one}
     for one in container["env"]:
-        if secret := one.get("valueFrom", {}).get("secretKeyRef"):
-            path = pathlib.Path(env.folder, secret["name"], secret["key"])
-            if path.exists() or not secret["optional"]:
+        source = one.get("valueFrom", {})
+        if reference := source.get("secretKeyRef") or source.get("configMapKeyRef"):
+            path = pathlib.Path(env.folder, reference["name"], reference["key"])
+            if path.exists() or not reference["optional"]:
                 variables[one["name"]] = path.read_text("utf-8")
     return [expand(word) for word in container["args"]], variables
 

@@ -55,6 +55,8 @@ def write_secrets(env: Environment) -> None:
 
 def start_new_pods(pods: Pods, found: list[Object]) -> list[Pod]:
     """Starts and returns the StatefulSets' pods that do not exist yet."""
+    for name, one in of_kind(found, "ConfigMap").items():
+        write_secret(pods.env, name, one["data"])
     wanted = {f"{name}-{at}": chart.pod_of(one) for name, one in
               of_kind(found, "StatefulSet").items() for at in range(one["spec"]["replicas"])}
     new = [Pod(pods.env, pods.names, name.removeprefix("kvapp-"), template)
@@ -403,6 +405,48 @@ def a_split_that_goes_wrong_is_explained_and_can_be_repeated(env: Environment) -
         wait_ready([third])
         expect("shard 2: emptied" in pods.paste(
             f"kubectl exec {third.name} -- kvapp client shard assemble --force"), "the assembly")
+
+
+@case(timeout=300)
+def shard_0_forms_no_new_cluster_when_it_loses_all_volumes(env: Environment) -> None:
+    write_secrets(env)
+    values = {**SECURE, **WITH_WITNESSES, "shards": 0, "splits": 1}
+    found = chart.objects(values)
+    with Pods(env, chart.pod_of(of_kind(found, "StatefulSet")["kvapp"])) as pods:
+        pods.all.clear()
+        start_new_pods(pods, found)
+        old, new = pods.all[:3], pods.all[3:]
+        wait_ready(old)
+        execute(pods, "put", "a", "of shard 1")
+        execute(pods, "shard", "split", "0", new[0].host, new[1].host, "--witness", new[2].host,
+                "--yes", "--force")
+        restart(old, loses_volumes=True)
+        wait_for_log(old, "If shard 0 has lost all its data")
+        expect(not any(pod.is_ready() for pod in old), "a shard without its data gets no clients")
+
+        def replace_old_pods(objects: list[Object]) -> None:
+            for pod in [pod for pod in pods.all if pod not in new]:
+                pod.stop()
+                pods.all.remove(pod)
+            wait_ready(start_new_pods(pods, objects))
+
+        replace_old_pods(chart.objects(
+            {**values, "options": {"requirepass-file": "/users/password", "await-split": "no"}}))
+        done = pods.all[3].execute("client", "put", "a", "misplaced")
+        expect(b"shard assemble" in done.stderr, "a refusal before the assembly", done)
+        expect(b"shard 0: emptied" in execute(pods, "shard", "assemble", "--force"), "the assembly")
+        replace_old_pods(found)
+        execute(pods, "put", "b", "of shard 0")
+        expect_equal([pods.all[3].execute("client", "get", key).stdout for key in ("a", "b")],
+                     [b"of shard 1\n", b"of shard 0\n"])
+
+
+@case(timeout=60)
+def next_shard_needs_replace_lost_and_addresses(env: Environment) -> None:
+    for more in (["127.0.0.1:8081"], ["127.0.0.1:port", "--replace-lost"]):
+        done = env.run("server", "--cluster", "127.0.0.1:8080", "--data-dir",
+                       os.path.join(env.folder, "data"), "--next-shard", *more)
+        expect(done.returncode != 0 and b"--next-shard" in done.stderr, more, done.stderr)
 
 
 @case(timeout=60)

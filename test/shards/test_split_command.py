@@ -4,8 +4,10 @@ import base64
 import json
 import os
 import re
+import shutil
 import signal
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -364,6 +366,38 @@ def a_cluster_of_init_becomes_shard_0_and_keeps_its_files(env: Environment) -> N
     expect_in(f"/101={one}:8081,102={two}:8080\n", machines.text("admin.conf"))
     machines.boot(machines.machine(4))
     machines.await_voters(0, [1, 2])
+
+
+@case(timeout=120)
+def with_the_advised_option_an_emptied_shard_0_accepts_no_key(env: Environment) -> None:
+    machines = Machines(env, 2)
+    machines.run("init", machines.host(1), "--io", env.io, *env.threads, *ELECTIONS,
+                 *SMALL_SEGMENTS)
+    first = machines.machine(1)
+    start_and_wait(first, environment=machines.variables)
+    machines.write_all("kept")
+    machines.run("client", "config", "set", "check-slots", "enforce")
+    with ThreadPoolExecutor() as pool:
+        said = pool.submit(machines.run, "client", "shard", "split", "0", machines.host(2), "--yes")
+        wait_until(machines.file(2).exists, WAIT_S, "the new server has a file")
+        machines.boot(machines.machine(2))
+        line, = re.findall("add `(.*)` to their configuration", said.result())
+    with machines.file(1).open("a", encoding="utf-8") as file:
+        print(line, file=file)
+    first.terminate()
+    start_and_wait(first, environment=machines.variables)
+    machines.expect_all("kept")
+    expect("has no file" not in machines.run("cert", "--renew"), "the edited file was not found")
+
+    machines.run("client", "put", "a", "of shard 1")
+    first.terminate()
+    shutil.rmtree(first.data)
+    start_and_wait(first, environment=machines.variables)
+    expect_in("shard assemble", machines.run("client", "--cluster", machines.host(1) + ":8080",
+                                             "put", "a", "misplaced", status=1))
+    expect_in("shard 0: emptied", machines.run("client", "shard", "assemble", "--force"))
+    expect_equal(machines.run("client", "get", "a"), "of shard 1\n")
+    machines.write_all("later")
 
 
 def certificate_of(path: Path) -> bytes:

@@ -11,8 +11,13 @@ httpGet: {path: /health/{{ .page }}, port: http}
 {{- define "kvapp.server" -}}
 {{- $values := .Values }}
 {{- $isSecure := eq (include "kvapp.scheme" .) "https" }}
+{{- $number := .Shard }}
+{{- if and (int $values.splits) (hasKey (include "kvapp.options" . | fromYaml) "await-split") }}
+{{- /* It can only be "no": a lost shard starts empty, and must then wait for its assembly. */}}
+{{- $number = $number | default "0" }}
+{{- end }}
 {{- /* As a variable, this would also limit `kubectl exec ... kvapp client` to one shard. */}}
-{{- $shard := empty .Shard | ternary "" (print ", --shard, " (quote .Shard)) }}
+{{- $shard := empty $number | ternary "" (print ", --shard, " (quote $number)) }}
 {{- $probe := dict "isSecure" $isSecure "shard" $shard }}
 {{- $etcd := get (include "kvapp.options" . | fromYaml) "etcd-port" | int }}
 {{- $selector := include "kvapp.members" . | fromYaml }}
@@ -78,7 +83,16 @@ spec:
   initContainers: {{ toJson . }}
   {{- end }}
 annotations: {{ toJson $values.annotations }}
-env: {{ toJson $values.extraEnv }}
+env:
+  {{- if not .Shard }}
+  - name: KVAPP_NEXT_SHARD
+    valueFrom:
+      configMapKeyRef:
+        {name: {{ print (include "kvapp.name" .) "-next-shard" }}, key: addresses, optional: true}
+  {{- end }}
+  {{- range $values.extraEnv }}
+  - {{ toJson . }}
+  {{- end }}
 containers: {{ toJson $values.extraContainers }}
 volumes: {{ toJson $values.extraVolumes }}
 volumeMounts:

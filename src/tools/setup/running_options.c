@@ -175,7 +175,8 @@ static bool collides(const struct survey *survey, enum option_id id, const char 
 static void inherit(const struct survey *survey, enum option_id id, const char *address,
                     struct option_set *options, struct buf *notes)
 {
-    if (id == OPTION_AWAIT_SPLIT) { /* It needs replace-lost, which is not inherited either. */
+    /* These need replace-lost, which is not inherited either. */
+    if (id == OPTION_AWAIT_SPLIT || id == OPTION_NEXT_SHARD) {
         return;
     }
     bool differ;

@@ -229,6 +229,9 @@ static enum exit_status show_completion(struct split_job *job)
     if (!cli->output.json) {
         (void)fprintf(cli->output.out, "OK, shard %u serves %u slots that shard %u had\n",
                       job->child, shard_directory_count_slots(directory, job->child), job->parent);
+        if (job->child == 1) {
+            split_files_advise_shard_0(job);
+        }
     }
     return show_result(job, "complete");
 }

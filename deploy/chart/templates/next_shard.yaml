@@ -1,0 +1,13 @@
+{{- /*
+Without `shards`, the first servers have no --shard. This keeps them from forming a new cluster if
+they lose all their volumes after a split. They read it when they start, so no pod has to restart.
+*/ -}}
+{{- $replaces := eq (get (include "kvapp.serverOptions" . | fromYaml) "replace-lost") "yes" }}
+{{- if and (int .Values.splits) (not (int .Values.shards)) $replaces -}}
+apiVersion: v1
+kind: ConfigMap
+{{ include "kvapp.metadata" (dict "root" . "suffix" "-next-shard") }}
+data:
+  addresses: {{ include "kvapp.addresses" (set (omit . "Shard") "Shard" "1")
+      | replace "$(NAMESPACE)" .Release.Namespace | quote }}
+{{- end }}
