@@ -86,7 +86,7 @@ SERVER_OPTION(AWAIT_SPLIT, "await-split", OPTION_FLAG, NULL, GROUP_CLUSTER,
             "joins the split that names its --bind, or replaces a lost member. Needs "
             "--replace-lost and --shard.")
 
-SERVER_OPTION(NEXT_SHARD, "next-shard", OPTION_TEXT, "LIST", GROUP_CLUSTER,
+SERVER_OPTION(NEXT_SHARD, "next-shard", OPTION_MEMBERS, "LIST", GROUP_CLUSTER,
     FIELD(next_shard), .is_new = true,
     .help = "The addresses of shard 1, for servers that become shard 0 in a split and have no "
             "--shard. If they lose all their data, they do not bootstrap a new cluster while "
