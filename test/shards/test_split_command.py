@@ -391,7 +391,7 @@ def with_the_advised_option_an_emptied_shard_0_accepts_no_key(env: Environment) 
 
     machines.run("client", "put", "a", "of shard 1")
     first.terminate()
-    shutil.rmtree(first.data)
+    shutil.rmtree(machines.directory / "data-server-1")
     start_and_wait(first, environment=machines.variables)
     expect_in("shard assemble", machines.run("client", "--cluster", machines.host(1) + ":8080",
                                              "put", "a", "misplaced", status=1))

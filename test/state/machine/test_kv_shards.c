@@ -519,7 +519,7 @@ static void change_index(struct cluster *cluster, const char *name, const char *
     command.options |= OPTION_SHARED;
     const struct reply reply = apply(&cluster->shards[0], command);
     assert_int_equal(reply.status, 0);
-    assert_int_equal(reply.data.data[0], VALUE_STATUS);
+    assert_int_equal(reply.data.data[0], VALUE_OK);
     buf_done(&arguments);
 }
 
