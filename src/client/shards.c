@@ -161,12 +161,19 @@ struct kvapp_client *client_route(struct kvapp_client *client, const struct comm
 
 /* ---- moving requests ---- */
 
+/* Without a client for its owner, a moved request would return to the same shard forever. */
+static bool can_route_to(struct kvapp_client *root, unsigned shard)
+{
+    struct kvapp_client *unused;
+    return shard == root->shards->home || client_of_shard(root, shard, &unused) == 0;
+}
+
 static bool has_moved(struct kvapp_client *from, const struct pending_request *pending)
 {
-    const struct kvapp_client *root = root_of(from);
+    struct kvapp_client *root = root_of(from);
     const int owner = pending->is_routed ? find_owner(root, &pending->command) : SHARD_ANY;
     return owner >= 0 && owner != (int)shard_of_client(root, from) &&
-           client_check_request(from, pending) == 0;
+           client_check_request(from, pending) == 0 && can_route_to(root, (unsigned)owner);
 }
 
 static bool is_stranded(struct kvapp_client *from, const struct pending_request *pending)
