@@ -262,6 +262,28 @@ const struct listed_member *address_list_find_address(const struct address_list 
     return NULL;
 }
 
+void address_list_add(struct address_list *members, uint64_t id, const char *address)
+{
+    const struct listed_member *same = address_list_find_address(members, address);
+    if (same == NULL) {
+        CHECK(members->count < MEMBERS_MAX);
+        struct listed_member *added = &members->at[members->count++];
+        added->id = id;
+        text_copy(added->address, sizeof added->address, slice_of_string(address));
+    } else if (id > same->id) {
+        members->at[same - members->at].id = id;
+    }
+}
+
+void address_list_write(const struct address_list *members, struct buf *out)
+{
+    for (size_t i = 0; i < members->count; i++) {
+        buf_print(out, "%s%llu=%s", i == 0 ? "" : ",", (unsigned long long)members->at[i].id,
+                  members->at[i].address);
+    }
+    buf_put_u8(out, '\0');
+}
+
 int address_add_port(const char *address, uint32_t offset, char ret_address[ADDRESS_SIZE_MAX])
 {
     uint64_t port = 0;

@@ -35,6 +35,13 @@ size_t address_list_count_shards(const char *text);
 int address_list_parse_shard(const char *text, size_t shard, struct address_list *ret_members,
                              char *error, size_t error_size);
 
+/* Adds a member to a list that has room. While a lost member is being replaced, its successor has
+ * the same address and a higher id. The list then gets only the successor. */
+void address_list_add(struct address_list *members, uint64_t id, const char *address);
+
+/* Appends the members as --cluster takes them, with their ids, and a NUL. */
+void address_list_write(const struct address_list *members, struct buf *out);
+
 /* Return NULL if the server is not in the list. */
 const struct listed_member *address_list_find(const struct address_list *members, uint64_t id);
 const struct listed_member *address_list_find_address(const struct address_list *members,

@@ -6,7 +6,6 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 /* ---- encoding ---- */
@@ -199,15 +198,14 @@ const struct shard_member *shard_row_member(const struct shard_row *row, uint64_
 
 void shard_row_put_cluster(const struct shard_row *row, struct buf *out)
 {
-    const char *separator = "";
+    struct address_list members = {0};
     for (int witnesses = 0; witnesses <= 1; witnesses++) {
         for (size_t i = 0; i < row->member_count; i++) {
             const struct shard_member *member = &row->members[i];
             if (member->is_witness == (witnesses == 1)) {
-                buf_print(out, "%s%" PRIu64 "=%s", separator, member->id, member->address);
-                separator = ",";
+                address_list_add(&members, member->id, member->address);
             }
         }
     }
-    buf_put_u8(out, '\0');
+    address_list_write(&members, out);
 }

@@ -146,5 +146,33 @@ def a_cluster_without_shards_does_not_mention_them(env: Environment) -> None:
         expect("serves_reads" in text and "shard" not in text, text)
 
 
+@case(timeout=90)
+def a_shard_stays_reachable_while_a_lost_member_and_its_successor_share_an_address(
+        env: Environment) -> None:
+    shards = Shards(env, 2, 3, ["--replace-lost", "--snapshot-rate", "64K"]).start()
+    key, first = shards.key_of(1), shards.clusters[0].servers[0]
+    shards.ask(1, "SET", shards.key_of(1, "large"), os.urandom(8 << 20))
+    shards.succeed("snapshot", "compact")
+    leader = shards.await_leader(1)
+    lost = next(server for server in shards.clusters[1].servers if server is not leader)
+    lost.destroy()
+    lost.start()
+
+    def lists_both() -> bool:
+        return bool(shards.ask(0, "CLUSTER", "NODES").count(lost.client_address.encode()) == 2)
+
+    def output(*words: str) -> bytes:
+        return bytes(env.run("client", "--cluster", first.address, *words).stdout)
+
+    wait_until(lists_both, WAIT_S, "shard 0 has heard of the successor")
+    output("put", key, "value")
+    expect_equal(output("get", key), b"value\n")
+    members = json.loads(output("--shard", "1", "--json", "member", "list"))["members"]
+    expect_equal([member["id"] for member in members], [1, 2, 3, 1000 + lost.id])
+    for server in shards.servers:
+        expect(server.address.encode() in output("status"), "status omits", server.address)
+    expect(lists_both(), "the replacement has ended too early for this test")
+
+
 if __name__ == "__main__":
     run()

@@ -2,8 +2,6 @@
 
 #include "tools/cert/pem_keys.h"
 
-#include <inttypes.h>
-
 /* ---- writing ---- */
 
 static json_t *take_text(struct buf *text)
@@ -15,14 +13,16 @@ static json_t *take_text(struct buf *text)
 
 static json_t *list_members(const struct raft_membership *membership, bool only_witnesses)
 {
+    struct address_list members = {0};
     struct buf list = {0};
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
         if (member->witness || !only_witnesses) {
-            buf_print(&list, "%s%" PRIu64 "=%s", list.size == 0 ? "" : ",", member->id,
-                      member->address);
+            address_list_add(&members, member->id, member->address);
         }
     }
+    address_list_write(&members, &list);
+    list.size--; /* the NUL */
     return take_text(&list);
 }
 

@@ -136,11 +136,9 @@ int host_list_check(const struct listed_member *members, size_t count, uint32_t 
 
 void host_list_of_peers(const struct kvapp_peers *peers, struct address_list *ret_members)
 {
-    ret_members->count = peers->count;
+    ret_members->count = 0;
     for (size_t i = 0; i < peers->count; i++) {
-        ret_members->at[i].id = peers->at[i].id;
-        text_copy(ret_members->at[i].address, ADDRESS_SIZE_MAX,
-                  slice_of_string(peers->at[i].address));
+        address_list_add(ret_members, peers->at[i].id, peers->at[i].address);
     }
 }
 
@@ -155,15 +153,6 @@ void host_list_move_last(struct address_list *members, uint64_t id)
     }
 }
 
-void host_list_write(const struct address_list *members, struct buf *out)
-{
-    for (size_t i = 0; i < members->count; i++) {
-        buf_print(out, "%s%" PRIu64 "=%s", i == 0 ? "" : ",", members->at[i].id,
-                  members->at[i].address);
-    }
-    buf_put_u8(out, 0);
-}
-
 void host_list_write_shard(const char *lists, unsigned shard, const struct address_list *members,
                            struct buf *out)
 {
@@ -171,7 +160,7 @@ void host_list_write_shard(const char *lists, unsigned shard, const struct addre
     for (size_t i = 0; i < count; i++) {
         const size_t size = count == 1 ? 0 : strcspn(lists, "/");
         if (i == shard || count == 1) {
-            host_list_write(members, out);
+            address_list_write(members, out);
         } else {
             buf_append(out, lists, size);
             buf_put_u8(out, 0);

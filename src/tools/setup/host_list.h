@@ -32,9 +32,6 @@ void host_list_of_peers(const struct kvapp_peers *peers, struct address_list *re
  * as `info` go to the first server. */
 void host_list_move_last(struct address_list *members, uint64_t id);
 
-/* Appends the members as --cluster takes them, with their ids, and a zero byte. */
-void host_list_write(const struct address_list *members, struct buf *out);
-
 /* Appends `lists`, a value of --cluster, with `members` in place of a shard's list, and a zero
  * byte. A value with only one list is replaced as a whole. */
 void host_list_write_shard(const char *lists, unsigned shard, const struct address_list *members,

@@ -144,7 +144,7 @@ static void write_list(const struct init *init, bool has_witnesses_last, struct 
             host_list_move_last(&listed, init->members.at[i].id);
         }
     }
-    host_list_write(&listed, out);
+    address_list_write(&listed, out);
 }
 
 static void add_own_options(struct init *init)

@@ -173,7 +173,7 @@ static int write_files(struct move *move)
 {
     struct certificate_directory *errors = &move->directory.signer.directory;
     struct buf list = {0};
-    host_list_write(&move->members, &list);
+    address_list_write(&move->members, &list);
     const struct config_change cluster = {.option = &option_table[OPTION_CLUSTER],
                                           .value = slice_of(list.data, list.size - 1)};
     int err = cluster_directory_open(&move->directory);
@@ -230,7 +230,7 @@ static void print_result(const struct move *move)
     (void)printf("\nOnce all servers are ready, direct clients to the new addresses:\n\n");
     instructions_print_environment(&instructions);
     struct buf list = {0};
-    host_list_write(&move->moved, &list);
+    address_list_write(&move->moved, &list);
     (void)printf("    kvapp client member move");
     shell_quote_print(stdout, (const char *)list.data);
     buf_done(&list);

@@ -317,7 +317,7 @@ static int update_file(struct new_member *new, const struct kvapp_peers *peers, 
     struct address_list members;
     struct buf list = {0};
     host_list_of_peers(peers, &members);
-    host_list_write(&members, &list);
+    address_list_write(&members, &list);
     int err = config_file_read_first(path, error, error_size, &file) == 0 ? 0 : KV_ERR_INVALID;
     if (err == 0) {
         const bool has_list = file->settings[OPTION_CLUSTER].line != 0;

@@ -8,6 +8,7 @@
 #include "tools/shell/status/status.h"
 #include "tools/shell/status/unlisted.h"
 
+#include "base/address_list.h"
 #include "base/limits.h"
 #include "base/number.h"
 
@@ -32,16 +33,17 @@ void commands_health_ask_members(struct cli *cli, uint32_t wait_ms, struct kvapp
         kvapp_members(cli->client, &peers) != 0 || peers.count < 2) {
         return;
     }
+    struct address_list listed = {0};
     struct buf list = {0};
     bool has_own = false;
     for (size_t i = 0; i < peers.count; i++) {
         /* The address that has worked stays, since that for other machines may not work here. */
         const bool is_own = peers.at[i].id == members[0].id;
         has_own = has_own || is_own;
-        buf_print(&list, "%s%llu=%s", i == 0 ? "" : ",", (unsigned long long)peers.at[i].id,
-                  is_own ? members[0].address : peers.at[i].address);
+        address_list_add(&listed, peers.at[i].id,
+                         is_own ? members[0].address : peers.at[i].address);
     }
-    buf_put_u8(&list, 0);
+    address_list_write(&listed, &list);
     struct kvapp_client_options options = connection->options;
     struct kvapp_client *client = NULL;
     options.cluster = (const char *)list.data;

@@ -4,6 +4,7 @@
 #include "tools/common/advice.h"
 #include "tools/common/cli.h"
 #include "tools/common/text_table.h"
+#include "tools/setup/host_list.h"
 #include "tools/shell/redis/notes.h"
 #include "tools/shell/shards/scope.h"
 #include "tools/shell/shards/split/progress.h"
@@ -242,14 +243,14 @@ static void show_old_address(struct cli *cli, const struct kvapp_member *members
     if (old == NULL) {
         return;
     }
-    FILE *out = cli->output.complaints;
-    (void)fprintf(out, "%s is no longer a member. Update %s--cluster to: ", old->address,
-                  scope_is_chosen(cli) ? "this shard's list in " : "");
-    for (size_t i = 0; i < peers.count; i++) {
-        (void)fprintf(out, "%s%llu=%s", i == 0 ? "" : ",", (unsigned long long)peers.at[i].id,
-                      peers.at[i].address);
-    }
-    (void)fputc('\n', out);
+    struct address_list present;
+    struct buf list = {0};
+    host_list_of_peers(&peers, &present);
+    address_list_write(&present, &list);
+    (void)fprintf(cli->output.complaints, "%s is no longer a member. Update %s--cluster to: %s\n",
+                  old->address, scope_is_chosen(cli) ? "this shard's list in " : "",
+                  (const char *)list.data);
+    buf_done(&list);
 }
 
 static void ask_for_split(struct cli *cli, struct split_progress *progress)

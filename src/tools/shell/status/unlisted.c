@@ -1,5 +1,6 @@
 #include "tools/shell/status/unlisted.h"
 
+#include "base/address_list.h"
 #include "tools/common/advice.h"
 #include "tools/common/cli.h"
 
@@ -76,23 +77,22 @@ static bool is_member(const struct kvapp_member *server, uint64_t id, uint64_t c
 /* Asks all remaining members in parallel. Returns false if there are none. */
 static bool ask_remaining(struct cli *cli, struct known_servers *servers, uint64_t cluster_id)
 {
-    uint64_t ids[MEMBERS_MAX] = {0};
-    size_t count = 0;
+    struct address_list remaining = {0};
     struct buf list = {0};
     for (size_t i = 0; i < servers->membership.count; i++) {
         const struct kvapp_peer *member = &servers->membership.at[i];
         if (!was_asked(servers, member)) {
-            buf_print(&list, "%s%llu=%s", count == 0 ? "" : ",", (unsigned long long)member->id,
-                      member->address);
-            ids[count++] = member->id;
+            address_list_add(&remaining, member->id, member->address);
         }
     }
-    buf_put_u8(&list, '\0');
+    address_list_write(&remaining, &list);
+    size_t count = remaining.count;
     struct kvapp_client *client = count == 0 ? NULL : connect_to(cli, (const char *)list.data);
     struct kvapp_member *added = &servers->at[servers->count];
     const bool has_asked = client != NULL && kvapp_status(client, WAIT_MS, added, &count) == 0;
     for (size_t i = 0; has_asked && i < count; i++) {
-        added[i].reachable = added[i].reachable && is_member(&added[i], ids[i], cluster_id);
+        added[i].reachable =
+            added[i].reachable && is_member(&added[i], remaining.at[i].id, cluster_id);
         servers->count++;
     }
     kvapp_client_free(client);
