@@ -518,6 +518,22 @@ def a_server_without_data_is_live_and_not_ready(env):
 
 
 @case(timeout=60)
+def it_can_be_scraped_throughout_a_restart(env):
+    cluster = env.cluster(size=1)
+    server = cluster.wait_leader()
+    fill(cluster, 200, 20000)
+    for start in range(2, 5):
+        server.kill()
+        server.start()
+        while server.log().count("ready to accept") < start:
+            expect(server.running, "the server has exited")
+            with contextlib.suppress(ConnectionError):
+                expect_equal([status_of(server, path) for path in ("/metrics", "/status")],
+                             [200, 200])
+        expect_equal(env.client(cluster, "snapshot").returncode, 0)
+
+
+@case(timeout=60)
 def it_has_places_of_its_own(env):
     script = os.path.join(env.folder, "few")
     with open(script, "w", encoding="utf-8") as file:
