@@ -173,6 +173,10 @@ void endpoint_note_problem(struct endpoint *endpoint, const char *what, struct s
 /* Forgets that problem: a server has served a request. */
 void endpoint_forget_problem(struct endpoint *endpoint);
 
+/* Closes the connection, unless a request is waiting for its reply. This does not count as a
+ * failure, and the next request opens a new connection. */
+void endpoint_reconnect(struct endpoint *endpoint, const char *reason);
+
 /* Explains that no server could be reached, with the reason for each address. */
 void endpoint_explain_unreachable(struct kvapp_client *client);
 

@@ -470,6 +470,14 @@ static void on_closed(struct connection *connection)
     }
 }
 
+void endpoint_reconnect(struct endpoint *endpoint, const char *reason)
+{
+    if (endpoint->connection.state == CONNECTION_OPEN && list_empty(&endpoint->sent)) {
+        endpoint->reconnects = true;
+        connection_close(&endpoint->connection, reason);
+    }
+}
+
 void endpoint_init(struct endpoint *endpoint, struct kvapp_client *client, const char *address,
                    uint64_t id)
 {

@@ -264,8 +264,7 @@ void client_send(struct loop_user *user)
             continue;
         }
         if (endpoint->connection.state == CONNECTION_OPEN && is_idle_for_long(endpoint)) {
-            endpoint->reconnects = true;
-            connection_close(&endpoint->connection, "the connection was idle");
+            endpoint_reconnect(endpoint, "the connection was idle");
         } else if (endpoint->connection.state == CONNECTION_OPEN) {
             send_requests(endpoint);
         } else {

@@ -89,6 +89,10 @@ static void ask_member(struct search *search, struct listed_shard *list, size_t 
     struct shard_report report = {0};
     const bool is_old = strverscmp(member->version, first_version) < 0;
     const int status = is_old ? 0 : ask_endpoint(list->client, index, &report);
+    const bool is_unanswered = status == KV_ERR_STOPPED && list->client->last_problem[0] == '\0';
+    if (is_unanswered) { /* A server that holds a request also holds those that follow it. */
+        endpoint_reconnect(&list->client->endpoints[index], "a request was abandoned");
+    }
     if (report.directory != NULL) {
         client_learn_shards(search->root, report.directory, report.number);
         *result = (struct shard_discovery){.presence = SHARDS_PRESENT,
@@ -101,8 +105,8 @@ static void ask_member(struct search *search, struct listed_shard *list, size_t 
     } else if (status == 0) {
         client_forget_only_shard(search->root);
         result->presence = SHARDS_NONE;
-    } else if (status == KV_ERR_STOPPED) {
-        result->has_timed_out |= list->client->last_problem[0] == '\0';
+    } else {
+        result->has_timed_out |= is_unanswered;
     }
     endpoint_forget_problem(&list->client->endpoints[index]);
 }
