@@ -349,7 +349,7 @@ def nothing_is_logged_for_a_request_that_will_be_refused(env):
         connection.pipeline([("ACL", "SETUSER", "u", "on", ">p", "~mine*", "+@all"),
                              ("AUTH", "u", "p")])
         before = server.status().last_index
-        expect_error(connection.ask("SET", "other", TWO), "NOPERM", "keys")
+        expect_error(connection.ask("SET", "other", TWO), "NOPERM", "a key")
         expect_error(connection.ask("SET", "mine" * 20000, TWO), "ERR", "key is larger")
         name = bytes(32 * 1024 * 1024 + 1)
         for words in (("SADD", "mine", name), ("HSET", "mine", name, "value"),
