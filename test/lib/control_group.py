@@ -124,14 +124,19 @@ def in_containers(env: Environment, mib: int, **options: Any) -> Cluster:
     return cluster
 
 
-def under_ulimit(env: Environment, mib: int, **options: Any) -> Cluster:
-    """The same with `ulimit -d`. A running server would notice that limit late."""
+def limited_binary(env: Environment, mib: int) -> str:
+    """Returns a program that runs the release binary under `ulimit -d`."""
     path = os.path.join(env.folder, "limited-kvapp")
     with open(path, "w", encoding="utf-8") as file:
         file.write(f'#!/bin/sh\nulimit -d {(mib + RESERVED_MIB) * 1024}\n'
                    f'exec "{release_of(env)}" "$@"\n')
     os.chmod(path, 0o755)
-    return env.cluster(binary=path, **options)
+    return path
+
+
+def under_ulimit(env: Environment, mib: int, **options: Any) -> Cluster:
+    """As in_containers, with `ulimit -d`. A running server would notice that limit late."""
+    return env.cluster(binary=limited_binary(env, mib), **options)
 
 
 def case_under_each_limit(timeout: int) -> Callable[[Callable[[Limited], None]], None]:

@@ -18,7 +18,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 import native
 import resp
 from cluster import CLIENT_OFFSET, ELECTIONS, SMALL_SEGMENTS, Environment, environment_of
-from control_group import RESERVED_MIB
+from control_group import limited_binary
 from machines import Machines, sections_of
 from sharded_cluster import SLOTS, Shards
 from split_load import fill
@@ -232,10 +232,7 @@ def a_machine_without_room_is_refused(env: Environment) -> None:
     machines.create(machines.host(1))
     machines.bring_up(1)
     small = machines.machine(2)
-    small.binary = str(Path(env.folder, "limited"))
-    Path(small.binary).write_text(f'#!/bin/sh\nulimit -d {(100 + RESERVED_MIB) << 10}\n'
-                                  f'exec "{env.binary}" "$@"\n', encoding="utf-8")
-    Path(small.binary).chmod(0o700)
+    small.binary = limited_binary(env, 100)
     move_member(machines, 1, 1, 2)
     words = [*words_for(machines, 0, 1, 2), "--dry-run"]
     machines.run("client", *words)

@@ -15,7 +15,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
 from cluster import ELECTIONS, SMALL_SEGMENTS, Environment
 from console import admitted_console
-from control_group import RESERVED_MIB
+from control_group import limited_binary
 from machines import Machines, sections_of
 from sharded_cluster import Shards
 from small_disk import small_disk
@@ -39,15 +39,6 @@ def expect_in(part: str, text: str) -> None:
 
 def split_of(shards: Shards, number: int) -> Any:
     return json.loads(shards.run("--json", "shard", "list").stdout)["shards"][number]["split"]
-
-
-def limited_binary(env: Environment, mib: int) -> str:
-    """Returns a program that runs kvapp with about this much memory for data."""
-    path = Path(env.folder, "limited")
-    path.write_text(f'#!/bin/sh\nulimit -d {(mib + RESERVED_MIB) << 10}\n'
-                    f'exec "{env.binary}" "$@"\n', encoding="utf-8")
-    path.chmod(0o700)
-    return str(path)
 
 
 # ---- before a split ----
