@@ -214,6 +214,7 @@ static void put_index_record(struct slice key, struct slice before, struct slice
                              struct buf *record)
 {
     struct buf added = {0};
+    CHECK(key.size > 0);
     if (key.data[0] != INDEX_RECORD_SYNONYMS) {
         index_record_put(record, key, before.size, after);
     } else if (list_added_synonyms(before, after, &added)) {
