@@ -80,8 +80,7 @@ bool other_tools_needs_connection(struct slice name)
 {
     return option_choice_index(
                "subscribe|psubscribe|ssubscribe|unsubscribe|punsubscribe|sunsubscribe|"
-               "monitor|reset|readonly|readwrite|sync|"
-               "psync|replconf",
+               "monitor|reset|asking|readonly|readwrite|sync|psync|replconf",
                name) >= 0;
 }
 

@@ -28,7 +28,8 @@ const DECLINED = new Map([
     ['unwatch watch', `${OWN_CONNECTION}. For a conditional transaction, read KV.REVISION key, ` +
         'and send KV.FENCE key revision after MULTI'],
     ['client|caching client|no-evict client|no-touch client|reply client|setinfo client|setname ' +
-        'client|tracking readonly readwrite', `${OWN_CONNECTION}, so the setting would not last`],
+        'client|tracking asking readonly readwrite',
+    `${OWN_CONNECTION}, so the setting would not last`],
     ['punsubscribe sunsubscribe unsubscribe', 'a subscription ends when you press Stop'],
     ['psync replconf sync', 'it is for replicas. For a copy of the data, use kvapp client backup'],
 ].flatMap(([names, reason]) => names.split(' ').map((name) => [name, reason])));
