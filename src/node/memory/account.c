@@ -115,6 +115,7 @@ void memory_trim_now(struct memory_account *memory)
     ask_kernel(memory);
     memory->trimmed_us = io_clock_us(memory->node->io);
     memory->trim_took_us = memory->trimmed_us - now_us;
+    memory->trimmed_state = memory->state;
     memory->unused_min = memory_unused(memory);
     memory->freed = 0;
     /* The last report may have counted on this trim to meet the demand. */

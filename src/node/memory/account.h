@@ -118,6 +118,7 @@ struct memory_account {
     uint64_t freed;          /* bytes that large requests have freed since the last trim */
     uint64_t trimmed_us;     /* when the heap was last trimmed, */
     uint64_t trim_took_us;   /* how long that took, */
+    uint64_t trimmed_state;  /* the size of the state at that time, */
     uint64_t unused_min;     /* and the least unused memory since then */
     uint64_t pinned_holes;   /* holes that the last compaction could not free */
     bool needs_compaction;   /* Compaction is urgent: server/defragment.h. */

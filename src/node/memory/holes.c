@@ -121,8 +121,12 @@ bool memory_should_trim(struct memory_account *memory, uint64_t now_us)
         gain - memory->unused_min >= memory->share) {
         return true; /* Otherwise active clients would be disconnected. */
     }
+    /* New slabs take the place of freed request buffers, and leave remainders that no slab fits. */
+    const bool is_filling = !is_large && memory->state >= memory->trimmed_state + memory->share &&
+                            gain - memory->unused_min >= memory->share / PROMISING_PARTS;
     /* The pause is a multiple of the last trim's duration, which bounds the share of CPU time. */
-    const bool is_promising = is_urgent || gain - memory->unused_min >= used / PROMISING_PARTS;
+    const bool is_promising =
+        is_urgent || is_filling || gain - memory->unused_min >= used / PROMISING_PARTS;
     const uint64_t factor = is_urgent && memory->free < memory->kept ? 1 : is_promising ? 10 : 1000;
     return now_us >= memory->trimmed_us + factor * memory->trim_took_us;
 }
