@@ -184,6 +184,14 @@ void uring_buffer_return(struct uring *uring, unsigned flags)
     io_uring_buf_ring_advance(uring->buffer_ring, 1);
 }
 
+void uring_provide_buffers(struct uring *uring, unsigned count)
+{
+    while (uring->buffer_count < count) {
+        const unsigned index = uring->buffer_count++;
+        uring_buffer_return(uring, IORING_CQE_F_BUFFER | index << IORING_CQE_BUFFER_SHIFT);
+    }
+}
+
 static const size_t buffer_ring_size = URING_BUFFERS * sizeof(struct io_uring_buf);
 static const size_t buffers_size = (size_t)URING_BUFFERS * URING_BUFFER_SIZE;
 
@@ -273,9 +281,7 @@ static int buffers_init(struct uring *uring)
         return err;
     }
     io_uring_buf_ring_init(uring->buffer_ring);
-    for (unsigned i = 0; i < URING_BUFFERS; i++) {
-        uring_buffer_return(uring, IORING_CQE_F_BUFFER | i << IORING_CQE_BUFFER_SHIFT);
-    }
+    uring_provide_buffers(uring, URING_BUFFERS_AT_FIRST);
     return 0;
 }
 

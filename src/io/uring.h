@@ -8,6 +8,7 @@
 
 enum {
     URING_BUFFERS = 256, /* the kernel puts received bytes into them; a power of two */
+    URING_BUFFERS_AT_FIRST = 64,
     URING_BUFFER_SIZE = 16 * 1024,
     URING_BUFFER_GROUP = 0,
 };
@@ -23,6 +24,7 @@ struct uring {
     struct uring_file *idle_files; /* unused records of file operations */
     struct io_uring_buf_ring *buffer_ring;
     uint8_t *buffers;
+    unsigned buffer_count; /* how many of them the kernel may use */
     int event; /* before Linux 6.15: an eventfd that completions signal; -1: none */
 };
 
@@ -55,6 +57,9 @@ void uring_prepare_cancel(struct uring_request *request, struct io_uring_sqe *sq
 uint8_t *uring_buffer(struct uring *uring, unsigned flags);
 /* Returns that buffer to the kernel. */
 void uring_buffer_return(struct uring *uring, unsigned flags);
+/* Lets the kernel use `count` buffers. It uses them in turn, so all of them take memory, even under
+ * light load. Most are therefore withheld until it runs out. */
+void uring_provide_buffers(struct uring *uring, unsigned count);
 
 /* uring_wait.c */
 void uring_wait_init(struct uring *uring);

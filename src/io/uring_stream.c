@@ -127,6 +127,8 @@ static void on_receiving(struct uring_request *request, int result, unsigned fla
     }
     if ((flags & IORING_CQE_F_BUFFER) != 0) {
         uring_buffer_return(stream->uring, flags);
+    } else if (result == -ENOBUFS) {
+        uring_provide_buffers(stream->uring, URING_BUFFERS);
     }
     if (!request->in_flight) {
         /* If no buffer was free, start again: all buffers are free at the end of the turn. */

@@ -210,9 +210,8 @@ def clients_of_redis_are_refused_as_by_redis(env):
 
 
 def resident(server):
-    """Without the program's code, of which each new kind of request loads some more."""
     with open("/proc/%d/status" % server.process.pid, encoding="ascii") as file:
-        return 1024 * int(re.search(r"RssAnon:\s+(\d+)", file.read()).group(1))
+        return 1024 * int(re.search(r"VmRSS:\s+(\d+)", file.read()).group(1))
 
 
 def for_all(redis, request, numbers):
@@ -234,7 +233,6 @@ def memory_comes_back_after_a_snapshot_and_after_deletions(env):
                           arguments=["--cache-size", "1M", "--snapshot-rate", "20M"])
     server = cluster.wait_leader()
     most = resident(server) + 8 * MIB  # buffers and the log's cache
-    most += MIB // 2  # holes that are too few for a compaction
     numbers = random.Random(1).sample(range(keys), keys)
     request = b"SET key:%011d " + b"x" * 100 + b"\r\n"
     with resp.Connection(server.client_address, timeout=60) as redis:
