@@ -16,7 +16,7 @@ from cluster import Environment, Server
 from migrating import Redis
 from sharded_cluster import SLOTS, Shards, slot_of
 from split_load import Load, expect_stored, fill, fill_to_limit
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 # The first split of a cluster without shards moves the upper half of the slots.
 KEYS = [f"key{index}" for index in range(400)]
@@ -288,6 +288,7 @@ def moved_keys_expire_on_time(env: Environment) -> None:
 
 @case(timeout=60)
 def both_sides_of_a_cache_evict(env: Environment) -> None:
+    env.binary = release_of(env)
     shards = Shards(env, 0).start()
     shards.ask(0, "CONFIG", "SET", "maxmemory", "48mb", "maxmemory-policy", "allkeys-lru")
     value = os.urandom(10000)
@@ -307,6 +308,7 @@ def both_sides_of_a_cache_evict(env: Environment) -> None:
 
 @case(timeout=60)
 def a_full_shard_splits_and_then_accepts_writes(env: Environment) -> None:
+    env.binary = release_of(env)
     shards = Shards(env, 0).start()
     shards.ask(0, "CONFIG", "SET", "maxmemory", "48mb")
     value = os.urandom(4000)
