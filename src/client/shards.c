@@ -86,6 +86,7 @@ static int open_shard(struct kvapp_client *client, unsigned shard)
 static int client_of_shard(struct kvapp_client *client, unsigned shard,
                            struct kvapp_client **ret_client)
 {
+    CHECK(client->shards != NULL);
     const int err = client->shards->clients[shard] != NULL ? 0 : open_shard(client, shard);
     if (err == 0) {
         struct kvapp_client *of_shard = *ret_client = client->shards->clients[shard];

@@ -235,13 +235,13 @@ static enum exit_status send_all(struct assembling *assembling)
     struct buf directory = {0};
     enum exit_status exit_status = EXIT_DONE;
     shard_directory_encode(&assembling->plan.directory, &directory);
-    for (size_t i = 0; i < 2 * assembling->count && exit_status == EXIT_DONE; i++) {
-        const size_t shard = i % assembling->count;
-        const bool is_kept = assembling->plan.steps[shard] == ASSEMBLY_KEPT;
-        const int status = is_kept == (i >= assembling->count)
-                               ? send_directory(assembling, shard, buf_slice(&directory))
-                               : 0;
-        exit_status = status == 0 ? EXIT_DONE : fail_at(assembling->cli, shard, status);
+    for (int kept = 0; kept <= 1; kept++) {
+        for (size_t shard = 0; shard < assembling->count && exit_status == EXIT_DONE; shard++) {
+            if ((assembling->plan.steps[shard] == ASSEMBLY_KEPT) == (kept == 1)) {
+                const int status = send_directory(assembling, shard, buf_slice(&directory));
+                exit_status = status == 0 ? EXIT_DONE : fail_at(assembling->cli, shard, status);
+            }
+        }
     }
     buf_done(&directory);
     return exit_status;
