@@ -286,7 +286,7 @@ struct view_stats view_stats(const struct kvapp_node *node)
         storage_stats(node->core.storage, &log);
         stats.log =
             (struct log_counts){log.writes, log.syncs, log.entries, log.bytes, log.write_durations};
-        stats.disk_needed = node->machine.kv == NULL ? 0 : small_disk_needed(node);
+        stats.disk_needed = node_kv(node) == NULL ? 0 : small_disk_needed(node);
         stats.snapshot_index = storage_snapshot_newest(node->core.storage);
     }
     return stats;
