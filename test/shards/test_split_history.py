@@ -146,7 +146,8 @@ def a_child_falls_back_to_its_parent_and_reports_a_lost_log(env: Environment) ->
     with RegularBackups(env, shards, str(place), *ARCHIVING):
         await_archived(shards, place)
         fill(shards, "old", 20)
-        moment()
+        await_archived(shards, place)
+        needed = max(place.glob("shard-1/log/*.log"))  # after the backup, and before the split
         shards.split(1)
         await_archived(shards, place)
         written, time = fill(shards, "new"), moment()
@@ -154,7 +155,7 @@ def a_child_falls_back_to_its_parent_and_reports_a_lost_log(env: Environment) ->
     for path in place.glob("shard-2/*.backup"):
         path.write_bytes(path.read_bytes()[:-20] + bytes(20))
     expect_equal(rewound_keys(env, place, time, 3), written)
-    sorted(place.glob("shard-1/log/*"))[1].unlink()
+    needed.unlink()
     output = tool(env, "rewind", place, "--shard", "2", "--to-time", time, "--output",
                   Path(env.folder, "lost.backup"), status=1)
     expect("is missing" in output, "another reason", output)
