@@ -349,6 +349,49 @@ int client_shard_report(struct kvapp_client *client, bool is_for_assembly,
     return status;
 }
 
+static bool has_routed_request(const struct kvapp_client *client, const uint8_t *owners)
+{
+    const struct list *all = &client->requests.all;
+    for (const struct list *at = all->next; at != all; at = at->next) {
+        const struct pending_request *pending = CONTAINER_OF(at, struct pending_request, all_link);
+        if (pending->is_routed && command_check_large(&pending->command) == 0 &&
+            command_shard(&pending->command, owners) >= 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void add_data_members(struct kvapp_client *client, const struct shard_row *row)
+{
+    for (size_t i = 0; i < row->member_count; i++) {
+        const struct shard_member *member = &row->members[i];
+        char address[ADDRESS_SIZE_MAX];
+        if (!member->is_witness &&
+            address_add_port(member->address, client->port_offset, address) == 0) {
+            (void)endpoint_at(client, address, member->id);
+        }
+    }
+}
+
+/* Whether all known servers refuse connections. The client then gives up after a few rounds. */
+static bool is_refused_by_all(const struct kvapp_client *client)
+{
+    return client->routes[ROUTE_LEADER].failed_rounds + client->routes[ROUTE_ANY].failed_rounds > 0;
+}
+
+static void add_members_where_refused(struct kvapp_client *root)
+{
+    const struct client_shards *shards = root->shards;
+    for (size_t i = 0; i <= SHARDS_MAX; i++) {
+        struct kvapp_client *one = i == SHARDS_MAX ? root : shards->clients[i];
+        if (one != NULL && is_refused_by_all(one) &&
+            has_routed_request(one, shards->directory->owners)) {
+            add_data_members(one, &shards->directory->rows[shard_of_client(root, one)]);
+        }
+    }
+}
+
 static void on_directory(void *context, const struct kvapp_reply *reply)
 {
     struct kvapp_client *asked = context;
@@ -361,6 +404,7 @@ static void on_directory(void *context, const struct kvapp_reply *reply)
     if (report.directory != NULL) {
         shards->report_count++;
         client_learn_shards(root, report.directory, report.number);
+        add_members_where_refused(root);
     } else if (is_decoded || reply->status == KV_ERR_REFUSED ||
                reply->status == KV_ERR_COMMAND_UNKNOWN) {
         shards->refusal_count++;
@@ -394,31 +438,6 @@ void client_refresh_directory(struct kvapp_client *client)
     ask_shards(client, SHARDS_MAX);
 }
 
-static bool has_routed_request(const struct kvapp_client *client, const uint8_t *owners)
-{
-    const struct list *all = &client->requests.all;
-    for (const struct list *at = all->next; at != all; at = at->next) {
-        const struct pending_request *pending = CONTAINER_OF(at, struct pending_request, all_link);
-        if (pending->is_routed && command_check_large(&pending->command) == 0 &&
-            command_shard(&pending->command, owners) >= 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void add_data_members(struct kvapp_client *client, const struct shard_row *row)
-{
-    for (size_t i = 0; i < row->member_count; i++) {
-        const struct shard_member *member = &row->members[i];
-        char address[ADDRESS_SIZE_MAX];
-        if (!member->is_witness &&
-            address_add_port(member->address, client->port_offset, address) == 0) {
-            (void)endpoint_at(client, address, member->id);
-        }
-    }
-}
-
 void client_doubt_directory(struct kvapp_client *client)
 {
     struct kvapp_client *root = root_of(client);
@@ -430,7 +449,7 @@ void client_doubt_directory(struct kvapp_client *client)
     const unsigned own = shard_of_client(root, client);
     const uint64_t now_us = io_now_us(root->loop->io);
     add_data_members(client, &shards->directory->rows[own]);
-    if (shards->is_confirmed && now_us < shards->next_refresh_us) {
+    if (shards->is_confirmed && now_us < shards->next_refresh_us && !is_refused_by_all(client)) {
         return;
     }
     shards->next_refresh_us = shards->is_confirmed ? now_us + REFRESH_US : 0;
