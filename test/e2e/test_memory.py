@@ -137,7 +137,7 @@ def check_wait_for_memory(env, *arguments):
     for server in cluster.servers:
         limit_memory(server, None)
     cluster.wait_equal()
-    with resp.Connection(cluster.find_leader().client_address) as redis:
+    with resp.Connection(cluster.wait_leader().client_address) as redis:
         expect_equal(redis.ask("SCARD", "all"), 40000, "the members of the union")
 
 

@@ -12,7 +12,7 @@ import resp
 from cluster import Environment, Server
 from sharded_cluster import SLOTS, Shards
 from small_disk import frozen, own_volumes
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 WAIT_S = 30
 
@@ -90,13 +90,18 @@ def other_shards_report_a_missing_member_and_a_missing_leader(env: Environment) 
 
 @case(timeout=90)
 def other_shards_report_that_one_is_full(env: Environment) -> None:
+    env.binary = release_of(env)
     shards = Shards(env, 2, arguments=["--memory-max", "256M"]).start()
     shards.succeed("config", "set", "maxmemory", "64mb")
+    keys = shards.keys_of(1)
     with shards.connect(1) as connection:
-        for key in shards.keys_of(1):
-            if isinstance(connection.ask("SET", key, b"x" * 500_000), resp.Error):
-                break
-    await_problem(shards.servers[0], "shard_problem", "shard 1 refuses writes: memory_full")
+        def is_reported() -> bool:
+            while connection.ask("SET", next(keys), b"x" * 10_000) == b"OK":
+                pass
+            problem = problems_of(shards.servers[0]).get("shard_problem", "")
+            return "shard 1 refuses writes: memory_full" in problem
+
+        wait_until(is_reported, WAIT_S, "shard 0 reports it")
     expect_equal(fetch(shards.servers[0], "/health/ready"), (200, "ok\n"))
 
 
