@@ -6,7 +6,6 @@
 #include "state/scripts/script_header.h"
 
 #include "base/number.h"
-#include "state/commands/functions.h"
 
 static struct client_pause *pause_of(const struct client_connection *connection)
 {
