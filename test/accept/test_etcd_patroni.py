@@ -132,6 +132,8 @@ def a_cluster_moves_in_from_etcd_while_its_primary_runs(env):
             wait_until(lambda: first.is_a("primary"), 90, "the primary has its key again")
             second.restart(hosts)
             wait_until(lambda: second.is_a("replica"), 90, "the replica is back")
+            wait_until(lambda: "Maintenance mode: on" in first.control("list"), 90,
+                       "the primary has stored its settings")
             first.control("resume", "--wait")
             expect_equal(first.sql("select pg_postmaster_start_time()"), started, "its start")
             expect("ttl: 25" in second.control("show-config"), "the settings are lost")
