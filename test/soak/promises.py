@@ -119,6 +119,10 @@ def waiting(probe: Probe) -> str:
     return f"a {probe.kind} at server {probe.member} waited for {probe.cpu_s:.1f} s of its CPU time"
 
 
+def in_shard(timeline: Timeline, shard: int) -> str:
+    return f"in shard {shard}, " if timeline.setup.shards else ""
+
+
 def small_requests_do_not_wait(timeline: Timeline) -> Iterator[Violation]:
     for probe, _ in slow_probes(timeline, "PING"):
         yield Violation(2, waiting(probe), probe.start, probe.end)
@@ -176,20 +180,31 @@ def health_admits_service(timeline: Timeline) -> Iterator[Violation]:
         yield from false_alarms(member, writes + others, series(timeline, "health")[0])
 
 
+def was_unready(timeline: Timeline, probe: Probe) -> bool:
+    """Whether each server of a shard has failed a readiness check while the probe waited."""
+    members = series(timeline, "ready").values()
+    return bool(members) and all(any(one.error for one in within(polls, probe.start, probe.end))
+                                 for polls in members)
+
+
 def ready_servers_can_search(timeline: Timeline) -> Iterator[Violation]:
     """
     Covers the searches that promise 2 excuses because their own server has restarted. As there, a
-    search may wait for a large write, such as a transaction that uses the index.
+    search may wait for a large write, such as a transaction that uses the index. It also needs all
+    shards, whereas readiness speaks for one, so the others must have a ready server, too.
     """
-    ready = series(timeline, "ready")
-    for probe, since in slow_probes(timeline, "search"):
-        reports = within(ready[probe.member], probe.start, probe.end)
-        reads = within(series(timeline, "GET")[probe.member], probe.start, probe.end)
-        if (probe.member in timeline.troubled(since, probe.end)
-                and not timeline.has_large_write(probe.start, probe.end)
-                and sum(not one.error for one in reports) > 1
-                and sum(not one.error for one in reads) > 1):
-            yield Violation(4, f"{waiting(probe)}, but the server was ready", since, probe.end)
+    shards = {shard: timeline.of_shard(shard) for shard in timeline.shard_numbers}
+    for shard, own in shards.items():
+        for probe, since in slow_probes(own, "search"):
+            polls = (within(series(own, kind)[probe.member], probe.start, probe.end)
+                     for kind in ("ready", "GET"))
+            if (probe.member in timeline.troubled(since, probe.end)
+                    and not timeline.has_large_write(probe.start, probe.end)
+                    and all(sum(not one.error for one in some) > 1 for some in polls)
+                    and not any(was_unready(other, probe)
+                                for other in shards.values() if other is not own)):
+                yield Violation(4, f"{in_shard(timeline, shard)}{waiting(probe)}, but the server "
+                                "was ready", since, probe.end)
 
 
 def a_minority_costs_no_write(timeline: Timeline) -> Iterator[Violation]:
@@ -226,14 +241,14 @@ def a_minority_costs_no_key(timeline: Timeline) -> Iterator[Violation]:
 
 
 SHARD_CHECKS = (small_requests_do_not_wait, health_admits_outages, readiness_admits_service,
-                ready_servers_can_search, a_minority_costs_no_write, a_minority_costs_no_key)
+                a_minority_costs_no_write, a_minority_costs_no_key)
 
 
 def violations(timeline: Timeline) -> list[Violation]:
     """Everything that went wrong, in the order in which it showed."""
-    found = timeline.violations + list(health_admits_service(timeline))
+    found = [*timeline.violations, *health_admits_service(timeline),
+             *ready_servers_can_search(timeline)]
     for shard in timeline.shard_numbers:
-        prefix = f"in shard {shard}, " if timeline.setup.shards else ""
-        found += [violation._replace(what=prefix + violation.what)
+        found += [violation._replace(what=in_shard(timeline, shard) + violation.what)
                   for check in SHARD_CHECKS for violation in check(timeline.of_shard(shard))]
     return sorted(found, key=lambda violation: violation.end)

@@ -109,6 +109,14 @@ def a_restarted_server_that_is_ready_must_search_unless_a_large_write_runs(_: En
 
 
 @case()
+def a_search_may_wait_for_another_shard_that_is_not_ready(_: Environment) -> None:
+    parts = down(1), Probe("search", 1, 10, 14, cpu_s=1), *polls("GET"), *polls("ready")
+    for error, promises in ("", {4}), ("starting", set()):
+        other = [one._replace(shard=1) for one in polls("ready", error)]
+        expect_equal(broken(*parts, *other, setup=Setup(128, False, False, shards=2)), promises)
+
+
+@case()
 def only_a_majority_or_full_memory_may_stop_writes(_: Environment) -> None:
     refusals = list(polls("SET", "OOM node 2 has no room"))
     expect_equal(broken(down(2), reading(9), *refusals), {5}, "refusals with room")
