@@ -169,7 +169,7 @@ void rdb_put_footer(struct buf *out, size_t begin, uint16_t version)
 {
     buf_put_u16(out, version);
     uint64_t checksum = 0;
-    while (begin < out->size) {
+    while (begin < out->size && !pausing.is_cancelled) {
         const size_t left = out->size - begin;
         const size_t size = left < CHECKSUM_PIECE ? left : CHECKSUM_PIECE;
         checksum = crc64(checksum, slice_of(out->data + begin, size));

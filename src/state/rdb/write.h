@@ -31,7 +31,8 @@ void listpack_put(struct buf *listpack, struct slice string);
 void listpack_put_number(struct buf *listpack, int64_t number);
 void listpack_end(struct buf *listpack, size_t count);
 
-/* Appends a DUMP footer: version and checksum. `begin` is the payload's offset in `out`. */
+/* Appends a DUMP footer: version and checksum. `begin` is the payload's offset in `out`. A
+ * cancelled task (io/task.h) gets an invalid checksum. */
 void rdb_put_footer(struct buf *out, size_t begin, uint16_t version);
 
 #endif

@@ -64,6 +64,15 @@ static void lend_dump(struct store *store, const struct item *item, uint64_t siz
     buf_done(&dump);
 }
 
+/* Measuring and serializing stop early in a cancelled task, so their results are then wrong. */
+static bool fail_if_cancelled(struct reply *reply)
+{
+    if (pausing.is_cancelled) {
+        reply->status = KV_ERR_TOO_MUCH_WORK;
+    }
+    return pausing.is_cancelled;
+}
+
 static void execute_dump(struct store *store, struct reader *arguments, struct reply *reply)
 {
     struct item room;
@@ -81,6 +90,9 @@ static void execute_dump(struct store *store, struct reader *arguments, struct r
     /* Compressed strings may be much smaller, but nobody can send such a value back. */
     const bool is_plain = !item_has_trees(item) && value_kind(item->type)->dump_size == NULL;
     const uint64_t weight = is_plain ? item->value.size : dump_weight(item);
+    if (fail_if_cancelled(reply)) {
+        return;
+    }
     const uint64_t large_size = weight / 2 > STRING_SIZE_MAX ? 0 : large_size_of(item);
     const uint64_t size = weight > large_size ? weight : large_size;
     if (store->drain != NULL && (size > INT32_MAX || !scratch_fits(store, 2 * size))) {
@@ -111,6 +123,7 @@ static void execute_dump(struct store *store, struct reader *arguments, struct r
     const size_t begin = page->size;
     put_dump(item, store->map.time_ms, page);
     put_u32(page->data + begin - sizeof(uint32_t), (uint32_t)(page->size - begin));
+    (void)fail_if_cancelled(reply);
 }
 
 /* ---- RESTORE ---- */

@@ -30,7 +30,7 @@ void document_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, 
     const size_t length_at = out->size;
     rdb_put_length(out, UINT64_MAX);
     const size_t text_at = out->size;
-    (void)print_json(&document, document_root(&document), SIZE_MAX, out);
+    print_json_unless_cancelled(&document, document_root(&document), out);
     const uint64_t size = out->size - text_at;
     if (size > VALUE_SIZE_MAX) {
         put_u64(out->data + text_at - sizeof size, htobe64(size));

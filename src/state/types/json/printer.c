@@ -226,6 +226,11 @@ static bool on_chunk(struct printer *printer)
     return printer->out->size <= whole->size_max;
 }
 
+static bool on_chunk_unless_cancelled(struct printer *printer)
+{
+    return on_chunk(printer) && !pausing.is_cancelled;
+}
+
 bool print_json(struct document *document, const uint8_t *value, size_t size_max, struct buf *out)
 {
     struct whole_printer whole = {
@@ -239,11 +244,23 @@ bool print_json(struct document *document, const uint8_t *value, size_t size_max
     return whole.dropped == 0 && out->size <= whole.size_max;
 }
 
+void print_json_unless_cancelled(struct document *document, const uint8_t *value, struct buf *out)
+{
+    struct whole_printer whole = {
+        .printer = {.document = document,
+                    .out = out,
+                    .on_chunk = on_chunk_unless_cancelled,
+                    .chunk_end = out->size + CHUNK_SIZE},
+        .size_max = SIZE_MAX,
+    };
+    print_value(&whole.printer, value);
+}
+
 uint64_t printed_size(struct document *document, const uint8_t *value)
 {
     struct buf rest = {0};
     struct whole_printer whole = {
-        .printer = {.document = document, .out = &rest, .on_chunk = on_chunk}};
+        .printer = {.document = document, .out = &rest, .on_chunk = on_chunk_unless_cancelled}};
     print_value(&whole.printer, value);
     whole.dropped += rest.size;
     buf_done(&rest);

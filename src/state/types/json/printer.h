@@ -37,7 +37,10 @@ void print_close(struct printer *printer, enum packed_type type, uint64_t count)
  * and returns false if the text is longer. */
 bool print_json(struct document *document, const uint8_t *value, size_t size_max, struct buf *out);
 
-/* Returns the size of that text. */
+/* The same without a limit. It stops early if the task is cancelled (io/task.h). */
+void print_json_unless_cancelled(struct document *document, const uint8_t *value, struct buf *out);
+
+/* Returns the size of that text, or less if the task is cancelled. */
 uint64_t printed_size(struct document *document, const uint8_t *value);
 
 #endif
