@@ -41,6 +41,8 @@ NEED_SPLITS = ["send_unapplied", "release_early", "announce_unapplied", "shared_
                "search_foreign_keys"]
 # Simulated searches are small, so they pause only when memory faults shorten the slices.
 NEED_SHORT_SLICES = ["ignore_cancellation", "log_waits_for_task"]
+# Simulated members report their disks only if they also have a memory limit.
+NEED_DISK_REPORTS = ["refuse_for_minority"]
 # What an end-to-end case catches instead of the simulator.
 CAUGHT_BY = {
     "watch_misses_deletes": (
@@ -144,6 +146,8 @@ def hunt(name: str, number: int, seconds: int) -> Catch | None:
         return simulate(number, seconds, ["--splits", "2"])
     if name in NEED_SHORT_SLICES:
         return simulate(number, seconds, ["--faults", "memory", "--nodes", "1"])
+    if name in NEED_DISK_REPORTS:
+        return simulate(number, seconds, ["--faults", "memory,full-disk", "--nodes", "3"])
     pressure = ["--pressure", "--nodes", "1"] if name in NEED_PRESSURE else []
     return simulate(number, seconds, pressure)
 

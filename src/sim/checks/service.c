@@ -47,10 +47,13 @@ static void read_health(const struct server *server, struct health *ret_health)
     server->node->clock = clock;
 }
 
-/* The memory check covers refusals in runs whose data may outgrow the memory. */
+/* The memory check covers refusals in runs whose data may outgrow the memory, but not refusals for
+ * lack of disk space. Only in these runs do members report their disks, along with their memory. */
 static bool may_be_full(const struct simulation *simulation)
 {
-    return memory_faults_are_drawn(simulation->memory);
+    const struct server *leader = cluster_raft_leader(simulation->cluster);
+    return memory_faults_are_drawn(simulation->memory) &&
+           (leader == NULL || !disk_full_is_short(&leader->node->disk_full));
 }
 
 static bool is_ready(const struct simulation *simulation, const struct health *health)
