@@ -25,7 +25,7 @@ struct uring {
     struct io_uring_buf_ring *buffer_ring;
     uint8_t *buffers;
     unsigned buffer_count; /* how many of them the kernel may use */
-    int event; /* before Linux 6.15: an eventfd that completions signal; -1: none */
+    int event;             /* before Linux 6.15: an eventfd that completions signal; -1: none */
 };
 
 /*
