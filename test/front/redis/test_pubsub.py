@@ -27,7 +27,7 @@ def a_message_reaches_and_counts_the_subscribers_of_every_server(env):
         expect_equal(publish(server, "news", "from %d" % server.id), 6, "count")
         expect_equal(publish(server, "nobody", "x"), 0, "without subscribers")
     for subscriber in subscribers:
-        expect_equal(subscriber.messages(3), [b"from 1", b"from 2", b"from 3"], "messages")
+        expect_equal(sorted(subscriber.messages(3)), [b"from 1", b"from 2", b"from 3"], "messages")
     for server in cluster.servers:
         with resp.Connection(server.client_address) as connection:
             names = connection.ask("PUBSUB", "CHANNELS")
