@@ -33,7 +33,7 @@ struct send_buffer *peers_send_buffer(struct peers *peers, uint64_t to);
 /* The same for a reply. It needs no limit, since the peer limits its requests. */
 struct send_buffer *peers_reply_buffer(struct peers *peers, uint64_t to);
 
-/* Whether a server has said that it belongs to the other side of a split. */
+/* Whether a server is known to belong to the other side of a split. */
 bool peers_is_of_other_shard(const struct peers *peers, uint64_t id);
 
 /* Accepts a read-only request (request_accept), and sends it to a server. The request ends like a
