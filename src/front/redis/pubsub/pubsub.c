@@ -42,7 +42,9 @@ static uint64_t publish_everywhere(struct front *front, const struct pubsub_mess
     uint64_t count = pubsub_publish_here(front, message);
     for (const struct list *at = remotes->next; at != remotes; at = at->next) {
         const struct pubsub_remote *remote = CONTAINER_OF(at, struct pubsub_remote, link);
-        if (remote->receivers > 0 && pubsub_peers_send(front, remote->id, message)) {
+        /* The other side of a split stays connected for a while, but gets messages by a link. */
+        if (remote->receivers > 0 && !peers_is_of_other_shard(front->peers, remote->id) &&
+            pubsub_peers_send(front, remote->id, message)) {
             count += remote->receivers;
         }
     }
