@@ -243,7 +243,7 @@ static void wait_for_disks(struct memory_faults *faults)
         bool is_full = false;
         for (size_t i = 0; i < cluster->count; i++) {
             const struct kvapp_node *node = cluster->servers[i].node;
-            is_full = is_full || (node != NULL && node->disk_full.is_full);
+            is_full = is_full || (node != NULL && disk_full_is_short(&node->disk_full));
         }
         if (!is_full) {
             return;
