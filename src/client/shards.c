@@ -162,7 +162,7 @@ struct kvapp_client *client_route(struct kvapp_client *client, const struct comm
 
 /* ---- moving requests ---- */
 
-/* Without a client for its owner, a moved request would return to the same shard forever. */
+/* If the shard's client cannot be opened, a moved request would be redirected forever. */
 static bool can_route_to(struct kvapp_client *root, unsigned shard)
 {
     struct kvapp_client *unused;

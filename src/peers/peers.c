@@ -289,7 +289,7 @@ struct outbound *peers_outbound(struct peers *peers, uint64_t id)
 
 bool peers_is_of_other_shard(const struct peers *peers, uint64_t id)
 {
-    /* A new server may have the parent's members before, or without, their hellos. */
+    /* The flag below needs a connection, so a split's new server checks its membership first. */
     const struct raft_member *member = node_member(&peers->node->core, id);
     if (member != NULL && member->child == 0 && new_servers_include_self(peers->node)) {
         return true;

@@ -121,7 +121,7 @@ bool memory_should_trim(struct memory_account *memory, uint64_t now_us)
         gain - memory->unused_min >= memory->share) {
         return true; /* Otherwise active clients would be disconnected. */
     }
-    /* New slabs take the place of freed request buffers, and leave remainders that no slab fits. */
+    /* Growing data fragments the heap: slabs fill freed request buffers only in part. */
     const bool is_filling = !is_large && memory->state >= memory->trimmed_state + memory->share &&
                             gain - memory->unused_min >= memory->share / PROMISING_PARTS;
     /* The pause is a multiple of the last trim's duration, which bounds the share of CPU time. */

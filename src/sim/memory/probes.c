@@ -176,7 +176,7 @@ static void probe_slow_reader(struct pressure *pressure)
     load->value_size = LIMIT(VALUE_SIZE_MAX / 8, VALUE_SIZE_MAX);
     load->key_count = room_for_data(simulation) * FILL_PERCENT / 100 / load->value_size;
     write_all_strings(pressure, "a new string");
-    /* The reply to a write is kept in another way than that to a read. */
+    /* Servers keep the replies of reads and writes differently, so test both. */
     load_line(load,
               simulation->options->seed % 2 == 1 ? "LPOP events 1000000000" : "LRANGE events 0 -1");
     reader->stall_us = 20 * SECOND_US;

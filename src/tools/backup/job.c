@@ -373,7 +373,7 @@ static int trim(const struct backup_job *job, char error[BACKUP_ERROR_SIZE])
         job->keep == 0 || err != 0) {
         return err == KV_ERR_NOT_FOUND ? 0 : err;
     }
-    CHECK(job->place != NULL); /* --keep needs one. */
+    CHECK(job->place != NULL); /* --keep works only with a directory or bucket. */
     backup_notes_claim(job->cli, job->place, job->claim);
     rotation.span_ms = job->claim->shared.span_ms;
     if (backup_rotation_trim(&rotation, job->stored.name, job->claim->shared.count) < 0) {

@@ -185,8 +185,8 @@ static void delete_between(struct map *map, struct shared_item at, const struct 
     buf_done(&key);
 }
 
-/* Searches take an overwritten definition for FT.ALTER, and continue without its new fields. But a
- * shard that skips versions may have missed that the index was dropped and created again. */
+/* Deletes a changed definition, so that its index is rebuilt. Overwriting it would look like
+ * FT.ALTER, but the skipped versions may have dropped the index and created it again. */
 static void drop_if_redefined(struct map *map, const struct shared_item *item)
 {
     struct item room;
