@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 36702880d8593acd198069f82f25ec6ad709efaec6ba69e3655863915fd398eb
+# Checksum of the chart: f58f728c20f6cb71fafb2ababf44ee88560bbf6b6da07452269b308935bbcb50
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -17,6 +17,7 @@ spec:
       app.kubernetes.io/name: kvapp
       app.kubernetes.io/instance: "kvapp"
       app.kubernetes.io/component: server
+
 ---
 # Source: kvapp/templates/services.yaml
 # Gives each server a DNS name even before it is ready: servers need each other to become ready.
@@ -68,6 +69,7 @@ spec:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
   type: ClusterIP
+
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: apps/v1
@@ -202,11 +204,11 @@ spec:
               value: '[::]:8080'
             - name: KVAPP_REPLACE_LOST
               value: "yes"
-            - name: KVAPP_NEXT_SHARD
+            - name: KVAPP_ADDED_SHARDS
               valueFrom:
                 configMapKeyRef:
                   key: addresses
-                  name: kvapp-next-shard
+                  name: kvapp-added-shards
                   optional: true
           securityContext:
             allowPrivilegeEscalation: false

@@ -11,6 +11,9 @@ shards: 0
 # the `kvapp client shard split` command that Helm prints. The new pods are not ready before that,
 # so omit --wait. Never lower it or roll back after the split.
 splits: 0
+# The numbers of the shards that have lost all their volumes, and have no backup. Their pods then
+# start empty. Run `kvapp client shard assemble --force`, and clear this list again.
+lostShards: []
 # Omits the job that gives new shards their slots. Set it at installation to migrate from a Redis
 # Cluster, and run `kvapp client shard assemble --like URL` yourself.
 skipAssemble: false

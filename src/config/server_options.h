@@ -86,11 +86,12 @@ SERVER_OPTION(AWAIT_SPLIT, "await-split", OPTION_FLAG, NULL, GROUP_CLUSTER,
             "joins the split that names its --bind, or replaces a lost member. Needs "
             "--replace-lost and --shard.")
 
-SERVER_OPTION(NEXT_SHARD, "next-shard", OPTION_MEMBERS, "LIST", GROUP_CLUSTER,
-    FIELD(next_shard), .is_new = true,
-    .help = "The addresses of shard 1, for servers that become shard 0 in a split and have no "
-            "--shard. If they lose all their data, they do not bootstrap a new cluster while "
-            "shard 1 has data, because that cluster would accept its keys. Needs --replace-lost.")
+SERVER_OPTION(ADDED_SHARDS, "added-shards", OPTION_MEMBERS, "LIST", GROUP_CLUSTER,
+    FIELD(added_shards), .is_new = true,
+    .help = "The addresses of the shards from 1, with slashes between the shards. For servers that "
+            "become shard 0 in a split and have no --shard: if they lose all their data, they do "
+            "not bootstrap a new cluster while another shard has data, because that cluster would "
+            "accept its keys. Needs --replace-lost.")
 
 SHARED_OPTION(WITNESS, "witness", OPTION_FLAG, NULL, GROUP_CLUSTER,
     OWNER_INIT | OWNER_MEMBER | OWNER_SHARD,

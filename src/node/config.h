@@ -17,9 +17,9 @@ struct node_config {
     /* The id and the cluster come from the data directory. If it is empty, this server asks its
      * peers. */
     bool replace_lost;
-    struct address_list next_shard; /* must have no data either, before a cluster is founded */
-    bool is_witness;                /* node/witness/witness.h */
-    char address[ADDRESS_SIZE_MAX]; /* raft address of this server */
+    size_t added_shard_count;              /* the lists of --added-shards that this server asks */
+    bool is_witness;                       /* node/witness/witness.h */
+    char address[ADDRESS_SIZE_MAX];        /* raft address of this server */
     char client_address[ADDRESS_SIZE_MAX]; /* raft port + offset */
     char listen[ADDRESS_SIZE_MAX]; /* the local address on which to accept peers; `address` is what
                                       other machines connect to */

@@ -9,8 +9,8 @@
  * A new cluster is never founded while a server still has the old data. Its first leader needs the
  * vote of every server (raft_config.first_leader_needs_all), so each of them then has a term on its
  * disk. A server that loses its data later finds at least one that is not new, unless all have lost
- * their data. Shard 0 then also asks the servers in --next-shard, because without its data and
- * without --shard, it cannot know that it has been split.
+ * their data. Shard 0 then also asks the shards in --added-shards, one after another, because
+ * without its data and without --shard, it cannot know that it has been split.
  *
  * With --await-split, the server never founds a cluster. It does not know which shard will be
  * split, but that shard's members connect to their new servers. So it also asks the servers of
@@ -83,6 +83,19 @@ static bool all_are_new(const struct kvapp_node *node)
     return true;
 }
 
+/* Makes one list of --added-shards the foreign servers. */
+static void ask_added_shard(struct kvapp_node *node, size_t position)
+{
+    struct admission *admission = &node->peers->admission;
+    char error[ADDRESS_SENTENCE_SIZE];
+    CHECK(address_list_parse_shard(node->options.added_shards, position, &admission->foreign, error,
+                                   sizeof error) == 0);
+    admission->added_shard = position;
+    for (size_t i = node->config.members.count; i < count_servers(node); i++) {
+        admission->answers[i] = (struct admission_answer){0};
+    }
+}
+
 /* Ends the questions, and makes the data directory. */
 static void finish(struct kvapp_node *node, uint64_t cluster_id)
 {
@@ -118,7 +131,7 @@ static void put_answer(const struct kvapp_node *node, size_t place, struct buf *
               answer->text[0] == '\0' ? "" : ")");
 }
 
-/* Whether only the servers in --next-shard report data. */
+/* Whether only the servers in --added-shards report data. */
 static bool is_lost_shard(const struct kvapp_node *node)
 {
     size_t place = 0;
@@ -126,8 +139,8 @@ static bool is_lost_shard(const struct kvapp_node *node)
            node->peers->admission.answers[place].state != ADMISSION_REFUSED) {
         place++;
     }
-    const size_t first = node->config.members.count;
-    return place >= first && place < first + node->config.next_shard.count;
+    return node->config.added_shard_count > 0 && place >= node->config.members.count &&
+           place < count_servers(node);
 }
 
 /* Says what this server waits for, when that lasts. */
@@ -157,8 +170,11 @@ static void report(struct kvapp_node *node)
     if (is_lost_shard(node)) {
         TRACE(&node->trace, TRACE_WARN,
               "this cluster has been split. If shard 0 has lost all its data, restore it. Without "
-              "a backup, start its servers with --shard 0 (in the chart, set options.await-split "
-              "to no), and run `kvapp client shard assemble --force`");
+              "a backup, start its servers with --shard 0 (in the chart, add 0 to lostShards), "
+              "and run `kvapp client shard assemble --force`");
+    }
+    if (admission->added_shard > 0) {
+        ask_added_shard(node, 0); /* An earlier shard may be restored while this server waits. */
     }
 }
 
@@ -187,7 +203,9 @@ void admission_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_nod
     struct admission *admission = &node->peers->admission;
     node->peers->on_joined = on_joined;
     outbound_init(&node->peers->join, node, 0, node->config.address, PEER_JOIN);
-    admission->foreign = node->config.next_shard;
+    if (node->config.added_shard_count > 0) {
+        ask_added_shard(node, 0);
+    }
     if (count_servers(node) == 1 && !node->options.await_split) {
         begin_cluster(node);
         return;
@@ -286,10 +304,14 @@ int admission_answered(struct kvapp_node *node, struct slice payload)
     answer->cluster_id = response.cluster_id;
     (void)snprintf(answer->text, sizeof answer->text, "%.*s", (int)response.text.size,
                    (const char *)response.text.data);
-    if (!node->options.await_split && all_are_new(node)) {
-        begin_cluster(node);
-    } else {
+    if (node->options.await_split || !all_are_new(node)) {
         outbound_close(&node->peers->join, NULL);
+    } else if (admission->added_shard + 1 < node->config.added_shard_count) {
+        ask_added_shard(node, admission->added_shard + 1);
+        admission->report_us = io_now_us(node->io) + PATIENCE_US;
+        outbound_close(&node->peers->join, NULL);
+    } else {
+        begin_cluster(node);
     }
     return 0;
 }

@@ -397,8 +397,10 @@ struct admission_answer {
 struct admission {
     /* The side that asks. */
     bool is_asking;
-    /* Servers of other shards: --next-shard, or with --await-split the latest that connected. */
+    /* Servers of other shards: one list of --added-shards, or with --await-split the latest that
+     * connected. */
     struct address_list foreign;
+    size_t added_shard; /* the position of that list in --added-shards */
     size_t next_caller; /* the position in `foreign` for the next server that connects */
     size_t asked;  /* the server that is asked now: its position in --cluster, then in `foreign` */
     bool is_plain; /* TLS has failed, so the request is retried without it. */

@@ -448,21 +448,25 @@ static int take_redis_version(const char *version, struct node_config *config, c
 }
 
 /* A server with --shard needs no list, because its new cluster waits for `shard assemble`. */
-static int take_next_shard(const struct kvapp_node_options *options, struct node_config *config,
-                           char *error, size_t error_size)
+static int take_added_shards(const struct kvapp_node_options *options, struct node_config *config,
+                             char *error, size_t error_size)
 {
-    char problem[ADDRESS_SENTENCE_SIZE];
-    if (options->next_shard == NULL || options->has_shard) {
+    if (options->added_shards == NULL || options->has_shard) {
         return 0;
     }
     if (!options->replace_lost) {
         return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                         "--next-shard needs --replace-lost; otherwise, use --shard 0 after the "
+                         "--added-shards needs --replace-lost; otherwise, use --shard 0 after the "
                          "split");
     }
-    if (address_list_parse(options->next_shard, &config->next_shard, problem, sizeof problem) !=
-        0) {
-        return EXPLAINED(KV_ERR_INVALID, error, error_size, "--next-shard: %s", problem);
+    const char *text = options->added_shards;
+    config->added_shard_count = address_list_count_shards(text);
+    for (size_t i = 0; i < config->added_shard_count; i++) {
+        struct address_list servers;
+        char problem[ADDRESS_SENTENCE_SIZE];
+        if (address_list_parse_shard(text, i, &servers, problem, sizeof problem) != 0) {
+            return EXPLAINED(KV_ERR_INVALID, error, error_size, "--added-shards: %s", problem);
+        }
     }
     return 0;
 }
@@ -494,7 +498,7 @@ int node_config_init(const struct kvapp_node_options *options, struct node_confi
     int err = options->join != NULL ? take_join(options, &config, error, error_size)
                                     : take_list(options, &config, error, error_size);
     if (err == 0) {
-        err = take_next_shard(options, &config, error, error_size);
+        err = take_added_shards(options, &config, error, error_size);
     }
     if (err == 0) {
         err = take_listen(options, &config, error, error_size);

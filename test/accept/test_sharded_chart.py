@@ -156,7 +156,10 @@ def long_names_stay_distinct_and_wrong_values_are_refused(_env: Environment) -> 
     for values, text in [({"shards": 1}, "from 2 to 16"), ({"shards": "17"}, "from 2 to 16"),
                          ({"options": {"shard": 1}}, "use shards"),
                          ({"shards": 10, "splits": 7}, "use at most 6"), ({"splits": -1}, "splits"),
-                         ({"options": {"await-split": True}}, "use splits")]:
+                         ({"options": {"await-split": True}}, "use splits"),
+                         ({"splits": 1, "options": {"await-split": "no"}}, "use splits"),
+                         ({"lostShards": [0]}, "has no shard 0"),
+                         ({"splits": 1, "lostShards": [2]}, "has no shard 2")]:
         done = chart.try_helm("template", "kvapp", chart.CHART, values=values)
         expect(done.returncode != 0 and text in done.stderr, "a refusal", values, done.stderr)
 
@@ -399,7 +402,7 @@ def a_split_that_goes_wrong_is_explained_and_can_be_repeated(env: Environment) -
         expect(not third.is_ready(), "a shard without its data does not start again")
         third.stop()
         third.environment = container_of(env, chart.pod_of(of_kind(chart.objects(
-            {"replicas": 1, "splits": 2, "options": {"await-split": "no"}}), "StatefulSet")[
+            {"replicas": 1, "splits": 2, "lostShards": [2]}), "StatefulSet")[
                 "kvapp-shard2"]), third.name)[1]
         third.start()
         wait_ready([third])
@@ -430,8 +433,7 @@ def shard_0_forms_no_new_cluster_when_it_loses_all_volumes(env: Environment) -> 
                 pods.all.remove(pod)
             wait_ready(start_new_pods(pods, objects))
 
-        replace_old_pods(chart.objects(
-            {**values, "options": {"requirepass-file": "/users/password", "await-split": "no"}}))
+        replace_old_pods(chart.objects({**values, "lostShards": [0]}))
         done = pods.all[3].execute("client", "put", "a", "misplaced")
         expect(b"shard assemble" in done.stderr, "a refusal before the assembly", done)
         expect(b"shard 0: emptied" in execute(pods, "shard", "assemble", "--force"), "the assembly")
@@ -441,12 +443,36 @@ def shard_0_forms_no_new_cluster_when_it_loses_all_volumes(env: Environment) -> 
                      [b"of shard 1\n", b"of shard 0\n"])
 
 
+@case(timeout=300)
+def shard_0_waits_while_any_added_shard_has_data(env: Environment) -> None:
+    found = chart.objects({"replicas": 1, "splits": 2, "options": {"check-slots": "enforce"}})
+    with Pods(env, chart.pod_of(of_kind(found, "StatefulSet")["kvapp"])) as pods:
+        pods.all.clear()
+        first, second, third = start_new_pods(pods, found)
+        wait_ready([first])
+        for pod in (second, third):
+            execute(pods, "shard", "split", "0", pod.host, "--yes")
+        restart([first, second], loses_volumes=True)
+        wait_for_log([first], third.host + ":8080 has data")
+        expect(not first.is_ready(), "a shard without its data gets no clients")
+        restart([third], loses_volumes=True)
+        wait_ready([first])
+
+
 @case(timeout=60)
-def next_shard_needs_replace_lost_and_addresses(env: Environment) -> None:
-    for more in (["127.0.0.1:8081"], ["127.0.0.1:port", "--replace-lost"]):
+def lost_shards_changes_only_the_pods_of_those_shards(_env: Environment) -> None:
+    before = of_kind(chart.objects({"splits": 2}), "StatefulSet")
+    for lost, name in enumerate(("kvapp", "kvapp-shard1", "kvapp-shard2")):
+        after = of_kind(chart.objects({"splits": 2, "lostShards": [lost]}), "StatefulSet")
+        expect_equal([one for one in before if before[one] != after[one]], [name])
+
+
+@case(timeout=60)
+def added_shards_needs_replace_lost_and_addresses(env: Environment) -> None:
+    for more in (["127.0.0.1:8081"], ["127.0.0.1:8081/127.0.0.1:port", "--replace-lost"]):
         done = env.run("server", "--cluster", "127.0.0.1:8080", "--data-dir",
-                       os.path.join(env.folder, "data"), "--next-shard", *more)
-        expect(done.returncode != 0 and b"--next-shard" in done.stderr, more, done.stderr)
+                       os.path.join(env.folder, "data"), "--added-shards", *more)
+        expect(done.returncode != 0 and b"--added-shards" in done.stderr, more, done.stderr)
 
 
 @case(timeout=60)

@@ -17,7 +17,7 @@
 {{- if eq $name "witness" }}
 {{- fail (print "options." $key ": this would apply to all servers; use witness.enabled") }}
 {{- end }}
-{{- if and (eq $name "await-split") (not (has (toString $value) (list "false" "no"))) }}
+{{- if has $name (list "await-split" "added-shards") }}
 {{- fail (print "options." $key ": this would apply to all servers; use splits") }}
 {{- end }}
 {{- if kindIs "bool" $value }}
@@ -142,7 +142,7 @@ listen: "[::]:8080"
 http-host: "::"
 data-dir: /data
 replace-lost: "yes"
-{{- if include "kvapp.isSplitOff" . }}
+{{- if and (include "kvapp.isSplitOff" .) (not (include "kvapp.isLost" .)) }}
 await-split: "yes"
 {{- end }}
 {{- if (.Values.tls).secret }}

@@ -32,6 +32,11 @@ existing pod, because servers and clients learn of later shards from the cluster
 {{- if ge (int .Shard) (max 1 (int .Values.shards)) }}true{{ end }}
 {{- end }}
 
+{{- /* true if this shard is in `lostShards`, otherwise empty */ -}}
+{{- define "kvapp.isLost" -}}
+{{- if has (toString (int .Shard)) (.Values.lostShards | default list | toStrings) }}true{{ end }}
+{{- end }}
+
 {{- /*
 (list ROOT COMPONENT): the component's label. Without `shards`, the first servers' selectors name no
 shard, and some are immutable. So the servers of later shards need other labels.
@@ -70,6 +75,12 @@ shard-
 {{- define "kvapp.checkShards" -}}
 {{- $namespace := .Release.Namespace }}
 {{- $see := ": see \"Shards\" in docs/KUBERNETES.md" }}
+{{- $count := include "kvapp.shards" . | fromJsonArray | len }}
+{{- range .Values.lostShards }}
+{{- if or (eq $count 1) (ge (int .) $count) }}
+{{- fail (print "lostShards: this release has no shard " . $see) }}
+{{- end }}
+{{- end }}
 {{- with lookup "v1" "Service" $namespace (print (include "kvapp.name" .) "-members") }}
 {{- $annotations := .metadata.annotations | default dict }}
 {{- $present := get $annotations "kvapp/shards" | int }}
@@ -77,7 +88,6 @@ shard-
 {{- fail (print "shards: the release was installed with " $present ", which cannot change. Keep "
       "that value, and raise splits to add a shard" $see) }}
 {{- end }}
-{{- $count := include "kvapp.shards" $ | fromJsonArray | len }}
 {{- range untilStep $count (get $annotations "kvapp/splits" | add (max 1 $present) | int) 1 }}
 {{- $name := include "kvapp.dataName" (set (omit $ "Shard") "Shard" (toString .)) }}
 {{- if lookup "apps/v1" "StatefulSet" $namespace $name }}

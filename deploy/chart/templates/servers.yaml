@@ -11,11 +11,8 @@ httpGet: {path: /health/{{ .page }}, port: http}
 {{- define "kvapp.server" -}}
 {{- $values := .Values }}
 {{- $isSecure := eq (include "kvapp.scheme" .) "https" }}
-{{- $number := .Shard }}
-{{- if and (int $values.splits) (hasKey (include "kvapp.options" . | fromYaml) "await-split") }}
-{{- /* It can only be "no": a lost shard starts empty, and must then wait for its assembly. */}}
-{{- $number = $number | default "0" }}
-{{- end }}
+{{- /* With its number, a shard that starts empty waits for its assembly. */}}
+{{- $number := .Shard | default (include "kvapp.isLost" . | empty | ternary "" "0") }}
 {{- /* As a variable, this would also limit `kubectl exec ... kvapp client` to one shard. */}}
 {{- $shard := empty $number | ternary "" (print ", --shard, " (quote $number)) }}
 {{- $probe := dict "isSecure" $isSecure "shard" $shard }}
@@ -85,10 +82,10 @@ spec:
 annotations: {{ toJson $values.annotations }}
 env:
   {{- if not .Shard }}
-  - name: KVAPP_NEXT_SHARD
+  - name: KVAPP_ADDED_SHARDS
     valueFrom:
       configMapKeyRef:
-        {name: {{ print (include "kvapp.name" .) "-next-shard" }}, key: addresses, optional: true}
+        {name: {{ print (include "kvapp.name" .) "-added-shards" }}, key: addresses, optional: true}
   {{- end }}
   {{- range $values.extraEnv }}
   - {{ toJson . }}

@@ -176,7 +176,7 @@ static void inherit(const struct survey *survey, enum option_id id, const char *
                     struct option_set *options, struct buf *notes)
 {
     /* These need replace-lost, which is not inherited either. */
-    if (id == OPTION_AWAIT_SPLIT || id == OPTION_NEXT_SHARD) {
+    if (id == OPTION_AWAIT_SPLIT || id == OPTION_ADDED_SHARDS) {
         return;
     }
     bool differ;

@@ -4,10 +4,13 @@ they lose all their volumes after a split. They read it when they start, so no p
 */ -}}
 {{- $replaces := eq (get (include "kvapp.serverOptions" . | fromYaml) "replace-lost") "yes" }}
 {{- if and (int .Values.splits) (not (int .Values.shards)) $replaces -}}
+{{- $lists := list }}
+{{- range include "kvapp.shards" . | fromJsonArray | rest }}
+{{- $lists = append $lists (include "kvapp.addresses" (set (omit $ "Shard") "Shard" .)) }}
+{{- end -}}
 apiVersion: v1
 kind: ConfigMap
-{{ include "kvapp.metadata" (dict "root" . "suffix" "-next-shard") }}
+{{ include "kvapp.metadata" (dict "root" . "suffix" "-added-shards") }}
 data:
-  addresses: {{ include "kvapp.addresses" (set (omit . "Shard") "Shard" "1")
-      | replace "$(NAMESPACE)" .Release.Namespace | quote }}
+  addresses: {{ join "/\n" $lists | replace "$(NAMESPACE)" .Release.Namespace | quote }}
 {{- end }}
