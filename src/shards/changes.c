@@ -338,8 +338,7 @@ void shards_submit_change(struct shards *shards, const struct request *request,
                           struct slice command, const char *user)
 {
     if (shards->obstacle != NULL) {
-        request_fail(request, shards->is_obstacle_brief ? KV_ERR_BUSY : KV_ERR_REFUSED,
-                     shards->obstacle);
+        directory_refuse(shards, request);
     } else if (!drops_take(server_of(shards), request, command, user)) {
         changes_submit(server_of(shards), request, command, user);
     }

@@ -71,6 +71,16 @@ static void judge(struct shard_server *server)
     }
 }
 
+void directory_refuse(const struct shards *shards, const struct request *request)
+{
+    const struct result result = {
+        .reply.status = shards->is_obstacle_brief ? KV_ERR_BUSY : KV_ERR_REFUSED,
+        .sentence = shards->obstacle,
+        .is_shard_down = !shards->is_obstacle_brief,
+    };
+    request_finish(request, &result);
+}
+
 /* ---- the replicated records ---- */
 
 /* Merges another directory into the server's. Returns whether that has changed. */

@@ -147,6 +147,8 @@ void directory_tell(struct link *link);
 void directory_step(struct shard_server *server);
 /* Logs a KV.SHARD with these arguments, each sized. Frees them. */
 void directory_submit(struct caller *caller, struct buf *arguments);
+/* Ends a request because this shard has an obstacle. */
+void directory_refuse(const struct shards *shards, const struct request *request);
 
 /* ---- link.c ---- */
 

@@ -499,8 +499,7 @@ void shards_submit_search(struct shards *shards, const struct request *request,
 {
     struct shard_server *server = server_of(shards);
     if (shards->obstacle != NULL) {
-        request_fail(request, shards->is_obstacle_brief ? KV_ERR_BUSY : KV_ERR_REFUSED,
-                     shards->obstacle);
+        directory_refuse(shards, request);
         return;
     }
     struct command decoded;

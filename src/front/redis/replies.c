@@ -8,7 +8,6 @@
 #include "front/redis/connection.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/reply_stream.h"
-#include "shards/shards.h"
 #include "state/commands/executor/continuation.h"
 
 /* Requests of a batch that followed each other and ended alike. */
@@ -371,13 +370,9 @@ void redis_reply(struct client_connection *connection, const struct request *req
                      .request = request},
         .replies = {.reader = reader_of(reply->data),
                     .alone = redis->sent.command.is_list ? NULL : reply},
-        .status = reply->status,
+        .status = result->is_shard_down ? KV_ERR_NO_LEADER : reply->status, /* CLUSTERDOWN */
         .sentence = resp_error_sentence(result->sentence, result->is_out_of_memory, text),
     };
-    if (reply->status == KV_ERR_REFUSED && result->sentence != NULL &&
-        result->sentence == connection->front->shards->obstacle) {
-        writing.status = KV_ERR_NO_LEADER; /* CLUSTERDOWN, as for a request that arrives now */
-    }
     if (reply->is_continued) {
         take_continuation(connection, &writing);
     }

@@ -80,6 +80,7 @@ struct result {
     /* human-readable explanation of an error; NULL: the status says it all */
     const char *sentence;
     bool is_out_of_memory; /* With KV_ERR_FULL: memory is short, not disk space. */
+    bool is_shard_down;    /* With KV_ERR_REFUSED: this shard serves no keys (shards/shards.h). */
     bool is_stale;         /* the result of a stale read */
     uint64_t age_ms;       /* age of the state that a stale read saw; UINT64_MAX: not known */
     const struct admin_response *admin; /* the result of an operator's request, which uses no other
