@@ -219,12 +219,10 @@ static int make(struct restoring *restoring)
  * environment. */
 static void print_members(const struct address_list *members)
 {
-    printf("Its members: ");
-    for (size_t i = 0; i < members->count; i++) {
-        const struct listed_member *member = &members->at[i];
-        printf("%s%" PRIu64 "=%s", i == 0 ? "" : ",", member->id, member->address);
-    }
-    printf("\n");
+    struct buf list = {0};
+    address_list_write(members, &list);
+    printf("Its members: %s\n", (const char *)list.data);
+    buf_done(&list);
 }
 
 static int finish(struct restoring *restoring)

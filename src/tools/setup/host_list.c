@@ -134,6 +134,16 @@ int host_list_check(const struct listed_member *members, size_t count, uint32_t 
     return 0;
 }
 
+const struct kvapp_peer *host_list_find_peer(const struct kvapp_peers *peers, uint64_t id)
+{
+    for (size_t i = 0; i < peers->count; i++) {
+        if (peers->at[i].id == id) {
+            return &peers->at[i];
+        }
+    }
+    return NULL;
+}
+
 void host_list_of_peers(const struct kvapp_peers *peers, struct address_list *ret_members)
 {
     ret_members->count = 0;

@@ -28,6 +28,9 @@ int host_list_check(const struct listed_member *members, size_t count, uint32_t 
 
 void host_list_of_peers(const struct kvapp_peers *peers, struct address_list *ret_members);
 
+/* Returns the member with this id, or NULL. */
+const struct kvapp_peer *host_list_find_peer(const struct kvapp_peers *peers, uint64_t id);
+
 /* Moves a member to the end. The administrator's file lists witnesses last, because commands such
  * as `info` go to the first server. */
 void host_list_move_last(struct address_list *members, uint64_t id);

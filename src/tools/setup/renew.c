@@ -235,16 +235,6 @@ static void find_members(struct renewal *renewal, const struct cli_connection *c
     host_list_of_peers(&renewal->peers, ret_members);
 }
 
-static bool peer_is_witness(const struct kvapp_peers *peers, uint64_t id)
-{
-    for (size_t i = 0; i < peers->count; i++) {
-        if (peers->at[i].id == id) {
-            return peers->at[i].witness;
-        }
-    }
-    return false;
-}
-
 /* A cluster without shards counts as one. */
 static void renew_shard(struct renewal *renewal, const struct cli_connection *connection)
 {
@@ -252,7 +242,8 @@ static void renew_shard(struct renewal *renewal, const struct cli_connection *co
     renewal->peers = (struct kvapp_peers){0};
     find_members(renewal, connection, &members);
     for (size_t i = 0; i < members.count; i++) {
-        renew_member(renewal, &members.at[i], peer_is_witness(&renewal->peers, members.at[i].id));
+        const struct kvapp_peer *peer = host_list_find_peer(&renewal->peers, members.at[i].id);
+        renew_member(renewal, &members.at[i], peer != NULL && peer->witness);
     }
     renewal->remaining.share_machines = renewal->remaining.share_machines ||
                                         instructions_find_shared_machine(members.at, members.count);

@@ -225,8 +225,8 @@ static void print_progress(struct cli *cli, struct catch_up *progress, uint64_t 
 static bool has_caught_up(struct cli *cli, struct catch_up *progress,
                           const struct kvapp_peers *peers, uint64_t id)
 {
-    const struct kvapp_peer *leader = member_output_find(peers, peers->leader);
-    const struct kvapp_peer *peer = member_output_find(peers, id);
+    const struct kvapp_peer *leader = host_list_find_peer(peers, peers->leader);
+    const struct kvapp_peer *peer = host_list_find_peer(peers, id);
     if (leader == NULL || peer == NULL || peers->answered != peers->leader) {
         return false;
     }
@@ -283,7 +283,7 @@ static enum exit_status wait_for(struct cli *cli, struct new_member *new)
 static bool takes_address(const struct kvapp_peers *peers, uint64_t old,
                           const struct listed_member *new)
 {
-    const struct kvapp_peer *peer = member_output_find(peers, old);
+    const struct kvapp_peer *peer = host_list_find_peer(peers, old);
     return peer != NULL && strcmp(peer->address, new->address) == 0;
 }
 
@@ -292,7 +292,7 @@ static size_t first_edits(const struct kvapp_peers *peers, uint64_t old,
                           const struct listed_member *new, struct kvapp_edit edits[2])
 {
     size_t count = 0;
-    if (member_output_find(peers, new->id) != NULL) {
+    if (host_list_find_peer(peers, new->id) != NULL) {
         return 0;
     }
     if (takes_address(peers, old, new)) {
@@ -308,11 +308,11 @@ static size_t edits_left(const struct kvapp_peers *peers, uint64_t old,
                          const struct listed_member *new, struct kvapp_edit edits[2])
 {
     size_t count = 0;
-    const struct kvapp_peer *peer = member_output_find(peers, new->id);
+    const struct kvapp_peer *peer = host_list_find_peer(peers, new->id);
     if (peer == NULL || !peer->voter) {
         edits[count++] = (struct kvapp_edit){.kind = KVAPP_PROMOTE, .id = new->id};
     }
-    if (member_output_find(peers, old) != NULL && !takes_address(peers, old, new)) {
+    if (host_list_find_peer(peers, old) != NULL && !takes_address(peers, old, new)) {
         edits[count++] = (struct kvapp_edit){.kind = KVAPP_REMOVE, .id = old};
     }
     return count;
@@ -340,7 +340,7 @@ static enum exit_status plan_replacement(struct cli *cli, const struct kvapp_pee
 static enum exit_status join(struct cli *cli, const struct kvapp_peers *peers, uint64_t old,
                              const struct listed_member *new)
 {
-    if (takes_address(peers, old, new) && member_output_find(peers, old)->connected) {
+    if (takes_address(peers, old, new) && host_list_find_peer(peers, old)->connected) {
         return output_usage(
             &cli->output,
             "Error: node %llu is still running at %s; stop it, then run this command again",
@@ -361,7 +361,7 @@ static enum exit_status join(struct cli *cli, const struct kvapp_peers *peers, u
 /* Whether the replacement can be one change, because the cluster loses no working voter by it. */
 static bool needs_no_wait(const struct new_member *new)
 {
-    const struct kvapp_peer *old = member_output_find(&new->peers, new->leaving);
+    const struct kvapp_peer *old = host_list_find_peer(&new->peers, new->leaving);
     return new->has_chosen_id &&
            !new->is_added &&old != NULL &&new->peers.answered == new->peers.leader &&
            (!old->connected ||
@@ -371,7 +371,7 @@ static bool needs_no_wait(const struct new_member *new)
 /* The leader later promotes the new member, unless it replaces a permanent learner. */
 static enum exit_status swap(struct cli *cli, struct flags flags, struct new_member *new)
 {
-    const struct kvapp_peer *old = member_output_find(&new->peers, new->leaving);
+    const struct kvapp_peer *old = host_list_find_peer(&new->peers, new->leaving);
     const struct kvapp_edit edits[] = {
         {.kind = KVAPP_REMOVE, .id = new->leaving},
         {.kind = old->keep_learner ? KVAPP_ADD_KEPT : KVAPP_ADD_LEARNER,
@@ -385,7 +385,7 @@ static enum exit_status swap(struct cli *cli, struct flags flags, struct new_mem
  * the same command. */
 static enum exit_status repeat(struct cli *cli, struct flags flags, struct new_member *new)
 {
-    const struct kvapp_peer *there = member_output_find(&new->peers, new->member.id);
+    const struct kvapp_peer *there = host_list_find_peer(&new->peers, new->member.id);
     if (there->keep_learner || (there->incarnation != 0 && !there->connected)) {
         return output_usage(
             &cli->output, "Error: node %llu is not a member; %s is node %llu, which is %s",
@@ -402,16 +402,16 @@ static enum exit_status replace(struct cli *cli, struct flags flags, struct new_
     const struct kvapp_peers peers = successor->peers;
     const struct listed_member *new = &successor->member;
     const uint64_t old = successor->leaving;
-    const struct kvapp_peer *there = member_output_find(&peers, new->id);
+    const struct kvapp_peer *there = host_list_find_peer(&peers, new->id);
     if (there != NULL && strcmp(there->address, new->address) != 0) {
         return output_usage(&cli->output, "Error: node %llu is already a member, at %s",
                             (unsigned long long)new->id, there->address);
     }
-    if (there == NULL && member_output_find(&peers, old) == NULL) {
+    if (there == NULL && host_list_find_peer(&peers, old) == NULL) {
         return output_usage(&cli->output, "Error: node %llu is not a member",
                             (unsigned long long)old);
     }
-    if (there != NULL && there->voter && member_output_find(&peers, old) != NULL) {
+    if (there != NULL && there->voter && host_list_find_peer(&peers, old) != NULL) {
         return output_usage(&cli->output,
                             "Error: node %llu is already a voter, so it cannot replace a member; "
                             "to only remove the old one, run '%smember remove %llu'",
@@ -449,7 +449,7 @@ static enum exit_status choose_replacement(struct cli *cli, struct flags flags,
     if (needs_no_wait(new)) {
         return swap(cli, flags, new);
     }
-    const bool is_gone = member_output_find(&new->peers, new->leaving) == NULL;
+    const bool is_gone = host_list_find_peer(&new->peers, new->leaving) == NULL;
     return is_gone && new->is_added ? repeat(cli, flags, new) : replace(cli, flags, new);
 }
 

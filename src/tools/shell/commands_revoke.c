@@ -8,7 +8,6 @@
 #include "tools/setup/revoked_file.h"
 #include "tools/shell/commands_member.h"
 #include "tools/shell/commands_users.h"
-#include "tools/shell/member_output.h"
 #include "tools/shell/trust_calls.h"
 
 #include <errno.h>
@@ -373,11 +372,12 @@ static bool find_host(struct revocation *revocation, const struct shard_members 
 {
     struct cluster_directory *directory = &revocation->directory;
     if (!directory->has_shard) {
-        return find_address(revocation, member_output_find(&shards->peers[0], id), id, ret_address);
+        return find_address(revocation, host_list_find_peer(&shards->peers[0], id), id,
+                            ret_address);
     }
     const struct kvapp_client_options *options = &revocation->cli->connection->options;
     const struct kvapp_peer *peer =
-        options->has_shard ? member_output_find(&shards->peers[options->shard], id) : NULL;
+        options->has_shard ? host_list_find_peer(&shards->peers[options->shard], id) : NULL;
     directory->has_shard = options->has_shard;
     directory->shard = options->shard;
     const bool is_found = find_address(revocation, peer, id, ret_address);

@@ -17,16 +17,6 @@ static const char *const titles[COLUMN_COUNT] = {"ID",        "ADDRESS",  "ROLE"
 
 static const bool is_number[COLUMN_COUNT] = {true, false, false, false, true, true};
 
-const struct kvapp_peer *member_output_find(const struct kvapp_peers *peers, uint64_t id)
-{
-    for (size_t i = 0; i < peers->count; i++) {
-        if (peers->at[i].id == id) {
-            return &peers->at[i];
-        }
-    }
-    return NULL;
-}
-
 /* Returns the role of a member. A learner that is never promoted is a `permanent_learner`. */
 static const char *role_of(const struct kvapp_peers *peers, const struct kvapp_peer *peer,
                            const char *permanent_learner)

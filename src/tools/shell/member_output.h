@@ -4,9 +4,6 @@
 
 #include "tools/shell/output.h"
 
-/* Returns the member with this id, or NULL. */
-const struct kvapp_peer *member_output_find(const struct kvapp_peers *peers, uint64_t id);
-
 void member_output_members(struct output *output, const struct kvapp_peers *peers);
 
 /* Prints the feature level of the cluster, and the highest one that each member understands. */

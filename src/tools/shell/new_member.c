@@ -10,7 +10,6 @@
 #include "tools/setup/instructions.h"
 #include "tools/setup/machine_files.h"
 #include "tools/setup/running_options.h"
-#include "tools/shell/member_output.h"
 #include "tools/shell/start_advice.h"
 
 #include <inttypes.h>
@@ -180,14 +179,14 @@ static enum exit_status open_directory(struct cli *cli, struct new_member *new, 
     if (new->member.id == 0) {
         choose_id(new);
     } else if (new->directory.has_shard) {
-        if (member_output_find(&new->peers, new->member.id) == NULL &&
+        if (host_list_find_peer(&new->peers, new->member.id) == NULL &&
             machine_files_highest_id(&new->directory, new->member.id) == new->member.id) {
             return output_usage(&cli->output,
                                 "Error: the id %" PRIu64 " was used before in this shard, and ids "
                                 "are never reused; omit it to get a new one",
                                 new->member.id);
         }
-    } else if (member_output_find(&new->peers, new->member.id) == NULL &&
+    } else if (host_list_find_peer(&new->peers, new->member.id) == NULL &&
                cluster_directory_server_path(&new->directory, new->member.id, file)) {
         return output_usage(&cli->output,
                             "Error: the id %" PRIu64 " was used before, as %s shows, and ids are "
@@ -237,7 +236,7 @@ static bool is_witness_in_file(const struct new_member *new, const struct kvapp_
 /* The leaders of the shards stay spread if only a preferred leader's successor is preferred. */
 static void inherit_priority(struct new_member *new)
 {
-    const struct kvapp_peer *old = member_output_find(&new->peers, new->leaving);
+    const struct kvapp_peer *old = host_list_find_peer(&new->peers, new->leaving);
     struct config_file *file = old == NULL || !new->has_directory ? NULL : read_file_of(new, old);
     char running[16];
     const char *priority = NULL;
@@ -255,7 +254,7 @@ static void inherit_priority(struct new_member *new)
  * is outdated if the cluster has no room for another witness. */
 static bool replaces_witness(const struct new_member *new)
 {
-    const struct kvapp_peer *old = member_output_find(&new->peers, new->leaving);
+    const struct kvapp_peer *old = host_list_find_peer(&new->peers, new->leaving);
     if (old == NULL || old->witness || old->connected || !new->has_directory) {
         return old != NULL && old->witness;
     }
@@ -493,7 +492,7 @@ static const struct kvapp_peer *find_contact(const struct kvapp_peers *peers,
             contact = peer;
         }
     }
-    return contact != NULL ? contact : member_output_find(peers, peers->answered);
+    return contact != NULL ? contact : host_list_find_peer(peers, peers->answered);
 }
 
 enum exit_status new_member_advise(struct cli *cli, struct new_member *new)
@@ -507,8 +506,8 @@ enum exit_status new_member_advise(struct cli *cli, struct new_member *new)
         peers = new->peers;
     }
     const struct kvapp_peer *contact = find_contact(&peers, new);
-    const struct kvapp_peer *self = member_output_find(&peers, new->member.id);
-    const struct kvapp_peer *before = member_output_find(&new->peers, new->member.id);
+    const struct kvapp_peer *self = host_list_find_peer(&peers, new->member.id);
+    const struct kvapp_peer *before = host_list_find_peer(&new->peers, new->member.id);
     const bool has_moved = before != NULL && strcmp(before->address, new->member.address) != 0;
     const bool has_data = self != NULL && self->incarnation != 0;
     if (contact == NULL || (self != NULL && self->connected && !has_moved)) {

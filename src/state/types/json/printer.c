@@ -231,12 +231,13 @@ static bool on_chunk_unless_cancelled(struct printer *printer)
     return on_chunk(printer) && !pausing.is_cancelled;
 }
 
-bool print_json(struct document *document, const uint8_t *value, size_t size_max, struct buf *out)
+static bool print_whole(struct document *document, const uint8_t *value, size_t size_max,
+                        bool (*on_each_chunk)(struct printer *printer), struct buf *out)
 {
     struct whole_printer whole = {
         .printer = {.document = document,
                     .out = out,
-                    .on_chunk = on_chunk,
+                    .on_chunk = on_each_chunk,
                     .chunk_end = out->size + least(size_max, CHUNK_SIZE)},
         .size_max = out->size + least(size_max, SIZE_MAX - out->size),
     };
@@ -244,16 +245,14 @@ bool print_json(struct document *document, const uint8_t *value, size_t size_max
     return whole.dropped == 0 && out->size <= whole.size_max;
 }
 
+bool print_json(struct document *document, const uint8_t *value, size_t size_max, struct buf *out)
+{
+    return print_whole(document, value, size_max, on_chunk, out);
+}
+
 void print_json_unless_cancelled(struct document *document, const uint8_t *value, struct buf *out)
 {
-    struct whole_printer whole = {
-        .printer = {.document = document,
-                    .out = out,
-                    .on_chunk = on_chunk_unless_cancelled,
-                    .chunk_end = out->size + CHUNK_SIZE},
-        .size_max = SIZE_MAX,
-    };
-    print_value(&whole.printer, value);
+    (void)print_whole(document, value, SIZE_MAX, on_chunk_unless_cancelled, out);
 }
 
 uint64_t printed_size(struct document *document, const uint8_t *value)

@@ -18,7 +18,6 @@
 #include "tools/setup/instructions.h"
 #include "tools/setup/machine_files.h"
 #include "tools/shell/commands_member.h"
-#include "tools/shell/member_output.h"
 #include "tools/shell/new_member.h"
 #include "tools/shell/shards/each_shard.h"
 #include "tools/shell/shards/machine_room.h"
@@ -202,7 +201,7 @@ static enum exit_status await_successor(struct cli *cli, const struct move *move
         if (status != 0 && !cli_is_interrupted(cli)) {
             return cli_show_error(cli, status);
         }
-        const struct kvapp_peer *peer = status == 0 ? member_output_find(&peers, id) : NULL;
+        const struct kvapp_peer *peer = status == 0 ? host_list_find_peer(&peers, id) : NULL;
         if (status == 0 && peer == NULL) {
             return output_refuse(&cli->output,
                                  "node %" PRIu64 " was removed from shard %u meanwhile", id,

@@ -9,9 +9,9 @@
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
+#include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"
 #include "tools/setup/running_options.h"
-#include "tools/shell/member_output.h"
 #include "tools/shell/new_member.h"
 #include "tools/shell/shards/machine_room.h"
 #include "tools/shell/start_advice.h"
@@ -87,7 +87,7 @@ static int choose_options(const struct split_job *job, const struct shard_member
     option_set_put(options, OPTION_SHARD, number);
     option_set_put_member(options, &new->member);
     option_set_put(options, OPTION_JOIN,
-                   member_output_find(&new->peers, new->peers.answered)->address);
+                   host_list_find_peer(&new->peers, new->peers.answered)->address);
     option_set_put(options, OPTION_WITNESS, member->is_witness ? "yes" : NULL);
     option_set_put(options, OPTION_PRIORITY,
                    job->row.member_count > 1 && leads_first(&job->row, member) ? "2" : NULL);
@@ -215,7 +215,7 @@ static bool parent_replaces_lost(const struct split_job *job)
     struct option_set options = {0};
     const bool replaces =
         kvapp_members(parent, &peers) == 0 &&
-        running_options_read(parent, member_output_find(&peers, peers.answered)->address,
+        running_options_read(parent, host_list_find_peer(&peers, peers.answered)->address,
                              &options) == 0 &&
         options.at[OPTION_REPLACE_LOST] != NULL;
     option_set_done(&options);
