@@ -109,6 +109,21 @@ def a_terminal_asks_and_ctrl_c_leaves_the_split_running(env: Environment) -> Non
         terminal.wait_for("Shard 2:")
 
 
+@case()
+def only_the_first_split_advises_an_option_even_if_it_is_not_awaited(env: Environment) -> None:
+    advice = "add `shard = 0`"
+    shards = Shards(env, 0).start()
+    words = [*shards.split_words(0, shards.new_servers(0)), "--yes", "--force", "--no-wait"]
+    expect(advice not in shards.succeed(*words, "--dry-run"), "a preview gave the advice")
+    expect_in(advice, shards.succeed(*words))
+    done = shards.run("--json", *words)
+    expect_equal(json.loads(done.stdout)["state"], "begun")
+    expect_in(advice, done.stderr.decode())
+    shards = Shards(env, 2).start()
+    said = shards.succeed(*shards.split_words(0, shards.new_servers(0)), "--yes", "--no-wait")
+    expect(advice not in said, "a cluster with shards got the advice", said)
+
+
 # ---- during a split ----
 
 @case(timeout=60)

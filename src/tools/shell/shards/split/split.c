@@ -221,6 +221,15 @@ static enum exit_status show_result(struct split_job *job, const char *state)
     return EXIT_DONE;
 }
 
+/* For a split that has begun, whether or not it has ended. */
+static enum exit_status show_success(struct split_job *job, const char *state)
+{
+    if (job->child == 1) {
+        split_files_advise_shard_0(job);
+    }
+    return show_result(job, state);
+}
+
 static enum exit_status show_completion(struct split_job *job)
 {
     struct cli *cli = job->cli;
@@ -229,11 +238,8 @@ static enum exit_status show_completion(struct split_job *job)
     if (!cli->output.json) {
         (void)fprintf(cli->output.out, "OK, shard %u serves %u slots that shard %u had\n",
                       job->child, shard_directory_count_slots(directory, job->child), job->parent);
-        if (job->child == 1) {
-            split_files_advise_shard_0(job);
-        }
     }
-    return show_result(job, "complete");
+    return show_success(job, "complete");
 }
 
 /* Failovers and outages only delay it. */
@@ -291,7 +297,7 @@ static enum exit_status attend(struct split_job *job)
                       job->parent, output_program(output), output_program(output),
                       waits ? "\n" : "");
     }
-    return waits ? watch(job) : show_result(job, "begun");
+    return waits ? watch(job) : show_success(job, "begun");
 }
 
 /* ---- the commands ---- */
@@ -364,7 +370,7 @@ static enum exit_status run(struct split_job *job)
     }
     const bool only_looks =
         split_has_flag(job, OPTION_DRY_RUN) || split_has_flag(job, OPTION_NO_WAIT);
-    return only_looks ? show_result(job, "moved") : watch(job);
+    return only_looks ? show_success(job, "moved") : watch(job);
 }
 
 static enum exit_status cancel(struct split_job *job)
