@@ -180,7 +180,8 @@ def raising_splits_changes_no_pod_and_keeps_the_shards_apart(_env: Environment) 
         for before, after in zip(steps, steps[1:]):
             changed = {(one["kind"], one["metadata"]["name"]) for one in before if one not in after}
             expect_equal(changed - {("Service", "kvapp-members"), ("NetworkPolicy", "kvapp"),
-                                    ("Ingress", "kvapp"), ("ServiceMonitor", "kvapp")}, set())
+                                    ("Ingress", "kvapp"), ("ServiceMonitor", "kvapp"),
+                                    ("ConfigMap", "kvapp-added-shards")}, set())
         found = steps[-1]
         sets, services = of_kind(found, "StatefulSet"), of_kind(found, "Service")
         for name, one in sets.items():
