@@ -191,14 +191,17 @@ def ready_servers_can_search(timeline: Timeline) -> Iterator[Violation]:
     """
     Covers the searches that promise 2 excuses because their own server has restarted. As there, a
     search may wait for a large write, such as a transaction that uses the index. It also needs all
-    shards, whereas readiness speaks for one, so the others must have a ready server, too.
+    shards, whereas readiness speaks for one, so the others must have a ready server, too. If all
+    data members are impaired, as after a power failure, none can answer, but they must stay ready
+    to serve their keys.
     """
     shards = {shard: timeline.of_shard(shard) for shard in timeline.shard_numbers}
     for shard, own in shards.items():
         for probe, since in slow_probes(own, "search"):
             polls = (within(series(own, kind)[probe.member], probe.start, probe.end)
                      for kind in ("ready", "GET"))
-            if (probe.member in timeline.troubled(since, probe.end)
+            troubled = timeline.troubled(since, probe.end)
+            if (probe.member in troubled and not series(own, "GET").keys() <= troubled
                     and not timeline.has_large_write(probe.start, probe.end)
                     and all(sum(not one.error for one in some) > 1 for some in polls)
                     and not any(was_unready(other, probe)

@@ -40,6 +40,11 @@ def down(*members: int) -> Span:
     return Span("kill", 9, 21, frozenset(members))
 
 
+def slow_search() -> list[Probe]:
+    """At server 1. Servers 2 and 3 are data members, too."""
+    return [Probe("search", 1, 10, 14, cpu_s=1), Probe("GET", 2, 10, 10), Probe("GET", 3, 10, 10)]
+
+
 def reading(at: float, term: int = 1, used_mib: int = 20, evicted_keys: int = 0) -> Reading:
     return Reading(1, at, term, True, used_mib * MIB, used_mib * MIB, evicted_keys)
 
@@ -101,7 +106,7 @@ def a_restarted_server_that_is_ready_must_search_unless_a_large_write_runs(_: En
     def report(start: int, end: int) -> Span:
         return Span("report_in_transaction", start, end, is_large_write=True)
 
-    parts = down(1), Probe("search", 1, 10, 14, cpu_s=1), *polls("GET")
+    parts = down(1), *slow_search(), *polls("GET")
     expect_equal(broken(*parts, *polls("ready")), {4}, "ready while a search waits")
     expect_equal(broken(*parts, *polls("ready", "starting")), set(), "unready")
     expect_equal(broken(*parts, *polls("ready"), report(11, 14)), set(), "a wait for a transaction")
@@ -109,8 +114,15 @@ def a_restarted_server_that_is_ready_must_search_unless_a_large_write_runs(_: En
 
 
 @case()
+def a_search_may_wait_only_if_no_server_has_kept_its_index(_: Environment) -> None:
+    parts = *slow_search(), *polls("GET"), *polls("ready")
+    expect_equal(broken(down(1, 2), *parts), {4}, "server 3 could answer")
+    expect_equal(broken(down(1, 2, 3), *parts), set(), "a restart of all servers")
+
+
+@case()
 def a_search_may_wait_for_another_shard_that_is_not_ready(_: Environment) -> None:
-    parts = down(1), Probe("search", 1, 10, 14, cpu_s=1), *polls("GET"), *polls("ready")
+    parts = down(1), *slow_search(), *polls("GET"), *polls("ready")
     for error, promises in ("", {4}), ("starting", set()):
         other = [one._replace(shard=1) for one in polls("ready", error)]
         expect_equal(broken(*parts, *other, setup=Setup(128, False, False, shards=2)), promises)
