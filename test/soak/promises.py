@@ -201,7 +201,11 @@ def ready_servers_can_search(timeline: Timeline) -> Iterator[Violation]:
             polls = (within(series(own, kind)[probe.member], probe.start, probe.end)
                      for kind in ("ready", "GET"))
             troubled = timeline.troubled(since, probe.end)
-            if (probe.member in troubled and not series(own, "GET").keys() <= troubled
+            # A request that arrives during a start waits for it, while the server is unready.
+            start_cpu_s = sum(one.cpu_s for one in series(own, "GET")[probe.member]
+                              if one.start <= probe.end and one.end >= probe.start)
+            if (probe.cpu_s - start_cpu_s >= CPU_S_MAX
+                    and probe.member in troubled and not series(own, "GET").keys() <= troubled
                     and not timeline.has_large_write(probe.start, probe.end)
                     and all(sum(not one.error for one in some) > 1 for some in polls)
                     and not any(was_unready(other, probe)

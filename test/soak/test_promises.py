@@ -114,6 +114,13 @@ def a_restarted_server_that_is_ready_must_search_unless_a_large_write_runs(_: En
 
 
 @case()
+def the_start_of_a_server_does_not_count_as_a_wait_of_its_searches(_: Environment) -> None:
+    parts = down(1), *slow_search(), *polls("GET"), *polls("ready")
+    expect_equal(broken(*parts, Probe("GET", 1, 9.9, 13, cpu_s=0.9)), set(), "a long start")
+    expect_equal(broken(*parts, Probe("GET", 1, 9.9, 11, cpu_s=0.3)), {4}, "a wait after it")
+
+
+@case()
 def a_search_may_wait_only_if_no_server_has_kept_its_index(_: Environment) -> None:
     parts = *slow_search(), *polls("GET"), *polls("ready")
     expect_equal(broken(down(1, 2), *parts), {4}, "server 3 could answer")
