@@ -111,7 +111,7 @@ int inputs_message(struct kvapp_node *node, const struct raft_message *message,
     if ((message->type == RAFT_TIMEOUT_NOW && cannot_lead(node)) ||
         node->shared.callbacks->must_ignore(node, message) ||
         (message->type == RAFT_VOTE_REQUEST && discard_forbids_votes(node)) ||
-        (entries.size > 0 && catch_up_awaits_snapshot(node)) ||
+        (entries.size > 0 && catch_up_awaits_snapshot(node) && !quarantine_needs_decision(node)) ||
         disk_full_ignores(node, entries.size)) {
         return 0;
     }

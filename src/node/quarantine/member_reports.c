@@ -13,9 +13,50 @@ enum {
     SNAPSHOT_PERIOD_MS = 5000, /* between two offers to a held member */
 };
 
+/* The timing modes for demonstrations run a turn only once a period. */
+static uint64_t valid_ms(const struct kvapp_node *node)
+{
+    return VALID_MS + (uint64_t)node->config.timing.election_max_ms;
+}
+
+static bool is_recent(const struct kvapp_node *node, const struct heard_report *member)
+{
+    return member->id != 0 && shared_now_ms(&node->shared) - member->heard_ms < valid_ms(node);
+}
+
+/* Returns the recent report of another member, or NULL. */
+static const struct quarantine_report *find_heard(const struct kvapp_node *node, uint64_t id)
+{
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        if (node->quarantine.reports[i].id == id && is_recent(node, &node->quarantine.reports[i])) {
+            return &node->quarantine.reports[i].report;
+        }
+    }
+    return NULL;
+}
+
+/* Whether this server's log ends before the entry at which the reporting server is held. */
+static bool lacks_held_entry(const struct kvapp_node *node, const struct quarantine_report *report)
+{
+    return raft_last_index(node->core.raft) <= report->applied_index;
+}
+
+bool quarantine_needs_decision(const struct kvapp_node *node)
+{
+    const struct quarantine_report *leader = find_heard(node, node->core.leader);
+    return (leader != NULL && leader->hold_index != 0 && !lacks_held_entry(node, leader)) ||
+           decisions_open_hold(&node->quarantine.decisions, kv_applied_index(node_kv(node)),
+                               node->core.commit_index) != NULL;
+}
+
 /* A server reports a HOLD only if it can neither lose it nor still finish the held entry. */
 static uint64_t obeyed_hold(const struct kvapp_node *node, uint64_t applied)
 {
+    /* A learner that skips the log cannot store the HOLD. README.md says why it need not. */
+    const struct quarantine_report *leader = find_heard(node, node->core.leader);
+    if (catch_up_awaits_snapshot(node) && leader != NULL && lacks_held_entry(node, leader)) {
+        return leader->hold_index;
+    }
     const struct logged_decision *hold =
         decisions_open_hold(&node->quarantine.decisions, applied, node->core.commit_index);
     const bool obeys = hold != NULL && hold->index <= node->core.commit_index &&
@@ -30,25 +71,17 @@ struct quarantine_report quarantine_own_report(const struct kvapp_node *node)
     const uint64_t applied = kv_applied_index(node_kv(node));
     const uint64_t snapshot = storage_snapshot_newest(node->core.storage);
     const uint64_t finished = node->quarantine.record->finished_index;
+    /* The record keeps this doubt until the server has the cluster's feature level. */
+    const uint32_t resolved = node->quarantine.knows_own_past ? DOUBT_OWN : 0;
     return (struct quarantine_report){
         .held_index = quarantine_own_hold(node),
         .applied_index = snapshot > applied ? snapshot : applied,
         .finished_index = snapshot > finished ? snapshot : finished,
         .hold_index = obeyed_hold(node, applied),
-        .doubts = node->quarantine.record->doubts | (snapshot > finished ? DOUBT_REMOVED : 0),
+        .doubts = (node->quarantine.record->doubts & ~resolved) |
+                  (snapshot > finished ? DOUBT_REMOVED : 0),
         .wants_snapshot = quarantine_wants_snapshot(node, UINT64_MAX) && snapshot <= applied,
     };
-}
-
-/* The timing modes for demonstrations run a turn only once a period. */
-static uint64_t valid_ms(const struct kvapp_node *node)
-{
-    return VALID_MS + (uint64_t)node->config.timing.election_max_ms;
-}
-
-static bool is_recent(const struct kvapp_node *node, const struct heard_report *member)
-{
-    return member->id != 0 && shared_now_ms(&node->shared) - member->heard_ms < valid_ms(node);
 }
 
 bool quarantine_find_report(const struct kvapp_node *node, uint64_t id,
@@ -58,16 +91,26 @@ bool quarantine_find_report(const struct kvapp_node *node, uint64_t id,
         *ret_report = quarantine_own_report(node);
         return true;
     }
-    for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        if (node->quarantine.reports[i].id == id && is_recent(node, &node->quarantine.reports[i])) {
-            *ret_report = node->quarantine.reports[i].report;
-            return true;
-        }
+    const struct quarantine_report *heard = find_heard(node, id);
+    if (heard != NULL) {
+        *ret_report = *heard;
     }
-    return false;
+    return heard != NULL;
 }
 
 /* ---- sending ---- */
+
+/* Of `all` suspects in the report, the first ones are `refused`, and the others are cleared. */
+static void send_report(const struct shared *shared, uint64_t to, struct quarantine_report *report,
+                        size_t refused, size_t all)
+{
+    struct send_buffer *out = level_send_buffer(shared, to, LEVEL_QUARANTINE);
+    if (out != NULL) {
+        report->suspect_count = level_is_spoken_by(shared, to, LEVEL_CLEARED) ? all : refused;
+        quarantine_report_encode(report, send_buffer_begin(out));
+        send_buffer_end(out);
+    }
+}
 
 void quarantine_send_reports(struct kvapp_node *node)
 {
@@ -93,13 +136,12 @@ void quarantine_send_reports(struct kvapp_node *node)
     }
     const struct raft_membership *members = newest_members(node);
     for (size_t i = 0; i < members->count; i++) {
-        const uint64_t id = members->members[i].id;
-        struct send_buffer *out = shared_send_buffer(shared, id);
-        if (out != NULL && level_is_spoken_by(shared, id, LEVEL_QUARANTINE)) {
-            report.suspect_count = level_is_spoken_by(shared, id, LEVEL_CLEARED) ? all : refused;
-            quarantine_report_encode(&report, send_buffer_begin(out));
-            send_buffer_end(out);
-        }
+        send_report(shared, members->members[i].id, &report, refused, all);
+    }
+    /* A learner that skips the log may not know its leader as a member. */
+    if (catch_up_awaits_snapshot(node) && node->core.leader != 0 &&
+        raft_find_member(members, node->core.leader) == NULL) {
+        send_report(shared, node->core.leader, &report, refused, all);
     }
 }
 

@@ -159,6 +159,9 @@ int quarantine_received(struct kvapp_node *node, uint64_t from, struct slice pay
 void quarantine_offer_snapshots(struct kvapp_node *node);
 /* Whether this server's newest snapshot would take a member past its held entry. */
 bool quarantine_has_snapshot_for(const struct kvapp_node *node, uint64_t id);
+/* Whether a learner that skips the log must take entries anyway: it has the held entry, so it needs
+ * the HOLD and the decision that ends it. */
+bool quarantine_needs_decision(const struct kvapp_node *node);
 /* Whether a snapshot up to `index` would take this server past its held entry. */
 bool quarantine_wants_snapshot(const struct kvapp_node *node, uint64_t index);
 

@@ -9,6 +9,7 @@
  *     discard.h then makes room for the new one.
  *   - A learner always asks. While the data does not fit its memory, it takes no entries and no
  *     snapshots. So it is not promoted, and never runs out of memory in the middle of an entry.
+ *     The exception is a quarantine of an entry that it has: quarantine_needs_decision.
  *
  * Voters that keep up send nothing.
  */

@@ -24,6 +24,7 @@ from container import make_group
 from manual import commands_of
 from planted import (RESUME_S, Supervisor, attempt, health, is_held, planted, poison, supervised,
                      wait_for_writes)
+from store import Store
 from tap import Skip, case, expect, expect_equal, release_of, run, wait_until
 
 MIB = 1024 * 1024
@@ -451,6 +452,28 @@ def a_blocking_command_crashes_only_one_server(env: Environment) -> None:
 def a_script_crashes_only_one_server(env: Environment) -> None:
     script = "return redis.call('HSET', KEYS[1], math.random(), ARGV[1])"
     crash_once(start(env), ("EVAL", script, 1, "victim", "execute:check"))
+
+
+@case(timeout=120)
+def a_learner_that_is_too_small_does_not_delay_a_void(env: Environment) -> None:
+    use_release(env)
+    cluster = start(env)
+    store = Store(cluster, 60)
+    store.write(60)
+    learner = env.joiner(cluster, 4, "--memory-max", "48M")
+    learner.binary = planted(env)
+    env.client(cluster, "member", "add", f"4={learner.address}")
+    voters = cluster.servers[:3]
+    learner.start()
+    wait_until(lambda: "too_small" in health(env, cluster), 30, "the learner takes no entries")
+    with supervised(cluster):
+        attempt(voters[0], poison("check"), timeout=0.5)
+        wait_until(lambda: any("is void" in server.log() for server in voters), 3 * RESUME_S,
+                   "the entry is voided")
+        wait_for_writes(voters)
+        resp.ask(voters[0].client_address, "DEL", *store.values)
+        wait_for_writes([learner], 60)
+        expect_equal(attempt(learner, ("EXISTS", "victim")), [0], "the voided key")
 
 
 @case(timeout=60)
