@@ -3,7 +3,8 @@
  * them, the snapshot before them is still being loaded, or there is no memory for the next one. Its
  * log and heartbeats may continue, so clients would get no replies, and no other server could lead.
  * A slow entry is not a stall, because every other server would need as long. Nor is an entry that
- * is held on a majority, because the cluster then needs a stable leader to void it.
+ * is held on a majority, because the cluster then needs a stable leader to void it. A held leader
+ * also stays while the members that could succeed it still need its snapshot.
  *
  *     nothing applied for limit_ms ─► transfers leadership
  *                                       └─ still leads after an election timeout ─► steps down
@@ -53,13 +54,39 @@ static bool is_busy(const struct kvapp_node *node)
     return kv_is_suspended(node_kv(node)) && !state_machine_lacks_memory(&node->machine);
 }
 
+/* A change of leader would abort the transfer, and the next leader may send another snapshot. */
+static bool prepares_successor(const struct kvapp_node *node)
+{
+    const uint64_t held = quarantine_own_hold(node);
+    if (held == 0 || voiding_testimony(node, held, 0).applied_by != 0) {
+        return false;
+    }
+    const struct raft_membership *members = newest_members(node);
+    bool sends_snapshot = false;
+    for (size_t i = 0; i < members->count; i++) {
+        const uint64_t id = members->members[i].id;
+        struct quarantine_report report;
+        struct peer_view peer;
+        if (!leadership_could_pass_to(node, &members->members[i]) ||
+            (quarantine_find_report(node, id, &report) && report.held_index == held)) {
+            continue;
+        }
+        if (leadership_transfer_is_caught_up(node, id)) {
+            return false;
+        }
+        sends_snapshot |= shared_find_peer(&node->shared, id, &peer) && peer.has_transfer;
+    }
+    return sends_snapshot;
+}
+
 void apply_stall_check(struct kvapp_node *node)
 {
     struct apply_stall *stall = &node->quarantine.stall;
     const uint64_t applied = kv_applied_index(node_kv(node));
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (node->core.role != RAFT_LEADER || applied >= node->core.commit_index ||
-        applied != stall->applied_index || is_busy(node) || node->quarantine.blocks_cluster) {
+        applied != stall->applied_index || is_busy(node) || node->quarantine.blocks_cluster ||
+        prepares_successor(node)) {
         stall->applied_index = applied;
         stall->since_ms = now_ms;
         stall->asked_ms = 0;
