@@ -43,6 +43,20 @@ uint32_t level_understood(const struct kvapp_node *node, const struct raft_membe
     return MUTATION(raise_unasked) ? LEVEL_NEWEST : lowest;
 }
 
+uint32_t level_presumed(const struct kvapp_node *node, const struct raft_membership *membership)
+{
+    if (node->options.has_shard) {
+        return LEVEL_SHARDS; /* All members have --shard, so none runs an older version. */
+    }
+    for (size_t i = 0; i < membership->count; i++) {
+        const uint32_t known = level_of_peer(node, membership->members[i].id);
+        if (known != 0 && known < node->level.of_founder) {
+            return 0;
+        }
+    }
+    return node->level.of_founder;
+}
+
 bool level_explain(const struct kvapp_node *node, const struct raft_member *member, uint32_t needed,
                    char *sentence, size_t sentence_size)
 {
@@ -174,6 +188,10 @@ void level_step(struct kvapp_node *node)
         return;
     }
     const struct raft_logged_membership *newest = raft_membership(node->core.raft);
+    if (newest->index > 0 && level_awaited_founder(node) != NULL) {
+        /* After a restart, this log would look like that of an older version. */
+        own_facts_set_founder_level(&node->facts, level_presumed(node, &newest->membership));
+    }
     if (newest->index > node->core.commit_index) {
         return; /* The membership is not committed, so another leader may still replace it. */
     }

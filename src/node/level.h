@@ -25,6 +25,8 @@ struct level {
     uint32_t used; /* the level that the cluster uses, which is committed */
     bool stale;    /* The membership has changed, and with it perhaps the level. */
     bool founding; /* The cluster is new, so it has no older version to roll back to. */
+    /* What this server understood when it started before the cluster's first membership; or 0. */
+    uint32_t of_founder;
 };
 
 /* Returns the level of a membership, whether it is committed or not. */
@@ -41,6 +43,11 @@ bool level_is_spoken_by(const struct shared *shared, uint64_t id, uint32_t level
 struct send_buffer *level_send_buffer(const struct shared *shared, uint64_t id, uint32_t level);
 /* Returns the highest level that all members understand; 0 if one member's level is not known. */
 uint32_t level_understood(const struct kvapp_node *node, const struct raft_membership *membership);
+
+/* Returns the level for a new cluster whose members have all connected, although some are down now
+ * and have not told this server theirs; or 0. They presumably started with this server's version,
+ * unless another member has an older one. */
+uint32_t level_presumed(const struct kvapp_node *node, const struct raft_membership *membership);
 
 /*
  * Leader: proposes a membership of this level. Returns 0; KV_ERR_REFUSED with a sentence that names

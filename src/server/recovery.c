@@ -101,18 +101,25 @@ static int start_raft(struct kvapp_node *node, const struct storage_recovered *r
     return err;
 }
 
+static bool has_no_membership(const struct storage_recovered *restored,
+                              const struct restored_memberships *memberships)
+{
+    return restored->snapshot_index == 0 && memberships->count == 0;
+}
+
 /* A cluster is new until all initial members have connected, even if its servers restart before. */
 static bool is_founding(const struct kvapp_node *node, const struct storage_recovered *restored,
                         const struct restored_memberships *memberships)
 {
-    if (restored->initial_members.size == 0 || restored->snapshot_index != 0 ||
-        restored->lost_until != 0) {
+    /* A restored cluster also awaits its members, but it starts with a snapshot. */
+    const bool may_be_restored = restored->snapshot_index != 0 && node->facts.founder_level == 0;
+    if (restored->initial_members.size == 0 || may_be_restored || restored->lost_until != 0) {
         return false;
     }
-    if (memberships->count == 0) {
+    if (has_no_membership(restored, memberships)) {
         return true;
     }
-    const struct raft_membership *newest = &memberships->logged[memberships->count - 1].membership;
+    const struct raft_membership *newest = membership_newest(memberships);
     /* An older version may have logged the membership, so a rollback may have to stay possible. */
     if (node->options.hold_feature_level || level_of(newest) != LEVEL_FIRST) {
         return false;
@@ -155,6 +162,9 @@ static void on_loaded(struct kvapp_node *node)
     int err = membership_restore(&node->config, &restored, &memberships, error, sizeof error);
     if (err == 0) {
         node->level.founding = is_founding(node, &restored, &memberships);
+        node->level.of_founder = node->level.founding && has_no_membership(&restored, &memberships)
+                                     ? node->level.understood
+                                     : node->facts.founder_level;
         err = start_raft(node, &restored, &memberships);
         membership_start(node, &memberships, restored.snapshot_index);
         other_cluster_start(node, &memberships,

@@ -6,7 +6,7 @@ import released  # puts test/lib into the path
 
 import resp
 from cluster import Cluster, Environment
-from tap import Skip, expect, expect_equal, run
+from tap import Skip, expect, expect_equal, run, wait_until
 
 NAME = "redis-compatibility"
 
@@ -57,6 +57,24 @@ def a_new_cluster_with_a_released_member_has_7_0(env: Environment, release: str)
     cluster = env.cluster(start=False)
     cluster.servers[2].binary = binary_of(release)
     expect_redis(cluster.start(), b"7.0.15")
+
+
+@released.case_with_binary("e2670409", timeout=60)
+def a_new_cluster_presumes_no_level_if_it_has_seen_a_released_member(env: Environment,
+                                                                     release: str) -> None:
+    cluster = env.cluster(start=False)
+    first, old, last = cluster.servers
+    old.binary = binary_of(release)
+    for server in first, old:
+        server.start()
+    wait_until(lambda: "membership" in first.log(), 15, "two members are recorded")
+    for server in old, first:
+        server.terminate()
+    for server in first, last:
+        server.start()
+    wait_until(lambda: last.log().count("membership") > 1, 15, "the last member is recorded")
+    old.start()
+    expect_redis(cluster, b"7.0.15")
 
 
 @released.case_for_each(timeout=60)

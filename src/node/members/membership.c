@@ -277,9 +277,7 @@ void membership_log_facts(struct kvapp_node *node)
     if (level_is_founding(node) && found > 0 && unknown == 0) {
         /* The level never falls, even if a member that is away has not told its level. */
         uint32_t level = level_understood(node, &wanted);
-        if (level == 0 && node->options.has_shard) {
-            level = LEVEL_SHARDS; /* All members have --shard, so none runs an older version. */
-        }
+        level = level != 0 ? level : level_presumed(node, &wanted);
         wanted.level = level > LEVEL_FIRST && level > wanted.level ? level : wanted.level;
     }
     if (found + update_roles(node, &wanted) == 0) {

@@ -97,6 +97,29 @@ def a_new_cluster_reports_8_4_before_its_last_member_starts(env: Environment) ->
 
 
 @case(timeout=90)
+def a_new_cluster_gets_its_level_although_a_member_is_down_by_then(env: Environment) -> None:
+    for has_snapshot in False, True:
+        cluster = env.cluster(start=False)
+        early = cluster.servers[:2]
+        for server in early:
+            server.start()
+        first = cluster.wait_leader()
+        wait_until(lambda one=first: "membership" in one.log(), 15, "two members are recorded")
+        expect_equal(ask(first, "SET", "early", 1), b"OK", "a write at the first feature level")
+        if has_snapshot:
+            ask(first, "BGSAVE")
+            wait_until(first.snapshots, 15, "the snapshot")
+        for server in early:
+            server.terminate()
+        first.start()
+        cluster.servers[2].start()
+        wait_until(lambda one=first: "is at feature level" in one.log(), 15, "the newest level")
+        expect_equal(ask(first, "JSON.SET", "document", "$", "1"), b"OK", "a newer command")
+        early[early[0] is first].start()
+        expect_everywhere(cluster, "8.4")
+
+
+@case(timeout=90)
 def each_value_survives_failovers_restarts_snapshots_and_restores(env: Environment) -> None:
     cluster = env.cluster()
     for setting in "8.4", "7.0":
