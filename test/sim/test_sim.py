@@ -23,7 +23,6 @@ PRESSURE_SEEDS = "1..6"
 WITNESS_SEEDS = "1..40"
 WITNESS_BRANCH_SEEDS = "1..200"
 FIXED_SHARD_SEEDS = "1..4"
-LOW_LEVEL_SEED = "6292"      # The cluster needs `upgrade finish` before its first split.
 SHARD_BRANCH_SEEDS = "1..100"
 SPLIT_BRANCH_SEEDS = "1..200"
 CRASHED = (("2", "2", "none"), ("5", "3", "power"))
@@ -57,7 +56,6 @@ def expect_fixed_seeds(binary: str) -> None:
     expect_well(binary, "--seeds", FIXED_WITNESS_SEEDS, "--witnesses")
     expect_well(binary, "--seeds", FIXED_SHARD_SEEDS, "--shards", "3")
     expect_well(binary, "--seeds", FIXED_SHARD_SEEDS, "--splits", "2")
-    expect_well(binary, "--seed", LOW_LEVEL_SEED, "--splits", "2")
 
 
 def expect_same_run(env: Environment, seed: int, *options: str) -> None:

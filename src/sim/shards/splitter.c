@@ -3,7 +3,7 @@
  * asks all shards, and then begins a split, cancels it, or only watches it. The operator's process
  * ends after each attempt, so requests of earlier ones may still arrive.
  *
- * A new cluster can stay at a low feature level if its servers restart before all have connected
+ * A new cluster can stay at a low feature level if its servers lose data before all have connected
  * (docs/UPGRADING.md). The operator then follows the error's advice, and runs `upgrade finish`.
  */
 #include "sim/shards/run.h"
