@@ -58,9 +58,12 @@ static bool has_led_for_two_heartbeats(struct cluster *cluster)
 }
 
 /* Two servers log a membership without the third. Then all three restart. */
-static void begin(struct cluster *cluster, enum restart how)
+static void begin_with_version(struct cluster *cluster, uint32_t first_version, enum restart how)
 {
     cluster_init(cluster);
+    for (size_t i = 0; i < SERVERS; i++) {
+        cluster->nodes[i]->level.understood = first_version;
+    }
     set_isolated(cluster, 2, true);
     run_until(cluster, has_committed_membership);
     assert_false(third_is_recorded(cluster));
@@ -68,6 +71,11 @@ static void begin(struct cluster *cluster, enum restart how)
         restart(cluster, i, how);
     }
     set_isolated(cluster, 2, false);
+}
+
+static void begin(struct cluster *cluster, enum restart how)
+{
+    begin_with_version(cluster, LEVEL_NEWEST, how);
 }
 
 static void end_at_level(struct cluster *cluster, uint32_t level)
@@ -105,11 +113,20 @@ static void the_leader_waits_for_the_level_of_a_restarting_member(void **state)
     end_at_level(&cluster, LEVEL_NEWEST);
 }
 
-static void the_third_server_is_recorded_although_a_member_stays_down(void **state)
+static void a_new_cluster_gets_its_level_although_a_member_stays_down(void **state)
 {
     struct cluster cluster;
     (void)state;
     begin(&cluster, PLAIN);
+    set_isolated(&cluster, 1, true);
+    end_at_level(&cluster, LEVEL_NEWEST);
+}
+
+static void an_older_cluster_keeps_its_level_while_a_member_stays_down(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    begin_with_version(&cluster, LEVEL_FIRST, PLAIN);
     set_isolated(&cluster, 1, true);
     end_at_level(&cluster, LEVEL_FIRST); /* That member may run an older version. */
 }
@@ -161,7 +178,8 @@ int main(void)
         cmocka_unit_test(a_cluster_is_still_new_after_a_restart),
         cmocka_unit_test(a_restart_that_holds_the_level_allows_a_rollback),
         cmocka_unit_test(the_leader_waits_for_the_level_of_a_restarting_member),
-        cmocka_unit_test(the_third_server_is_recorded_although_a_member_stays_down),
+        cmocka_unit_test(a_new_cluster_gets_its_level_although_a_member_stays_down),
+        cmocka_unit_test(an_older_cluster_keeps_its_level_while_a_member_stays_down),
         cmocka_unit_test(a_new_shard_gets_its_level_although_a_member_stays_down),
         cmocka_unit_test(a_later_leader_logs_the_redis_version_if_the_first_has_not),
     };
