@@ -185,6 +185,7 @@ static void choose(struct kvapp_node *node)
     const size_t count = count_servers(node);
     struct admission *admission = &node->peers->admission;
     struct outbound *join = &node->peers->join;
+    CHECK(count > 0);
     join->backoff_us = PAUSE_US;
     if (join->has_failed_tls && node->tls.mode == KVAPP_TLS_ALLOW && !admission->is_plain) {
         admission->is_plain = true; /* The same server again, without TLS. */
