@@ -56,9 +56,13 @@ struct redis_uploads *upload_begin(struct client_connection *connection, size_t 
 /* Returns the maximum size of a part. */
 size_t upload_part_size(const struct client_connection *connection);
 
-/* Sends the next part of the newest upload, and resends it if the leader is lost. The connection
- * waits until `on_done` is called. If the connection is closed first, `on_done` is not called. */
-void upload_send(struct client_connection *connection, struct slice bytes, part_done *on_done);
+/* Copies these bytes as the next part of the newest upload. */
+void upload_take_part(struct client_connection *connection, struct slice bytes);
+
+/* Sends that part, and resends it if the leader is lost. The connection waits until `on_done` is
+ * called, which may happen before this function returns. If the connection is closed first,
+ * `on_done` is not called. */
+void upload_send(struct client_connection *connection, part_done *on_done);
 
 /* Lets the store drop the connection's uploads. Later ones get another id. */
 void uploads_drop(struct client_connection *connection);

@@ -77,7 +77,8 @@ static void send_next(struct client_connection *connection)
     const struct redis_connection *redis = redis_of(connection);
     const size_t at = redis->uploads->sent_size;
     const size_t size = least(redis->sent.command.bytes.size - at, upload_part_size(connection));
-    upload_send(connection, slice_of(redis->sent.command.bytes.data + at, size), on_part);
+    upload_take_part(connection, slice_of(redis->sent.command.bytes.data + at, size));
+    upload_send(connection, on_part);
 }
 
 static void wait_for_room(struct client_connection *connection)

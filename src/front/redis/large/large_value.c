@@ -93,11 +93,14 @@ static void go_on(struct client_connection *connection)
         uploads->sent_size += size;
     } else {
         size = least(size, upload_part_size(connection));
-        upload_send(connection, slice_of(redis->received.data, size), on_part);
+        upload_take_part(connection, slice_of(redis->received.data, size));
     }
+    /* This comes first, because the end of the last part puts the request before these bytes. */
     buf_consume(&redis->received, size);
     if (is_discarded) {
         on_part(connection, &(const struct result){0});
+    } else {
+        upload_send(connection, on_part);
     }
 }
 

@@ -96,13 +96,18 @@ static void send_part(struct client_connection *connection)
     }
 }
 
-void upload_send(struct client_connection *connection, struct slice bytes, part_done *on_done)
+void upload_take_part(struct client_connection *connection, struct slice bytes)
 {
     struct redis_uploads *uploads = redis_of(connection)->uploads;
     const struct command part = upload_part(&uploads->newest, uploads->sent_size, bytes);
     buf_clear(&uploads->part);
     command_encode(&part, &uploads->part);
     uploads->sent_size += bytes.size;
+}
+
+void upload_send(struct client_connection *connection, part_done *on_done)
+{
+    struct redis_uploads *uploads = redis_of(connection)->uploads;
     uploads->has_parts = true;
     uploads->on_done = on_done;
     uploads->retry = (struct retry){.is_idempotent = true};

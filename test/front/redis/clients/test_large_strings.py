@@ -224,6 +224,28 @@ def a_follower_completes_large_replies_to_writes_when_the_leader_dies(env):
             expect(value in [reader.receive() for _ in requests], "the whole value", requests)
 
 
+@case(timeout=60)
+def a_value_stays_data_if_its_last_part_is_refused_immediately(env):
+    cluster = env.cluster()
+    leader, (follower, other) = cluster.wait_leader(), cluster.followers()
+    tail = b"x" * 200 + b"\r\nECHO data\r\n"
+    request = resp.encode("SET", "k", b"x" * 2 * MIB + tail)
+    sent = len(request) - len(tail) - 2
+    with connect(follower) as connection:
+        commit = leader.status().commit
+        connection.send(request[:sent])
+        wait_until(lambda: follower.status().commit >= commit + 2, 10, "the first parts are stored")
+        time.sleep(1)  # for any further parts, which no reply shows
+        leader.kill()
+        other.kill()
+        for _ in range(2):  # After the second, the follower no longer waits for a leader.
+            refusal = resp.ask(follower.client_address, "GET", "k")
+            expect(refusal.startswith(b"CLUSTERDOWN"), "a read without a leader", refusal)
+        connection.send(request[sent:] + resp.encode("PING"))
+        replies = [connection.receive(), connection.receive()]
+        expect_equal([reply.split()[0] for reply in replies], [b"CLUSTERDOWN", b"PONG"], replies)
+
+
 @case()
 def gaps_need_no_memory_and_a_result_that_does_not_fit_is_refused(env):
     cluster = env.cluster(arguments=["--memory-max", "400M"], binary=release_of(env))
