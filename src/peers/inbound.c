@@ -21,6 +21,8 @@ enum {
     HANDSHAKE_US = 10 * 1000 * 1000,
     SNAPSHOT_SILENCE_US = 4 * 1000 * 1000, /* blocks come several times a second */
     SILENT_ELECTIONS = 4, /* election timeouts after which a silent connection is closed */
+    SILENT_ELECTIONS_MIN = 2,
+    SILENCE_MS = 4000, /* A follower that can only receive must fail its health check in 5 s. */
 };
 
 static void on_closed(struct io_close *close)
@@ -349,7 +351,10 @@ void inbound_expire(struct kvapp_node *node)
     if (node->core.role == RAFT_FOLLOWER && raft_leader(node->core.raft) != 0) {
         return;
     }
-    uint64_t timeout_us = SILENT_ELECTIONS * 1000 * (uint64_t)node->config.timing.election_max_ms;
+    const uint64_t election_ms = node->config.timing.election_max_ms;
+    const uint64_t timeout_ms = least(SILENT_ELECTIONS * election_ms,
+                                      larger(SILENT_ELECTIONS_MIN * election_ms, SILENCE_MS));
+    const uint64_t timeout_us = 1000 * timeout_ms;
     struct list *at = node->peers->inbound.next;
     while (at != &node->peers->inbound) {
         struct inbound *inbound = CONTAINER_OF(at, struct inbound, link);
@@ -357,9 +362,9 @@ void inbound_expire(struct kvapp_node *node)
         if (inbound->from != 0 && inbound->purpose == PEER_MESSAGES && !inbound->paused &&
             !inbound->closing && silence_us(inbound) > timeout_us) {
             TRACE(&node->trace, TRACE_INFO,
-                  "node %" PRIu64 " has been silent for %d election timeouts: closing its "
+                  "node %" PRIu64 " has been silent for %" PRIu64 " ms: closing its "
                   "connection, so that it reconnects",
-                  inbound->from, (int)SILENT_ELECTIONS);
+                  inbound->from, timeout_ms);
             start_close(inbound);
         }
     }
