@@ -204,6 +204,9 @@ void peers_note_hello(struct kvapp_node *node, const struct peer_hello *hello, c
         return; /* All slots are in use. */
     }
     struct outbound *outbound = &node->peers->outbounds[slot];
+    if (outbound->level != 0 && outbound->is_witness != hello->witness) {
+        memory_reports_forget(&node->memory.members, hello->from);
+    }
     outbound->level = hello->protocol_max;
     outbound->is_witness = hello->witness;
     outbound->is_of_other_shard = hello->shard != own_shard_option(node);

@@ -40,6 +40,15 @@ void memory_reports_hear_held(struct memory_reports *reports, uint64_t now_us, u
     }
 }
 
+void memory_reports_forget(struct memory_reports *reports, uint64_t id)
+{
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        if (reports->all[i].id == id) {
+            reports->all[i] = (struct memory_report){0};
+        }
+    }
+}
+
 void memory_reports_forget_options(struct memory_reports *reports)
 {
     for (size_t i = 0; i < MEMBERS_MAX; i++) {

@@ -43,6 +43,9 @@ void memory_reports_hear(struct memory_reports *reports, uint64_t now_us, uint64
 void memory_reports_hear_held(struct memory_reports *reports, uint64_t now_us, uint64_t id,
                               uint64_t held);
 
+/* Drops a member's report, after the member has restarted in another role. */
+void memory_reports_forget(struct memory_reports *reports, uint64_t id);
+
 /* Drops the reports that are based on `maxmemory` or --memory-max, after that limit changed. */
 void memory_reports_forget_options(struct memory_reports *reports);
 
