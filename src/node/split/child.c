@@ -6,26 +6,10 @@
 
 #include <inttypes.h>
 
-enum { PREALLOCATION_MS_MAX = 2000 };
-
-/* Delays the freeze while a log segment is being preallocated, because that makes the syncs of the
- * handover several times slower. The delay is limited, because the disk of a server under heavy
- * load may never be idle. */
-static bool awaits_idle_disk(struct kvapp_node *node)
-{
-    const uint64_t now_ms = shared_now_ms(&node->shared);
-    if (!storage_is_preallocating(node->core.storage)) {
-        node->split.busy_until_ms = 0;
-    } else if (node->split.busy_until_ms == 0) {
-        node->split.busy_until_ms = now_ms + PREALLOCATION_MS_MAX;
-    }
-    return now_ms < node->split.busy_until_ms;
-}
-
 /* Returns the last entry from which this server could serve immediately. */
 static uint64_t progress(struct kvapp_node *node)
 {
-    if (awaits_idle_disk(node) || catch_up_awaits_snapshot(node) ||
+    if (split_awaits_idle_disk(node) || catch_up_awaits_snapshot(node) ||
         storage_snapshot_is_missing(node->core.storage) || raft_is_repairing(node->core.raft)) {
         return 0;
     }

@@ -47,6 +47,11 @@ struct split_driver {
 void split_log(struct kvapp_node *node, const char *word, size_t count, const uint64_t *numbers);
 void split_send(struct kvapp_node *node, uint64_t to, struct split_notice notice);
 
+/* Whether the freeze must wait because this server is preallocating a log segment, which makes the
+ * syncs of the handover several times slower. The wait is limited, because the disk of a server
+ * under heavy load may never be idle. */
+bool split_awaits_idle_disk(struct kvapp_node *node);
+
 /* ---- parent.c ---- */
 
 /* Runs on each data member of the parent. */

@@ -186,13 +186,14 @@ static void copy(struct kvapp_node *node, struct split_driver *driver)
 {
     struct split_attempt *attempt = &driver->attempt;
     const uint64_t now_ms = shared_now_ms(&node->shared);
+    const bool is_disk_busy = split_awaits_idle_disk(node);
     if (has_probe_ended(driver)) {
         const uint64_t tolerance_ms = heartbeat_ms(node) * (1 + attempt->slow_probes) / PROBE_PARTS;
         const bool is_fast = now_ms - attempt->probe_ms <= tolerance_ms;
         attempt->slow_probes += !is_fast;
         attempt->probe_index = 0;
-        if (is_fast && now_ms >= attempt->retry_ms && all_have_room(node, driver) &&
-            may_freeze(node, driver)) {
+        if (is_fast && !is_disk_busy && now_ms >= attempt->retry_ms &&
+            all_have_room(node, driver) && may_freeze(node, driver)) {
             freeze(node, driver);
             return;
         }

@@ -11,6 +11,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+enum { PREALLOCATION_MS_MAX = 2000 };
+
 void split_log(struct kvapp_node *node, const char *word, size_t count, const uint64_t *numbers)
 {
     struct buf arguments = {0};
@@ -32,6 +34,17 @@ void split_send(struct kvapp_node *node, uint64_t to, struct split_notice notice
         split_notice_encode(&notice, send_buffer_begin(out));
         send_buffer_end(out);
     }
+}
+
+bool split_awaits_idle_disk(struct kvapp_node *node)
+{
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    if (!storage_is_preallocating(node->core.storage)) {
+        node->split.busy_until_ms = 0;
+    } else if (node->split.busy_until_ms == 0) {
+        node->split.busy_until_ms = now_ms + PREALLOCATION_MS_MAX;
+    }
+    return now_ms < node->split.busy_until_ms;
 }
 
 int split_received(struct kvapp_node *node, uint64_t from, struct slice payload)

@@ -9,10 +9,10 @@ struct split_driver;
 
 struct split {
     struct split_driver *driver; /* NULL unless the state has a split or a sweep */
+    uint64_t busy_until_ms;      /* the end of split_awaits_idle_disk's wait; 0: the disk is idle */
     /* A new server: the leader that waits until it has applied `probed_index`; 0: none does. */
     uint64_t prober;
     uint64_t probed_index;
-    uint64_t busy_until_ms; /* It reports no progress until then, or until its disk is idle. */
     /* The highest reading, because a partly received snapshot is neither free nor counted. */
     uint64_t disk_capacity;
 };
