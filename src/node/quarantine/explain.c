@@ -112,7 +112,10 @@ bool quarantine_explain_held(const struct kvapp_node *node, char ret_text[HEALTH
         return false;
     }
     const struct held_entry *held = &node->quarantine.held;
-    const struct testimony testimony = voiding_testimony(node, held->index, 0);
+    const struct logged_decision *hold = decisions_open_hold(
+        &node->quarantine.decisions, kv_applied_index(node_kv(node)), node->core.commit_index);
+    const struct testimony testimony =
+        voiding_testimony(node, held->index, hold == NULL ? 0 : hold->index);
     char entry[ENTRY_TEXT_SIZE];
     char state[REMEDY_SIZE] = "no member has applied it";
     const char *remedy = "it is voided automatically once a majority is held";
@@ -124,6 +127,11 @@ bool quarantine_explain_held(const struct kvapp_node *node, char ret_text[HEALTH
                quarantine_own_hold(node) != 0) {
         (void)snprintf(state, sizeof state, "it has no command that could be voided");
         remedy = "give the server more memory or another version of kvapp, or restore a backup";
+    } else if (hold != NULL && testimony.lacks_hold != 0) {
+        (void)snprintf(state, sizeof state, "it is voided when node %" PRIu64 " has caught up",
+                       testimony.lacks_hold);
+        remedy = "if this persists, free disk space there, or stop that server and see `kvapp "
+                 "client quarantine void --dry-run`";
     } else if (!testimony_is_proof(&testimony)) {
         write_doubt(node, &testimony, state);
         remedy = testimony.finished_by != 0

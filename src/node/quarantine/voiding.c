@@ -20,14 +20,14 @@ static void hear(const struct kvapp_node *node, uint64_t id, uint64_t index, uin
     testimony->doubtful = (report.doubts & DOUBT_OWN) != 0 ? id : testimony->doubtful;
     testimony->covers_removed |=
         report.finished_index + 1 >= index && (report.doubts & DOUBT_REMOVED) == 0;
-    testimony->all_obey &= report.hold_index == hold_index;
+    testimony->lacks_hold = report.hold_index != hold_index ? id : testimony->lacks_hold;
 }
 
 struct testimony voiding_testimony(const struct kvapp_node *node, uint64_t index,
                                    uint64_t hold_index)
 {
     const struct raft *raft = node->core.raft;
-    struct testimony testimony = {.all_obey = true};
+    struct testimony testimony = {0};
     if (index <= raft_base_index(raft)) {
         testimony.applied_by = node->config.id;
         testimony.finished_by = testimony.applied_by;
@@ -128,15 +128,15 @@ static void end_hold(struct kvapp_node *node, const struct logged_decision *hold
     const uint64_t index = decision_subject(hold);
     const struct testimony testimony = voiding_testimony(node, index, hold->index);
     const bool is_forced = node->quarantine.forced_index == index;
+    const bool all_obey = testimony.lacks_hold == 0;
     const bool has_recovered =
         !testimony_is_proof(&testimony) && !is_majority_held(node, index, true);
     if (testimony.applied_by != 0 ||
         (!is_forced && (testimony.finished_by != 0 || has_recovered))) {
         propose_range(node, DECISION_RELEASE, index, index);
-    } else if (testimony.all_obey && testimony_is_proof(&testimony)) {
+    } else if (all_obey && testimony_is_proof(&testimony)) {
         propose_range(node, DECISION_VOID, index, raft_last_index(node->core.raft));
-    } else if (testimony.all_obey && is_forced && held->index == index &&
-               held->next > hold->index) {
+    } else if (all_obey && is_forced && held->index == index && held->next > hold->index) {
         propose(node, &held->dependents.decision);
     }
 }

@@ -21,8 +21,8 @@ struct testimony {
     uint64_t finished_by; /* a server that has applied the entry at some time */
     uint64_t absent;
     uint64_t doubtful;   /* a server that has DOUBT_OWN */
+    uint64_t lacks_hold; /* a server that reports, but does not obey the HOLD yet */
     bool covers_removed; /* A server proves that no removed server has applied the entry. */
-    bool all_obey;       /* Every server that reports obeys the HOLD. */
 };
 
 /* `hold_index` is that of the HOLD, or 0. */

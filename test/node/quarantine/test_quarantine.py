@@ -24,6 +24,7 @@ from container import make_group
 from manual import commands_of
 from planted import (RESUME_S, Supervisor, attempt, health, is_held, planted, poison, supervised,
                      wait_for_writes)
+from small_disk import fill, make_room, small_disks
 from store import Store
 from tap import Skip, case, expect, expect_equal, release_of, run, wait_until
 
@@ -474,6 +475,21 @@ def a_learner_that_is_too_small_does_not_delay_a_void(env: Environment) -> None:
         resp.ask(voters[0].client_address, "DEL", *store.values)
         wait_for_writes([learner], 60)
         expect_equal(attempt(learner, ("EXISTS", "victim")), [0], "the voided key")
+
+
+@case(timeout=120)
+def health_names_a_member_whose_full_disk_delays_a_void(env: Environment) -> None:
+    cluster = env.cluster(binary=planted(env), arguments=("--segment-size", "4M"), start=False)
+    with small_disks(cluster), supervised(cluster.start()):
+        full = cluster.followers()[0]
+        fill(full)
+        Store(cluster, 1).write(14)
+        attempt(cluster.wait_leader(), poison("check"), timeout=0.5)
+        wait_until(lambda: f"voided when node {full.id} has caught up" in health(env, cluster),
+                   3 * RESUME_S, "health names the member")
+        make_room(full)
+        wait_for_writes(cluster.servers, 60)
+        expect_equal(attempt(full, ("EXISTS", "victim")), [0], "the voided key")
 
 
 @case(timeout=60)
