@@ -51,7 +51,8 @@ void sim_shrink(struct simulation_options *options, struct simulation_result *re
 
 /* sim_report.c */
 double sim_clock(void);
-void sim_print_progress(const struct sim_totals *totals);
+/* Rewrites one line of a terminal. A file gets a line if a minute has begun since the last call. */
+void sim_print_progress(const struct sim_totals *totals, double previous_seconds);
 void sim_print_totals(const struct sim_totals *totals);
 void sim_print_failure(const struct simulation_options *options,
                        const struct simulation_result *result);

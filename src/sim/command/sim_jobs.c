@@ -184,8 +184,9 @@ bool sim_run_all(const struct sim_plan *plan, struct sim_totals *ret_totals,
         }
     }
     do {
+        const double previous_seconds = ret_totals->seconds;
         ret_totals->seconds = sim_clock() - began;
-        sim_print_progress(ret_totals);
+        sim_print_progress(ret_totals, previous_seconds);
     } while (!results.failed &&
              (plan->seconds == 0 || ret_totals->seconds < (double)plan->seconds) &&
              receive_from_all(&results, workers, plan->jobs));

@@ -6,6 +6,8 @@
 #include <time.h>
 #include <unistd.h>
 
+enum { LOGGED_PROGRESS_S = 60 };
+
 double sim_clock(void)
 {
     struct timespec now;
@@ -42,14 +44,17 @@ static double rate(const struct sim_totals *totals)
     return totals->seconds > 0 ? (double)totals->seeds / totals->seconds : 0;
 }
 
-void sim_print_progress(const struct sim_totals *totals)
+void sim_print_progress(const struct sim_totals *totals, double previous_seconds)
 {
-    if (isatty(STDERR_FILENO)) {
+    const bool is_terminal = isatty(STDERR_FILENO);
+    if (is_terminal || (uint64_t)totals->seconds / LOGGED_PROGRESS_S >
+                           (uint64_t)previous_seconds / LOGGED_PROGRESS_S) {
         (void)fprintf(stderr,
-                      "\r%" PRIu64 " seeds, %.1f per second, %.1f virtual hours, %" PRIu64
-                      " elections, %" PRIu64 " crashes, %" PRIu64 " commits ",
-                      totals->seeds, rate(totals), (double)totals->virtual_us / 3.6e9,
-                      totals->sum.elections, totals->sum.crashes, totals->sum.commits);
+                      "%s%" PRIu64 " seeds, %.1f per second, %.1f virtual hours, %" PRIu64
+                      " elections, %" PRIu64 " crashes, %" PRIu64 " commits%s",
+                      is_terminal ? "\r" : "", totals->seeds, rate(totals),
+                      (double)totals->virtual_us / 3.6e9, totals->sum.elections,
+                      totals->sum.crashes, totals->sum.commits, is_terminal ? " " : "\n");
         (void)fflush(stderr);
     }
 }
