@@ -187,6 +187,16 @@ def was_unready(timeline: Timeline, probe: Probe) -> bool:
                                  for polls in members)
 
 
+def waited_while_ready(shard: Timeline, search: Probe) -> bool:
+    """A request that arrives during a start waits for it, while the server is still unready."""
+    polls = (within(series(shard, kind)[search.member], search.start, search.end)
+             for kind in ("ready", "GET"))
+    start_cpu_s = sum(one.cpu_s for one in series(shard, "GET")[search.member]
+                      if one.start <= search.end and one.end >= search.start)
+    return (search.cpu_s - start_cpu_s >= CPU_S_MAX
+            and all(sum(not one.error for one in some) > 1 for some in polls))
+
+
 def ready_servers_can_search(timeline: Timeline) -> Iterator[Violation]:
     """
     Covers the searches that promise 2 excuses because their own server has restarted. As there, a
@@ -198,18 +208,12 @@ def ready_servers_can_search(timeline: Timeline) -> Iterator[Violation]:
     shards = {shard: timeline.of_shard(shard) for shard in timeline.shard_numbers}
     for shard, own in shards.items():
         for probe, since in slow_probes(own, "search"):
-            polls = (within(series(own, kind)[probe.member], probe.start, probe.end)
-                     for kind in ("ready", "GET"))
             troubled = timeline.troubled(since, probe.end)
-            # A request that arrives during a start waits for it, while the server is unready.
-            start_cpu_s = sum(one.cpu_s for one in series(own, "GET")[probe.member]
-                              if one.start <= probe.end and one.end >= probe.start)
-            if (probe.cpu_s - start_cpu_s >= CPU_S_MAX
-                    and probe.member in troubled and not series(own, "GET").keys() <= troubled
-                    and not timeline.has_large_write(probe.start, probe.end)
-                    and all(sum(not one.error for one in some) > 1 for some in polls)
-                    and not any(was_unready(other, probe)
-                                for other in shards.values() if other is not own)):
+            is_excused = (
+                series(own, "GET").keys() <= troubled
+                or timeline.has_large_write(probe.start, probe.end)
+                or any(was_unready(other, probe) for other in shards.values() if other is not own))
+            if probe.member in troubled and waited_while_ready(own, probe) and not is_excused:
                 yield Violation(4, f"{in_shard(timeline, shard)}{waiting(probe)}, but the server "
                                 "was ready", since, probe.end)
 
