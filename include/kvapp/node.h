@@ -308,8 +308,8 @@ struct kvapp_node_options {
      * node never creates a cluster: it joins the split that names its address, or replaces a lost
      * member. Requires `replace_lost`, and a `shard` above 0 [false]. */
     bool await_split;
-    /* The addresses of the shards from 1, as in `cluster`. Without `has_shard`, the node creates a
-     * cluster only if none of them has data either. Requires `replace_lost` [NULL: none]. */
+    /* The addresses of shard 1, 2 and so on, as in `cluster`. Without `has_shard`, the node creates
+     * a cluster only if none of them has data either. Requires `replace_lost` [NULL: none]. */
     const char *added_shards;
 };
 

@@ -88,7 +88,7 @@ SERVER_OPTION(AWAIT_SPLIT, "await-split", OPTION_FLAG, NULL, GROUP_CLUSTER,
 
 SERVER_OPTION(ADDED_SHARDS, "added-shards", OPTION_MEMBERS, "LIST", GROUP_CLUSTER,
     FIELD(added_shards), .is_new = true,
-    .help = "The addresses of the shards from 1, with slashes between the shards. For servers that "
+    .help = "The addresses of shard 1, 2 and so on, separated by slashes. For servers that "
             "become shard 0 in a split and have no --shard: if they lose all their data, they do "
             "not bootstrap a new cluster while another shard has data, because that cluster would "
             "accept its keys. Needs --replace-lost.")

@@ -83,7 +83,7 @@ static bool all_are_new(const struct kvapp_node *node)
     return true;
 }
 
-/* Makes one list of --added-shards the foreign servers. */
+/* Directs the next questions at the shard with this position in --added-shards. */
 static void ask_added_shard(struct kvapp_node *node, size_t position)
 {
     struct admission *admission = &node->peers->admission;

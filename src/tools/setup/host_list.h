@@ -1,4 +1,5 @@
-/* Parses the servers that a user names: db1, db1:8081, fd00::7, [fd00::7]:8081 or 4=db1. */
+/* The lists of servers that the tools work with: those that a cluster reports, and those that a
+ * user names, as in db1, db1:8081, fd00::7, [fd00::7]:8081 or 4=db1. */
 #ifndef TOOLS_SETUP_HOST_LIST_H
 #define TOOLS_SETUP_HOST_LIST_H
 

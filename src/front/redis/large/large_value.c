@@ -95,7 +95,7 @@ static void go_on(struct client_connection *connection)
         size = least(size, upload_part_size(connection));
         upload_take_part(connection, slice_of(redis->received.data, size));
     }
-    /* This comes first, because the end of the last part puts the request before these bytes. */
+    /* Consume first: on_part may run immediately, and decode what is left as commands. */
     buf_consume(&redis->received, size);
     if (is_discarded) {
         on_part(connection, &(const struct result){0});
