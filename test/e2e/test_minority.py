@@ -202,6 +202,20 @@ def a_small_learner_waits_until_the_data_fits(env: Environment) -> None:
     store.check()
 
 
+@case(timeout=120)
+def a_learner_as_large_as_the_voters_joins_a_full_cluster(env: Environment) -> None:
+    """The buffers with which it catches up must not count against its capacity."""
+    limit = ["--memory-max", "64M"]
+    cluster = env.cluster(binary=release_of(env), arguments=[*CACHE, *limit])
+    Store(cluster, 70).write(70)
+    new = env.joiner(cluster, 4, *limit)
+    new.binary = release_of(env)
+    env.client(cluster, "member", "add", f"4={new.address}")
+    new.start()
+    wait_until(lambda: voters(env, cluster) == [1, 2, 3, 4], WAIT_S, "its promotion")
+    expect("has memory for only" not in new.log(), "it has never seemed too small")
+
+
 @case(timeout=90)
 def health_reports_evictions_for_one_small_voter(env: Environment) -> None:
     for small_count, is_reported in (3, False), (1, True):

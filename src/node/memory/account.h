@@ -81,7 +81,8 @@ struct memory_account {
     uint64_t available_if_empty; /* `own.available` after giving back what is `freeable` */
     uint64_t overhead;           /* what counts toward `max` beside the state */
     uint64_t used_idle;          /* the least that the process has used beside its state */
-    uint64_t state;              /* its size, including `beside_state` */
+    uint64_t busy_overhead;      /* what buffers, such as those of a catch-up, add to that now */
+    uint64_t state;              /* the state's size, including `beside_state` */
     struct state_peak peak;
     struct state_peak ulimit_peaks[IO_MEMORY_LIMITS_MAX];
     bool has_large_request; /* A large request's temporary memory is not in `overhead`. */
@@ -222,8 +223,8 @@ bool memory_report_is_due(const struct memory_account *memory, uint64_t now_us, 
 /* Call it after a member's report has changed. */
 void memory_compare_members(struct memory_account *memory);
 
-/* Returns the largest state that this server's memory holds. The second function estimates that
- * before there is a state. */
+/* Returns the largest state that this server's memory holds once the server is idle. The second
+ * function estimates that before there is a state. */
 uint64_t memory_capacity(const struct memory_account *memory);
 uint64_t memory_capacity_at_start(const struct kvapp_node *node);
 

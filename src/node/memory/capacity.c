@@ -17,6 +17,8 @@ enum {
     SHARE_MIN = 256 * 1024,
     /* At a follower, a reply of 4 MiB to a write is in six buffers at once. */
     SMALL_RESERVE = 32 * 1024 * 1024,
+    /* Overhead beyond this is taken for fragmentation, which lasts. */
+    BUSY_OVERHEAD_MAX = MEMORY_OVERHEAD / 2,
 };
 
 uint64_t memory_reserve_of(uint64_t size)
@@ -98,8 +100,8 @@ void memory_judge_capacity(struct memory_account *memory, const struct io_memory
         memory->is_exhausted = memory->is_exhausted || is_exhausted(&report, tenth);
         lower(&memory->own, report);
     }
+    const uint64_t overhead = minus(system->used, freed + state);
     if (memory->max != 0) {
-        const uint64_t overhead = minus(system->used, freed + state);
         memory->overhead = memory->has_large_request ? least(overhead, memory->overhead) : overhead;
         const uint64_t used = least(minus(system->used, freed), state + memory->overhead);
         const struct peer_memory report = {
@@ -110,6 +112,8 @@ void memory_judge_capacity(struct memory_account *memory, const struct io_memory
         };
         lower(&memory->own, report);
     }
+    const uint64_t counted = memory->own.kind == PEER_MEMORY_OPTION ? memory->overhead : overhead;
+    memory->busy_overhead = least(minus(counted, memory->used_idle), BUSY_OVERHEAD_MAX);
     memory->state = state;
     memory->share = larger(smallest / SHARE_PARTS, SHARE_MIN);
 }
@@ -395,7 +399,9 @@ void memory_compare_members(struct memory_account *memory)
 uint64_t memory_capacity(const struct memory_account *memory)
 {
     const uint64_t state_max = memory->own.state_max;
-    return state_max == UINT64_MAX ? state_max : state_max + cost_of_frozen_roots(memory);
+    return state_max == UINT64_MAX
+               ? state_max
+               : state_max + cost_of_frozen_roots(memory) + memory->busy_overhead;
 }
 
 uint64_t memory_capacity_at_start(const struct kvapp_node *node)
