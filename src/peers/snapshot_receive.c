@@ -73,6 +73,15 @@ static void on_stored(struct storage_receive *receive, int err, const char *sent
     }
 }
 
+/* Returns why this server takes no snapshot at this index, or NULL. */
+static const char *refusal_of(const struct kvapp_node *node, uint64_t index)
+{
+    if (dispute_is_open(node)) {
+        return "this server refuses snapshots until the divergence is resolved";
+    }
+    return catch_up_refuses_offer(node, index) ? "the member has too little memory for it" : NULL;
+}
+
 void snapshot_receive_offer(struct kvapp_node *node, const struct snapshot_offer *offer,
                             bool is_wanted)
 {
@@ -91,14 +100,10 @@ void snapshot_receive_offer(struct kvapp_node *node, const struct snapshot_offer
         send_status(inbound, SNAPSHOT_FAILED, 0, "this server is still finishing another snapshot");
         return;
     }
-    if (dispute_is_open(node)) {
-        send_status(inbound, SNAPSHOT_FAILED, 0,
-                    "this server refuses snapshots until the divergence is resolved");
-        return;
-    }
     discard_note_commit(&node->snapshot.discard, offer->index);
-    if (catch_up_refuses_offer(node, offer->index)) {
-        send_status(inbound, SNAPSHOT_FAILED, 0, "the member has too little memory for it");
+    const char *refusal = refusal_of(node, offer->index);
+    if (refusal != NULL) {
+        send_status(inbound, SNAPSHOT_FAILED, 0, refusal);
         return;
     }
     if (discard_refuses_offer(node, offer->size)) {
@@ -133,8 +138,11 @@ int snapshot_receive_frame(struct inbound *inbound, const struct frame *frame)
 {
     struct kvapp_node *node = inbound->node;
     struct snapshot_receive *transfer = &node->peers->snapshot_receive;
-    if (frame->type != FRAME_SNAPSHOT_BYTES || transfer->inbound != inbound) {
+    if (frame->type != FRAME_SNAPSHOT_BYTES) {
         return KV_ERR_MALFORMED;
+    }
+    if (transfer->inbound != inbound) {
+        return 0; /* The transfer has failed, and this block was already on its way. */
     }
     if (transfer->state == SNAPSHOT_RECEIVE_WRITING) {
         return FRAME_READER_RETRY;
@@ -167,7 +175,12 @@ void snapshot_receive_step(struct kvapp_node *node)
                                transfer->offer.time_ms);
         node->snapshot.received_count++;
         end(transfer, SNAPSHOT_INSTALLED, "");
-    } else if (dispute_is_open(node) || catch_up_refuses_offer(node, transfer->offer.index)) {
+        return;
+    }
+    const char *refusal =
+        transfer->inbound == NULL ? NULL : refusal_of(node, transfer->offer.index);
+    if (refusal != NULL) {
+        send_status(transfer->inbound, SNAPSHOT_FAILED, 0, refusal);
         snapshot_receive_stop(node);
     }
 }

@@ -203,6 +203,23 @@ def a_small_learner_waits_until_the_data_fits(env: Environment) -> None:
 
 
 @case(timeout=120)
+def a_learner_that_stops_a_snapshot_transfer_says_why(env: Environment) -> None:
+    cluster = env.cluster(binary=release_of(env), arguments=[*CACHE, "--snapshot-rate", "256K"])
+    store = Store(cluster, 60)
+    store.write(60)
+    new = env.joiner(cluster, 4, "--memory-max", "48M")
+    new.binary = release_of(env)
+    env.client(cluster, "member", "add", f"4={new.address}")
+    new.start()
+    wait_until(lambda: "too_small" in health(env, cluster), WAIT_S, "the problem")
+    shrink(store, 12)
+    wait_until(lambda: "is sending a snapshot" in new.log(), WAIT_S, "the transfer")
+    Store(cluster, 60).write(60)
+    wait_until(lambda: "too little memory for it" in cluster.wait_leader().log(), WAIT_S, "why")
+    expect("malformed" not in new.log(), "it does not blame the leader")
+
+
+@case(timeout=120)
 def a_learner_as_large_as_the_voters_joins_a_full_cluster(env: Environment) -> None:
     """The buffers with which it catches up must not count against its capacity."""
     limit = ["--memory-max", "64M"]
