@@ -77,6 +77,8 @@ def own_volumes(cluster: Cluster) -> Iterator[None]:
 def frozen(server: Server) -> Iterator[None]:
     """The shell thaws the volume when its input closes, even if this test is killed."""
     path = server.data
+    # Given a plain directory, fsfreeze would freeze the file system that contains it, such as /.
+    expect(os.path.ismount(path), f"{path} is a volume")
     with subprocess.Popen(f"fsfreeze -f {path} && echo && read line; fsfreeze -u {path}",
                           shell=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                           start_new_session=True) as freezer:
