@@ -40,26 +40,29 @@ static uint64_t growth_of_members(const struct command *command)
 }
 
 /* Returns the growth that the leader must check before it logs the JOIN. */
-static uint64_t growth_of(const struct map *map, struct slice bytes)
+static uint64_t growth_of(const struct kvapp_node *node, struct slice bytes)
 {
+    const struct map *map = view_map(node);
     struct command_iterator commands = command_iterator_of_encoded(bytes);
     uint64_t growth = 0;
     for (struct command command; command_next(&commands, &command);) {
         growth += growth_of_members(&command);
+    }
+    if (view_level(node) < LEVEL_BUDGETS) {
+        growth += transaction_growth(map, bytes);
     }
     return growth + (map == NULL ? 0 : result_growth(map, bytes));
 }
 
 static void put_join(struct redis_uploads *uploads, const struct front *front, struct slice command)
 {
-    const struct map *map = kv_map(view_keys(front->node));
     if (script_is_request(command)) {
         buf_put_u8(&uploads->join, SCRIPT_UPLOADED);
         upload_encode(&uploads->newest, &uploads->join);
     } else {
-        uploads->newest.growth = growth_of(map, command);
-        if (view_level(front->node) < LEVEL_BUDGETS) {
-            uploads->newest.growth += transaction_growth(map, command);
+        /* A follower that has paused while it applies a part keeps its first estimate. */
+        if (view_map(front->node) != NULL) {
+            uploads->newest.growth = growth_of(front->node, command);
         }
         upload_encode_join(&uploads->newest, 1, encoded_command_level(command), &uploads->join);
     }
@@ -116,6 +119,9 @@ struct slice large_command_upload(struct client_connection *connection)
     const bool may_free = script_is_request(command) || !write_needs_space(command);
     struct redis_uploads *uploads = upload_begin(connection, command.size);
     uploads->newest.may_free = may_free;
+    if (!script_is_request(command)) {
+        uploads->newest.growth = growth_of(connection->front->node, command);
+    }
     /* Two of the request's copies already exist, in the batch. */
     const size_t promised = (REQUEST_COPIES - 2) * command.size;
     connection->front->memory->promised += promised - uploads->promised;

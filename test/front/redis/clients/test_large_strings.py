@@ -255,11 +255,11 @@ def gaps_need_no_memory_and_a_result_that_does_not_fit_is_refused(env):
         expect(answers[1].startswith(b"OOM") and b"the result needs 512" in answers[1], "NOT",
                answers)
         expect_equal(answers[2:], [512 * MIB, 2 ** 32 - 1], "OR")
-        # The follower estimates the result of a large request, so it must have applied the source.
-        expect_equal(connection.ask("STRLEN", "k"), 512 * MIB, "a read at the follower")
         large = [("MULTI",), *[("SET", "padding", "x" * MIB)] * 2]
-        answer = connection.pipeline([*large, ("BITOP", "NOT", "n", "k"), ("EXEC",)])[-1]
-        expect(b"the result needs 512" in answer, "in a large transaction", answer)
+        for _ in range(20):  # Some uploads end while the follower applies one of their parts.
+            cluster.wait_equal()  # The follower estimates the result, so it needs the source.
+            answer = connection.pipeline([*large, ("BITOP", "NOT", "n", "k"), ("EXEC",)])[-1]
+            expect(b"the result needs 512" in answer, "in a large transaction", answer)
         answer = connection.pipeline([*large, ("SETBIT", "new", 2 ** 32 - 1, 1),
                                       ("BITOP", "NOT", "n", "new"), ("EXEC",)])[-1]
         expect(b"OOM" in answer, "with a source from the transaction", answer)
