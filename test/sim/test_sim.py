@@ -26,12 +26,13 @@ FIXED_SHARD_SEEDS = "1..4"
 SHARD_BRANCH_SEEDS = "1..100"
 SPLIT_BRANCH_SEEDS = "1..200"
 CRASHED = (("2", "2", "none"), ("5", "3", "power"))
+PROGRESS = re.compile(r"^\d+ seeds, .* commits\n", re.MULTILINE)  # printed once a minute
 FRESH_SECONDS = 5
 
 
 def sim(binary: str, *words: str) -> tuple[int, str, str]:
     done = subprocess.run((binary, "sim") + words, capture_output=True, check=False, text=True)
-    return done.returncode, done.stdout, done.stderr
+    return done.returncode, done.stdout, PROGRESS.sub("", done.stderr)
 
 
 def expect_well(binary: str, *words: str) -> str:
