@@ -121,7 +121,7 @@ def where():
     kind, error, trace = sys.exc_info()
     lines = ["%s:%d: %s" % (os.path.basename(frame.filename), frame.lineno, frame.line)
              for frame in traceback.extract_tb(trace)[1:]]
-    return lines[-6:] + ["%s: %s" % (kind.__name__, str(error)[:2000])]
+    return lines[-6:] + ("%s: %s" % (kind.__name__, str(error)[:2000])).splitlines()
 
 
 def processor_seconds():
