@@ -183,6 +183,12 @@ def terminal_of(env: Environment, space: Namespace) -> Callable[[str], None]:
     return paste
 
 
+def wait_for_eviction(space: Namespace, name: str, node: str) -> None:
+    space.wait(lambda: any(pod["metadata"]["name"] == name and pod["spec"].get("nodeName") != node
+                           for pod in space.pods("server").values()),
+               f"a new pod {name} has replaced the one on {node}")
+
+
 # This case deletes a node, so it comes last.
 @case(timeout=300)
 def the_commands_of_the_manual_work_in_their_order(env: Environment) -> None:
@@ -207,6 +213,8 @@ def the_commands_of_the_manual_work_in_their_order(env: Environment) -> None:
             paste(example.command.replace(" NAME", " " + node))
         if example.command.startswith("helm "):
             space.wait(space.is_settled, "all pods are up to date")
+        if example.command.startswith("kubectl taint "):
+            wait_for_eviction(space, "kvapp-1", node)
         if "storage.size" in example.command:
             expect_equal(space.claims(), {f"data-kvapp-{number}": "20Gi" for number in range(5)})
     expect_equal(space.all("persistentvolumeclaims"), [], "claims at the end")
