@@ -12,6 +12,7 @@
  */
 #include "peers/peers.h"
 
+#include "base/fixed_text.h"
 #include "io/address.h"
 #include "node/node.h"
 
@@ -179,8 +180,31 @@ static bool names_a_member(const struct kvapp_node *node, const struct io_stream
             return true;
         }
     }
-    /* A new server that joins a cluster does not know the members yet. */
-    return members->count == 0;
+    return false;
+}
+
+/* Until its own addition arrives, a new server knows only past members, which may all have left. */
+static bool is_joining(const struct kvapp_node *node)
+{
+    return node->membership.own_index == PEER_NO_MEMBERSHIP;
+}
+
+static int refuse_host(const struct inbound *inbound, const struct peer_hello *hello,
+                       char ret_text[REFUSAL_TEXT_SIZE])
+{
+    const struct kvapp_node *node = inbound->node;
+    char remedy[160] = "it must be valid for the host in that server's --bind";
+    if (hello->membership_index != PEER_NO_MEMBERSHIP &&
+        hello->membership_index > raft_membership(node->core.raft)->index) {
+        (void)snprintf(remedy, sizeof remedy,
+                       "node %" PRIu64 " is behind. If all other members were replaced while it "
+                       "was away, replace it too, with `kvapp client member replace`",
+                       node->config.id);
+    }
+    return EXPLAINED(KV_ERR_VERSION, ret_text, REFUSAL_TEXT_SIZE,
+                     "the certificate of node %" PRIu64
+                     " (%s) does not match the host of any member: %s",
+                     hello->from, io_tls_peer(inbound->stream), remedy);
 }
 
 int inbound_check_trust(const struct inbound *inbound, uint64_t from,
@@ -216,14 +240,9 @@ int inbound_check_tls(const struct inbound *inbound, const struct peer_hello *he
         return err;
     }
     /* A server that asks which cluster to join is no member yet. */
-    if (hello->purpose == PEER_JOIN || names_a_member(node, inbound->stream) ||
+    if (hello->purpose == PEER_JOIN || is_joining(node) || names_a_member(node, inbound->stream) ||
         introductions_include(inbound)) {
         return 0;
     }
-    (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
-                   "the certificate of node %" PRIu64
-                   " (%s) does not match the host of any member: it must be valid for the host in "
-                   "that server's --bind",
-                   hello->from, io_tls_peer(inbound->stream));
-    return KV_ERR_VERSION;
+    return refuse_host(inbound, hello, ret_text);
 }
