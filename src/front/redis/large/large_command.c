@@ -60,7 +60,8 @@ static void put_join(struct redis_uploads *uploads, const struct front *front, s
         buf_put_u8(&uploads->join, SCRIPT_UPLOADED);
         upload_encode(&uploads->newest, &uploads->join);
     } else {
-        /* A follower that has paused while it applies a part keeps its first estimate. */
+        /* The map cannot be read while an apply is paused. The estimate from the start of the
+         * upload then stays. */
         if (view_map(front->node) != NULL) {
             uploads->newest.growth = growth_of(front->node, command);
         }
