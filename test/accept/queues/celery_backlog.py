@@ -21,6 +21,14 @@ def join(parts: list[str]) -> str:
     return "".join(parts)
 
 
+def read_confirmations() -> None:
+    """Celery subscribes to each result and unsubscribes again, but reads the replies only while it
+    waits for a result. Once they overfill its socket, Linux drops the server's ACKs too, and the
+    producer hangs, with Redis as well."""
+    for _ in range(3):  # one more than a job causes, since replies may be late
+        app.backend.result_consumer.drain_events(timeout=0)
+
+
 def main(mode: str, number: int) -> None:
     if mode == "large":
         texts = [os.urandom(number // 2).hex() for _ in range(2)]
@@ -29,6 +37,7 @@ def main(mode: str, number: int) -> None:
         return
     for job in range(number):
         work.delay(job)
+        read_confirmations()
         os.write(1, b"added %d\n" % job)
 
 
