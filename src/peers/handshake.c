@@ -114,8 +114,15 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
     if (err != 0 || hello->purpose == PEER_JOIN) {
         return err;
     }
-    if (handshake_check_member(node, hello, ret_text) == KV_ERR_WRONG_SHARD) {
-        return KV_ERR_WRONG_SHARD; /* Expected after a split, even if the cluster ids differ. */
+    err = handshake_check_member(node, hello, ret_text);
+    if (err == KV_ERR_WRONG_SHARD) {
+        return err; /* Expected after a split, even if the cluster ids differ. */
+    }
+    /* A removed server must learn that below, instead of being blamed for its certificate. */
+    const bool was_removed = err == KV_ERR_REMOVED && hello->cluster_id == node->cluster_id;
+    err = was_removed ? 0 : inbound_check_host(inbound, hello, ret_text);
+    if (err != 0) {
+        return err;
     }
     if (hello->cluster_id != node->cluster_id) {
         return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,

@@ -189,24 +189,6 @@ static bool is_joining(const struct kvapp_node *node)
     return node->membership.own_index == PEER_NO_MEMBERSHIP;
 }
 
-static int refuse_host(const struct inbound *inbound, const struct peer_hello *hello,
-                       char ret_text[REFUSAL_TEXT_SIZE])
-{
-    const struct kvapp_node *node = inbound->node;
-    char remedy[160] = "it must be valid for the host in that server's --bind";
-    if (hello->membership_index != PEER_NO_MEMBERSHIP &&
-        hello->membership_index > raft_membership(node->core.raft)->index) {
-        (void)snprintf(remedy, sizeof remedy,
-                       "node %" PRIu64 " is behind. If all other members were replaced while it "
-                       "was away, replace it too, with `kvapp client member replace`",
-                       node->config.id);
-    }
-    return EXPLAINED(KV_ERR_VERSION, ret_text, REFUSAL_TEXT_SIZE,
-                     "the certificate of node %" PRIu64
-                     " (%s) does not match the host of any member: %s",
-                     hello->from, io_tls_peer(inbound->stream), remedy);
-}
-
 int inbound_check_trust(const struct inbound *inbound, uint64_t from,
                         char ret_text[REFUSAL_TEXT_SIZE])
 {
@@ -235,14 +217,27 @@ int inbound_check_tls(const struct inbound *inbound, const struct peer_hello *he
                        node->config.id, hello->from);
         return KV_ERR_VERSION;
     }
-    const int err = inbound_check_trust(inbound, hello->from, ret_text);
-    if (err != 0) {
-        return err;
-    }
-    /* A server that asks which cluster to join is no member yet. */
-    if (hello->purpose == PEER_JOIN || is_joining(node) || names_a_member(node, inbound->stream) ||
-        introductions_include(inbound)) {
+    return inbound_check_trust(inbound, hello->from, ret_text);
+}
+
+int inbound_check_host(const struct inbound *inbound, const struct peer_hello *hello,
+                       char ret_text[REFUSAL_TEXT_SIZE])
+{
+    const struct kvapp_node *node = inbound->node;
+    if (!io_tls_is_on(inbound->stream) || is_joining(node) ||
+        names_a_member(node, inbound->stream) || introductions_include(inbound)) {
         return 0;
     }
-    return refuse_host(inbound, hello, ret_text);
+    char remedy[160] = "it must be valid for the host in that server's --bind";
+    if (hello->membership_index != PEER_NO_MEMBERSHIP &&
+        hello->membership_index > raft_membership(node->core.raft)->index) {
+        (void)snprintf(remedy, sizeof remedy,
+                       "node %" PRIu64 " is behind. If all other members were replaced while it "
+                       "was away, replace it too, with `kvapp client member replace`",
+                       node->config.id);
+    }
+    return EXPLAINED(KV_ERR_VERSION, ret_text, REFUSAL_TEXT_SIZE,
+                     "the certificate of node %" PRIu64
+                     " (%s) does not match the host of any member: %s",
+                     hello->from, io_tls_peer(inbound->stream), remedy);
 }

@@ -292,6 +292,17 @@ static void a_server_that_has_joined_refuses_hosts_that_no_member_introduces(voi
     assert_int_equal(kvapp_node_leader(third->node), 0);
 }
 
+static void a_server_that_was_removed_while_it_was_down_learns_that(void **state)
+{
+    struct scene *scene = *state;
+    add(scene, 2);
+    add(scene, 3);
+    stop(&scene->servers[3]);
+    change(scene, EDIT_REMOVE, 3);
+    start(&scene->servers[3]);
+    run_until(scene, has_left);
+}
+
 static void write_certificates(void)
 {
     assert_non_null(mkdtemp(directory));
@@ -314,6 +325,8 @@ int main(void)
             tear_down),
         cmocka_unit_test_setup_teardown(
             a_server_that_has_joined_refuses_hosts_that_no_member_introduces, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_server_that_was_removed_while_it_was_down_learns_that,
+                                        set_up, tear_down),
     };
     write_certificates();
     const int failed = cmocka_run_group_tests(cases, NULL, NULL);

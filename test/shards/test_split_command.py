@@ -345,6 +345,23 @@ def machines_get_sections_with_free_ports_and_certificates(env: Environment) -> 
 
 
 @case(timeout=120)
+def a_member_that_missed_a_split_is_not_blamed_for_its_certificate(env: Environment) -> None:
+    machines = Machines(env, 2)
+    machines.create(*map(machines.host, (1, 2, 3)))
+    machines.bring_up(1, 2, 3)
+    split_machines(machines, 1, machines.host(4))
+    machines.await_line(machines.servers[3], r"shard 1: .*learners 201")
+    machines.servers[3].terminate()
+    child = machines.boot(machines.machine(4))
+    machines.run("client", "shard", "split")
+    for number in 1, 2:
+        machines.servers[number].terminate()
+    machines.boot(machines.servers[3])
+    machines.await_line(machines.servers[3], r"refused this server: .*their split has ended")
+    expect("does not match the host" not in child.log(), "the new server's log", child.log())
+
+
+@case(timeout=120)
 def a_cluster_of_init_becomes_shard_0_and_keeps_its_files(env: Environment) -> None:
     machines = Machines(env, 2)
     one, two, three = (machines.host(number) for number in range(1, 4))
