@@ -3,6 +3,7 @@
 import contextlib
 import os
 from collections.abc import Callable
+from typing import Any
 
 from activity import Meter
 from clients import Redis, error_of
@@ -49,6 +50,16 @@ def may_be_full(site: Deployment) -> bool:
     return not all(site.setup.has_room(reading.used_memory) for reading in site.timeline.readings)
 
 
+def blames_smallest_machine(site: Deployment, problem: dict[str, Any]) -> bool:
+    """With two shards and witnesses, one machine has two data members. The others have one, which
+    also gets the memory that their witness leaves. It may then have room for twice as many keys."""
+    return (site.setup.has_witness and problem["problem"] == "early_eviction"
+            and "has memory for only" in problem["message"]
+            and any(machine.id == problem["member"]
+                    and [server.has_data for server in machine.servers.values()] == [True, True]
+                    for machine in site.members))
+
+
 def why_unhealthy(site: Deployment) -> str:
     health = site.health()
     if "problems" not in health:
@@ -58,8 +69,11 @@ def why_unhealthy(site: Deployment) -> str:
     if may_be_full(site):
         # shard_problem only repeats the problems of another shard, which are also in this list.
         expected |= {"memory_full", "memory_low", "shard_problem"}
+    problems = [one for one in health["problems"] if not blames_smallest_machine(site, one)]
+    if problems != health["problems"]:
+        expected.add("shard_problem")
     return "; ".join(f"health reports {one['problem']}: {one['message']}"
-                     for one in health["problems"] if one["problem"] not in expected)
+                     for one in problems if one["problem"] not in expected)
 
 
 def why_unequal(site: Deployment, shard: int) -> str:
