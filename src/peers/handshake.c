@@ -112,15 +112,16 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
     }
     int err = inbound_check_tls(inbound, hello, ret_text);
     if (err != 0 || hello->purpose == PEER_JOIN) {
-        return err;
+        return err; /* A server that asks which cluster to join is not a member yet. */
     }
-    err = handshake_check_member(node, hello, ret_text);
-    if (err == KV_ERR_WRONG_SHARD) {
-        return err; /* Expected after a split, even if the cluster ids differ. */
+    /* A server that has left, by a split or a removal, has no member's host any more. It needs to
+     * hear that it has left, not that its certificate is wrong. A split changes the cluster id. */
+    const int member_err = handshake_check_member(node, hello, ret_text);
+    if (member_err == KV_ERR_WRONG_SHARD ||
+        (member_err == KV_ERR_REMOVED && hello->cluster_id == node->cluster_id)) {
+        return member_err;
     }
-    /* A removed server must learn that below, instead of being blamed for its certificate. */
-    const bool was_removed = err == KV_ERR_REMOVED && hello->cluster_id == node->cluster_id;
-    err = was_removed ? 0 : inbound_check_host(inbound, hello, ret_text);
+    err = inbound_check_host(inbound, hello, ret_text);
     if (err != 0) {
         return err;
     }
@@ -145,8 +146,7 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
                          "removed, or else start it at that address",
                          hello->from, node_member(&node->core, hello->from)->address);
     }
-    err = handshake_check_member(node, hello, ret_text);
-    return err != 0 ? err : check_log(node, hello, ret_text);
+    return member_err != 0 ? member_err : check_log(node, hello, ret_text);
 }
 
 /* ---- refused servers ---- */

@@ -143,7 +143,7 @@ bool inbound_is_at(const struct inbound *inbound, const char *address);
 /* Returns 0, or an error and its explanation if the peer's certificate is no longer trusted. */
 int inbound_check_trust(const struct inbound *inbound, uint64_t from,
                         char ret_text[REFUSAL_TEXT_SIZE]);
-/* The same, or if the peer has connected without TLS although that is required. */
+/* As inbound_check_trust, but also refuses a plain connection if TLS is required. */
 int inbound_check_tls(const struct inbound *inbound, const struct peer_hello *hello,
                       char ret_text[REFUSAL_TEXT_SIZE]);
 /* Returns 0, or an error and its explanation if the peer's certificate names no member's host. */

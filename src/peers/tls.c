@@ -1,6 +1,7 @@
 /*
  * TLS between servers. Both sides present a certificate. The connecting side's certificate must
  * name a member's host: a client certificate, or another server's from the same CA, is not enough.
+ * Only a new server accepts any host, because it does not know the members until it has joined.
  *
  * The connecting side decides whether to use TLS. With --tls allow it tries TLS first, and falls
  * back to plaintext. A plain connection switches to TLS while in use, so that no message is lost:
