@@ -9,8 +9,8 @@
  *     does not know the session           -          retry in a new session;   -
  *                                                    if maybe applied before:
  *                                                    outcome unknown
- *     has no space                        -          final; if maybe applied   final
- *                                                    before: outcome unknown
+ *     has no space, refuses, denies       final      final; if maybe applied   final
+ *       access, lacks the key's slot                 before: outcome unknown
  *
  * A request that is sent again returns to its place in the queue, so requests are sent in the order
  * of their submission.
@@ -168,13 +168,6 @@ static void session_unknown(struct endpoint *endpoint, struct pending_request *p
     requests_requeue(&client->requests, pending);
 }
 
-/* Whether an error says nothing about earlier attempts. Of the refusals, that is the one of a shard
- * that does not serve, which does not look at the session: src/shards/admission.c. */
-static bool is_about_this_attempt(const struct reply *reply)
-{
-    return reply->status != KV_ERR_REFUSED || reply->count == UINT64_MAX;
-}
-
 /* Handles a reply after which the request may be sent again, and returns true. Returns false if the
  * reply is final. */
 static bool retry_later(struct endpoint *endpoint, struct pending_request *pending,
@@ -213,10 +206,13 @@ static bool retry_later(struct endpoint *endpoint, struct pending_request *pendi
     case KV_ERR_FULL:
     case KV_ERR_WRONG_SHARD:
     case KV_ERR_REFUSED:
-        if (!pending->maybe_applied || !is_about_this_attempt(&response->reply)) {
+    case KV_ERR_LOGIN:
+    case KV_ERR_FORBIDDEN:
+        if (!pending->maybe_applied) {
             return false;
         }
-        /* The server may have applied the write when it was sent before. */
+        /* These errors do not come from the write's stored reply, so an earlier attempt may have
+         * been applied. */
         explain_reply(endpoint, response->reply.status, response->error);
         client_fail(client, pending, KV_ERR_OUTCOME_UNKNOWN);
         return true;

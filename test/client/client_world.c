@@ -227,8 +227,8 @@ static void meet_fate(struct visit *visit, const struct read_request *request,
     case FATE_NOT_LEADER:
         respond(visit, request_id, &(struct reply){.status = KV_ERR_NOT_LEADER}, "");
         return;
-    case FATE_FULL:
-        respond(visit, request_id, &(struct reply){.status = KV_ERR_FULL}, "");
+    case FATE_REFUSE:
+        respond(visit, request_id, &(struct reply){.status = world->write_refusal}, "");
         return;
     case FATE_APPLY_UNKNOWN:
         apply(world, command, &reply);

@@ -57,7 +57,7 @@ enum fate {
     FATE_NO_LEADER,    /* redirect without a leader */
     FATE_BUSY,
     FATE_NOT_LEADER,
-    FATE_FULL,
+    FATE_REFUSE,        /* reply with `write_refusal` without applying it */
     FATE_UNKNOWN,       /* reply OUTCOME_UNKNOWN without applying it */
     FATE_APPLY_UNKNOWN, /* reply OUTCOME_UNKNOWN after applying it */
     FATE_GARBAGE,       /* send an invalid frame */
@@ -122,6 +122,7 @@ struct world {
     enum fate (*admin_fate)(struct world *world, struct server *server,
                             const struct admin_request *request);
     int login_status;    /* of the answer to a login */
+    int write_refusal;   /* for FATE_REFUSE */
     int status_refusal;  /* of status requests; 0: they are answered */
     bool is_old;         /* the servers do not know logins */
     const char *version; /* that the servers tell; NULL: one that is no version */

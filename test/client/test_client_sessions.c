@@ -263,14 +263,14 @@ static void another_client_can_ask_for_the_outcome(void **state)
     assert_int_equal(kvapp_outcome(world->client, 0, 1, &reply), KV_ERR_INVALID);
 }
 
-/* ---- servers without space ---- */
+/* ---- refusals ---- */
 
 static enum fate refuse_puts(struct world *world, struct server *server,
                              const struct command *command)
 {
     (void)world;
     (void)server;
-    return is_put(command) ? FATE_FULL : FATE_REPLY;
+    return is_put(command) ? FATE_REFUSE : FATE_REPLY;
 }
 
 static enum fate apply_first_put_then_refuse(struct world *world, struct server *server,
@@ -278,26 +278,33 @@ static enum fate apply_first_put_then_refuse(struct world *world, struct server 
 {
     (void)server;
     if (is_put(command)) {
-        return puts_seen(world) == 1 ? FATE_APPLY_BREAK : FATE_FULL;
+        return puts_seen(world) == 1 ? FATE_APPLY_BREAK : FATE_REFUSE;
     }
     return FATE_REPLY;
 }
 
-static void a_write_fails_for_lack_of_space_unless_it_was_sent_before(void **state)
+static void a_refused_write_has_an_unknown_outcome_only_if_it_was_sent_before(void **state)
 {
     struct world *world = *state;
     start_servers(world, 1);
     start_client(world, &(struct kvapp_client_options){0});
-    struct kvapp_reply reply;
-    world->fate = apply_first_put_then_refuse;
-    assert_int_equal(put(world, "k", "v", &reply), KV_ERR_OUTCOME_UNKNOWN);
-    assert_int_equal(puts_seen(world), 2);
-    world->fate = refuse_puts;
-    assert_int_equal(put(world, "k", "w", &reply), KV_ERR_FULL);
-    assert_int_equal(puts_seen(world), 3);
-    world->fate = NULL;
-    assert_int_equal(put(world, "k", "x", &reply), 0);
-    assert_int_equal(world->puts_applied, 2);
+    static const int refusals[] = {KV_ERR_FULL, KV_ERR_REFUSED, KV_ERR_LOGIN, KV_ERR_FORBIDDEN,
+                                   KV_ERR_WRONG_SHARD};
+    for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++) {
+        struct kvapp_reply reply;
+        world->sighting_count = 0;
+        world->write_refusal = refusals[i];
+        world->fate = apply_first_put_then_refuse;
+        assert_int_equal(put(world, "k", "v", &reply), KV_ERR_OUTCOME_UNKNOWN);
+        assert_mentions(kvapp_client_error(world->client), kvapp_err_sentence(refusals[i]));
+        assert_int_equal(puts_seen(world), 2);
+        world->fate = refuse_puts;
+        assert_int_equal(put(world, "k", "w", &reply), refusals[i]);
+        assert_int_equal(puts_seen(world), 3);
+        world->fate = NULL;
+        assert_int_equal(put(world, "k", "x", &reply), 0);
+        assert_int_equal(world->puts_applied, 2 * (i + 1));
+    }
 }
 
 /* ---- everything at once ---- */
@@ -379,7 +386,7 @@ int main(void)
         cmocka_unit_test(a_cancelled_write_was_applied_before_or_never_is),
         cmocka_unit_test(a_cancellation_is_repeated_until_it_has_a_reply),
         cmocka_unit_test(another_client_can_ask_for_the_outcome),
-        cmocka_unit_test(a_write_fails_for_lack_of_space_unless_it_was_sent_before),
+        cmocka_unit_test(a_refused_write_has_an_unknown_outcome_only_if_it_was_sent_before),
         cmocka_unit_test(writes_are_applied_once_under_random_faults),
     };
     return run_client_cases("client_sessions", cases, sizeof cases / sizeof cases[0]);
