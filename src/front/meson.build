@@ -19,6 +19,7 @@ front_lib = static_library(
     'native/log.c',
     'native/native.c',
     'native/native_stats.c',
+    'native/shard_check.c',
     'users/certificates.c',
     'users/index_access.c',
     'users/keyspaces.c',

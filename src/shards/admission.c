@@ -1,8 +1,8 @@
 /*
  * Decides whether a native request belongs to this shard. A refusal has the directory as its data,
  * so the client library learns where all keys belong from its first mistake. `count` is then the
- * number of the right shard, and `revision` that of this shard. If there is no right shard, or this
- * one is not assembled, `count` is UINT64_MAX.
+ * number of the right shard, and `revision` that of this shard. If there is no right shard, `count`
+ * is UINT64_MAX.
  */
 #include "shards/internal.h"
 
@@ -72,19 +72,13 @@ static bool admit_unassembled(const struct shards *shards, const struct command 
                       view_is_leader(server_of(shards)->host.node) ? KV_ERR_BUSY : KV_ERR_NO_LEADER,
                       "%s", shards->obstacle);
     }
-    refusal->result.reply.count = UINT64_MAX;
     return refuse(refusal, KV_ERR_REFUSED, "%s", shards->obstacle);
 }
 
 bool shards_admit(const struct shards *shards, const struct command *command, unsigned addressed,
                   struct shard_refusal *ret_refusal)
 {
-    const struct kvapp_node *node = server_of(shards)->host.node;
-    if (!shards->is_sharded) {
-        return addressed == 0 ||
-               refuse(ret_refusal, view_freshness(node).is_replayed ? KV_ERR_REFUSED : KV_ERR_BUSY,
-                      "this cluster has no shards: omit --shard");
-    }
+    CHECK(shards->is_sharded);
     if (addressed != 0 && addressed - 1 != shards->number) {
         return shards->directory != NULL && addressed <= shards->directory->count
                    ? redirect(shards, (int)addressed - 1, "the request is for", ret_refusal)

@@ -45,7 +45,7 @@ NEVER, AFTER, AT, KEEP = range(4)
 OK, NOT_FOUND, CONDITION, KEY_EMPTY, KEY_TOO_LARGE, VALUE_TOO_LARGE = 0, -3, -4, -5, -6, -7
 COMMAND_UNKNOWN, SESSION_UNKNOWN, SEQUENCE_STALE = -8, -9, -10
 NOT_LEADER, NO_LEADER, OUTCOME_UNKNOWN, BUSY, TIMEOUT = -11, -12, -13, -14, -15
-STOPPED = -29
+STOPPED, REFUSED = -29, -33
 INVALID, NOT_INTEGER, OVERFLOW = -2, -35, -37
 LOGIN, FORBIDDEN, WRONG_SHARD = -42, -43, -46
 # Answers after which the same request, with its session, may be sent again.
@@ -146,8 +146,9 @@ def login_request(request_id, user, password):
     return frame(LOGIN_REQUEST, struct.pack("<Q", request_id) + sized(user) + sized(password))
 
 
-def read_request(request_id, reads, body):
-    return frame(READ_REQUEST, struct.pack("<QB7x", request_id, reads) + body)
+def read_request(request_id, reads, body, shard=None):
+    addressed = 0 if shard is None else 1 + shard
+    return frame(READ_REQUEST, struct.pack("<QBB6x", request_id, reads, addressed) + body)
 
 
 class Reader:

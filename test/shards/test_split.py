@@ -11,6 +11,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
+import native
 import resp
 from cluster import Environment, Server
 from migrating import Redis
@@ -246,6 +247,31 @@ def a_follower_that_missed_the_split_redirects_its_blocked_clients(env: Environm
         shards.finish_split(child)
         follower.resume()
         expect_moved(popper.receive(), MOVED[0], child.servers[0])
+
+
+@case(timeout=60)
+def a_follower_that_missed_the_split_does_not_deny_the_shards(env: Environment) -> None:
+    shards = Shards(env, 0, size=3).start()
+    leader = shards.await_leader(0)
+    follower = next(server for server in shards.servers if server is not leader)
+    write = native.command(native.PUT, KEPT[0].encode(), b"value")
+    read = native.command(native.GET, KEPT[0].encode())
+    requests = (native.read_request(1, native.DEFAULT, write, shard=0)
+                + native.read_request(2, native.STALE, read, shard=0))
+    with native.Connection(follower.client_address) as client:
+        client.send(requests)
+        for reply in client.receive(), client.receive():
+            expect_equal((reply.status, reply.error),
+                         (native.REFUSED, "this cluster has no shards: omit --shard"))
+        child = shards.new_servers(0, size=1)
+        follower.pause()
+        client.send(requests)
+        shards.begin_split(0, child)
+        child.start(wait=False)
+        shards.finish_split(child)
+        follower.resume()
+        for reply in client.receive(), client.receive():
+            expect(getattr(reply, "status", None) != native.REFUSED, "a final refusal", reply)
 
 
 @case(timeout=90)

@@ -10,6 +10,7 @@
 #include "front/activity.h"
 #include "front/front.h"
 #include "front/native/config.h"
+#include "front/native/shard_check.h"
 #include "front/users/index_access.h"
 #include "front/users/login_native.h"
 #include "peers/messages.h"
@@ -132,6 +133,7 @@ static void reply(struct client_connection *connection, const struct request *re
         .reply.status = KV_ERR_BUSY,
         .sentence = "the user's permissions changed during the request: try again",
     };
+    result = shard_check_result(request, result);
     /* A read has waited for all changes that were answered before, also for those of its user. */
     if (request->is_read && !is_failure(result->reply.status) &&
         login_has_old_rights(connection, request)) {
@@ -251,21 +253,6 @@ static int prepare_search(const struct client_connection *connection, const stru
     return fits ? 0 : KV_ERR_VALUE_TOO_LARGE;
 }
 
-/* Otherwise ends the request. */
-static bool is_for_this_shard(const struct request *request, const struct command *command,
-                              unsigned addressed)
-{
-    struct shard_refusal refusal;
-    refusal.result = (struct result){0};
-    refusal.directory = (struct buf){0};
-    if (shards_admit(front_of(request->caller->node)->shards, command, addressed, &refusal)) {
-        return true;
-    }
-    request_finish(request, &refusal.result);
-    buf_done(&refusal.directory);
-    return false;
-}
-
 static void submit(struct client_connection *connection, const struct request *request,
                    const struct command *command, struct slice bytes)
 {
@@ -319,6 +306,11 @@ static void take_command(struct client_connection *connection, const struct read
     if (err == 0 && type == FRAME_READ_REQUEST && !request.is_read && taken->addressed == 0) {
         err = KV_ERR_INVALID;
     }
+    const bool is_sharded = connection->front->shards->is_sharded;
+    if (err == 0 && !is_sharded && taken->addressed != 0) {
+        shard_check_replace(connection, &request);
+        return;
+    }
     char error[ERROR_SIZE] = "";
     if (err == 0 && command_has(&command, ROW_HAS_RULES) &&
         !login_accepts_rules(connection, &command, error, sizeof error)) {
@@ -333,8 +325,7 @@ static void take_command(struct client_connection *connection, const struct read
     connection_accept(connection, &request);
     if (err != 0) {
         request_fail(&request, err, error[0] == '\0' ? NULL : error);
-    } else if ((!connection->front->shards->is_sharded && taken->addressed == 0) ||
-               is_for_this_shard(&request, &command, taken->addressed)) {
+    } else if (!is_sharded || shard_check_admits(&request, &command, taken->addressed)) {
         submit(connection, &request, &command, bytes);
     }
     if (restricted.size > 0) {

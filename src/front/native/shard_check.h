@@ -1,0 +1,22 @@
+/*
+ * Checks that a native request has reached the right shard. A server that knows of no shards cannot
+ * simply refuse a request for one, because it may be lagging behind the cluster's first split. It
+ * finds that out with a linearizable read.
+ */
+#ifndef FRONT_NATIVE_SHARD_CHECK_H
+#define FRONT_NATIVE_SHARD_CHECK_H
+
+#include "front/front.h"
+
+/* For a server with shards. Ends the accepted request unless this shard executes it. `addressed` is
+ * 1 plus the shard for which the client has meant it, or 0. */
+bool shard_check_admits(const struct request *request, const struct command *command,
+                        unsigned addressed);
+
+/* For a server without shards. Accepts an addressed request, and submits the read in its place. */
+void shard_check_replace(struct client_connection *connection, struct request *request);
+
+/* Returns the result to send: `result`, unless it is that of such a read. */
+const struct result *shard_check_result(const struct request *request, const struct result *result);
+
+#endif
