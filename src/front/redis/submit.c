@@ -76,10 +76,15 @@ void redis_wait_for_leader(struct client_connection *connection)
 static void on_result(struct client_connection *connection, const struct request *request,
                       const struct result *result)
 {
+    /* A follower may hear of a split from the leader's refusal before it has applied the split. */
+    static const struct result behind_split = {
+        .reply.status = KV_ERR_BUSY,
+        .sentence = "the shard has split, and this server has not caught up yet",
+    };
     struct redis_connection *redis = redis_of(connection);
     const int status = result->reply.status;
-    /* A follower may hear of a split from the leader's refusal before it has applied the split. */
-    const int cause = status == KV_ERR_WRONG_SHARD ? KV_ERR_BUSY : status;
+    result = status == KV_ERR_WRONG_SHARD ? &behind_split : result;
+    const int cause = result->reply.status;
     if (status == KV_ERR_CONNECTION) {
         connection_abort(connection); /* The client left while it waited: it gets no error. */
     }
