@@ -76,8 +76,8 @@ unit_tests = {
     'client': {
         'tests': [
             'client', 'client_admin', 'client_backup', 'client_failures', 'client_login',
-            'client_parts', 'client_reads', 'client_sessions', 'client_trace', 'client_words',
-            'client_write',
+            'client_parts', 'client_reads', 'client_sessions', 'client_shards', 'client_trace',
+            'client_words', 'client_write',
         ],
         'dependencies': client,
         'helpers': client_world,

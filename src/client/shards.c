@@ -138,10 +138,15 @@ static int find_owner(const struct kvapp_client *root, const struct command *com
                                  : command_shard(command, root->shards->directory->owners);
 }
 
-static bool descends(const struct kvapp_client *root, int shard, const struct kvapp_client *from)
+/* Whether the shard of `from` may have, or have had, keys that the directory gives to `shard`. A
+ * directory that does not know that shard may come from a server that has missed its split. */
+static bool may_have_owned(const struct kvapp_client *root, const struct kvapp_client *from,
+                           int shard)
 {
-    return shard >= 0 && shard_directory_descends(root->shards->directory, (unsigned)shard,
-                                                  shard_of_client(root, from));
+    const struct shard_directory *directory = root->shards->directory;
+    const unsigned own = shard_of_client(root, from);
+    return shard >= 0 &&
+           (own >= directory->count || shard_directory_descends(directory, (unsigned)shard, own));
 }
 
 struct kvapp_client *client_route(struct kvapp_client *client, const struct command *command)
@@ -150,7 +155,7 @@ struct kvapp_client *client_route(struct kvapp_client *client, const struct comm
     struct kvapp_client *target = client;
     for (size_t i = 0; shard >= 0 && command->session == 0 && i <= SHARDS_MAX; i++) {
         struct kvapp_client *former = i == SHARDS_MAX ? client : client->shards->clients[i];
-        if (former != NULL && former->has_stranded_write && descends(client, shard, former)) {
+        if (former != NULL && former->has_stranded_write && may_have_owned(client, former, shard)) {
             return former;
         }
     }
@@ -181,7 +186,7 @@ static bool is_stranded(struct kvapp_client *from, const struct pending_request 
 {
     const struct kvapp_client *root = root_of(from);
     return request_is_write(pending) && (pending->request_id != 0 || pending->maybe_applied) &&
-           descends(root, find_owner(root, &pending->command), from);
+           may_have_owned(root, from, find_owner(root, &pending->command));
 }
 
 static void park(struct kvapp_client *from, struct pending_request *pending)
@@ -232,9 +237,11 @@ static bool take_directory(struct kvapp_client *client, struct shard_directory *
     struct client_shards *shards = client->shards;
     shards->home = shards->directory->count == 0 ? source : shards->home;
     const size_t count = shards->is_confirmed ? shards->directory->count : 0;
+    /* A lagging server may have the directory of a cancelled first split. Shards never merge. */
+    const bool is_outdated = count > 1 && directory->count == 1;
     if (shards->is_confirmed && shard_directory_is_related(shards->directory, directory)) {
         (void)shard_directory_merge(shards->directory, directory);
-    } else {
+    } else if (!is_outdated) {
         *shards->directory = *directory;
     }
     free(directory);
