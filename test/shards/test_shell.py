@@ -220,8 +220,8 @@ def an_idle_client_finds_a_shard_whose_members_have_all_moved(env: Environment) 
         new.start()
         Client(env, old.address).run("--shard", "1", "member", "replace", "1", f"2={new.address}")
         old.wait()
-        wait_until(lambda: resp.ask(shards.servers[0].client_address, "GET", key).endswith(
-            new.client_address.encode()), 10, "shard 0 knows the new member")
+        wait_until(lambda: new.address.encode() in resp.ask(
+            shards.servers[0].client_address, "KV.SHARDS")[4], 10, "shard 0 stores the new member")
         terminal.type(f"get {key}\n")
         terminal.wait_for("its-value")
 
