@@ -110,14 +110,20 @@ def limit_memory(server, more):
     resource.prlimit(server.process.pid, resource.RLIMIT_AS, (soft, resource.RLIM_INFINITY))
 
 
+def fill_sets(redis):
+    """Returns the names of sets that hold 40 MB together."""
+    sets = ["set%d" % number for number in range(4)]
+    for name in sets:
+        for first in range(0, 10000, 500):
+            redis.ask("SADD", name, *["%s:%01000d" % (name, first + i) for i in range(500)])
+    return sets
+
+
 def check_wait_for_memory(env, *arguments):
     cluster = env.cluster(binary=release_of(env), arguments=arguments)
     leader = cluster.wait_settled()
-    sets = ["set%d" % number for number in range(4)]
     with resp.Connection(leader.client_address, timeout=30) as redis:
-        for name in sets:
-            for first in range(0, 10000, 500):
-                redis.ask("SADD", name, *["%s:%01000d" % (name, first + i) for i in range(500)])
+        sets = fill_sets(redis)
         for server in cluster.servers:
             limit_memory(server, 20 * MIB)
         redis.send(resp.encode("SUNIONSTORE", "all", *sets))
@@ -149,6 +155,24 @@ def servers_that_lack_memory_for_a_command_wait_until_they_have_it(env):
 @case(timeout=60)
 def network_threads_survive_the_wait_for_memory(env):
     check_wait_for_memory(env, "--network-threads", "8")
+
+
+@case(timeout=60)
+def a_shortage_continues_when_the_server_notices_its_new_limit(env):
+    cluster = env.cluster(binary=release_of(env))
+    leader = cluster.wait_settled()
+    follower = cluster.followers()[0]
+    with resp.Connection(leader.client_address, timeout=30) as redis:
+        sets = fill_sets(redis)
+        cluster.wait_equal()
+        limit_memory(follower, 20 * MIB)
+        expect_equal(redis.ask("SUNIONSTORE", "all", *sets), 40000, "the members of the union")
+    wait_until(lambda: "not enough memory to apply" in follower.log(), 20, "it waits for memory")
+    time.sleep(2)  # The server notices the new limit within a second.
+    expect("memory is available again" not in follower.log(), "a false recovery", follower.log())
+    limit_memory(follower, None)
+    cluster.wait_equal()
+    expect_equal(follower.log().count("memory is available again after"), 1, "recoveries")
 
 
 @case()

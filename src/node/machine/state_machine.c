@@ -185,16 +185,20 @@ static void give_up_read(struct state_machine *machine)
 }
 
 /* A wait at the ceiling becomes a shortage once no snapshot is left to release memory, and the
- * clients that hold some have had time to be closed. */
+ * clients that hold some have had time to be closed. A shortage that began with a failed allocation
+ * continues at once: the server has only noticed its new limit. */
 static void detect_shortage(struct state_machine *machine)
 {
     const struct kvapp_node *node = node_of(machine);
     const uint64_t now_ms = shared_now_ms(machine->shared);
     if (memory_wanted(&node->memory) == 0 || snapshot_holds_state(&node->snapshot)) {
         machine->reclaim_until_ms = 0;
-    } else if (machine->reclaim_until_ms == 0) {
-        machine->reclaim_until_ms = now_ms + RECLAIM_MS;
-    } else if (now_ms >= machine->reclaim_until_ms) {
+        return;
+    }
+    if (machine->reclaim_until_ms == 0) {
+        machine->reclaim_until_ms = now_ms + (machine->missing_since_ms == 0 ? RECLAIM_MS : 0);
+    }
+    if (now_ms >= machine->reclaim_until_ms) {
         machine->missing = memory_wanted(&node->memory);
     }
 }
