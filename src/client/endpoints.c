@@ -151,11 +151,23 @@ void endpoint_explain_unreachable(struct kvapp_client *client)
                    text);
 }
 
-/* Returns why the client has no connection to the leader that a server has named last, or NULL. An
- * attempt that has only just begun says less than the failure before it. */
+static bool is_any_connected(const struct kvapp_client *client)
+{
+    for (size_t i = 0; i < client->endpoint_count; i++) {
+        if (client->endpoints[i].connection.state == CONNECTION_OPEN) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns why the client has no connection to the leader that a server has named last, or NULL. If
+ * that server has gone too, there may be no leader anymore. An attempt that has only just begun
+ * says less than the failure before it. */
 static const char *why_leader_is_out_of_reach(const struct kvapp_client *client)
 {
-    if (client->named_leader == NULL || client->named_leader->connection.state == CONNECTION_OPEN) {
+    if (client->named_leader == NULL || client->named_leader->connection.state == CONNECTION_OPEN ||
+        !is_any_connected(client)) {
         return NULL;
     }
     const struct connection *connection = &client->named_leader->connection;

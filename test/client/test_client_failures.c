@@ -199,6 +199,31 @@ static void a_timeout_says_why_the_named_leader_is_out_of_reach(void **state)
     assert_mentions(kvapp_client_error(world->client), "efused");
 }
 
+static enum fate redirect_once_and_vanish(struct world *world, struct server *server,
+                                          const struct command *command)
+{
+    (void)command;
+    if (server->listener == NULL) {
+        return FATE_BREAK;
+    }
+    io_listener_close(world->io, server->listener);
+    server->listener = NULL;
+    return FATE_REPLY;
+}
+
+static void a_timeout_does_not_blame_the_network_once_all_servers_are_gone(void **state)
+{
+    struct world *world = *state;
+    start_servers(world, 2);
+    stop_server(&world->servers[0]);
+    world->fate = redirect_once_and_vanish;
+    start_client(world, &(struct kvapp_client_options){.timeout_ms = 400, .retries = 1000});
+    struct kvapp_reply reply;
+    assert_int_equal(get(world, "k", &reply), KV_ERR_TIMEOUT);
+    assert_int_equal(world->sighting_count, 2);
+    assert_null(strstr(kvapp_client_error(world->client), "which this client cannot reach"));
+}
+
 static void requests_fail_quickly_if_all_servers_are_down(void **state)
 {
     struct world *world = *state;
@@ -491,6 +516,7 @@ int main(void)
         cmocka_unit_test(requests_time_out_without_an_elected_leader),
         cmocka_unit_test(circular_redirects_are_followed_with_pauses),
         cmocka_unit_test(a_timeout_says_why_the_named_leader_is_out_of_reach),
+        cmocka_unit_test(a_timeout_does_not_blame_the_network_once_all_servers_are_gone),
         cmocka_unit_test(requests_fail_quickly_if_all_servers_are_down),
         cmocka_unit_test(a_sent_write_has_an_unknown_outcome_if_all_servers_go_down),
         cmocka_unit_test(a_member_with_an_unknown_host_name_counts_as_down),
