@@ -271,7 +271,9 @@ def a_follower_that_missed_the_split_does_not_deny_the_shards(env: Environment) 
         shards.finish_split(child)
         follower.resume()
         for reply in client.receive(), client.receive():
-            expect(getattr(reply, "status", None) != native.REFUSED, "a final refusal", reply)
+            expect(isinstance(reply, native.Redirect)
+                   or reply.status in (native.OK, native.NOT_FOUND, native.BUSY),
+                   "a result, a redirect, or a request to try again", reply)
 
 
 @case(timeout=90)
