@@ -211,7 +211,7 @@ static bool retry_later(struct endpoint *endpoint, struct pending_request *pendi
         if (!pending->maybe_applied) {
             return false;
         }
-        /* These errors do not come from the write's stored reply, so an earlier attempt may have
+        /* These errors need not come from the write's stored reply, so an earlier attempt may have
          * been applied. */
         explain_reply(endpoint, response->reply.status, response->error);
         client_fail(client, pending, KV_ERR_OUTCOME_UNKNOWN);

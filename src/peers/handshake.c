@@ -114,7 +114,7 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
     if (err != 0 || hello->purpose == PEER_JOIN) {
         return err; /* A server that asks which cluster to join is not a member yet. */
     }
-    /* A server that has left, by a split or a removal, has no member's host any more. It needs to
+    /* A server that has left, by a split or a removal, would fail the host check below. It needs to
      * hear that it has left, not that its certificate is wrong. A split changes the cluster id. */
     const int member_err = handshake_check_member(node, hello, ret_text);
     if (member_err == KV_ERR_WRONG_SHARD ||

@@ -133,7 +133,9 @@ static void reply(struct client_connection *connection, const struct request *re
         .reply.status = KV_ERR_BUSY,
         .sentence = "the user's permissions changed during the request: try again",
     };
-    result = shard_check_result(request, result);
+    if (request->context == SHARD_CHECK_REPLACED && result->reply.status == 0) {
+        result = shard_check_result(connection->front);
+    }
     /* A read has waited for all changes that were answered before, also for those of its user. */
     if (request->is_read && !is_failure(result->reply.status) &&
         login_has_old_rights(connection, request)) {

@@ -4,9 +4,6 @@
 #include "state/commands/call.h"
 #include "state/commands/shards/records.h"
 
-/* The `context` of a replaced request. That of any other is its operation, or UINT64_MAX. */
-#define REPLACED (UINT64_MAX - 1)
-
 bool shard_check_admits(const struct request *request, const struct command *command,
                         unsigned addressed)
 {
@@ -29,14 +26,14 @@ void shard_check_replace(struct client_connection *connection, struct request *r
     request->reads = KVAPP_READS_LINEARIZABLE;
     request->is_read = true;
     request->user = 0;
-    request->context = REPLACED;
+    request->context = SHARD_CHECK_REPLACED;
     request->size = (uint32_t)bytes.size;
     connection_accept(connection, request);
     submit_here(request, buf_slice(&bytes));
     buf_done(&bytes);
 }
 
-const struct result *shard_check_result(const struct request *request, const struct result *result)
+const struct result *shard_check_result(struct front *front)
 {
     static const struct result caught_up = {
         .reply.status = KV_ERR_BUSY,
@@ -46,10 +43,6 @@ const struct result *shard_check_result(const struct request *request, const str
         .reply.status = KV_ERR_REFUSED,
         .sentence = "this cluster has no shards: omit --shard",
     };
-    if (request->context != REPLACED || result->reply.status != 0) {
-        return result;
-    }
-    struct shards *shards = front_of(request->caller->node)->shards;
-    shards_refresh(shards);
-    return shards->is_sharded ? &caught_up : &no_shards;
+    shards_refresh(front->shards);
+    return front->shards->is_sharded ? &caught_up : &no_shards;
 }

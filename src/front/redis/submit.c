@@ -83,8 +83,7 @@ static void on_result(struct client_connection *connection, const struct request
     };
     struct redis_connection *redis = redis_of(connection);
     const int status = result->reply.status;
-    result = status == KV_ERR_WRONG_SHARD ? &behind_split : result;
-    const int cause = result->reply.status;
+    const struct result *for_client = status == KV_ERR_WRONG_SHARD ? &behind_split : result;
     if (status == KV_ERR_CONNECTION) {
         connection_abort(connection); /* The client left while it waited: it gets no error. */
     }
@@ -94,9 +93,11 @@ static void on_result(struct client_connection *connection, const struct request
     } else if ((status == KV_ERR_WRONG_SHARD || status == KV_ERR_UPLOAD_GONE) &&
                moved_redirect_batch(connection)) {
         redis->sent.found_count = 0; /* The rest of the batch is sent again. */
-    } else if (status != 0 && retry_after(&redis->sent.retry, request, cause) == RETRY_AGAIN) {
+    } else if (status != 0 &&
+               retry_after(&redis->sent.retry, request, for_client->reply.status) == RETRY_AGAIN) {
         redis->sent.obstacle = view_outage(connection->front->node);
-        redis->sent.was_refused = cause == KV_ERR_BUSY && redis->sent.obstacle == NULL;
+        redis->sent.was_refused =
+            for_client->reply.status == KV_ERR_BUSY && redis->sent.obstacle == NULL;
         redis_wait_for_leader(connection);
     } else if ((status == KV_ERR_FULL || status == KV_ERR_REFUSED ||
                 (status == KV_ERR_BUSY && view_of(connection->front->node).has_stalled)) &&
@@ -108,7 +109,7 @@ static void on_result(struct client_connection *connection, const struct request
         redis->sent.alone_count = 1 + redis->batch.answered;
     } else if (redis_sent_write(redis) || !redis_is_from_store(status) ||
                features_may_use_batch(connection)) {
-        redis_reply(connection, request, result);
+        redis_reply(connection, request, for_client);
     }
     redis_update_size(redis);
     if (redis->wait == NULL && (redis->received.size > 0 || redis->is_ending || connection->ended ||
