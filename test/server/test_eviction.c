@@ -257,6 +257,54 @@ static void a_slow_follower_leaves_disk_space_for_its_next_snapshot(void **state
     cluster_done(&cluster);
 }
 
+static uint64_t disk_size;
+
+static bool read_disk_size(const struct kvapp_node *node, uint64_t *ret_free)
+{
+    struct storage_stats stats;
+    storage_stats(node->core.storage, &stats);
+    *ret_free = disk_size - stats.segment_count * SEGMENT_SIZE;
+    return true;
+}
+
+static bool is_time_up_in_snapshots(struct cluster *cluster)
+{
+    interfere(cluster);
+    return io_now_us(cluster->chosen->io) >= end_us;
+}
+
+static void a_cache_uses_disk_space_that_is_freed_during_a_snapshot(void **state)
+{
+    (void)state;
+    struct cluster cluster;
+    struct kvapp_node *leader = start_cache(&cluster, 20);
+    disk_size = 3 * SEGMENT_SIZE + 3 * 6 * MIB;
+    for (size_t i = 0; i < SERVERS; i++) {
+        cluster.nodes[i]->small_disk.read_space = read_disk_size;
+    }
+    pass(&cluster, 3000);
+    assert_in_range(kv_key_count(leader->machine.kv), KEYS / 4, 6 * MIB / VALUE_SIZE);
+    put(&cluster, 0);
+    for (size_t i = 0; i < SERVERS; i++) {
+        (void)snapshot_ask(cluster.nodes[i]);
+    }
+    end_us = io_now_us(leader->io) + SECOND_US / 2;
+    run_until(&cluster, is_time_up_in_snapshots);
+    disk_size = 1024 * MIB;
+    end_us += SECOND_US + SECOND_US / 4;
+    run_until(&cluster, is_time_up_in_snapshots);
+    assert_in_range(leader->memory.members.nearest.memory.state_max, 64 * MIB, disk_size);
+    for (unsigned key = 0; key < KEYS; key++) {
+        put(&cluster, (uint8_t)key);
+    }
+    settle(&cluster);
+    assert_int_equal(kv_key_count(leader->machine.kv), KEYS);
+    for (size_t i = 0; i < SERVERS; i++) {
+        assert_false(snapshot_is_idle(&cluster.nodes[i]->snapshot));
+    }
+    cluster_done(&cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -267,6 +315,7 @@ int main(void)
         cmocka_unit_test(a_script_gets_evictions_if_only_another_member_lacks_memory),
         cmocka_unit_test(a_compaction_stays_within_maxmemory),
         cmocka_unit_test(a_slow_follower_leaves_disk_space_for_its_next_snapshot),
+        cmocka_unit_test(a_cache_uses_disk_space_that_is_freed_during_a_snapshot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

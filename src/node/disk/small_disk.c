@@ -12,6 +12,7 @@ enum {
     GROWTH_SEGMENTS = 2,
     STATE_PARTS = 3,
     STATE_MIN = 1024 * 1024,
+    RISE_PARTS = 8,         /* A limit that rises by more than this part is reported immediately. */
     COPY_BYTES_PER_US = 32, /* a typical speed for taking a snapshot and then sending it */
     INTERVAL_US = 1000 * 1000,
     /* Files that are being deleted are neither free nor counted, so a lower capacity only takes
@@ -114,22 +115,18 @@ static void find_state_max(struct kvapp_node *node, const struct storage_stats *
         disk->free >= 2 * STATE_MIN) {
         most = least(most, disk->free / 4 * 3);
     }
-    if (disk->state_max == 0) {
-        /* Report the first limit immediately; the next regular report may be a second away. */
+    most = larger(most, STATE_MIN);
+    if (most > disk->state_max + disk->state_max / RISE_PARTS) {
+        /* The first limit, or freed space. The next regular report may be a second away. */
         memory_refresh(&node->memory);
     }
-    disk->state_max = larger(most, STATE_MIN);
+    disk->state_max = most;
 }
 
-static void read_space(struct kvapp_node *node, const struct storage_stats *stats)
+static void note_space(struct kvapp_node *node, const struct storage_stats *stats, uint64_t free)
 {
     struct small_disk *disk = &node->small_disk;
-    disk->read_us = io_now_us(node->io) + INTERVAL_US;
-    disk->read_written = stats->bytes;
-    if (!small_disk_read(node, &disk->free)) {
-        return;
-    }
-    disk->free = io_disk_share(node->io, disk->free);
+    disk->free = free;
     disk->is_known = true;
     disk->log_size = storage_log_size(node->core.storage, disk->newest_index + 1);
     disk->free_written = stats->bytes;
@@ -137,6 +134,36 @@ static void read_space(struct kvapp_node *node, const struct storage_stats *stat
     if (memory_is_cache(&node->memory)) {
         find_state_max(node, stats);
         warn(node);
+    }
+}
+
+static void read_space(struct kvapp_node *node, const struct storage_stats *stats)
+{
+    struct small_disk *disk = &node->small_disk;
+    uint64_t free = 0;
+    disk->read_us = io_now_us(node->io) + INTERVAL_US;
+    disk->read_written = stats->bytes;
+    if (small_disk_read(node, &free)) {
+        note_space(node, stats, io_disk_share(node->io, free));
+    }
+}
+
+/* A running snapshot has taken some space, and may have deleted the older one, so a reading must
+ * not lower the limit. It can still show freed space, which ends evictions and the log's pause. */
+static void look_for_freed_space(struct kvapp_node *node, const struct storage_stats *stats)
+{
+    struct small_disk *disk = &node->small_disk;
+    uint64_t free = 0;
+    if (io_now_us(node->io) < disk->read_us || !disk->is_known) {
+        return;
+    }
+    disk->read_us = io_now_us(node->io) + INTERVAL_US;
+    if (!small_disk_read(node, &free)) {
+        return;
+    }
+    free = minus(io_disk_share(node->io, free), disk->older_size);
+    if (free > disk->free && free + own_files_size(node, stats) >= disk->capacity) {
+        note_space(node, stats, free);
     }
 }
 
@@ -228,6 +255,8 @@ void small_disk_step(struct kvapp_node *node)
                              : snapshot_is_idle(&node->snapshot);
     if (is_idle) {
         plan_snapshot(node, &stats);
+    } else if (!node->config.is_witness) {
+        look_for_freed_space(node, &stats);
     }
     if (node->config.is_witness && disk->keeps_room && copies_are_pending(node)) {
         const uint64_t headroom = log_headroom(node, &stats);

@@ -24,7 +24,7 @@ struct small_disk {
     bool (*read_space)(const struct kvapp_node *node, uint64_t *ret_free);
     uint64_t read_us;      /* when to read the free space next */
     uint64_t read_written; /* bytes that the log had written at the last reading */
-    uint64_t free;         /* bytes, at the last reading without a running snapshot */
+    uint64_t free;         /* bytes, at the last reading; during a snapshot, it only rises */
     uint64_t free_written; /* bytes that the log had written then */
     uint64_t segments;     /* the log's number of segments then */
     uint64_t log_size;     /* of the log after the newest snapshot, at that time */
