@@ -167,7 +167,13 @@ def false_alarms(member: int, writes: list[Probe], reports: list[Probe]) -> Iter
 def readiness_admits_service(timeline: Timeline) -> Iterator[Violation]:
     ready = series(timeline, "ready")
     for member, writes in series(timeline, "SET").items():
-        yield from false_alarms(member, writes, ready[member])
+        for alarm in false_alarms(member, writes, ready[member]):
+            # Unlike health, the page does not name the problem, `memory_full`.
+            is_full = "of memory left" in alarm.what and any(
+                alarm.start <= one.time <= alarm.end
+                and not timeline.setup.has_room(one.used_memory) for one in timeline.readings)
+            if not is_full:
+                yield alarm
 
 
 def health_admits_service(timeline: Timeline) -> Iterator[Violation]:

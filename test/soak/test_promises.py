@@ -99,6 +99,9 @@ def readiness_must_agree_with_the_writes(_: Environment) -> None:
     expect_equal(broken(majority, hang, *polls("ready", "no leader")), set(), "unready")
     expect_equal(broken(*polls("SET"), *polls("ready", "no leader")), {4}, "unready for no reason")
     expect_equal(broken(*polls("SET"), *polls("ready")), set(), "ordinary service")
+    full = *polls("SET"), *polls("ready", "node 2 has 32 MiB of memory left: writes are refused")
+    expect_equal(broken(*full, reading(15, used_mib=90)), set(), "small writes in a full store")
+    expect_equal(broken(*full, reading(15)), {4}, "unready for memory that is free")
 
 
 @case()
