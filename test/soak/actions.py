@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from applications import BATCH_BYTES, Application, Bitmaps, Documents, Sessions
 from clients import Client, Http, error_of
 from deployment import PORT, Deployment, Member, host_of
-from recovery import await_recovery
+from recovery import add_memory_if_outgrown, await_recovery
 from small_disk import fill, frozen, make_room
 from splits import await_end_of_split, begin_split, cancel_split, retire_newcomers
 from timeline import Span
@@ -98,14 +98,21 @@ class Context(NamedTuple):
             yield
             self.site.impaired.difference_update(troubled)
             for position in positions:
-                for server in self.site.members[position].servers.values():
-                    await_recovery(self.site, lambda one=server: why_not_voter(self.site, one))
+                await_voters(self.site, self.site.members[position])
 
 
-def why_not_voter(site: Deployment, member: Member) -> str:
-    with Http(site, member, member.http_address) as client:
-        status, text = client.request("/health/voter")
-    return "" if status == 200 else f"{site.name_of(member)} has not caught up: {text.strip()}"
+def await_voters(site: Deployment, machine: Member) -> None:
+    def why_not_voter(member: Member) -> str:
+        with Http(site, member, member.http_address) as client:
+            status, text = client.request("/health/voter")
+        if status == 200:
+            return ""
+        if "is not a voter yet" in text:
+            add_memory_if_outgrown(site, machine)
+        return f"{site.name_of(member)} has not caught up: {text.strip()}"
+
+    for server in machine.servers.values():
+        await_recovery(site, functools.partial(why_not_voter, server))
 
 
 def stop(site: Deployment, member: Member) -> None:

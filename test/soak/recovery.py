@@ -7,7 +7,8 @@ from typing import Any
 
 from activity import Meter
 from clients import Redis, error_of
-from deployment import Deployment, RoundOver
+from control_group import set_limit
+from deployment import WITNESS_MIB, WITNESS_SHARE_MIB, Deployment, Member, RoundOver
 from timeline import MIB
 
 POLL_S = 0.25
@@ -50,14 +51,28 @@ def may_be_full(site: Deployment) -> bool:
     return not all(site.setup.has_room(reading.used_memory) for reading in site.timeline.readings)
 
 
-def blames_smallest_machine(site: Deployment, problem: dict[str, Any]) -> bool:
+def is_smallest(site: Deployment, machine: Member) -> bool:
     """With two shards and witnesses, one machine has two data members. The others have one, which
     also gets the memory that their witness leaves. It may then have room for twice as many keys."""
-    return (site.setup.has_witness and problem["problem"] == "early_eviction"
-            and "has memory for only" in problem["message"]
-            and any(machine.id == problem["member"]
-                    and [server.has_data for server in machine.servers.values()] == [True, True]
+    return (site.setup.has_witness
+            and [server.has_data for server in machine.servers.values()] == [True, True])
+
+
+def blames_smallest_machine(site: Deployment, problem: dict[str, Any]) -> bool:
+    return (problem["problem"] == "early_eviction" and "has memory for only" in problem["message"]
+            and any(machine.id == problem["member"] and is_smallest(site, machine)
                     for machine in site.members))
+
+
+def add_memory_if_outgrown(site: Deployment, machine: Member) -> None:
+    """A member that is down does not limit the data, which may then outgrow the smallest machine.
+    Its replacement stays a learner, and the operator follows the advice of health."""
+    if (is_smallest(site, machine)
+            and any(one.used_memory > site.setup.capacity for one in site.timeline.readings)
+            and any((one["member"], one["problem"]) == (machine.id, "too_small")
+                    for one in site.health().get("problems", []))):
+        machine.memory_mib = 2 * (site.setup.memory_mib + WITNESS_MIB - WITNESS_SHARE_MIB)
+        set_limit(machine.group, machine.memory_mib)
 
 
 def why_unhealthy(site: Deployment) -> str:
