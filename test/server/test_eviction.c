@@ -223,6 +223,32 @@ static void a_compaction_stays_within_maxmemory(void **state)
     cluster_done(&cluster);
 }
 
+/* Returns the pressure while clients hold 20 MiB. */
+static enum memory_pressure pressure_with(struct memory_account *memory, unsigned free_mib)
+{
+    memory->clients.buffers = 20 * MIB;
+    memory->system.limits[0].available = (uint64_t)free_mib * MIB;
+    memory_judge_pressure(memory);
+    return memory->pressure;
+}
+
+static void memory_is_critical_sooner_while_writes_have_large_replies(void **state)
+{
+    (void)state;
+    struct cluster cluster;
+    struct memory_account *memory = &start_cache(&cluster, 20)->memory;
+    assert_int_equal(pressure_with(memory, 16), PRESSURE_SHORT);
+    memory_note_large_reply(memory, 3 * MIB);
+    assert_int_equal(pressure_with(memory, 16), PRESSURE_CRITICAL);
+    assert_int_equal(pressure_with(memory, 22), PRESSURE_SHORT);
+    assert_int_equal(pressure_with(memory, 28), PRESSURE_NONE);
+    pass(&cluster, 1100);
+    assert_int_equal(pressure_with(memory, 16), PRESSURE_SHORT);
+    memory_note_large_reply(memory, 100 * 1000);
+    assert_int_equal(pressure_with(memory, 16), PRESSURE_SHORT);
+    cluster_done(&cluster);
+}
+
 /* ---- disks ---- */
 
 enum { SEGMENT_SIZE = 16 * 1024 * 1024, SPARE_SIZE = 1024 * 1024 };
@@ -314,6 +340,7 @@ int main(void)
         cmocka_unit_test(a_script_that_has_used_all_free_memory_gets_evictions_if_they_can_help),
         cmocka_unit_test(a_script_gets_evictions_if_only_another_member_lacks_memory),
         cmocka_unit_test(a_compaction_stays_within_maxmemory),
+        cmocka_unit_test(memory_is_critical_sooner_while_writes_have_large_replies),
         cmocka_unit_test(a_slow_follower_leaves_disk_space_for_its_next_snapshot),
         cmocka_unit_test(a_cache_uses_disk_space_that_is_freed_during_a_snapshot),
     };

@@ -63,6 +63,16 @@ void memory_update_limit(struct kvapp_node *node)
 
 /* ---- readings ---- */
 
+/* Under pressure, large replies to writes only come more slowly. So there must be room for the
+ * temporary copies of the next one. */
+static uint64_t room_for_next_reply(const struct memory_account *memory)
+{
+    const bool is_likely =
+        memory_had_large_reply(memory) &&
+        io_now_us(memory->node->io) - memory->large_reply_us < MEMORY_INTERVAL_US;
+    return is_likely ? least(REPLY_COPIES * memory->large_reply_size, memory->kept / 2) : 0;
+}
+
 void memory_judge_pressure(struct memory_account *memory)
 {
     const uint64_t buffers = memory->clients.buffers;
@@ -78,10 +88,11 @@ void memory_judge_pressure(struct memory_account *memory)
     const int64_t spare = (int64_t)memory->free - (int64_t)(memory->kept + growing / 2);
     const int64_t guaranteed = CLIENT_MEMORY_MIN - (int64_t)buffers;
     memory->spare = spare > guaranteed ? spare : guaranteed;
+    const uint64_t next = room_for_next_reply(memory);
     if (memory->spare >= 0) {
         memory->pressure = PRESSURE_NONE;
-    } else if (memory->free < memory_critical_line(memory) ||
-               (uint64_t)-memory->spare > memory->kept) {
+    } else if (memory->free < memory_critical_line(memory) + next ||
+               (uint64_t)-memory->spare + next > memory->kept) {
         memory->pressure = PRESSURE_CRITICAL;
     } else {
         memory->pressure = PRESSURE_SHORT;

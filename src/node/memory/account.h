@@ -112,20 +112,21 @@ struct memory_account {
     uint64_t headroom;  /* what the system has beyond `max` */
 
     /* Reactions to pressure: */
-    uint64_t demand;         /* the free memory for which a request or a reply waits */
-    uint64_t demand_us;      /* when `demand` expires, unless that request asks again */
-    uint64_t promised;       /* what accepted large requests will still allocate */
-    uint64_t large_until_us; /* a second after the last large request or script */
-    uint64_t freed;          /* bytes that large requests have freed since the last trim */
-    uint64_t trimmed_us;     /* when the heap was last trimmed, */
-    uint64_t trim_took_us;   /* how long that took, */
-    uint64_t trimmed_state;  /* the size of the state at that time, */
-    uint64_t unused_min;     /* and the least unused memory since then */
-    uint64_t pinned_holes;   /* holes that the last compaction could not free */
-    bool needs_compaction;   /* Compaction is urgent: server/defragment.h. */
-    uint64_t wanted;         /* the bytes for which the running entry waits; see ceiling.h */
-    uint64_t large_reply_us; /* see memory_note_large_reply; 0: that was long ago */
-    uint64_t refused_us;     /* leader: when it last refused a write; 0: writes are accepted */
+    uint64_t demand;           /* the free memory for which a request or a reply waits */
+    uint64_t demand_us;        /* when `demand` expires, unless that request asks again */
+    uint64_t promised;         /* what accepted large requests will still allocate */
+    uint64_t large_until_us;   /* a second after the last large request or script */
+    uint64_t freed;            /* bytes that large requests have freed since the last trim */
+    uint64_t trimmed_us;       /* when the heap was last trimmed, */
+    uint64_t trim_took_us;     /* how long that took, */
+    uint64_t trimmed_state;    /* the size of the state at that time, */
+    uint64_t unused_min;       /* and the least unused memory since then */
+    uint64_t pinned_holes;     /* holes that the last compaction could not free */
+    bool needs_compaction;     /* Compaction is urgent: server/defragment.h. */
+    uint64_t wanted;           /* the bytes for which the running entry waits; see ceiling.h */
+    uint64_t large_reply_us;   /* see memory_note_large_reply; 0: that was long ago */
+    uint64_t large_reply_size; /* of that reply */
+    uint64_t refused_us;       /* leader: when it last refused a write; 0: writes are accepted */
 };
 
 /* ---- account.c: readings and pressure ---- */
@@ -328,7 +329,7 @@ bool memory_admits(struct memory_account *memory, size_t cost);
 
 /* The size of a write's reply is only known once the write is applied, when it is too late to delay
  * it. So under pressure, the next writes wait a moment after each reply above LARGE_REPLY_SIZE. */
-void memory_note_large_reply(struct memory_account *memory);
+void memory_note_large_reply(struct memory_account *memory, size_t size);
 bool memory_holds_writes(struct memory_account *memory);
 
 /* ---- figures of the last reading and report ---- */

@@ -42,8 +42,9 @@ void memory_release_reply(struct kvapp_node *node)
     release(&store->replies);
 }
 
-void memory_note_large_reply(struct memory_account *memory)
+void memory_note_large_reply(struct memory_account *memory, size_t size)
 {
+    memory->large_reply_size = size;
     memory->large_reply_us = io_now_us(memory->node->io);
 }
 

@@ -64,9 +64,9 @@ void request_finish(const struct request *request, const struct result *result)
         key_uses_note_missed(request->caller, request->is_read && result->reply.status == 0);
     }
     struct buf *prepared = request->prepared;
-    if (!request->is_read &&
-        (prepared != NULL ? prepared->size : result->reply.data.size) > LARGE_REPLY_SIZE) {
-        memory_note_large_reply(&request->caller->node->memory);
+    const size_t size = prepared != NULL ? prepared->size : result->reply.data.size;
+    if (!request->is_read && size > LARGE_REPLY_SIZE) {
+        memory_note_large_reply(&request->caller->node->memory, size);
     }
     if (prepared == NULL) {
         request->caller->on_done(request->caller, request, result);
