@@ -313,7 +313,7 @@ static void use_snapshot(struct kvapp_node *node)
         newest <= node->core.commit_index && newest <= raft_durable_index(node->core.raft)) {
         TRACE(&node->trace, TRACE_INFO, "quarantine: a snapshot replaces the held entry %" PRIu64,
               next_index(node));
-        step_compacted(node, newest);
+        compaction_force(node, newest);
     }
 }
 

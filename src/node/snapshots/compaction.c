@@ -151,6 +151,12 @@ void compaction_run(struct kvapp_node *node)
     step_compacted(node, index);
 }
 
+void compaction_force(struct kvapp_node *node, uint64_t index)
+{
+    node->compaction.given_up++;
+    step_compacted(node, index);
+}
+
 void compaction_bridge(struct kvapp_node *node, uint64_t index, const char *sentence)
 {
     struct compaction *compaction = &node->compaction;
