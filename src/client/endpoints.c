@@ -162,8 +162,8 @@ static bool is_any_connected(const struct kvapp_client *client)
 }
 
 /* Returns why the client has no connection to the leader that a server has named last, or NULL. If
- * that server has gone too, there may be no leader anymore. An attempt that has only just begun
- * says less than the failure before it. */
+ * no server is connected, the redirect may be outdated. A connection attempt that has only just
+ * begun says less than the failure before it. */
 static const char *why_leader_is_out_of_reach(const struct kvapp_client *client)
 {
     if (client->named_leader == NULL || client->named_leader->connection.state == CONNECTION_OPEN ||

@@ -168,7 +168,7 @@ def readiness_admits_service(timeline: Timeline) -> Iterator[Violation]:
     ready = series(timeline, "ready")
     for member, writes in series(timeline, "SET").items():
         for alarm in false_alarms(member, writes, ready[member]):
-            # Unlike health, the page does not name the problem, `memory_full`.
+            # /health/ready omits the name `memory_full`, by which false_alarms knows a full store.
             is_full = "of memory left" in alarm.what and any(
                 alarm.start <= one.time <= alarm.end
                 and not timeline.setup.has_room(one.used_memory) for one in timeline.readings)

@@ -117,7 +117,7 @@ static void find_state_max(struct kvapp_node *node, const struct storage_stats *
     }
     most = larger(most, STATE_MIN);
     if (most > disk->state_max + disk->state_max / RISE_PARTS) {
-        /* The first limit, or freed space. The next regular report may be a second away. */
+        /* Report a new or much higher limit now; the next regular report may be a second away. */
         memory_refresh(&node->memory);
     }
     disk->state_max = most;
@@ -148,8 +148,8 @@ static void read_space(struct kvapp_node *node, const struct storage_stats *stat
     }
 }
 
-/* A running snapshot has taken some space, and may have deleted the older one, so a reading must
- * not lower the limit. It can still show freed space, which ends evictions and the log's pause. */
+/* Reads the free space during a snapshot. The reading omits the unfinished file, so it counts only
+ * if it shows more space than before. Evictions and the log's pause can then end early. */
 static void look_for_freed_space(struct kvapp_node *node, const struct storage_stats *stats)
 {
     struct small_disk *disk = &node->small_disk;

@@ -185,8 +185,8 @@ static void give_up_read(struct state_machine *machine)
 }
 
 /* A wait at the ceiling becomes a shortage once no snapshot is left to release memory, and the
- * clients that hold some have had time to be closed. A shortage that began with a failed allocation
- * continues at once: the server has only noticed its new limit. */
+ * clients that hold some have had time to be closed. An entry that was already waiting after a
+ * failed allocation gets no such delay, because its shortage has never ended. */
 static void detect_shortage(struct state_machine *machine)
 {
     const struct kvapp_node *node = node_of(machine);

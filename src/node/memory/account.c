@@ -63,8 +63,8 @@ void memory_update_limit(struct kvapp_node *node)
 
 /* ---- readings ---- */
 
-/* Under pressure, large replies to writes only come more slowly. So there must be room for the
- * temporary copies of the next one. */
+/* Returns the memory to keep free for the temporary copies of the next large reply to a write.
+ * Pressure slows such replies down, but does not stop them. */
 static uint64_t room_for_next_reply(const struct memory_account *memory)
 {
     const bool is_likely =
