@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "front/front.h"
+#include "node/scripts/script_runner.h"
 
 #include <stdlib.h>
 
@@ -133,11 +134,14 @@ static uint64_t excess(const struct memory_account *memory, bool is_critical)
     return is_critical ? missing / 2 : missing;
 }
 
-/* While memory is critical, no client is read. That is enough if a snapshot or a compaction is
- * about to release what is missing, and an OOM kill is not imminent. */
+/* While memory is critical, no client is read. That is enough if an OOM kill is not imminent, and a
+ * snapshot or a compaction is about to release what is missing. Clients also wait for the end of a
+ * large script or transaction, which may take all memory down to the critical line. */
 static bool can_wait(const struct memory_account *memory)
 {
-    return memory->free >= memory->kept / 2 && memory_soon_free(memory) >= (uint64_t)-memory->spare;
+    return memory->free >= memory->kept / 2 &&
+           (memory_soon_free(memory) >= (uint64_t)-memory->spare ||
+            script_runner_holds_much_memory(memory->node));
 }
 
 static void reclaim(struct front *front, uint64_t now_us)

@@ -2,8 +2,10 @@
 #include "server_cluster.h"
 
 #include "front/front.h"
+#include "node/scripts/script_runner.h"
 #include "sim/memory/heap.h"
 #include "state/commands/large/uploads.h"
+#include "state/scripts/script_state.h"
 
 enum { KIB = 1024, MIB = 1024 * KIB, CHUNK_SIZE = 64 * KIB, LIMIT_SIZE = 160 * MIB };
 
@@ -253,6 +255,52 @@ static void clients_are_evicted_in_time_for_the_scratch_memory_of_a_write(void *
     assert_in_range(f->heap.peak, 0, f->heap.ceiling);
 }
 
+static bool is_in_long_loop(struct cluster *cluster)
+{
+    const struct script_state *script = script_runner_paused(cluster->chosen);
+    return script != NULL && script->time.paused_steps > 400 * 1000;
+}
+
+/* Returns whether a client with an open transaction is evicted if only `free` bytes are left while
+ * a long script runs. The script begins with `statement`. */
+static bool is_evicted_beside(struct fixture *f, const char *statement, uint64_t free)
+{
+    struct kvapp_node *leader = f->cluster.chosen;
+    leave_free(f, LIMIT_SIZE);
+    queue_transaction(f, 4 * MIB);
+    connect_client(f, &f->clients[1]);
+    buf_print(&f->client->out, "EVAL \"%s for i = 1, 3e6 do end\" 0\r\n", statement);
+    send_requests(f);
+    run_until(&f->cluster, is_in_long_loop);
+    leave_free(f, free);
+    assert_int_equal(leader->memory.pressure, PRESSURE_CRITICAL);
+    front_of(leader)->buffers.check_us = 0;
+    client_buffers_step(leader);
+    return front_of(leader)->buffers.evicted > 0;
+}
+
+static const char large_writes[] = "for i = 1, 8 do redis.call('SETRANGE', i, 1e6, 'x') end";
+
+static void clients_wait_for_the_memory_of_a_scripts_writes(void **state)
+{
+    assert_false(is_evicted_beside(*state, large_writes, 11 * MIB));
+}
+
+static void clients_wait_for_the_memory_of_a_scripts_variables(void **state)
+{
+    assert_false(is_evicted_beside(*state, "local text = ('x'):rep(4e6)", 11 * MIB));
+}
+
+static void clients_do_not_wait_for_a_script_if_an_oom_kill_is_imminent(void **state)
+{
+    assert_true(is_evicted_beside(*state, large_writes, 6 * MIB));
+}
+
+static void clients_do_not_wait_for_a_script_that_holds_little(void **state)
+{
+    assert_true(is_evicted_beside(*state, "", 11 * MIB));
+}
+
 /* ---- large writes ---- */
 
 static bool has_nearly_uploaded(struct cluster *cluster)
@@ -351,6 +399,10 @@ int main(void)
         TEST(an_evicted_client_releases_its_transaction_during_an_upload),
         TEST(a_closed_client_releases_its_transaction_during_an_upload),
         TEST(clients_are_evicted_in_time_for_the_scratch_memory_of_a_write),
+        TEST(clients_wait_for_the_memory_of_a_scripts_writes),
+        TEST(clients_wait_for_the_memory_of_a_scripts_variables),
+        TEST(clients_do_not_wait_for_a_script_if_an_oom_kill_is_imminent),
+        TEST(clients_do_not_wait_for_a_script_that_holds_little),
         TEST(a_cache_makes_room_for_the_values_of_a_large_mset),
         TEST(a_reply_cannot_use_the_memory_that_earlier_writes_have_taken),
         TEST(a_search_cannot_use_the_memory_that_indexing_has_taken),

@@ -29,7 +29,8 @@ struct fork_memory {
     uint64_t trees;      /* the size of all trees when the fork was made */
     uint64_t room;       /* memory_request_room at that time */
     uint64_t least_room; /* the smallest room of any member, which limits what the fork may write */
-    uint64_t missing;    /* the most that the running script's Lua was denied */
+    uint64_t lua;        /* the most that the running script's Lua was granted, */
+    uint64_t missing;    /* and the most that it was denied */
 };
 
 struct fork_memory memory_of_new_fork(struct memory_account *memory);

@@ -81,6 +81,7 @@ static void set_limits(struct script_runner *runner, const struct request *reque
 {
     struct kvapp_node *node = runner->node;
     runner->state.is_full = memory_is_full(&node->memory);
+    runner->memory.lua = 0;
     runner->memory.missing = 0;
     const size_t large_size =
         node->level.used >= LEVEL_WORK ? FORK_REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
@@ -92,6 +93,7 @@ static size_t limit_lua(void *context, size_t held, size_t wanted)
 {
     struct script_runner *runner = context;
     const size_t limit = memory_script_limit(&runner->node->memory, held, wanted);
+    runner->memory.lua = larger(runner->memory.lua, least(wanted, limit));
     runner->memory.missing = larger(runner->memory.missing, minus(wanted, limit));
     return limit;
 }
@@ -481,6 +483,13 @@ uint32_t script_runner_take_level(struct kvapp_node *node)
 bool script_runner_shares_state(const struct kvapp_node *node)
 {
     return node->scripts->task.is_running || node->scripts->results.queue.size > 0;
+}
+
+bool script_runner_holds_much_memory(const struct kvapp_node *node)
+{
+    const struct fork_memory *used = &node->scripts->memory;
+    return node->scripts->task.is_running &&
+           minus(node->memory.trees, used->trees) + used->lua > CLIENT_MEMORY_MIN;
 }
 
 bool script_runner_may_continue(const struct kvapp_node *node)
