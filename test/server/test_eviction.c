@@ -239,6 +239,7 @@ static void memory_is_critical_sooner_while_writes_have_large_replies(void **sta
     struct memory_account *memory = &start_cache(&cluster, 20)->memory;
     assert_int_equal(pressure_with(memory, 16), PRESSURE_SHORT);
     memory_note_large_reply(memory, 3 * MIB);
+    memory_note_large_reply(memory, 100 * 1000);
     assert_int_equal(pressure_with(memory, 16), PRESSURE_CRITICAL);
     assert_int_equal(pressure_with(memory, 22), PRESSURE_SHORT);
     assert_int_equal(pressure_with(memory, 28), PRESSURE_NONE);

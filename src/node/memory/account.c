@@ -70,7 +70,7 @@ static uint64_t room_for_next_reply(const struct memory_account *memory)
     const bool is_likely =
         memory_had_large_reply(memory) &&
         io_now_us(memory->node->io) - memory->large_reply_us < MEMORY_INTERVAL_US;
-    return is_likely ? least(REPLY_COPIES * memory->large_reply_size, memory->kept / 2) : 0;
+    return is_likely ? least(REPLY_COPIES * memory->largest_reply, memory->kept / 2) : 0;
 }
 
 void memory_judge_pressure(struct memory_account *memory)

@@ -125,7 +125,8 @@ struct memory_account {
     bool needs_compaction;     /* Compaction is urgent: server/defragment.h. */
     uint64_t wanted;           /* the bytes for which the running entry waits; see ceiling.h */
     uint64_t large_reply_us;   /* see memory_note_large_reply; 0: that was long ago */
-    uint64_t large_reply_size; /* of that reply */
+    uint64_t largest_reply;    /* the size of the largest recent one, */
+    uint64_t largest_reply_us; /* and its time */
     uint64_t refused_us;       /* leader: when it last refused a write; 0: writes are accepted */
 };
 

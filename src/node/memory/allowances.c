@@ -44,8 +44,12 @@ void memory_release_reply(struct kvapp_node *node)
 
 void memory_note_large_reply(struct memory_account *memory, size_t size)
 {
-    memory->large_reply_size = size;
-    memory->large_reply_us = io_now_us(memory->node->io);
+    const uint64_t now_us = io_now_us(memory->node->io);
+    if (size >= memory->largest_reply || now_us - memory->largest_reply_us >= MEMORY_INTERVAL_US) {
+        memory->largest_reply = size;
+        memory->largest_reply_us = now_us;
+    }
+    memory->large_reply_us = now_us;
 }
 
 bool memory_holds_writes(struct memory_account *memory)
