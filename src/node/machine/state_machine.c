@@ -191,12 +191,13 @@ static void detect_shortage(struct state_machine *machine)
 {
     const struct kvapp_node *node = node_of(machine);
     const uint64_t now_ms = shared_now_ms(machine->shared);
-    if (memory_wanted(&node->memory) == 0 || snapshot_holds_state(&node->snapshot)) {
+    const bool is_new = machine->missing_since_ms == 0;
+    if (memory_wanted(&node->memory) == 0 || (is_new && snapshot_holds_state(&node->snapshot))) {
         machine->reclaim_until_ms = 0;
         return;
     }
     if (machine->reclaim_until_ms == 0) {
-        machine->reclaim_until_ms = now_ms + (machine->missing_since_ms == 0 ? RECLAIM_MS : 0);
+        machine->reclaim_until_ms = now_ms + (is_new ? RECLAIM_MS : 0);
     }
     if (now_ms >= machine->reclaim_until_ms) {
         machine->missing = memory_wanted(&node->memory);
