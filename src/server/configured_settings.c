@@ -233,18 +233,21 @@ static bool awaits_own_shard(const struct kvapp_node *node)
     return node->options.join != NULL && shards->number != 0 && shards->directory == NULL;
 }
 
-static void warn_of_delay(struct kvapp_node *node, size_t id)
+static const char *cause_of_delay(struct kvapp_node *node, size_t id)
 {
     struct buf command = {0};
-    TRACE(&node->trace, TRACE_WARN, "the option %s does not apply to the cluster yet: %s",
-          name_of(id),
-          encode_setting(node, id, &command)
-              ? "the leader does not accept the write; see `kvapp client health`"
-          : level_awaited_founder(node) != NULL
-              ? "a new cluster needs every member to connect once; start all members"
-              : "its feature level is too low; start all members, and run `kvapp client upgrade "
-                "finish`");
+    const bool has_level = encode_setting(node, id, &command);
     buf_done(&command);
+    if (has_level) {
+        return "the leader does not accept the write; see `kvapp client health`";
+    }
+    if (level_awaited_founder(node) != NULL) {
+        return "a new cluster needs every member to connect once; start all members";
+    }
+    if (!node_is_caught_up(node)) {
+        return "this server has not caught up with the leader; see `kvapp client health`";
+    }
+    return "its feature level is too low; start all members, and run `kvapp client upgrade finish`";
 }
 
 /* Stops submitting the initial administrator when the cluster has users, and warns once if they
@@ -294,7 +297,8 @@ void configured_settings_step(struct kvapp_node *node)
         }
         buf_done(&command);
         if (setting->is_pending && warns && !awaits_own_shard(node)) {
-            warn_of_delay(node, id);
+            TRACE(&node->trace, TRACE_WARN, "the option %s does not apply to the cluster yet: %s",
+                  name_of(id), cause_of_delay(node, id));
         }
         is_pending |= setting->is_pending;
     }
