@@ -11,6 +11,7 @@ import shutil
 import socket
 import ssl
 import sys
+import threading
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -130,6 +131,20 @@ def a_leaked_server_file_is_revoked(env: Environment) -> None:
         site.wait_for_health()
         expect_locked_out(site, stolen)
         expect_served(site, innocent)
+
+
+@case(timeout=120)
+def a_revocation_waits_for_a_member_that_is_briefly_silent(env: Environment) -> None:
+    with site_of(env, PROTECTIONS) as site:
+        site.wait_for_voters([1, 2, 3])
+        site.paste("kvapp client leader transfer 1")
+        site.servers["db3"].pause()
+        wait_until(lambda: not site.members()[2]["connected"], WAIT_S, "db3 is silent")
+        resumption = threading.Timer(1, site.servers["db3"].resume)
+        resumption.start()
+        _, output = site.attempt("kvapp client revoke server 2")
+        resumption.join()
+        expect("Revoked 1 key" in output, "the revocation", output)
 
 
 @case(timeout=180)

@@ -2,6 +2,7 @@
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
+#include "program/clock.h"
 #include "tools/cert/pem_keys.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"
@@ -13,6 +14,8 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
+
+enum { POLL_NS = 100 * 1000000L, QUORUM_POLLS = 30 };
 
 struct revocation {
     struct cli *cli;
@@ -307,9 +310,8 @@ static enum exit_status renew_host(struct revocation *revocation, const struct k
     return exit_status;
 }
 
-/* Returns whether the voters on other hosts are a quorum. If so, makes one of them the leader. */
-static bool spare_host(struct kvapp_client *client, const struct kvapp_peers *peers,
-                       const char *address)
+/* Returns the voter that can lead without the host, or 0 if the other hosts have no quorum. */
+static uint64_t find_successor(const struct kvapp_peers *peers, const char *address)
 {
     size_t voter_count = 0;
     size_t other_count = 0;
@@ -323,12 +325,29 @@ static bool spare_host(struct kvapp_client *client, const struct kvapp_peers *pe
             successor = peer->id;
         }
     }
-    const bool has_quorum = 2 * other_count > voter_count && successor != 0;
+    return 2 * other_count > voter_count ? successor : 0;
+}
+
+/* Returns whether the voters on other hosts are a quorum. If so, makes one of them the leader. A
+ * new leader reports its followers as disconnected until they reply, so this waits a little. */
+static bool spare_host(struct cli *cli, struct kvapp_client *client, struct kvapp_peers peers,
+                       const char *address)
+{
+    if (peers.count == 1) {
+        return true;
+    }
+    uint64_t successor;
+    for (int polls = 0; (successor = find_successor(&peers, address)) == 0; polls++) {
+        if (polls == QUORUM_POLLS || !cli_wait_until(cli, clock_now_ns() + POLL_NS) ||
+            kvapp_members(client, &peers) != 0) {
+            return false;
+        }
+    }
     uint64_t leader;
-    if (has_quorum && successor != peers->leader) {
+    if (successor != peers.leader) {
         (void)kvapp_transfer(client, successor, &leader); /* An election would do it too. */
     }
-    return has_quorum || peers->count == 1;
+    return true;
 }
 
 /* The members of each shard. A cluster without shards counts as one. */
@@ -409,7 +428,7 @@ static enum exit_status revoke_host(struct revocation *revocation,
         revocation->directory.shard = i;
         exit_status = renew_host(revocation, &shards->peers[i], address, &is_affected);
         if (exit_status == EXIT_DONE && is_affected && has_quorums) {
-            has_quorums = spare_host(shards->clients[i], &shards->peers[i], address);
+            has_quorums = spare_host(cli, shards->clients[i], shards->peers[i], address);
         }
     }
     if (exit_status != EXIT_DONE || has_quorums) {
