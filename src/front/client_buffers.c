@@ -4,7 +4,6 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "front/front.h"
-#include "node/scripts/script_runner.h"
 
 #include <stdlib.h>
 
@@ -140,8 +139,7 @@ static uint64_t excess(const struct memory_account *memory, bool is_critical)
 static bool can_wait(const struct memory_account *memory)
 {
     return memory->free >= memory->kept / 2 &&
-           (memory_soon_free(memory) >= (uint64_t)-memory->spare ||
-            script_runner_holds_much_memory(memory->node));
+           (memory_soon_free(memory) >= (uint64_t)-memory->spare || memory->has_large_fork);
 }
 
 static void reclaim(struct front *front, uint64_t now_us)

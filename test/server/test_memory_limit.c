@@ -296,9 +296,12 @@ static void clients_do_not_wait_for_a_script_if_an_oom_kill_is_imminent(void **s
     assert_true(is_evicted_beside(*state, large_writes, 6 * MIB));
 }
 
-static void clients_do_not_wait_for_a_script_that_holds_little(void **state)
+static void clients_do_not_wait_for_a_small_script_after_a_large_one(void **state)
 {
-    assert_true(is_evicted_beside(*state, "", 11 * MIB));
+    struct fixture *f = *state;
+    put(f, "EVAL \"local text = ('x'):rep(4e6)\" 0");
+    execute(f);
+    assert_true(is_evicted_beside(f, "", 11 * MIB));
 }
 
 /* ---- large writes ---- */
@@ -402,7 +405,7 @@ int main(void)
         TEST(clients_wait_for_the_memory_of_a_scripts_writes),
         TEST(clients_wait_for_the_memory_of_a_scripts_variables),
         TEST(clients_do_not_wait_for_a_script_if_an_oom_kill_is_imminent),
-        TEST(clients_do_not_wait_for_a_script_that_holds_little),
+        TEST(clients_do_not_wait_for_a_small_script_after_a_large_one),
         TEST(a_cache_makes_room_for_the_values_of_a_large_mset),
         TEST(a_reply_cannot_use_the_memory_that_earlier_writes_have_taken),
         TEST(a_search_cannot_use_the_memory_that_indexing_has_taken),

@@ -123,6 +123,7 @@ struct memory_account {
     uint64_t unused_min;       /* and the least unused memory since then */
     uint64_t pinned_holes;     /* holes that the last compaction could not free */
     bool needs_compaction;     /* Compaction is urgent: server/defragment.h. */
+    bool has_large_fork;       /* The running scripts hold much memory until they end. */
     uint64_t wanted;           /* the bytes for which the running entry waits; see ceiling.h */
     uint64_t large_reply_us;   /* see memory_note_large_reply; 0: that was long ago */
     uint64_t largest_reply;    /* the size of the largest recent one, */

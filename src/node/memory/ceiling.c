@@ -44,10 +44,25 @@ struct fork_memory memory_of_new_fork(struct memory_account *memory)
                                 .least_room = least(room, memory_system_room(memory))};
 }
 
+void memory_end_fork(struct memory_account *memory)
+{
+    memory->has_large_fork = false;
+}
+
+size_t memory_limit_lua(struct memory_account *memory, struct fork_memory *used, size_t held,
+                        size_t wanted)
+{
+    const size_t limit = memory_script_limit(memory, held, wanted);
+    used->missing = larger(used->missing, minus(wanted, limit));
+    memory->has_large_fork |= least(wanted, limit) > CLIENT_MEMORY_MIN;
+    return limit;
+}
+
 void memory_check_fork(struct memory_account *memory, const struct fork_memory *used,
                        struct kv *fork, size_t size)
 {
     const uint64_t taken = minus(memory->trees, used->trees) + size;
+    memory->has_large_fork |= taken > CLIENT_MEMORY_MIN;
     if (taken > CLIENT_MEMORY_MIN && !stays_above(memory, memory_critical_line(memory), size)) {
         kv_fork_refuse_memory(fork, taken);
     }

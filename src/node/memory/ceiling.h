@@ -29,11 +29,15 @@ struct fork_memory {
     uint64_t trees;      /* the size of all trees when the fork was made */
     uint64_t room;       /* memory_request_room at that time */
     uint64_t least_room; /* the smallest room of any member, which limits what the fork may write */
-    uint64_t lua;        /* the most that the running script's Lua was granted, */
-    uint64_t missing;    /* and the most that it was denied */
+    uint64_t missing;    /* the most that the running script's Lua was denied */
 };
 
 struct fork_memory memory_of_new_fork(struct memory_account *memory);
+void memory_end_fork(struct memory_account *memory);
+
+/* As memory_script_limit, for the Lua of the fork's running script. */
+size_t memory_limit_lua(struct memory_account *memory, struct fork_memory *used, size_t held,
+                        size_t wanted);
 
 /* Gives the fork a refusal if its commands must not allocate `size` more bytes. */
 void memory_check_fork(struct memory_account *memory, const struct fork_memory *used,

@@ -81,7 +81,6 @@ static void set_limits(struct script_runner *runner, const struct request *reque
 {
     struct kvapp_node *node = runner->node;
     runner->state.is_full = memory_is_full(&node->memory);
-    runner->memory.lua = 0;
     runner->memory.missing = 0;
     const size_t large_size =
         node->level.used >= LEVEL_WORK ? FORK_REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
@@ -92,10 +91,7 @@ static void set_limits(struct script_runner *runner, const struct request *reque
 static size_t limit_lua(void *context, size_t held, size_t wanted)
 {
     struct script_runner *runner = context;
-    const size_t limit = memory_script_limit(&runner->node->memory, held, wanted);
-    runner->memory.lua = larger(runner->memory.lua, least(wanted, limit));
-    runner->memory.missing = larger(runner->memory.missing, minus(wanted, limit));
-    return limit;
+    return memory_limit_lua(&runner->node->memory, &runner->memory, held, wanted);
 }
 
 /* Ends the fork's entry after it was staged. Returns false if the fork cannot take another one. */
@@ -264,6 +260,7 @@ static void run_all(struct task *task)
         keep_result(runner);
     }
     script_state_done(&runner->state);
+    memory_end_fork(&runner->node->memory);
     loans_end_from(&runner->loans, 0); /* of a script that was not logged */
     buf_clear(&runner->copy);
     buf_clear(&runner->entries);
@@ -483,13 +480,6 @@ uint32_t script_runner_take_level(struct kvapp_node *node)
 bool script_runner_shares_state(const struct kvapp_node *node)
 {
     return node->scripts->task.is_running || node->scripts->results.queue.size > 0;
-}
-
-bool script_runner_holds_much_memory(const struct kvapp_node *node)
-{
-    const struct fork_memory *used = &node->scripts->memory;
-    return node->scripts->task.is_running &&
-           minus(node->memory.trees, used->trees) + used->lua > CLIENT_MEMORY_MIN;
 }
 
 bool script_runner_may_continue(const struct kvapp_node *node)

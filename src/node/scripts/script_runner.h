@@ -22,9 +22,6 @@ struct script_state *script_runner_paused(const struct kvapp_node *node);
 /* Whether a fork, or a result that waits for its entries, shares the nodes of the state. */
 bool script_runner_shares_state(const struct kvapp_node *node);
 
-/* Whether the running scripts have taken much memory, which they release when they end. */
-bool script_runner_holds_much_memory(const struct kvapp_node *node);
-
 /* Returns the feature level that the first script's writes need, once, or 0. The script runs again
  * when the cluster has that level. */
 uint32_t script_runner_take_level(struct kvapp_node *node);
