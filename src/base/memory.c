@@ -92,6 +92,9 @@ static void *counted(void *memory, size_t size)
 
 void memory_find(size_t size)
 {
+    if (counter_in_use != NULL) {
+        *counter_in_use = UINT64_MAX / 16;
+    }
     if (pausing.pauser != NULL && pausing.pauser->wait_for_memory != NULL) {
         pausing.pauser->wait_for_memory(pausing.pauser, size);
     } else if (reserve_in_use != NULL && reserve_in_use->bytes != NULL) {

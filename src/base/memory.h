@@ -79,7 +79,8 @@ void memory_reserve_done(struct memory_reserve *reserve);
 void memory_reserve_use(struct memory_reserve *reserve);
 
 /* From now on, adds the size of each allocation of this thread to `counter`. Nothing is subtracted
- * when memory is freed. NULL: allocations are not counted. */
+ * when memory is freed. A failed allocation makes the counter huge, so that its owner measures the
+ * free memory again. NULL: allocations are not counted. */
 void memory_count(uint64_t *counter);
 
 /* Adds to the counter of memory_count, for libraries that call malloc directly. */

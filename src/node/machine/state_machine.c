@@ -65,9 +65,12 @@ static bool use_reserve(struct state_machine *machine, size_t size)
         return false;
     }
     memory_reserve_done(&machine->reserve);
-    kv_limit_reply(machine->kv, READ_REPLY_MAX);
-    machine->reply_size_max = least(machine->reply_size_max, READ_REPLY_MAX);
     pausing.allocations = INT64_MAX;
+    /* If `ulimit` was lowered below the present use, only a part of the reserve is free now. */
+    const size_t room = memory_reply_room(&node_of(machine)->memory);
+    const size_t growth = least(larger(room, REPLY_ROOM_MIN), READ_REPLY_MAX);
+    kv_limit_reply(machine->kv, growth);
+    machine->reply_size_max = least(machine->reply_size_max, growth);
     return true;
 }
 
