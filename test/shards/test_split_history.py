@@ -110,7 +110,7 @@ def the_moments_of_the_handover_are_rewound(env: Environment) -> None:
         written = fill(shards, "old", 20)
         shards.split(1)
         await_archived(shards, place)
-    search = tool(env, "inspect", place / "shard-2", "--command", "kv.shard")
+    search = tool(env, "inspect", shards.servers[2].data, "--command", "kv.shard")
     expect("(slots of each shard: 8192, 4096, 4096)" in search, "a binary directory", search)
     expect("sweep" not in tool(env, "inspect", place, "--since", "1h ago"), "sweeps are writes")
     for number, step in ((1, "freeze"), (1, "release"), (2, "own")):
