@@ -188,7 +188,7 @@ def nor_does_it_in_a_container(env: Environment) -> None:
 
 
 @case(timeout=90)
-def the_largest_request_evicts_less_than_a_third_of_the_cache(env: Environment) -> None:
+def the_largest_request_evicts_only_its_own_size(env: Environment) -> None:
     cluster = env.cluster(size=1, binary=release_of(env), arguments=LRU_CACHE)
     with connect(cluster.wait_settled()) as redis:
         fill(redis)
@@ -196,8 +196,9 @@ def the_largest_request_evicts_less_than_a_third_of_the_cache(env: Environment) 
         size = request_limit(redis) * 9 // 10
         expect_equal(redis.ask("EVAL", "return #ARGV[1]", 0, b"v" * size), size, "the reply")
         expect_equal(redis.ask("SET", "next", PAGE), b"OK", "the next write")
-        after = redis.ask("DBSIZE")
-        expect(after > before * 2 // 3, "the keys before and after", before, after)
+        evicted = (before + 1 - redis.ask("DBSIZE")) * len(PAGE * 5)
+        expect(evicted <= size + MIB, "the evicted bytes", evicted, size)
+        expect(size <= 80 * MIB // 4, "the request leaves most of the cache", size)
 
 
 @case(timeout=90)
