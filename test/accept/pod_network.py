@@ -1,5 +1,6 @@
 """Runs the chart's containers as processes in private network namespaces, with a name server."""
 
+import contextlib
 import json
 import os
 import pathlib
@@ -19,7 +20,7 @@ import urllib.request
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 from cluster import die_with_parent, environment_of
-from tap import expect_equal, wait_until
+from tap import Skip, expect_equal, wait_until
 
 import yaml
 
@@ -96,6 +97,8 @@ class NameServer(threading.Thread):
 
 
 def start_network() -> None:
+    with contextlib.suppress(Skip):
+        chart.find_helm()  # A download needs the real network.
     enter_namespaces()
     make_network()
     NameServer.the_one = NameServer()

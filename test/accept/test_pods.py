@@ -7,7 +7,6 @@ Everything happens in network namespaces that the test makes for itself.
 """
 # packages: iproute2 openssl util-linux python3-yaml
 
-import contextlib
 import os
 import pathlib
 import re
@@ -24,7 +23,7 @@ from certificates import Authority
 from cluster import Environment, die_with_parent, environment_of
 from manual import commands_of, examples_of
 from migrating import Process
-from tap import Skip, case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, run, wait_until
 
 import chart
 from pod_network import Pod, Pods, Writer, container_of, start_network, write_secret
@@ -281,7 +280,5 @@ def the_other_commands_of_the_manual_work_in_their_pods(env: Environment) -> Non
 
 
 if __name__ == "__main__":
-    with contextlib.suppress(Skip):
-        chart.find_helm()  # A download needs the real network.
     start_network()
     run()

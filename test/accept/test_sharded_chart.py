@@ -486,7 +486,6 @@ def await_split_is_refused_without_the_options_that_it_needs(env: Environment) -
 
 if __name__ == "__main__":
     with contextlib.suppress(Skip):
-        chart.find_helm()  # A download needs the real network.
-        find_programs()
+        find_programs()  # A download needs the real network.
     start_network()
     run()
