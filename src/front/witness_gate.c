@@ -8,7 +8,7 @@
 static const char *find_data_member(const struct front *front)
 {
     const struct members members = view_members(front->node);
-    const char *address = view_of_member(front->node, view_leader(front->node)).address;
+    const char *address = view_leader_address(front->node);
     for (size_t i = 0; i < members.count && address == NULL; i++) {
         if (!members.at[i].is_witness && members.at[i].takes_part) {
             address = members.at[i].address;

@@ -11,10 +11,12 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-from cluster import fill  # pylint: disable=wrong-import-position
-from tap import case, expect, expect_equal, run, wait_until  # pylint: disable=wrong-import-position
+import resp
+from cluster import Environment, Server, fill
+from tap import case, expect, expect_equal, run, wait_until
 
 OPTIONS = ["--verbose", "--snapshot-entries", "100", "--snapshot-rate", "256K"]
+SLOW_TRANSFERS = ["--snapshot-entries", "100", "--snapshot-rate", "64K"]
 
 
 def sent_to(cluster, follower):
@@ -68,6 +70,49 @@ def a_transfer_that_breaks_goes_on_with_the_same_snapshot(env):
     expect(len(set(sent)) == 1, "always the same one", sent)
     expect(any("already has the first" in server.log() for server in cluster.servers),
            "what had arrived was not sent again", sent)
+
+
+def expect_redirects(env: Environment, server: Server, leader: Server) -> None:
+    """Clients that know only this server find the leader before its snapshot has arrived."""
+    wait_until(lambda: "is sending a snapshot" in server.log(), 10, "the snapshot is on its way")
+    last_index = server.status().last_index
+    done = env.run("client", "--cluster", server.address, "--timeout", "5000", "put", "a", "1")
+    expect_equal(done.returncode, 0, done)
+    role = resp.ask(server.client_address, "ROLE")
+    expect_equal(f"{role[1].decode()}:{role[2]}", leader.client_address, "the master")
+    expect_equal(server.status().last_index, last_index, "the last index")
+
+
+@case(timeout=40)
+def a_new_server_names_the_leader_before_it_has_a_membership(env: Environment) -> None:
+    cluster = env.cluster(size=1, arguments=SLOW_TRANSFERS)
+    fill(cluster, 200, 10000)
+    fill(cluster, 1, 10, rounds=300)
+    joiner = env.joiner(cluster, 2)
+    joiner.start()
+    env.client(cluster, "member", "add", "--learner", "2=" + joiner.address)
+    expect_redirects(env, joiner, cluster.server(1))
+
+
+@case(timeout=40)
+def a_server_that_was_away_names_the_new_address_of_the_leader(env: Environment) -> None:
+    cluster = env.cluster(size=1, arguments=SLOW_TRANSFERS)
+    learner = env.joiner(cluster, 2)
+    learner.start()
+    env.client(cluster, "member", "add", "--learner", "2=" + learner.address)
+    cluster.servers.append(learner)
+    cluster.wait_settled()
+    cluster.wait_equal()
+    cluster.stop()
+    moved = env.cluster(size=1, arguments=SLOW_TRANSFERS, start=False)
+    leader = moved.server(1)
+    os.rename(cluster.server(1).data, leader.data)
+    moved.start()
+    env.client(moved, "member", "move", "1", leader.address)
+    fill(moved, 200, 10000)
+    fill(moved, 1, 10, rounds=300)
+    learner.start()
+    expect_redirects(env, learner, leader)
 
 
 run()

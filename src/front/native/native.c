@@ -41,20 +41,21 @@ struct native_connection {
 
 static void put_redirect(const struct front *front, uint64_t request_id, struct buf *out)
 {
-    const struct member_view leader = view_of_member(front->node, view_leader(front->node));
+    const uint64_t leader = view_leader(front->node);
+    const char *peer_address = view_leader_address(front->node);
     struct leader_redirect redirect = {.request_id = request_id};
     char address[ADDRESS_SIZE_MAX];
     char text[ADDRESS_SIZE_MAX + 128];
     /* A new server follows the parent's leader, which its own clients must not use. */
-    if (leader.address != NULL && leader.id != front->config->id &&
-        !peers_is_of_other_shard(front->peers, leader.id) &&
-        address_add_port(leader.address, front->config->client_port_offset, address) == 0) {
+    if (peer_address != NULL && leader != front->config->id &&
+        !peers_is_of_other_shard(front->peers, leader) &&
+        address_add_port(peer_address, front->config->client_port_offset, address) == 0) {
         redirect.has_leader = true;
-        redirect.leader_id = leader.id;
+        redirect.leader_id = leader;
         redirect.address = slice_of_string(address);
         (void)snprintf(text, sizeof text,
                        "this server is not the leader; the leader is node %llu at %s",
-                       (unsigned long long)leader.id, address);
+                       (unsigned long long)leader, address);
     } else {
         (void)snprintf(text, sizeof text, "no leader is known; an election may be in progress");
     }

@@ -30,9 +30,9 @@ bool members_split_address(const char *peer_address, uint32_t port_offset,
     return true;
 }
 
-bool members_find(const struct front *front, uint64_t id, struct member_address *ret_member)
+static bool describe(const struct front *front, uint64_t id, const char *address,
+                     struct member_address *ret_member)
 {
-    const char *address = view_of_member(front->node, id).address;
     if (address == NULL ||
         !members_split_address(address, front->config->client_port_offset, ret_member)) {
         return false;
@@ -41,14 +41,19 @@ bool members_find(const struct front *front, uint64_t id, struct member_address 
     return true;
 }
 
+bool members_find(const struct front *front, uint64_t id, struct member_address *ret_member)
+{
+    return describe(front, id, view_of_member(front->node, id).address, ret_member);
+}
+
 bool members_find_leader(const struct front *front, struct member_address *ret_leader)
 {
-    return members_find(front, view_leader(front->node), ret_leader);
+    return describe(front, view_leader(front->node), view_leader_address(front->node), ret_leader);
 }
 
 bool members_leader_address(const struct front *front, char ret_address[ADDRESS_SIZE_MAX])
 {
-    const char *leader = view_of_member(front->node, view_leader(front->node)).address;
+    const char *leader = view_leader_address(front->node);
     return leader != NULL &&
            address_add_port(leader, front->config->client_port_offset, ret_address) == 0;
 }

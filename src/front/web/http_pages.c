@@ -56,7 +56,7 @@ static void write_leader(struct front *front, struct http_page *page)
     struct health health;
     view_health(front->node, HEALTH_PUBLIC, &health);
     const uint64_t leader = view_leader(front->node);
-    const char *address = view_of_member(front->node, leader).address;
+    const char *address = view_leader_address(front->node);
     if (view_is_leader(front->node) && passes(&health, page)) {
         buf_print(&page->body, "ok\n");
     } else if (address != NULL && leader != front->config->id) {

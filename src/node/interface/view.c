@@ -184,6 +184,14 @@ struct member_view view_of_member(const struct kvapp_node *node, uint64_t id)
     return view;
 }
 
+const char *view_leader_address(const struct kvapp_node *node)
+{
+    const struct member_view leader = view_of_member(node, node->core.leader);
+    const bool is_far_behind = leader.address == NULL || catch_up_awaits_snapshot(node) ||
+                               node->shared.callbacks->is_receiving_snapshot(node);
+    return is_far_behind && leader.peer.is_reached ? leader.peer.address : leader.address;
+}
+
 struct members view_new_servers(const struct kvapp_node *node)
 {
     struct members servers = {0};

@@ -179,6 +179,10 @@ struct member_view {
 /* Describes any server, including this one. */
 struct member_view view_of_member(const struct kvapp_node *node, uint64_t id);
 
+/* Returns the leader's peer address, borrowed, or NULL. A server that waits for a snapshot has an
+ * old membership or none, so it uses the address of its connection to the leader. */
+const char *view_leader_address(const struct kvapp_node *node);
+
 /* The newest membership in the log. It is empty before recovery. */
 struct members {
     size_t count;
