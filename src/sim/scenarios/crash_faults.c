@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "io/task.h"
 #include "node/quarantine/voiding.h"
+#include "node/scripts/script_results.h"
 #include "sim/checks/liveness.h"
 #include "sim/checks/reference_log.h"
 #include "sim/cluster.h"
@@ -88,9 +89,22 @@ static bool may_plant(const struct crash_faults *faults, const struct server *se
            server->node->level.used >= LEVEL_QUARANTINE;
 }
 
+/* A server that has kept a script's result applies it without executing the entry. */
+static bool another_keeps_results(const struct server *server)
+{
+    for (size_t i = 0; i < server->cluster->count; i++) {
+        struct kvapp_node *node = server->cluster->servers[i].node;
+        if (i != server->number && node != NULL && script_runner_results(node)->queue.size > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void plant(struct crash_faults *faults, const struct server *server)
 {
-    const bool is_everywhere = prng_chance(&faults->chance, EVERYWHERE_PERCENT, 100);
+    const bool is_everywhere =
+        prng_chance(&faults->chance, EVERYWHERE_PERCENT, 100) && !another_keeps_results(server);
     faults->index = server->node->machine.index;
     faults->victims =
         is_everywhere ? ALL_SERVERS : (uint32_t)prng_between(&faults->chance, 1, ALL_SERVERS - 1);
