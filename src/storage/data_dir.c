@@ -115,8 +115,11 @@ bool data_file_belongs_to_log(const char *name)
     case DATA_FILE_SNAPSHOT:
     case DATA_FILE_PARTIAL_SNAPSHOT:
     case DATA_FILE_DAMAGED_SNAPSHOT:
-    case DATA_FILE_UNFINISHED:
         return true;
+    case DATA_FILE_UNFINISHED:
+        /* A running server may rename these while its log is being moved. */
+        return strcmp(name, FACTS_WRITE_NAME) != 0 && strcmp(name, GRAPH_WRITE_NAME) != 0 &&
+               strcmp(name, INDEX_WRITE_NAME) != 0;
     default:
         return false;
     }

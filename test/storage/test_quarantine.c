@@ -83,6 +83,23 @@ static void a_directory_of_the_operator_does_not_affect_the_numbering(void **sta
     check_moved(bench);
 }
 
+static void files_that_the_server_is_writing_stay_in_place(void **state)
+{
+    static const char *const paths[] = {"data/FACTS.tmp", "data/graph.tmp", "data/index.tmp"};
+    const size_t count = sizeof paths / sizeof paths[0];
+    struct bench *bench = begin(state);
+    open_lost(bench);
+    for (size_t i = 0; i < count; i++) {
+        disk_create(bench->disk, paths[i]);
+    }
+    storage_quarantine(bench->scene.storage);
+    run_some(bench);
+    check_moved(bench);
+    for (size_t i = 0; i < count; i++) {
+        assert_non_null(disk_bytes(bench->disk, paths[i]));
+    }
+}
+
 static void the_next_start_completes_a_quarantine_that_was_stopped(void **state)
 {
     struct bench *bench = begin(state);
@@ -135,6 +152,7 @@ int main(void)
         CASE(a_damaged_log_is_not_reported_as_unreadable),
         CASE(each_message_of_the_leader_may_request_the_quarantine_again),
         CASE(a_directory_of_the_operator_does_not_affect_the_numbering),
+        CASE(files_that_the_server_is_writing_stay_in_place),
         CASE(the_next_start_completes_a_quarantine_that_was_stopped),
         CASE(a_failed_quarantine_stops_the_storage_and_the_next_start_completes_it),
     };
