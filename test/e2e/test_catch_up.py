@@ -12,7 +12,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import resp
-from cluster import Environment, Server, fill
+from cluster import Cluster, Environment, Server, fill
 from tap import case, expect, expect_equal, run, wait_until
 
 OPTIONS = ["--verbose", "--snapshot-entries", "100", "--snapshot-rate", "256K"]
@@ -72,26 +72,42 @@ def a_transfer_that_breaks_goes_on_with_the_same_snapshot(env):
            "what had arrived was not sent again", sent)
 
 
-def expect_redirects(env: Environment, server: Server, leader: Server) -> None:
+def expect_redirect(env: Environment, server: Server) -> None:
     """Clients that know only this server find the leader before its snapshot has arrived."""
     wait_until(lambda: "is sending a snapshot" in server.log(), 10, "the snapshot is on its way")
     last_index = server.status().last_index
     done = env.run("client", "--cluster", server.address, "--timeout", "5000", "put", "a", "1")
     expect_equal(done.returncode, 0, done)
+    expect_equal(server.status().last_index, last_index, "the last index")
+
+
+def expect_master(server: Server, leader: Server) -> None:
     role = resp.ask(server.client_address, "ROLE")
     expect_equal(f"{role[1].decode()}:{role[2]}", leader.client_address, "the master")
-    expect_equal(server.status().last_index, last_index, "the last index")
+
+
+def join_slowly(env: Environment, cluster: Cluster) -> Server:
+    fill(cluster, 200, 10000)
+    fill(cluster, 1, 10, rounds=300)
+    joiner: Server = env.joiner(cluster, 2)
+    joiner.start()
+    env.client(cluster, "member", "add", "--learner", "2=" + joiner.address)
+    return joiner
 
 
 @case(timeout=40)
 def a_new_server_names_the_leader_before_it_has_a_membership(env: Environment) -> None:
     cluster = env.cluster(size=1, arguments=SLOW_TRANSFERS)
-    fill(cluster, 200, 10000)
-    fill(cluster, 1, 10, rounds=300)
-    joiner = env.joiner(cluster, 2)
-    joiner.start()
-    env.client(cluster, "member", "add", "--learner", "2=" + joiner.address)
-    expect_redirects(env, joiner, cluster.server(1))
+    joiner = join_slowly(env, cluster)
+    expect_redirect(env, joiner)
+    expect_master(joiner, cluster.server(1))
+
+
+@case(timeout=40)
+def a_new_server_names_the_leader_before_it_knows_the_users(env: Environment) -> None:
+    cluster = env.cluster(size=1, arguments=SLOW_TRANSFERS)
+    resp.ask(cluster.server(1).client_address, "ACL", "SETUSER", "reader", "on", "nopass", "+get")
+    expect_redirect(env, join_slowly(env, cluster))
 
 
 @case(timeout=40)
@@ -112,7 +128,8 @@ def a_server_that_was_away_names_the_new_address_of_the_leader(env: Environment)
     fill(moved, 200, 10000)
     fill(moved, 1, 10, rounds=300)
     learner.start()
-    expect_redirects(env, learner, leader)
+    expect_redirect(env, learner)
+    expect_master(learner, leader)
 
 
 run()

@@ -277,6 +277,13 @@ static bool needs_newer_users(const struct client_connection *connection, const 
            !is_harmless(front, frame);
 }
 
+/* The leader checks the permissions itself, and the client may know no other server. */
+static bool may_redirect(const struct front *front, const struct frame *frame)
+{
+    return frame->type == FRAME_CLIENT_REQUEST && view_leader(front->node) != front->config->id &&
+           view_leader_address(front->node) != NULL;
+}
+
 static void retry_soon(struct client_connection *connection)
 {
     connection->login_due_ms = front_now_ms(connection->front) + 1;
@@ -302,7 +309,9 @@ int login_check_frame(struct client_connection *connection, const struct frame *
         retry_soon(connection);
         return FRAME_READER_RETRY;
     }
-    if (is_uncertain) {
+    if (is_uncertain && may_redirect(front, frame)) {
+        ret_refusal->status = KV_ERR_NOT_LEADER;
+    } else if (is_uncertain) {
         ret_refusal->status = KV_ERR_NO_LEADER; /* The client asks another server. */
         (void)snprintf(ret_refusal->sentence, sizeof ret_refusal->sentence, "%s",
                        login_why_not_ready(front));
