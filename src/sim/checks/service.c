@@ -27,6 +27,7 @@ struct false_readiness {
     const char *obstacle; /* why no write can be committed; NULL: there is none */
     uint64_t since_us;    /* on the server's clock, which may stand still */
     uint64_t starts;
+    uint64_t term; /* A server is not ready during an election, which a probe may miss. */
 };
 
 struct service {
@@ -156,9 +157,10 @@ static void check_readiness(struct service *service, const struct server *server
                             const char *obstacle)
 {
     struct false_readiness *seen = &service->false_readiness[server->number];
-    const uint64_t own_us = obstacle == NULL ? 0 : io_now_us(server->io);
-    if (obstacle != seen->obstacle || server->starts != seen->starts) {
-        *seen = (struct false_readiness){obstacle, own_us, server->starts};
+    const uint64_t own_us = obstacle == NULL ? 0 : io_clock_us(server->io);
+    if (obstacle != seen->obstacle || server->starts != seen->starts ||
+        server->view.term != seen->term) {
+        *seen = (struct false_readiness){obstacle, own_us, server->starts, server->view.term};
     }
     if (obstacle != NULL && own_us - seen->since_us > FALSE_READINESS_US_MAX) {
         simulation_fail(service->simulation, "health",
