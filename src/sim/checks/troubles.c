@@ -103,6 +103,17 @@ static bool script_awaits_troubled_server(const struct troubles *troubles, uint6
     return script != NULL && troubles->server_us[script->context - 1] + RECOVERY_US >= now_us;
 }
 
+/* Once a change has committed, the new members may have the quorum that the old ones lacked. */
+static bool lacks_quorum(const struct troubles *troubles, const struct simulation *simulation,
+                         uint64_t now_us)
+{
+    uint32_t servers = 0;
+    for (size_t i = 0; i < simulation->cluster->count; i++) {
+        servers |= (uint32_t)(troubles->server_us[i] < now_us) << i;
+    }
+    return !quorums_has_majority(simulation->reference_log->membership->membership, servers);
+}
+
 void troubles_update(struct troubles *troubles, struct simulation *simulation)
 {
     const uint64_t now_us = sim_world_now(simulation->world);
@@ -122,6 +133,7 @@ void troubles_update(struct troubles *troubles, struct simulation *simulation)
         is_troubled_now(troubles, leader, now_us) || !operator_is_idle(simulation->operators) ||
         transfers_on_request(leader) || crash_faults_have_bug(simulation->crashes) ||
         memory_faults_have_victim(simulation->memory) ||
+        lacks_quorum(troubles, simulation, now_us) ||
         script_awaits_troubled_server(troubles, now_us) ||
         (leader != NULL && leader->node->eviction.waits_since_ms != 0)) {
         troubles->all_us = now_us;

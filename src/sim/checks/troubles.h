@@ -2,9 +2,9 @@
  * Tracks which servers the faults affect, so that service.h knows when clients may expect service.
  *
  * A server is *troubled* while it is down, paused or behind, or has a faulty disk or a faulty link
- * to the leader or to a Redis client. Some events excuse all servers: a troubled leader, an
- * operator's command, a planted bug, a lack of memory, a script's large reply to a troubled server,
- * and the faults that leave no lasting trace.
+ * to the leader or to a Redis client. Some events excuse all servers: a troubled leader or
+ * majority, an operator's command, a planted bug, a lack of memory, a script's large reply to a
+ * troubled server, and the faults that leave no lasting trace.
  *
  * A server is *calm* once it and a quorum have been untroubled for long enough to recover.
  */
