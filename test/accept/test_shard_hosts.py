@@ -78,7 +78,7 @@ class Hosts(Machines):
             self.groups.append(self.env.after_servers.enter_context(container(machine, HOST_MIB)))
             machine.start(environment=self.variables)
         self.run("client", "shard", "assemble", KVAPP_TIMEOUT=f"{PATIENCE_S}s")
-        wait_until(lambda: sorted(self.members(i)["leader"] for i in range(SHARDS)) == numbers,
+        wait_until(lambda: {self.members(i)["leader"] for i in range(SHARDS)} == set(numbers),
                    PATIENCE_S, "each host leads one shard")
 
     def connect(self, number: int, shard: int, timeout: float) -> resp.Connection:
@@ -93,7 +93,8 @@ class Hosts(Machines):
         return connection
 
     def leader_of(self, shard: int) -> resp.Connection:
-        return self.connect(self.members(shard)["leader"], shard, PATIENCE_S)
+        leader = wait_until(lambda: self.members(shard)["leader"], PATIENCE_S, "a leader")
+        return self.connect(leader, shard, PATIENCE_S)
 
     def store(self, keys: list[str], shard: int) -> None:
         with self.leader_of(shard) as connection:

@@ -92,7 +92,7 @@ def impossible_requests_are_refused_with_the_reason(env: Environment) -> None:
 @case(timeout=300)
 def each_machine_leads_a_shard_and_a_lost_one_is_replaced(env: Environment) -> None:
     machines = with_witnesses(env, 3)
-    wait_until(lambda: sorted(machines.members(i)["leader"] for i in range(3)) == [1, 2, 3],
+    wait_until(lambda: {machines.members(i)["leader"] for i in range(3)} == {1, 2, 3},
                WAIT_S, "each machine leads one shard")
     roles = sections_of(machines.text("server-2.conf"))
     machines.servers[2].kill()
