@@ -59,7 +59,9 @@ def manifest_objects() -> list[dict]:
     return [found for found in yaml.safe_load_all(MANIFEST.read_text("utf-8")) if found]
 
 
-@case()
+# This makes the whole step of the rotation run alone. The build fails if the checkout changes, as
+# it does when another step records its result.
+@case(alone=True)
 def the_files_have_predictable_names(_env: Environment) -> None:
     packages = ["kvapp", "kvapp-dbgsym", f"libkvapp{VERSION}", f"libkvapp{VERSION}-dbgsym",
                 "libkvapp-dev"]
