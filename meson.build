@@ -1,7 +1,7 @@
 project(
     'kvapp',
     'c',
-    version: '0.8.0',
+    version: '0.9.0',
     license: 'Apache-2.0',
     meson_version: '>=1.0.0',
     default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=release', 'b_lto=false'],

@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: f58f728c20f6cb71fafb2ababf44ee88560bbf6b6da07452269b308935bbcb50
+# Checksum of the chart: 388a163bfee195cf6a59ae9c3b5bab1c0ca44d39025f9b0d30f3550f01ce86dd
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 spec:
   maxUnavailable: 1
   selector:
@@ -29,7 +29,7 @@ metadata:
     app.kubernetes.io/component: members
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -53,7 +53,7 @@ metadata:
     app.kubernetes.io/component: clients
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 spec:
   ports:
   - appProtocol: tcp
@@ -79,7 +79,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 spec:
   serviceName: kvapp-members
   replicas: 3
@@ -96,7 +96,7 @@ spec:
         app.kubernetes.io/component: server
         app.kubernetes.io/instance: kvapp
         app.kubernetes.io/name: kvapp
-        app.kubernetes.io/version: 0.8.0
+        app.kubernetes.io/version: 0.9.0
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -130,7 +130,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: kvapp
-          image: "kvapp:0.8.0"
+          image: "kvapp:0.9.0"
           imagePullPolicy: IfNotPresent
           args:
           - server

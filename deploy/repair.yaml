@@ -19,7 +19,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: repair
-      image: registry.example/kvapp:0.8.0
+      image: registry.example/kvapp:0.9.0
       args: [recover, --yes, /data]
       # For a restore, use these arguments instead. For S3, the path is s3://BUCKET/PREFIX/FILE, and
       # this pod needs the AWS_ variables and the `bucket` volume of the backup pod.

@@ -91,7 +91,7 @@ enum feature_level {
     LEVEL_ORIGINS = 11,     /* The log names users and scripts: command/origin.h. */
     LEVEL_SHARDS = 11,      /* A cluster may be a shard: src/shards. */
 
-    LEVEL_NEWEST = 11,
+    LEVEL_NEWEST = 12,
     LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */
 };
 
