@@ -23,6 +23,7 @@ import migration_sample
 import native
 import resp
 import search_sample
+import shards_sample
 import voided_sample
 from cluster import Environment, Server
 from tap import expect, expect_equal, wait_until
@@ -313,6 +314,16 @@ def make_witness(env: Environment) -> dict[str, Any]:
             "inspect": {str(server.id): inspected(env, server.data) for server in made.servers}}
 
 
+def make_split(env: Environment) -> dict[str, Any]:
+    shards = shards_sample.plain_cluster(env).start()
+    parent = shards.servers[0]
+    write(parent, requests()[0] + large_collections())
+    etcd_sample.write_before_snapshot(parent)
+    search_sample.write_texts(parent)
+    expected = shards_sample.write_split(env, shards)
+    return dict(expected, inspect=[inspected(env, server.data) for server in shards.servers])
+
+
 def pack(env, path, expected):
     def nobodys(member):
         member.uid = member.gid = 0
@@ -323,7 +334,8 @@ def pack(env, path, expected):
         for name in ("alone/backup", "alone/export.rdb", "alone/data1", "three/data1",
                      "three/data2", "three/data4", "limits/data1", "voided/data1",
                      "migration/data1", "archive", "archived/data1", "witness/data1",
-                     "witness/data2", "witness/data3", "init"):
+                     "witness/data2", "witness/data3", "init", "split/data1", "split/data101",
+                     "split/set", "split/archive", "machines"):
             tar.add(os.path.join(env.folder, name), name, filter=nobodys)
         text = json.dumps(expected, sort_keys=True).encode()
         entry = tarfile.TarInfo("expected.json")
@@ -349,4 +361,5 @@ def write_samples(env, build, release):
          {"alone": alone, "three": three, "log": log, "limits": make_limits(env),
           "voided": make_voided(env), "migration": make_migration(env),
           "archive": make_archive(env), "witness": make_witness(env),
-          "init": init_sample.write(env)})
+          "init": init_sample.write(env), "split": make_split(env),
+          "machines": shards_sample.write_machines(env)})

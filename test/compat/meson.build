@@ -9,6 +9,7 @@ compat_program = executable(
     'program_e33d4c93.c',
     'program_6c11fd36.c',
     'program_e2670409.c',
+    'program_834378b9.c',
     # Fields that came later are left out of its initialisers.
     c_args: '-Wno-missing-field-initializers',
     include_directories: include_directories('../../include'),

@@ -543,6 +543,7 @@ int main(int argc, char **argv)
     check_places_e33d4c93();
     check_places_6c11fd36();
     check_places_e2670409();
+    check_places_834378b9();
 
     struct server server = {.ends = false};
     struct kvapp_node_options options;
@@ -570,6 +571,7 @@ int main(int argc, char **argv)
     use_client_732657f8(argv[1]);
     use_client_e33d4c93(argv[1]);
     use_client_e2670409(argv[1]);
+    use_client_834378b9(argv[1]);
     server.ends = true;
     (void)pthread_join(thread, NULL);
     EXPECT(server.lines > 0);

@@ -38,4 +38,8 @@ void set_options_6c11fd36(struct kvapp_node_options *options);
 void check_places_e2670409(void);
 void use_client_e2670409(const char *address);
 
+/* program_834378b9.c */
+void check_places_834378b9(void);
+void use_client_834378b9(const char *address);
+
 #endif

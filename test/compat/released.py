@@ -21,7 +21,8 @@ sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "front
 from tap import case
 
 # The commits, oldest first. README.md says how to add one.
-RELEASES = ("d64cdcb", "bd824df", "4b95f18", "732657f8", "e33d4c93", "6c11fd36", "e2670409")
+RELEASES = ("d64cdcb", "bd824df", "4b95f18", "732657f8", "e33d4c93", "6c11fd36", "e2670409",
+            "834378b9")
 ROOT = os.path.dirname(os.path.dirname(HERE))
 OUTPUT_TAIL_LINES = 30
 CACHE = os.path.join(ROOT, "build-released")

@@ -17,6 +17,10 @@ directories, a backup, and what was in them.
     witness/data1..3  a cluster in which 3 is a witness, with a snapshot and entries after it; 1 and
                     2 have a saved vector graph (search_sample.py), and 2 lagged; since e2670409
     init/           the files of `kvapp init`, and their cluster (init_sample.py); since e2670409
+    split/          a cluster that a split has divided into two shards, with saved search indexes, a
+                    backup set, and an archive across the split (shards_sample.py); since 834378b9
+    machines/       the files of `kvapp init --shards`, their cluster after a split, and its backup
+                    set (shards_sample.py); since 834378b9
     expected.json   what the released version said of them, and which of these directories has a
                     log from its first entry on
 
@@ -48,12 +52,16 @@ THREE_PORTS = [27311, 27312, 27313]
 JOINED_PORT = 27314
 WITNESS_PORTS = [27315, 27316, 27317]
 INIT_PORTS = [27325, 27326, 27327]
-SINGLE_PORTS = {"limits": 27321, "voided": 27322, "migration": 27323, "archived": 27324}
+SINGLE_PORTS = {"limits": 27321, "voided": 27322, "migration": 27323, "archived": 27324,
+                "split": 27318}
+CHILD_PORT = 27319
+MACHINES_PORT = 27320
 DATABASES = 16
 PLAIN_SIZE_MAX = 1024 * 1024  # expected.json has only the hash of a larger string.
 # What CONFIG SET changes for the whole cluster.
 SETTINGS = """changes-stream changes-stream-length lfu-decay-time lfu-log-factor maxmemory
     maxmemory-policy maxmemory-samples""".split()
+NEWER_SETTINGS = ["json-empty-documents", "redis-compatibility"]  # since 834378b9
 # How everything in a key is read, by its type.
 READS = {
     "string": [("GET",)],
@@ -186,23 +194,27 @@ def strings(cluster):
     return found
 
 
-def contents(cluster):
-    """All that clients can read with the native protocol, and with those of Redis and etcd."""
+def contents(cluster, shard=None):
+    """All that clients can read with the native protocol, and with those of Redis and etcd. Only
+    shard 0 has etcd's keys and several databases."""
     databases = {}
     with resp.Connection(cluster.wait_leader().client_address, protocol=3) as connection:
-        for number in range(DATABASES):
+        for number in range(1 if shard else DATABASES):
             connection.ask("SELECT", number)
             databases[str(number)] = {plain(key): read_key(connection, key)
                                       for key in connection.ask("KEYS", "*")}
+        trusted = plain(connection.ask("KV.TRUSTED"))
         users = plain(connection.ask("ACL", "LIST"))
         events = plain(connection.ask("CONFIG", "GET", "notify-keyspace-events"))
         functions = plain(connection.ask("FUNCTION", "LIST", "WITHCODE"))
         settings = plain(connection.ask("CONFIG", "GET", *SETTINGS))
-    return {"strings": strings(cluster), "databases": databases, "users": users, "events": events,
-            "functions": functions, "settings": settings,
+        newer_settings = plain(connection.ask("CONFIG", "GET", *NEWER_SETTINGS))
+    return {"strings": strings(cluster) if shard is None else {}, "databases": databases,
+            "users": users, "events": events, "functions": functions, "settings": settings,
+            "trusted": trusted, "newer settings": newer_settings,
             "search": {name: plain(value) for name, value
                        in search_sample.contents(cluster.wait_leader()).items()},
-            "etcd": etcd_sample.contents(cluster.wait_leader())}
+            "etcd": {} if shard else etcd_sample.contents(cluster.wait_leader())}
 
 
 def links(cluster: library.Cluster) -> list[dict[str, Any]]:

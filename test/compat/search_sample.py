@@ -1,10 +1,11 @@
 """
-Writes an index with a saved vector graph, and reads what clients see of all search indexes.
+Writes a saved vector graph and a saved text index, and reads what clients see of all indexes.
 writes.txt has the commands that define indexes.
 """
 
 import pathlib
 import random
+import re
 import struct
 from typing import Any
 
@@ -16,11 +17,13 @@ from tap import expect_equal, wait_until
 VECTOR_COUNT = 300  # A server does not save a small graph.
 CREATE = ("FT.CREATE vectors PREFIX 1 vector: SCHEMA v VECTOR HNSW 10 TYPE FLOAT32 DIM 4 "
           "DISTANCE_METRIC L2 M 8 EF_CONSTRUCTION 24")
+TEXT_COUNT, WORDS_PER_TEXT = 120, 4000  # Nor a small index, and each shard gets half of this one.
 # By index. Each query has an exact result in a defined order.
 QUERIES = {
     "books": ["*", "travels", "@kind:{novel}", "@year:[1800 1900]", "@place:[13.4 52.5 10 km]"],
     "shelf": ["@title:sea"],
     "items": ["*", "@name:cup", "@price:[10 20]"],
+    "texts": ["word0", "word4100", '"word999 word1000"'],
 }
 
 
@@ -50,6 +53,27 @@ def check_graph(server: Server) -> None:
             expect_equal(connection.ask("FT.SEARCH", "vectors", "*=>[KNN 1 @v $q]", "NOCONTENT",
                                         "PARAMS", 2, "q", vector(number), "DIALECT", 2),
                          [1, b"vector:%d" % number], "the nearest vector")
+
+
+def saved_indexes(server: Server) -> list[pathlib.Path]:
+    return sorted(pathlib.Path(server.data).glob("index-*"))
+
+
+def write_texts(server: Server) -> None:
+    with resp.Connection(server.client_address, timeout=60) as connection:
+        for number in range(TEXT_COUNT):
+            words = (f"word{10 * number + place}" for place in range(WORDS_PER_TEXT))
+            connection.ask("HSET", f"text:{number}", "body", " ".join(words))
+        succeed(connection, "FT.CREATE texts PREFIX 1 text: SCHEMA body TEXT")
+    wait_until(lambda: saved_indexes(server), 60, "the index is saved")
+
+
+def check_texts(server: Server) -> None:
+    """The server must load all its documents from the saved index."""
+    loaded = wait_until(lambda: re.findall(r"\(([1-9]\d*) from its file", server.log()), 60,
+                        "the index is loaded")
+    expect_equal(int(loaded[0]), len(resp.ask(server.client_address, "KEYS", "text:*")),
+                 "documents from the file")
 
 
 def contents(server: Server) -> dict[str, Any]:

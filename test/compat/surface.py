@@ -19,8 +19,8 @@ from tap import expect, expect_equal
 RECORD = os.path.join(released.HERE, "record.json")
 OPTIONS = os.path.join(released.HERE, "options.txt")
 CONFIGURATION = os.path.join(released.HERE, "kvapp.conf")
-# Options that exclude another one in that file.
-ALTERNATIVES = {"initial-admin", "join", "requirepass-file"}
+# Options that exclude another one in that file, or are for shards.
+ALTERNATIVES = {"added-shards", "initial-admin", "join", "requirepass-file", "shard"}
 # The pages of the specification. Up to version 0.4, the first one had all of it.
 PROTOCOL = ["docs/PROTOCOL.md", "docs/reference/native-protocol.md",
             "docs/reference/native-admin.md", "docs/reference/native-commands.md",
@@ -188,6 +188,21 @@ config get search-timeout
 help user
 delete document
 delete filter
+""",
+    "834378b9": """
+ft.sugadd suggestions apple 1
+ft.sugget suggestions app
+ft.create index prefix 1 book: schema title text
+ft.synupdate index water sea ocean
+ft.syndump index
+ft.dropindex index
+config get redis-compatibility
+config get check-slots
+shard list
+snapshot compact
+help shard
+help revoke
+delete suggestions
 """,
 }
 # Pages of the HTTP port.

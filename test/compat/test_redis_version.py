@@ -1,4 +1,4 @@
-"""A cluster that a released version has created stays compatible with Redis 7.0."""
+"""A cluster keeps the Redis version of the release that created it: 7.0 up to kvapp 0.7."""
 
 import os
 
@@ -33,7 +33,7 @@ def expect_redis(cluster: Cluster, version: bytes) -> None:
     cluster.wait_equal()
 
 
-@released.case_for_each(timeout=90, since="e2670409")
+@released.case_with_binary("e2670409", timeout=90)
 def an_upgraded_cluster_keeps_7_0_until_the_operator_changes_it(env: Environment,
                                                                 release: str) -> None:
     cluster = env.cluster(binary=binary_of(release))
@@ -78,7 +78,8 @@ def a_new_cluster_presumes_no_level_if_it_has_seen_a_released_member(env: Enviro
 
 
 @released.case_for_each(timeout=60)
-def old_data_and_backups_keep_7_0_at_the_newest_level(env: Environment, release: str) -> None:
+def old_data_and_backups_keep_their_version_at_the_newest_level(env: Environment,
+                                                                release: str) -> None:
     cluster = env.cluster(size=1, binary=binary_of(release))
     env.client(cluster, "set", "k", "v").check_returncode()
     cluster.stop()
@@ -90,7 +91,7 @@ def old_data_and_backups_keep_7_0_at_the_newest_level(env: Environment, release:
             restored.servers[0].data).check_returncode()
     for one in cluster, restored.start():
         env.client(one, "upgrade", "finish").check_returncode()
-        expect_redis(one, b"7.0.15")
+        expect_redis(one, b"7.0.15" if released.is_older(release, "834378b9") else b"8.4.0")
 
 
 if __name__ == "__main__":

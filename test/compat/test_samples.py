@@ -15,8 +15,11 @@ import init_sample
 import native
 import resp
 import search_sample
+import shards_sample
 from archives import Archive, Range, Writes
 from cluster import Cluster, Environment
+from shard_backups import restore_shard, tool
+from sharded_cluster import Shards
 from surface import check_holds
 from tap import expect, expect_equal, run, wait_until
 from undoing import Shell, suggested
@@ -43,8 +46,8 @@ def check_change_stream(found, wanted):
                     "a group of the change stream")
 
 
-def check_contents(cluster, wanted):
-    found, wanted = samples.contents(cluster), copy.deepcopy(wanted)
+def check_contents(cluster, wanted, shard=None):
+    found, wanted = samples.contents(cluster, shard), copy.deepcopy(wanted)
     stream = wanted.get("settings", {}).get("changes-stream")
     if stream:
         check_change_stream(found["databases"]["0"].pop(stream),
@@ -53,7 +56,8 @@ def check_contents(cluster, wanted):
         check_keys(found["strings"], wanted["strings"], "the strings")
     for number, database in wanted.get("databases", {}).items():
         check_keys(found["databases"][number], database, "database " + number)
-    for name in {"users", "events", "functions", "settings", "search"} & set(wanted):
+    for name in {"users", "events", "functions", "settings", "newer settings", "search",
+                 "trusted"} & set(wanted):
         expect_equal(found[name], wanted[name], name)
     for name, value in wanted.get("etcd", {}).items():
         expect_equal(found["etcd"][name], value, "etcd's " + name)
@@ -145,11 +149,16 @@ def a_backup_is_restored(env, release):
 
 @released.case_for_each(since="4b95f18")
 def an_export_is_imported(env, release):
-    """An export has no revisions, no users, and no expiries of fields."""
+    """An export has no revisions, no users, no expiries of fields, and no active times of a
+    stream's consumers."""
     expected = samples.unpack(release, env.folder, "alone")["alone"]["backup"]
     for item in expected["databases"]["0"].values():
         item.pop("fields expire", None)
-    cluster = etcd.cluster(env, size=1, arguments=["--redis-compatibility", "7.0"])
+        for group in item["value"][1]["groups"] if item["type"] == "stream" else []:
+            for consumer in group["consumers"]:
+                consumer.pop("active-time", None)
+    version = expected.get("newer settings", {}).get("redis-compatibility", "7.0")
+    cluster = etcd.cluster(env, size=1, arguments=["--redis-compatibility", version])
     done = env.run("import", "--cluster", cluster.text,
                    os.path.join(env.folder, "alone", "export.rdb"))
     expect_equal(done.returncode, 0, "exit status of import: %r" % done.stderr)
@@ -321,11 +330,105 @@ def unused_files_of_init_start_a_cluster(env: Environment, release: str) -> None
 
 @released.case_for_each(timeout=60, since="e2670409")
 def files_of_init_start_no_empty_cluster_elsewhere(env: Environment, release: str) -> None:
+    """Since 834378b9, the files have `data-dir = auto`, so the working directory does not count."""
     machines, _ = unpack_init(env, release)
-    for number in init_sample.IDS:
-        server = machines.launch(number, Path(env.folder))
+    servers = [machines.launch(number, Path(env.folder)) for number in init_sample.IDS]
+    if not released.is_older(release, "834378b9"):
+        expect_equal(machines.run("client", "get", "planet"), "earth\n", "the key")
+        return
+    for server in servers:
         expect_equal(server.wait(30), 1, "the exit status")
         expect(f"keeps its data in {server.data}," in server.log(), "the reason", server.log())
+
+
+def check_shards(shards: Shards, expected: dict[str, Any], moment: str) -> None:
+    expect_equal(shards_sample.slots(shards.succeed("--json", "shard", "list")), expected["slots"],
+                 "the slots")
+    for number, cluster in enumerate(shards.clusters):
+        check_contents(cluster, expected[moment][number], number)
+
+
+def restore_set(env: Environment, place: Path, expected: dict[str, Any], moment: str) -> None:
+    expected[moment][0]["etcd"].pop("history")  # A restore compacts etcd's history.
+    shards = Shards(env, len(expected["slots"]))
+    etcd.open_port(env, shards.servers[0])
+    for number in range(len(shards.clusters)):
+        restore_shard(shards, number, place)
+    check_shards(shards.start(), expected, moment)
+
+
+@released.case_for_each(timeout=120, since="834378b9")
+def both_sides_of_a_split_are_served_with_their_saved_indexes(env: Environment,
+                                                              release: str) -> None:
+    expected = samples.unpack(release, env.folder, "split")["split"]
+    shards = shards_sample.plain_cluster(env)
+    shards.clusters.append(shards_sample.child_of(env, shards))
+    for server, inspected in zip(shards.servers, expected["inspect"], strict=True):
+        check_directory(env, server.data, inspected)
+    shards.start(assemble=False)
+    for server in shards.servers:
+        search_sample.check_texts(server)
+    check_shards(shards, expected, "contents")
+    finish_the_upgrade(env, shards)
+    for server in shards.servers:
+        server.kill()
+    check_shards(shards.start(assemble=False), expected, "contents")
+
+
+@released.case_for_each(timeout=60, since="834378b9")
+def the_log_of_a_split_leads_to_the_same_state(env: Environment, release: str) -> None:
+    expected = samples.unpack(release, env.folder, "split")["split"]
+    expect_equal([shards_sample.replay_split(env, shard) for shard in range(2)],
+                 expected["digests"], "the digests")
+
+
+@released.case_for_each(timeout=90, since="834378b9")
+def a_backup_set_is_restored(env: Environment, release: str) -> None:
+    expected = samples.unpack(release, env.folder, "split")["split"]
+    place = Path(env.folder, "split", "set")
+    tool(env, "verify", place)
+    restore_set(env, place, expected, "backup")
+
+
+@released.case_for_each(timeout=90, since="834378b9")
+def an_archive_is_rewound_across_a_split(env: Environment, release: str) -> None:
+    expected = samples.unpack(release, env.folder, "split")["split"]
+    archive, place = Path(env.folder, "split", "archive"), Path(env.folder, "rewound")
+    tool(env, "verify", archive)
+    tool(env, "rewind", archive, "--to-end", "--output", place)
+    restore_set(env, place, expected, "contents")
+
+
+def unpack_machines(env: Environment,
+                    release: str) -> tuple[shards_sample.Machines, dict[str, Any]]:
+    expected = samples.unpack(release, env.folder, "machines")["machines"]
+    return shards_sample.Machines(env), expected
+
+
+@released.case_for_each(timeout=180, since="834378b9")
+def the_files_of_init_run_and_split_their_shards(env: Environment, release: str) -> None:
+    machines, expected = unpack_machines(env, release)
+    for path in machines.directory.glob("*.conf"):
+        machines.run("config", "check", path)
+    for number in shards_sample.MACHINE_IDS:
+        machines.boot(machines.machine(number))
+    machines.check_keys(expected["password"])
+    expect_equal(shards_sample.slots(machines.run("client", "--json", "shard", "list")),
+                 expected["slots"], "the slots")
+    for shard in range(2):
+        machines.await_voters(shard, [1, 2, 3])
+    machines.run("client", "upgrade", "finish")
+    machines.split(2, 5)  # The new machine's certificate comes from the recorded CA.
+    machines.check_keys(expected["password"])
+
+
+@released.case_for_each(timeout=120, since="834378b9")
+def the_files_of_init_restore_their_shards_elsewhere(env: Environment, release: str) -> None:
+    machines, expected = unpack_machines(env, release)
+    machines.run("init", "--restore", machines.host(5))
+    machines.run("restore", machines.root / "set", "--config", machines.file(5))
+    machines.bring_up(5)
+    machines.check_keys(expected["password"])
 
 
 run()
