@@ -59,7 +59,7 @@ class OwnAuthority:
             "--tls-clients", "required"])
         for server in self.cluster.servers:
             server.start()
-        wait_until(lambda: "level 11" in self.client("upgrade", status=None), WAIT_S, "a cluster")
+        wait_until(lambda: "level 12" in self.client("upgrade", status=None), WAIT_S, "a cluster")
 
     def client(self, *words: str, status: int | None = 0) -> str:
         done = self.env.client(self.cluster, "--tls-ca", self.authority.path, "--tls-cert",
