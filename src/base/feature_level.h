@@ -91,6 +91,8 @@ enum feature_level {
     LEVEL_ORIGINS = 11,     /* The log names users and scripts: command/origin.h. */
     LEVEL_SHARDS = 11,      /* A cluster may be a shard: src/shards. */
 
+    LEVEL_SESSION_IDS = 12, /* The log has the ids of sessions: command/session_id.h. */
+
     LEVEL_NEWEST = 12,
     LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */
 };

@@ -107,6 +107,7 @@ enum mutation {
     MUTATION_search_any_slots = 100, /* merge the parts of a search without checking their slots */
     MUTATION_search_foreign_keys = 101, /* a search finds the keys that a split has moved */
     MUTATION_search_stale_parts = 102,  /* a shard searches without a read index */
+    MUTATION_index_as_session_id = 110, /* log no random id for a new session */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */
