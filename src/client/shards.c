@@ -101,8 +101,8 @@ static int client_of_shard(struct kvapp_client *client, unsigned shard,
 
 /* ---- routing ---- */
 
-/* Returns the shard whose session a question about a write is for. Session ids repeat between
- * shards, so this is SHARD_EACH if the answer is not certain. */
+/* Returns the shard whose session a question about a write is for. Below LEVEL_SESSION_IDS, ids
+ * repeat between shards, so this is SHARD_EACH if the answer is not certain. */
 static int shard_of_session(const struct kvapp_client *client, uint64_t session)
 {
     const struct client_shards *shards = client->shards;

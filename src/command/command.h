@@ -205,7 +205,7 @@ static inline void budget_set_mode(struct entry_budget *budget, uint8_t mode)
  *                zero byte. A page ends early when it would pass FRAME_SIZE_MAX / 2 bytes.
  * DELETE_RANGE   key, end, prefix as above; at least one of them; [no limit]. Deletes the first
  *                DELETE_LIMIT_MAX keys of the range. To continue, send it again as a new write
- * OPEN_SESSION   nothing
+ * OPEN_SESSION   nothing; only in log entries: [number: the id, see session_id.h]
  * CLOSE_SESSION  session; ignores sequence and acknowledged
  * OUTCOME        session and sequence of the write; acknowledged: 0. A read
  *

@@ -16,7 +16,7 @@ const struct operation_parts operation_parts[OPERATIONS] = {
     [OPERATION_LIST] = {.optional = COMMAND_LIMIT | COMMAND_RANGE, .is_batched = true},
     [OPERATION_SCAN] = {.optional = COMMAND_LIMIT | COMMAND_RANGE, .is_batched = true},
     [OPERATION_DELETE_RANGE] = {.optional = COMMAND_SESSION | COMMAND_RANGE, .is_batched = true},
-    [OPERATION_OPEN_SESSION] = {0},
+    [OPERATION_OPEN_SESSION] = {.optional = COMMAND_NUMBER},
     [OPERATION_CLOSE_SESSION] = {.required = COMMAND_SESSION},
     [OPERATION_OUTCOME] = {.required = COMMAND_SESSION},
     [OPERATION_ADD] = {.required = COMMAND_KEY | COMMAND_NUMBER,

@@ -181,7 +181,7 @@ def check_forgotten(server, session, token):
     """
     wait_until(lambda: server.status() and server.status().role == "leader", 10, "it leads")
     other, newer = use_lock(server)
-    expect(other > session and newer > token, "nothing is given out twice", other, newer)
+    expect(other != session and newer > token, "nothing is given out twice", other, newer)
     with native.Connection(server.client_address) as connection:
         late = native.command(native.PUT, key=b"late", value=b"write", session=(session, 1, 0))
         expect_equal(connection.ask(late).status, native.SESSION_UNKNOWN, "a write of the session")

@@ -200,6 +200,29 @@ def compare_and_set_takes_the_right_revision_only(env):
 
 
 @case()
+def a_new_cluster_at_the_same_address_takes_no_write_for_a_retry(env):
+    cluster = env.cluster(size=1)
+
+    def put(session, value):
+        return ask_leader(cluster, native.command(native.PUT, key=b"k", value=value,
+                                                  session=(session, 1, 0))).status
+
+    def open_sessions():
+        return [ask_leader(cluster, native.command(native.OPEN_SESSION)).revision for _ in range(8)]
+
+    old = open_sessions()
+    cluster.servers[0].destroy()
+    cluster.start()
+    new = open_sessions()
+    expect_equal([put(session, b"new") for session in new], [0] * 8, "writes in new sessions")
+    expect_equal([put(session, b"old") for session in old], [native.SESSION_UNKNOWN] * 8,
+                 "writes in the sessions of the former cluster")
+    expect(all(float(session) == session for session in new), "ids that JSON readers round", new)
+    chosen = ask_leader(cluster, native.command(native.OPEN_SESSION, number=old[0]))
+    expect_equal(chosen.status, native.INVALID, "a client that chooses its id")
+
+
+@case()
 def same_session_and_sequence_sent_again_is_applied_once(env):
     cluster = env.cluster()
     session = ask_leader(cluster, native.command(native.OPEN_SESSION)).revision

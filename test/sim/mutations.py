@@ -63,6 +63,8 @@ CAUGHT_BY = {
         "e2e/test_minority.py", "a_witness_keeps_a_log_that_another_voter_lacks"),
     "vote_after_discard": (
         "e2e/test_minority.py", "a_witness_does_not_vote_until_its_discarded_log_is_replaced"),
+    "index_as_session_id": (
+        "e2e/test_basic.py", "a_new_cluster_at_the_same_address_takes_no_write_for_a_retry"),
     "evict_changed_key": (
         "front/redis/clients/test_cache.py",
         "a_key_that_is_written_after_it_was_chosen_is_not_evicted"),

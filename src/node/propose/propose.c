@@ -12,6 +12,7 @@
 
 #include "base/amounts.h"
 #include "base/mutation.h"
+#include "command/session_id.h"
 #include "node/memory/entry_budget.h"
 #include "state/commands/call.h"
 #include "state/types/string/growth.h"
@@ -289,6 +290,20 @@ static uint64_t stage_first(struct kvapp_node *node, uint64_t index, uint64_t ti
     return 1;
 }
 
+/* Returns a queued write as its entry has it. The result may point into `scratch`. */
+static struct slice command_to_log(struct kvapp_node *node, struct slice command,
+                                   struct buf *scratch)
+{
+    if (!command_opens_session(command) || node->level.used < LEVEL_SESSION_IDS ||
+        MUTATION(index_as_session_id)) {
+        return held_replies_cut(waits_queue(&node->waits), command, scratch);
+    }
+    const struct command open = command_open_session(io_random(node->io));
+    buf_clear(scratch);
+    command_encode(&open, scratch);
+    return buf_slice(scratch);
+}
+
 /* Stages as many queued writes as there is room for; returns their number. */
 static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
 {
@@ -337,7 +352,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
             const struct entry entry = {
                 .index = first + count,
                 .time_ms = time_ms,
-                .payload = held_replies_cut(waits_queue(&node->waits), command, &scratch),
+                .payload = command_to_log(node, command, &scratch),
             };
             struct entry_budget budget = entry_budget_for(node, entry.payload);
             budget.replies = request.takes_stream ? REPLIES_STREAMED : REPLIES_BOUNDED;

@@ -545,6 +545,15 @@ static struct model_reply apply_in_session(struct model *model, uint64_t index,
     return reply;
 }
 
+static struct model_reply open_session(struct model *model, uint64_t id)
+{
+    if (model_session_find(&model->sessions, id) != NULL) {
+        return (struct model_reply){.status = KV_ERR_BUSY};
+    }
+    model_session_open(&model->sessions, id);
+    return (struct model_reply){.revision = id};
+}
+
 static struct model_reply close_session(struct model *model, uint64_t id)
 {
     struct model_session *session = model_session_find(&model->sessions, id);
@@ -564,8 +573,7 @@ static struct model_reply apply_command(struct model *model, uint64_t index, str
     }
     switch (command.operation) {
     case OPERATION_OPEN_SESSION:
-        model_session_open(&model->sessions, index);
-        return (struct model_reply){.revision = index};
+        return open_session(model, command.number != 0 ? (uint64_t)command.number : index);
     case OPERATION_CLOSE_SESSION:
         return close_session(model, command.session);
     default:

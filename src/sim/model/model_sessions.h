@@ -21,7 +21,7 @@ struct model_session {
 };
 
 struct model_sessions {
-    struct model_session *sessions; /* sorted by id */
+    struct model_session *sessions; /* in the order in which they were opened */
     size_t count;
     size_t capacity;
 };

@@ -83,16 +83,6 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
 
 /* ---- requests ---- */
 
-/* A session's id is a revision, so an emptied shard reuses the ids that applications still have.
- * They must restart, as when any cluster loses all its data. */
-static void note_assignment(struct sharded *run, struct group *group)
-{
-    if (!group->was_assigned && group->shard == run->renewed) {
-        library_clients_restart(run);
-    }
-    group->was_assigned = true;
-}
-
 static void send_request(struct assembler *assembler)
 {
     struct buf *arguments = &assembler->arguments;
@@ -102,7 +92,7 @@ static void send_request(struct assembler *assembler)
     if (assembler->phase == ASSIGNING) {
         const char digit = (char)('0' + assembler->shard);
         buf_put_sized(arguments, slice_of(&digit, 1));
-        note_assignment(assembler->run, assembler->run->current[assembler->shard]);
+        assembler->run->current[assembler->shard]->was_assigned = true;
     }
     if (assembler->phase != ASKING) {
         struct buf directory = {0};

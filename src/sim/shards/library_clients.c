@@ -171,13 +171,6 @@ static void die(void *context)
     }
 }
 
-void library_clients_restart(struct sharded *run)
-{
-    for (size_t i = 0; i < LIBRARY_CLIENTS; i++) {
-        die(&run->library_clients[i]);
-    }
-}
-
 void library_clients_new(struct sharded *run)
 {
     run->library_clients = memory_new(LIBRARY_CLIENTS, sizeof *run->library_clients);

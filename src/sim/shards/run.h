@@ -268,7 +268,6 @@ void cluster_clients_free(struct sharded *run);
 
 void library_clients_new(struct sharded *run);
 void library_clients_free(struct sharded *run);
-void library_clients_restart(struct sharded *run);
 
 void subscribers_new(struct sharded *run);
 void subscribers_add(struct sharded *run, unsigned shard);

@@ -4,6 +4,7 @@
 #include "base/pause.h"
 #include "command/command_iterator.h"
 #include "command/plain_command.h"
+#include "command/session_id.h"
 #include "state/commands/call.h"
 #include "state/commands/internal_call.h"
 #include "state/commands/large/uploads.h"
@@ -99,6 +100,10 @@ static int check_meaning(const struct command_row *row, const struct command *co
         return KV_ERR_INVALID;
     }
     switch (command->operation) {
+    case OPERATION_OPEN_SESSION:
+        return command->number == 0 || session_id_is_random((uint64_t)command->number)
+                   ? 0
+                   : KV_ERR_INVALID;
     case OPERATION_SET_RANGE:
         return command->number < 0 ? KV_ERR_INVALID : 0;
     case OPERATION_GUARD:
@@ -206,6 +211,7 @@ static int check(const struct command *command, bool is_large)
 static bool is_only_for_log(const struct command *command)
 {
     return command->operation == OPERATION_JOIN || command->budget.weight_max != 0 ||
+           (command->operation == OPERATION_OPEN_SESSION && command->number != 0) ||
            (command->operation == OPERATION_BATCH && (command->options & OPTIONS_OF_SERIES) != 0);
 }
 

@@ -33,7 +33,7 @@ const struct command_row operation_rows[OPERATIONS] = {
                                           IS_REMOVAL,
                                 .native = {.execute = ON_SERVER(range_delete), .like = "del"}},
     [OPERATION_OPEN_SESSION] = {.name = "open-session",
-                                .flags = ROW_WRITES,
+                                .flags = ROW_WRITES | ROW_USES_RANDOM,
                                 .traits = IS_OF_SESSION},
     [OPERATION_CLOSE_SESSION] = {.name = "close-session",
                                  .flags = ROW_WRITES,

@@ -124,13 +124,20 @@ static void apply_to_map(struct kv *kv, const struct command *command, struct re
     }
 }
 
+static void open_session(struct kv *kv, const struct command *command, struct reply *reply)
+{
+    const uint64_t revision = kv->store.map.revision;
+    const uint64_t id = command->number != 0 ? (uint64_t)command->number : revision;
+    reply->status = sessions_open(&kv->sessions, id, revision);
+    reply->revision = reply->status == 0 ? id : 0;
+}
+
 static void apply_write(struct kv *kv, const struct command *command, struct reply *reply)
 {
     if (kv->store.map.shard.is_set && shard_defers_write(&kv->store.map.shard, command)) {
         reply->status = KV_ERR_BUSY;
     } else if (command->operation == OPERATION_OPEN_SESSION) {
-        sessions_open(&kv->sessions, kv->store.map.revision);
-        reply->revision = kv->store.map.revision;
+        open_session(kv, command, reply);
     } else if (command->operation == OPERATION_CLOSE_SESSION) {
         reply->status = sessions_close(&kv->sessions, command->session);
     } else if (command->session == 0) {

@@ -14,6 +14,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "command/session_id.h"
 
 #include <stdlib.h>
 
@@ -311,15 +312,19 @@ void sessions_advance(struct sessions *sessions, uint64_t elapsed_ms)
     }
 }
 
-void sessions_open(struct sessions *sessions, uint64_t id)
+int sessions_open(struct sessions *sessions, uint64_t id, uint64_t index)
 {
     CHECK(id != 0);
+    if (*sessions_find(sessions, id) != NULL) {
+        return KV_ERR_BUSY;
+    }
     if (sessions->count == sessions->sessions_max) {
         discard_least_recent(sessions);
     }
     struct session *session = sessions_add(sessions, sessions_find(sessions, id), id);
-    use(sessions, session, id);
+    use(sessions, session, index);
     sessions_change_end(sessions, session);
+    return 0;
 }
 
 int sessions_close(struct sessions *sessions, uint64_t id)
@@ -473,7 +478,7 @@ static void check_session(const struct sessions *sessions, const struct session 
 {
     CHECK(*sessions_find(sessions, session->id) == session);
     CHECK(session->used > walk->used);
-    CHECK(session->used >= session->id);
+    CHECK(session->used >= session->id || session_id_is_random(session->id));
     CHECK(session->used_ms >= walk->used_ms);
     CHECK(session->used_ms <= sessions->clock_ms);
     CHECK(session->count <= sessions->replies_max);

@@ -85,9 +85,9 @@ void sessions_drop_content(struct sessions *sessions);
  */
 void sessions_advance(struct sessions *sessions, uint64_t elapsed_ms);
 
-/* Opens a session. Its id is the index of the entry that opens it. Evicts another session if there
- * are too many. */
-void sessions_open(struct sessions *sessions, uint64_t id);
+/* Opens a session in entry `index`, and evicts another session if there are too many. Returns 0, or
+ * KV_ERR_BUSY if the id is in use: the client's retry gets another one (command/session_id.h). */
+int sessions_open(struct sessions *sessions, uint64_t id, uint64_t index);
 
 /* Ends a session. Returns 0 or KV_ERR_SESSION_UNKNOWN. */
 int sessions_close(struct sessions *sessions, uint64_t id);

@@ -17,6 +17,7 @@
  */
 #include "base/limits.h"
 #include "base/memory.h"
+#include "command/session_id.h"
 #include "state/machine/session_internal.h"
 
 #include <stdlib.h>
@@ -211,7 +212,8 @@ int sessions_load(struct sessions *sessions, struct reader *reader, uint64_t ind
     uint64_t low_water_mark = reader_u64(reader);
     size_t count = reader_u32(reader);
     uint32_t zero = reader_u32(reader);
-    bool sound = !reader->failed && zero == 0 && id >= 1 && id <= used && used <= index &&
+    bool has_id = (id >= 1 && id <= used) || session_id_is_random(id);
+    bool sound = !reader->failed && zero == 0 && has_id && used >= 1 && used <= index &&
                  used_ms <= sessions->clock_ms;
     bool fits = sessions->count < sessions->sessions_max && count <= sessions->replies_max &&
                 count <= sessions->reply_count_max - sessions->reply_count;

@@ -258,7 +258,8 @@ void command_describe_arguments(const struct command *command, struct buf *out)
         buf_print(out, "%s", range ? " from" : "");
         append_word(out, command->key, KEY_SHOWN_MAX);
     }
-    if (command->operation == OPERATION_ADD || command->operation == OPERATION_SET_RANGE) {
+    if (command->operation == OPERATION_ADD || command->operation == OPERATION_SET_RANGE ||
+        (command->operation == OPERATION_OPEN_SESSION && command->number != 0)) {
         buf_print(out, " %" PRId64, command->number);
     }
     if (command->operation == OPERATION_PUT || command->value.size > 0) {

@@ -1,6 +1,7 @@
 /*
  * The revisions of a restored or recovered cluster. Clients of earlier clusters still have their
- * revisions, fencing tokens and session ids, so none of these numbers may be used again.
+ * revisions, fencing tokens and, below LEVEL_SESSION_IDS, the session ids that were revisions. None
+ * of these numbers may be used again.
  *
  * A backup does not record how far its cluster advanced later, or which other clusters were
  * restored since. The new cluster therefore continues at the current time, in microseconds since

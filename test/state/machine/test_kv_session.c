@@ -1,4 +1,5 @@
 /* Sessions: retried, late and stale writes, limits and eviction. */
+#include "command/session_id.h"
 #include "kv_driver.h"
 
 #include <setjmp.h>
@@ -20,7 +21,7 @@ static void assert_value(struct driver *driver, const char *key, const char *exp
     assert_true(slice_equal(reply.data, slice_of_string(expected)));
 }
 
-static void the_id_of_a_session_is_the_index_of_its_entry(void **state)
+static void an_entry_without_an_id_opens_a_session_under_its_index(void **state)
 {
     (void)state;
     struct driver driver = driver_new(4, 4);
@@ -28,6 +29,47 @@ static void the_id_of_a_session_is_the_index_of_its_entry(void **state)
     assert_int_equal(open_session(&driver), 2);
     assert_int_equal(open_session(&driver), 3);
     assert_int_equal(kv_session_count(driver.kv), 2);
+    driver_done(&driver);
+}
+
+static void a_logged_id_is_the_only_name_of_its_session(void **state)
+{
+    (void)state;
+    struct driver driver = driver_new(4, 4);
+    const struct command open = command_open_session(UINT64_MAX);
+    const uint64_t id = apply(&driver, open).revision;
+    assert_int_equal(id, open.number);
+    assert_int_equal((uint64_t)(double)id, id);
+    assert_int_equal(
+        put_once(&driver, (struct stamp){.session = 1, .sequence = 1}, "a", "x").status,
+        KV_ERR_SESSION_UNKNOWN);
+    assert_int_equal(
+        put_once(&driver, (struct stamp){.session = id, .sequence = 1}, "a", "x").status, 0);
+    driver_done(&driver);
+}
+
+static void an_id_that_is_in_use_opens_no_session(void **state)
+{
+    (void)state;
+    struct driver driver = driver_new(1, 4);
+    const struct stamp stamp = {.session = apply(&driver, command_open_session(7)).revision,
+                                .sequence = 1};
+    const uint64_t revision = put_once(&driver, stamp, "a", "x").revision;
+    assert_int_equal(apply(&driver, command_open_session(7)).status, KV_ERR_BUSY);
+    assert_int_equal(put_once(&driver, stamp, "a", "x").revision, revision);
+    driver_done(&driver);
+}
+
+static void eviction_does_not_depend_on_the_order_of_ids(void **state)
+{
+    (void)state;
+    struct driver driver = driver_new(2, 4);
+    const uint64_t oldest = apply(&driver, command_open_session(9)).revision;
+    const uint64_t by_index = open_session(&driver);
+    const uint64_t newest = apply(&driver, command_open_session(1)).revision;
+    assert_int_equal(close_session(&driver, oldest).status, KV_ERR_SESSION_UNKNOWN);
+    assert_int_equal(close_session(&driver, by_index).status, 0);
+    assert_int_equal(close_session(&driver, newest).status, 0);
     driver_done(&driver);
 }
 
@@ -349,7 +391,10 @@ static void the_largest_sequence_numbers_work(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_id_of_a_session_is_the_index_of_its_entry),
+        cmocka_unit_test(an_entry_without_an_id_opens_a_session_under_its_index),
+        cmocka_unit_test(a_logged_id_is_the_only_name_of_its_session),
+        cmocka_unit_test(an_id_that_is_in_use_opens_no_session),
+        cmocka_unit_test(eviction_does_not_depend_on_the_order_of_ids),
         cmocka_unit_test(a_retry_gets_the_first_reply_and_changes_nothing),
         cmocka_unit_test(a_write_logged_many_times_is_applied_once),
         cmocka_unit_test(errors_are_stored_as_replies_too),
