@@ -17,7 +17,8 @@ compat_program = executable(
     dependencies: threads,
 )
 foreach name, suites : {
-    'configuration': ['releases'], 'console': ['releases'], 'full_replies': [], 'links': [],
+    'configuration': ['releases'], 'console': ['releases'], 'full_replies': [],
+    'init_upgrade': ['releases'], 'links': [],
     'mixed_json': ['releases'], 'mixed_leases': ['releases'], 'mixed_origins': ['releases'],
     'mixed_protections': ['releases'], 'module_types': [],
     'program': [], 'redis_version': ['releases'], 'roles': ['releases'], 'samples': [],

@@ -6,15 +6,8 @@ other one does.
 
 import contextlib
 import copy
-import itertools
-import json
 import os
 import struct
-import subprocess
-import sys
-import threading
-import time
-from collections.abc import Iterator
 
 import released  # puts test/lib into the path
 from released import case_for_each, case_with_binary
@@ -23,19 +16,16 @@ import log_tool
 import native
 import resp
 from archives import Archive, Writes
+from counters import PipelineCounter, RedisCounter, ShellCounter, full_speed, wait_for_writes
 from surface import check_holds, use_client
-from cluster import Environment, check_all_there, die_with_parent, environment_of, fill, members
+from cluster import Environment, check_all_there, fill, members
 from migrating import Migrate, Redis, expect_same
 from regular_backups import RegularBackups
 from tap import Skip, expect, expect_equal, run, wait_until
 
 import etcd
 
-# Much longer than a leader's handover takes, and shorter than a client's patience.
-WAIT_MAX_S = 3.0
 WRITES_BETWEEN_RESTARTS = 50
-# Clients write without a pause while a server stops, so that it has requests in flight.
-PAUSE_S = 0.02
 # So that each version reads snapshots of the other, and logs that it began.
 SNAPSHOTS = ["--snapshot-entries", "300", "--snapshot-bytes", "10K", "--segment-size", "4M"]
 
@@ -52,138 +42,6 @@ def of_version(env, binary):
     other = copy.copy(env)
     other.binary = binary
     return other
-
-
-# ---- clients under load ----
-
-class Counter:
-    """
-    Adds 1 to a key again and again. An addition that was lost or applied twice shows in the next
-    sum.
-    """
-
-    def __init__(self, key):
-        self.key = key
-        self.count = 0
-        self.longest_wait = 0.0
-        self.error = None
-        self.goal = 0  # Until the count reaches this, there are no pauses.
-        self.stopping = threading.Event()
-        self.thread = threading.Thread(target=self.work, daemon=True)
-        self.thread.start()
-
-    def work(self):
-        try:
-            while not self.stopping.is_set():
-                before = time.monotonic()
-                number = self.add()
-                self.longest_wait = max(self.longest_wait, time.monotonic() - before)
-                expect_equal(number, self.count + 1, "the sum")
-                self.count = number
-                if self.count >= self.goal:
-                    time.sleep(PAUSE_S)
-        except Exception as error:  # pylint: disable=broad-except
-            self.error = error
-
-    def add(self):
-        """Gives the sum."""
-        raise NotImplementedError
-
-    def check(self):
-        expect(self.error is None, "%s: %r" % (self.key, self.error))
-        expect(self.longest_wait < WAIT_MAX_S, "%s waited for so many seconds:" % self.key,
-               self.longest_wait)
-
-    def stop(self):
-        self.stopping.set()
-        self.thread.join(20)
-        expect(not self.thread.is_alive(), "the client does not end")
-        self.check()
-
-
-class ShellCounter(Counter):
-    """`kvapp client` of one version. It repeats by itself what had no answer."""
-
-    def __init__(self, binary, cluster, key):
-        self.shell = subprocess.Popen(
-            [binary, "client", "--json", "--cluster", cluster.text], stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=environment_of(),
-            preexec_fn=die_with_parent)
-        super().__init__(key)
-
-    def add(self):
-        self.shell.stdin.write(b"incr %s\n" % self.key.encode())
-        self.shell.stdin.flush()
-        answer = self.shell.stdout.readline()
-        return json.loads(answer).get("number", answer)
-
-    def stop(self):
-        super().stop()
-        self.shell.communicate()
-
-
-class RedisCounter(Counter):
-    """A client of Redis: when its server ends the connection, it looks and goes on at another."""
-
-    def __init__(self, cluster, key):
-        self.servers = itertools.cycle(cluster.servers)
-        self.connection = None
-        super().__init__(key)
-
-    def connect(self):
-        self.connection = resp.Connection(next(self.servers).client_address)
-        return int(self.connection.ask("GET", self.key) or 0)
-
-    def add(self):
-        while True:
-            try:
-                if self.connection is None and self.connect() == self.count + 1:
-                    return self.count + 1
-                return self.ask()
-            except (OSError, resp.Closed):
-                self.connection = None
-
-    def ask(self):
-        return self.connection.ask("INCR", self.key)
-
-
-class PipelineCounter(RedisCounter):
-    """The same between scripts and transactions, which count in another key."""
-
-    SCRIPT = "redis.call('PUBLISH', 'sums', 'one') return redis.call('INCR', KEYS[1])"
-
-    def ask(self):
-        other = self.key + "-beside"
-        script = ("EVAL", self.SCRIPT, 1, other)
-        answers = self.connection.pipeline([
-            ("SET", other, 0), script, ("INCR", self.key), script, script,
-            ("MULTI",), ("INCR", other), ("GET", other), ("EXEC",), script])
-        if any(isinstance(answer, resp.Error) for answer in answers):
-            raise resp.Closed("its server stops: %r" % answers)
-        number = answers.pop(2)
-        expect_equal(answers, [b"OK", 1, 2, 3, b"OK", b"QUEUED", b"QUEUED", [4, b"4"], 5],
-                     "replies")
-        return number
-
-
-def wait_for_writes(load: list[Counter], count: int) -> None:
-    goals = [counter.count + count for counter in load]
-    for counter, goal in zip(load, goals):
-        counter.goal = max(counter.goal, goal)
-    for counter, goal in zip(load, goals):
-        wait_until(lambda: counter.error or counter.count >= goal,  # pylint: disable=W0640
-                   20, "writes go on")
-        counter.check()
-
-
-@contextlib.contextmanager
-def full_speed(load: list[Counter]) -> Iterator[None]:
-    for counter in load:
-        counter.goal = sys.maxsize
-    wait_for_writes(load, 2)
-    yield
-    for counter in load:
-        counter.goal = 0
 
 
 def exchange(cluster, server, binary, load):
@@ -283,7 +141,8 @@ def newest_level(env: Environment) -> int:
 def servers_are_upgraded_one_by_one_and_back_under_load(env, release):
     old, new = old_binary(env, release), env.binary
     cluster = env.cluster(binary=old, arguments=SNAPSHOTS)
-    load = [ShellCounter(old, cluster, "old-client"), ShellCounter(new, cluster, "new-client"),
+    load = [ShellCounter(old, "old-client", KVAPP_CLUSTER=cluster.text),
+            ShellCounter(new, "new-client", KVAPP_CLUSTER=cluster.text),
             RedisCounter(cluster, "redis"), PipelineCounter(cluster, "pipeline")]
     writers = env.writers(cluster, count=2, rate=100)
     # Up to here an old leader can finish an upgrade. The first release knows no levels.
@@ -319,7 +178,8 @@ def servers_are_upgraded_one_by_one_and_back_under_load(env, release):
 def a_server_that_was_killed_is_started_in_the_other_version(env, release):
     old, new = old_binary(env, release), env.binary
     cluster = env.cluster(binary=old, arguments=SNAPSHOTS)
-    load = [ShellCounter(old, cluster, "old-client"), ShellCounter(new, cluster, "new-client")]
+    load = [ShellCounter(old, "old-client", KVAPP_CLUSTER=cluster.text),
+            ShellCounter(new, "new-client", KVAPP_CLUSTER=cluster.text)]
     for binary in (new, old):
         for server in cluster.servers:
             with full_speed(load):
@@ -514,7 +374,7 @@ def an_upgraded_member_becomes_a_witness_and_all_restart(env: Environment, relea
     old = old_binary(env, release)
     cluster = env.cluster(binary=old, arguments=SNAPSHOTS)
     witness = cluster.servers[0]
-    counter = ShellCounter(old, cluster, "count")
+    counter = ShellCounter(old, "count", KVAPP_CLUSTER=cluster.text)
     for server in cluster.servers:
         exchange(cluster, server, env.binary, [counter])
     expect_equal(finish(env, cluster).returncode, 0, "exit status of upgrade finish")
