@@ -311,6 +311,9 @@ struct kvapp_node_options {
     /* The addresses of shard 1, 2 and so on, as in `cluster`. Without `has_shard`, the node creates
      * a cluster only if none of them has data either. Requires `replace_lost` [NULL: none]. */
     const char *added_shards;
+    /* How long the node waits before it accepts that the clocks are more than 90 days ahead of the
+     * log [10 minutes]. */
+    uint32_t clock_jump_wait_ms;
 };
 
 /* ---- changing options while the node runs ---- */

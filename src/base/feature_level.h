@@ -92,6 +92,8 @@ enum feature_level {
     LEVEL_SHARDS = 11,      /* A cluster may be a shard: src/shards. */
 
     LEVEL_SESSION_IDS = 12, /* The log has the ids of sessions: command/session_id.h. */
+    LEVEL_DAILY_ENTRY = 12, /* The log has an entry for each day: node/cluster_clock.h. */
+    LEVEL_DISPUTES = 12,    /* A follower never discards its state without being outvoted. */
 
     LEVEL_NEWEST = 12,
     LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */

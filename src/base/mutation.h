@@ -108,6 +108,9 @@ enum mutation {
     MUTATION_search_foreign_keys = 101, /* a search finds the keys that a split has moved */
     MUTATION_search_stale_parts = 102,  /* a shard searches without a read index */
     MUTATION_index_as_session_id = 110, /* log no random id for a new session */
+    MUTATION_trust_copy = 115,          /* a copy of a running server's directory votes */
+    MUTATION_copy_keeps_term = 116,     /* such a copy replies to any leader of its own term */
+    MUTATION_outvote_alone = 117,       /* the leader's digest alone decides a dispute */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

@@ -185,6 +185,11 @@ SERVER_OPTION(COMMAND_TIME_LIMIT, "command-time-limit", OPTION_MS, "MS", GROUP_C
     .help = "A command or transaction fails without any effect if its estimated CPU time exceeds "
             "this limit. For writes, the leader's value applies. 0: no limit.")
 
+SERVER_OPTION(CLOCK_JUMP_WAIT, "clock-jump-wait", OPTION_MS, "MS", GROUP_CLUSTER,
+    FIELD(clock_jump_wait_ms), RANGE(0, MS_MAX), .initial = "600000", .is_new = true,
+    .help = "If the clock is more than 90 days ahead of the log, wait this long for it to be "
+            "corrected before cluster time follows it. 0: follow it immediately.")
+
 SHARED_OPTION(WATCHDOG, "watchdog", OPTION_MS, "MS", GROUP_MONITORING,
     OWNER_VERIFY | OWNER_RECOVER | OWNER_REWIND | OWNER_UNDO,
     FIELD(watchdog_ms), RANGE(0, YEAR_MS), .initial = "60000",

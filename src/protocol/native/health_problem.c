@@ -37,6 +37,7 @@ static const char *const names[HEALTH_PROBLEM_COUNT] = {
     [HEALTH_CLIENT_CERTIFICATE] = "client_certificate",
     [HEALTH_PROTECTIONS_LOST] = "protections_lost",
     [HEALTH_ETCD_TAKEOVER] = "etcd_takeover",
+    [HEALTH_CLOCK] = "clock",
     [HEALTH_NO_REDUNDANCY] = "no_redundancy",
     [HEALTH_ONE_DATA_VOTER] = "one_data_voter",
     [HEALTH_SLOW_FAILOVER] = "slow_failover",

@@ -10,7 +10,7 @@ enum health_problem {
     HEALTH_STOPPING,      /* The server was told to stop, or has failed. */
     HEALTH_NO_MEMBER,     /* The server does not belong to the cluster yet, or not any more. */
     HEALTH_NO_LEADER,     /* No leader is known, or this server cannot ask it. */
-    HEALTH_REPAIRING,     /* The server lost its log, and cannot vote until it is repaired. */
+    HEALTH_REPAIRING,     /* The server lost its log or started from a copy, and cannot vote yet. */
     HEALTH_DISK_FULL,     /* The log's next segment cannot be allocated. */
     HEALTH_MEMORY_FULL,   /* Puts are refused, since a member has too little memory. */
     HEALTH_MEMORY_LOW,    /* Puts will soon be refused. */
@@ -43,6 +43,7 @@ enum health_problem {
     HEALTH_CLIENT_CERTIFICATE, /* A user's certificate expires soon. */
     HEALTH_PROTECTIONS_LOST,   /* A restored cluster has weaker protections than its backup. */
     HEALTH_ETCD_TAKEOVER,      /* leader: an application's user may manage etcd's users */
+    HEALTH_CLOCK,              /* Cluster time and the clocks are far apart. */
     /* only in clusters with a witness */
     HEALTH_NO_REDUNDANCY,   /* leader: one more failure would cause an outage */
     HEALTH_ONE_DATA_VOTER,  /* leader: all other voters are witnesses */
