@@ -410,7 +410,7 @@ struct raft_restored {
      * a step reports `repaired`. Until then, the driver passes the same numbers at every start. */
     uint64_t lost_until; /* the loss bound: no entry that it acknowledged had a higher index;
                             UINT64_MAX: unknown; 0: nothing is lost */
-    uint64_t lost_term;  /* its durable term when it lost them */
+    uint64_t lost_term;  /* its durable term when it lost them; UINT64_MAX: unknown */
 };
 
 /* Creates a core, as a follower in the recovered term. It allocates all memory now, except that the

@@ -168,6 +168,7 @@ struct io_calls {
     int (*lock)(struct io *io, struct io_file *file);
     void (*forget)(struct io *io, struct io_file *file);
     uint32_t (*sector_size)(struct io *io, struct io_file *file);
+    struct io_file_id (*file_id)(struct io *io, struct io_file *file);
     void (*file_close)(struct io *io, struct io_file *file);
     int (*map)(struct io *io, const char *path, size_t size, struct io_mapping *ret_mapping);
     void (*unmap)(struct io *io, struct io_mapping *mapping);

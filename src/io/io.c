@@ -497,6 +497,11 @@ uint32_t io_sector_size(struct io *io, struct io_file *file)
     return io->calls->sector_size(io, file);
 }
 
+struct io_file_id io_file_id(struct io *io, struct io_file *file)
+{
+    return io->calls->file_id(io, file);
+}
+
 void io_file_close(struct io *io, struct io_file *file)
 {
     if (file != NULL) {

@@ -478,6 +478,15 @@ void io_forget(struct io *io, struct io_file *file);
  */
 uint32_t io_sector_size(struct io *io, struct io_file *file);
 
+/* Tells a file from its copies. It survives a rename, a reboot and a new device number. A copy of
+ * a whole file system has the same values. */
+struct io_file_id {
+    uint64_t inode;    /* 0: unknown */
+    uint64_t birth_ns; /* when the file was created; 0: the file system does not record that */
+};
+
+struct io_file_id io_file_id(struct io *io, struct io_file *file);
+
 /* Closes the file. It must have no operation in flight. `file` may be NULL. */
 void io_file_close(struct io *io, struct io_file *file);
 

@@ -299,6 +299,7 @@ static const struct io_calls libuv_calls = {
     .unmap = posix_unmap,
     .forget = posix_file_forget,
     .sector_size = posix_file_sector_size,
+    .file_id = posix_file_id,
     .file_close = posix_file_close,
 };
 

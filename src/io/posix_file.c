@@ -78,6 +78,20 @@ uint32_t posix_file_sector_size(struct io *io, struct io_file *file)
     return size;
 }
 
+struct io_file_id posix_file_id(struct io *io, struct io_file *file)
+{
+    (void)io;
+    struct stat status;
+    struct statx extended;
+    struct io_file_id id = {.inode = fstat(file->fd, &status) == 0 ? status.st_ino : 0};
+    /* Some sandboxes forbid statx. */
+    if (statx(file->fd, "", AT_EMPTY_PATH, STATX_BTIME, &extended) == 0 &&
+        (extended.stx_mask & STATX_BTIME) != 0) {
+        id.birth_ns = (uint64_t)extended.stx_btime.tv_sec * 1000000000 + extended.stx_btime.tv_nsec;
+    }
+    return id;
+}
+
 static void *close_file(void *context)
 {
     /* Durable data was synced before, so an error of close does not matter. */

@@ -29,6 +29,7 @@ struct io_file *posix_file_new(int fd, unsigned flags);
 int posix_file_lock(struct io *io, struct io_file *file);
 void posix_file_forget(struct io *io, struct io_file *file);
 uint32_t posix_file_sector_size(struct io *io, struct io_file *file);
+struct io_file_id posix_file_id(struct io *io, struct io_file *file);
 void posix_file_close(struct io *io, struct io_file *file);
 
 /* Normalizes the result of mkdir. NFS and other file systems may check the permissions on the

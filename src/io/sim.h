@@ -354,5 +354,7 @@ void sim_image_free(struct sim_image *image);
 /* Restores the disk from the image, which remains usable. The host must not have a running
  * process. */
 void sim_disk_restore(struct sim_host *host, const struct sim_image *image);
+/* The same file by file, as `cp` does, so that the files get another io_file_id. */
+void sim_disk_restore_files(struct sim_host *host, const struct sim_image *image);
 
 #endif

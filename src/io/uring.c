@@ -344,6 +344,7 @@ static const struct io_calls uring_calls = {
     .unmap = posix_unmap,
     .forget = posix_file_forget,
     .sector_size = posix_file_sector_size,
+    .file_id = posix_file_id,
     .file_close = posix_file_close,
 };
 

@@ -1,6 +1,7 @@
 node_lib = static_library(
     'node',
     'cluster_clock.c',
+    'copied_directory.c',
     'decisions.c',
     'founding.c',
     'known_members.c',

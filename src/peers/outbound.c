@@ -16,6 +16,7 @@
  */
 #include "peers/peers.h"
 
+#include "node/copied_directory.h"
 #include "node/node.h"
 
 #include <inttypes.h>
@@ -255,7 +256,7 @@ static void send_hello(struct outbound *outbound)
         .lost = !joins && raft_is_repairing(node->core.raft),
         .witness = node->config.is_witness,
         .shard = own_shard_option(node),
-        .term = joins ? 0 : raft_term(node->core.raft),
+        .term = joins ? 0 : copied_directory_highest_term(node),
         .last_index = joins ? 0 : raft_last_index(node->core.raft),
         .address = slice_of_string(node->config.address),
     };

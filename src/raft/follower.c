@@ -17,6 +17,7 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
+#include "raft/repair.h"
 
 #include <inttypes.h>
 
@@ -51,6 +52,9 @@ static uint32_t promise_ms(const struct raft *raft)
 
 static void refuse(struct raft *raft, const struct raft_message *message)
 {
+    if (repair_awaits_term(raft)) {
+        return;
+    }
     const struct raft_append_request *request = &message->append_request;
     struct raft_append_response *response = add_response(raft, message->from);
     CHECK(request->prev_index > 0);
@@ -84,7 +88,8 @@ static void acknowledge(struct raft *raft, uint64_t match_min)
 {
     struct pending_ack *ack = &raft->ack;
     uint64_t match = durable_match(raft);
-    if (!ack->pending || !term_is_durable(raft) || (!ack->heartbeat && match < match_min)) {
+    if (!ack->pending || !term_is_durable(raft) || repair_awaits_term(raft) ||
+        (!ack->heartbeat && match < match_min)) {
         return;
     }
     CHECK(raft->leader != 0);

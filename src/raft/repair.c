@@ -33,10 +33,21 @@
  * everything and is still not repaired, the leader transfers leadership to another server that
  * holds everything. If there is none it stays leader, since no other server could win: it and the
  * repairing server may be the only ones that are running.
+ *
+ * A server that starts from an old copy of its disk has lost its term too. It may have helped to
+ * elect a later leader, so its replies could let a deposed leader commit entries and confirm reads.
+ * It therefore replies to no append until its leader has returned a read index. The quorum that
+ * confirmed this read does not include the silent server, and has a member in common with the
+ * quorum of every election. So no later leader had been elected, and the leader's term serves as
+ * lost_term. The lost vote of an election that is still open is not covered. With five or more
+ * voters, that needs a candidate that is paused from before the server's stop until after this
+ * read.
  */
-#include "raft/internal.h"
+#include "raft/repair.h"
 
 #include "base/assert.h"
+#include "base/mutation.h"
+#include "raft/internal.h"
 
 #include <inttypes.h>
 
@@ -46,6 +57,12 @@ enum { REPAIR_HEARTBEATS_MAX = 10 };
 void repair_start(struct raft *raft, const struct raft_restored *restored)
 {
     raft->lost = (struct lost){.last_index = restored->lost_until, .term = restored->lost_term};
+    if (repair_awaits_term(raft) && MUTATION(copy_keeps_term)) {
+        raft->lost.term = raft->term;
+    }
+    if (repair_awaits_term(raft)) {
+        return;
+    }
     if (raft->lost.last_index == UINT64_MAX) {
         TRACE_EVENT(raft,
                     "lost its log: does not vote or start elections in term %" PRIu64
@@ -62,6 +79,17 @@ void repair_start(struct raft *raft, const struct raft_restored *restored)
 bool repair_is_pending(const struct raft *raft)
 {
     return raft->lost.last_index != 0;
+}
+
+bool repair_awaits_term(const struct raft *raft)
+{
+    return repair_is_pending(raft) && raft->lost.term == REPAIR_TERM_UNKNOWN;
+}
+
+void repair_confirm_term(struct raft *raft)
+{
+    CHECK(repair_awaits_term(raft));
+    raft->lost.term = raft->term;
 }
 
 void repair_advance(struct raft *raft)

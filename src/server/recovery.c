@@ -7,6 +7,7 @@
  */
 #include "front/front.h"
 #include "front/redis/connection.h"
+#include "node/copied_directory.h"
 #include "node/node.h"
 #include "peers/peers.h"
 #include "server/server.h"
@@ -161,6 +162,9 @@ static void on_loaded(struct kvapp_node *node)
     char error[sizeof node->error] = "";
     int err = membership_restore(&node->config, &restored, &memberships, error, sizeof error);
     if (err == 0) {
+        const struct raft_membership *newest = membership_newest(&memberships);
+        copied_directory_start(node, &restored,
+                               newest->count == 1 && newest->members[0].id == restored.node_id);
         node->level.founding = is_founding(node, &restored, &memberships);
         node->level.of_founder = node->level.founding && has_no_membership(&restored, &memberships)
                                      ? node->level.understood
@@ -306,6 +310,7 @@ void server_open_storage(struct kvapp_node *node)
         .segment_size = node->options.segment_size,
         .cache_size = node->options.cache_size,
         .may_repair = has_others(&node->config),
+        .is_server = true,
         .trace = &node->trace,
         .handler = &storage_events,
         .context = node,

@@ -12,6 +12,7 @@
 
 #include "base/histogram.h"
 #include "base/memory.h"
+#include "base/mutation.h"
 #include "storage/recovery.h"
 #include "storage/storage_internal.h"
 
@@ -108,6 +109,41 @@ void storage_use_sector_layout(struct storage *storage)
     }
 }
 
+/* ---- the in-use mark ---- */
+
+static void store_vote(struct storage *storage)
+{
+    if (storage->error == 0) {
+        (void)vote_store(&storage->vote);
+    }
+}
+
+/* A copy keeps the mark of its original, so that the next start recognizes it too. */
+static void mark_in_use(struct storage *storage)
+{
+    const struct io_file_id file = io_file_id(storage->io, storage->vote.file);
+    struct vote *vote = &storage->vote.wanted;
+    storage->is_copy = vote_is_copied(vote, file) && !MUTATION(trust_copy);
+    if (!storage->is_copy) {
+        vote->in_use = file;
+        store_vote(storage);
+    }
+}
+
+static void unmark_in_use(struct storage *storage)
+{
+    struct vote *vote = &storage->vote.wanted;
+    if (storage->is_server && !storage->is_copy && vote->in_use.inode != 0) {
+        vote->in_use = (struct io_file_id){0};
+        store_vote(storage);
+    }
+}
+
+bool storage_is_copy(const struct storage *storage)
+{
+    return storage->is_copy;
+}
+
 /* ---- opening and closing ---- */
 
 struct storage *storage_open(struct io *io, const struct storage_options *options)
@@ -129,6 +165,7 @@ struct storage *storage_open(struct io *io, const struct storage_options *option
     storage->sector_size = DISK_SECTOR_SIZE_MIN;
     storage->may_repair = options->may_repair;
     storage->takes_outdated = options->takes_outdated;
+    storage->is_server = options->is_server;
     storage->vote.storage = storage;
     segment_prealloc_init(&storage->prealloc, storage);
     storage->writer.storage = storage;
@@ -216,6 +253,9 @@ void storage_opened(struct storage *storage, int err)
     }
     storage->state = STORAGE_OPEN;
     vote_widen(&storage->vote);
+    if (storage->is_server) {
+        mark_in_use(storage);
+    }
     vote_continue(&storage->vote);
     segment_prealloc_continue(&storage->prealloc);
     storage->handler->on_opened(storage->context, 0, "");
@@ -243,15 +283,12 @@ static struct vote *last_vote(struct storage *storage)
     return vote;
 }
 
-static void store_vote(struct storage *storage)
-{
-    if (storage->error == 0) {
-        (void)vote_store(&storage->vote);
-    }
-}
-
 void storage_repaired(struct storage *storage)
 {
+    if (storage->is_copy) {
+        storage->is_copy = false;
+        storage->vote.wanted.in_use = io_file_id(storage->io, storage->vote.file);
+    }
     storage->vote.wanted.lost_until = 0;
     storage->vote.wanted.lost_term = 0;
     store_vote(storage);
@@ -357,6 +394,7 @@ static void close_advance(struct storage *storage)
     /* What waits for disk space was not reported as stored, so it can be dropped. */
     storage->prealloc.stopped = true;
     if (writable) {
+        unmark_in_use(storage);
         vote_continue(&storage->vote);
     }
     if (!idle(storage)) {

@@ -70,6 +70,7 @@ struct storage_options {
                         calls storage_quarantine. Without peers `on_opened` reports KV_ERR_DAMAGED,
                         or KV_ERR_IO if the disk could not read the log. */
     bool takes_outdated; /* also open a directory that storage_mark_outdated has marked */
+    bool is_server;      /* mark the directory as in use until storage_close: see storage_is_copy */
     const struct trace *trace;
     const struct storage_handler *handler;
     void *context; /* for the handler */
@@ -152,8 +153,15 @@ void storage_quarantine(struct storage *storage);
  * still be intact. */
 bool storage_is_unreadable(const struct storage *storage);
 
+/*
+ * Whether the directory was copied while a server was using it, or after that server had crashed.
+ * The original may have voted and acknowledged entries since. It remains a copy, also after a
+ * restart, until storage_repaired. Only for `is_server`.
+ */
+bool storage_is_copy(const struct storage *storage);
+
 /* Call this once the server has durably recovered every entry that it may have acknowledged.
- * Removes the record of the lost log from VOTE, in the background. */
+ * Removes the record of the lost log or of the copy from VOTE, in the background. */
 void storage_repaired(struct storage *storage);
 
 /*

@@ -66,6 +66,8 @@ struct storage {
     bool sector_layout;    /* new segments get this layout */
     bool may_repair;
     bool takes_outdated;
+    bool is_server;
+    bool is_copy;
     uint64_t quarantine_newest; /* highest N of the directories damaged-N/ */
     bool awaits_leader;         /* the log is lost; write nothing until storage_quarantine */
     bool unreadable;            /* the log may be lost only because the disk failed to read it */

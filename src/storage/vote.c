@@ -20,14 +20,33 @@ enum {
     AT_LOST_TERM = 80,
     AT_QUARANTINE = 88,
     AT_OUTDATED = 96,
+    AT_MARK = 104,
+    AT_INODE = 112,
+    AT_BIRTH = 120,
 };
 
 STATIC_CHECK(VOTE_RECORD_SIZE == AT_OUTDATED + 8, "the mark of an older copy ends the record");
-STATIC_CHECK((int)VOTE_RECORD_SIZE <= (int)SECTOR_SIZE, "a slot is written whole or not at all");
+STATIC_CHECK((int)VOTE_MARKED_SIZE <= (int)SECTOR_SIZE, "a slot is written whole or not at all");
 
 bool vote_expects_log(const struct vote *vote)
 {
     return vote->synced_sequence != 0 || (vote->term != 0 && vote->lost_until == 0);
+}
+
+/* The time of birth is the better evidence: file systems reuse inode numbers, and some renumber
+ * their files at each mount. */
+bool vote_is_copied(const struct vote *vote, struct io_file_id file)
+{
+    if (vote->in_use.birth_ns != 0 && file.birth_ns != 0) {
+        return vote->in_use.birth_ns != file.birth_ns;
+    }
+    return vote->in_use.inode != 0 && vote->in_use.inode != file.inode;
+}
+
+static uint64_t mark_checksum(const uint8_t at[SECTOR_SIZE])
+{
+    const struct slice mark = slice_of(at + AT_INODE, VOTE_MARKED_SIZE - AT_INODE);
+    return slice_first_nonzero(mark) == mark.size ? 0 : hash_bytes(mark.data, mark.size);
 }
 
 void vote_lose_log(struct vote *vote, uint64_t last, uint64_t quarantine)
@@ -59,6 +78,9 @@ void vote_encode(const struct vote *vote, const struct identity *identity, uint8
     put_u64(at + AT_QUARANTINE, vote->quarantine);
     put_u64(at + AT_OUTDATED, vote->outdated ? 1 : 0);
     put_u64(at, hash_bytes(at + AT_MAGIC, VOTE_RECORD_SIZE - AT_MAGIC));
+    put_u64(at + AT_INODE, vote->in_use.inode);
+    put_u64(at + AT_BIRTH, vote->in_use.birth_ns);
+    put_u64(at + AT_MARK, mark_checksum(at));
 }
 
 int vote_decode(const uint8_t at[SECTOR_SIZE], const struct identity *identity,
@@ -70,6 +92,9 @@ int vote_decode(const uint8_t at[SECTOR_SIZE], const struct identity *identity,
     }
     if (get_u32(at + AT_VERSION) != LAYOUT_VERSION) {
         return KV_ERR_VERSION;
+    }
+    if (get_u64(at + AT_MARK) != mark_checksum(at)) {
+        return KV_ERR_DAMAGED;
     }
     if (identity != NULL && (get_u64(at + AT_CLUSTER) != identity->cluster_id ||
                              get_u64(at + AT_NODE) != identity->node_id)) {
@@ -85,6 +110,7 @@ int vote_decode(const uint8_t at[SECTOR_SIZE], const struct identity *identity,
         .lost_term = get_u64(at + AT_LOST_TERM),
         .quarantine = get_u64(at + AT_QUARANTINE),
         .outdated = get_u64(at + AT_OUTDATED) != 0,
+        .in_use = {.inode = get_u64(at + AT_INODE), .birth_ns = get_u64(at + AT_BIRTH)},
     };
     return 0;
 }
@@ -98,7 +124,8 @@ static bool same_content(const struct vote *a, const struct vote *b)
 {
     return a->term == b->term && a->voted_for == b->voted_for &&
            a->first_segment == b->first_segment && a->lost_until == b->lost_until &&
-           a->quarantine == b->quarantine && a->outdated == b->outdated;
+           a->quarantine == b->quarantine && a->outdated == b->outdated &&
+           a->in_use.inode == b->in_use.inode && a->in_use.birth_ns == b->in_use.birth_ns;
 }
 
 int vote_choose(struct slice file, const struct identity *identity, struct vote_copies *ret_copies)

@@ -7,10 +7,10 @@
  *      ├────────┼─────┼───────┼────────┼────┼─────────┼──────┼─────────────┼──────────┼───────┤
  *      │checksum│magic│version│sequence│term│voted for│synced│first segment│cluster id│node id│
  *      └────────┴─────┴───────┴────────┴────┴─────────┴──────┴─────────────┴──────────┴───────┘
- *      72         80        88           96       104
- *      ├──────────┼─────────┼────────────┼────────┤
- *      │lost until│lost term│quarantine N│outdated│
- *      └──────────┴─────────┴────────────┴────────┘
+ *      72         80        88           96       104      112   120   128
+ *      ├──────────┼─────────┼────────────┼────────┼────────┼─────┼─────┤
+ *      │lost until│lost term│quarantine N│outdated│checksum│inode│birth│
+ *      └──────────┴─────────┴────────────┴────────┴────────┴─────┴─────┘
  *
  *     synced          sequence of the newest log batch that was known to be synced: a log that ends
  *                     before it is damaged
@@ -18,6 +18,11 @@
  *     lost until      the loss bound of a lost log, see storage_recovered
  *     quarantine N    the files of the lost log are being moved to damaged-N/ (quarantine.c)
  *     outdated        1: the directory is an older copy, and no server may start with it
+ *     inode, birth    the in-use mark: the io_file_id of this file, from a server's start to its
+ *                     clean stop. In a copy of a running server's directory, it names another file.
+ *
+ * The in-use mark has its own checksum, because version 0.8 reads only the first 104 bytes. Without
+ * a mark, the last three fields are zero.
  *
  * The valid slot with the higher sequence is used, so a torn write loses nothing.
  *
@@ -42,7 +47,8 @@
 #include "storage/layout.h"
 
 enum {
-    VOTE_RECORD_SIZE = 104,
+    VOTE_RECORD_SIZE = 104, /* without the in-use mark */
+    VOTE_MARKED_SIZE = 128,
     VOTE_SLOT_SPACING = 4096,
     VOTE_FILE_SIZE = 2 * VOTE_SLOT_SPACING,
     VOTE_WIDE_SPACING = DISK_SECTOR_SIZE_MAX,
@@ -62,7 +68,11 @@ struct vote {
     uint64_t lost_term;
     uint64_t quarantine; /* N of damaged-N/; 0: no files are being moved */
     bool outdated;
+    struct io_file_id in_use; /* inode 0: there is no mark */
 };
+
+/* Whether the record has the in-use mark of another file than the one that it was read from. */
+bool vote_is_copied(const struct vote *vote, struct io_file_id file);
 
 /* Whether a directory with this record must hold a log. After a quarantine there is no log,
  * although VOTE has a term. */

@@ -532,6 +532,36 @@ static void a_vote_is_echoed_when_both_slots_say_the_same(void **state)
     }
 }
 
+static void the_in_use_mark_tells_a_file_from_its_copy(void **state)
+{
+    (void)state;
+    static const struct {
+        struct io_file_id mark;
+        struct io_file_id file;
+        bool is_copied;
+    } cases[] = {
+        {{0, 0}, {5, 70}, false},  /* after a clean stop */
+        {{5, 70}, {5, 70}, false}, /* after a crash */
+        {{5, 70}, {6, 70}, false}, /* renumbered by a mount */
+        {{5, 70}, {5, 0}, false},  /* statx has become unavailable */
+        {{5, 70}, {5, 80}, true},  /* a copy that reuses the inode number */
+        {{5, 0}, {6, 0}, true},    /* a copy on a file system without times of birth */
+    };
+    const struct identity identity = {.cluster_id = 1, .node_id = 2};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        uint8_t bytes[SECTOR_SIZE];
+        struct vote vote = {.sequence = 1, .in_use = cases[i].mark};
+        vote_encode(&vote, &identity, bytes);
+        assert_int_equal(vote_decode(bytes, &identity, &vote), 0);
+        assert_int_equal(vote_is_copied(&vote, cases[i].file), cases[i].is_copied);
+        for (size_t at = VOTE_RECORD_SIZE; at < VOTE_MARKED_SIZE; at++) {
+            bytes[at] ^= 4;
+            assert_int_equal(vote_decode(bytes, &identity, &vote), KV_ERR_DAMAGED);
+            bytes[at] ^= 4;
+        }
+    }
+}
+
 /* The slot of a version that is not known may be the newer one, wherever it stands. */
 static void a_newer_format_in_either_vote_slot_is_refused(void **state)
 {
@@ -615,6 +645,7 @@ int main(void)
         cmocka_unit_test(an_identity_of_another_version_is_recognised_at_any_size),
         cmocka_unit_test(the_newest_valid_vote_slot_counts),
         cmocka_unit_test(a_vote_is_echoed_when_both_slots_say_the_same),
+        cmocka_unit_test(the_in_use_mark_tells_a_file_from_its_copy),
         cmocka_unit_test(a_newer_format_in_either_vote_slot_is_refused),
         cmocka_unit_test(a_vote_of_another_server_is_refused),
         cmocka_unit_test(the_extents_of_a_long_log_take_little_memory),

@@ -542,5 +542,6 @@ static void copy_directory(struct sim_disk *disk, const struct sim_inode *from,
 void sim_disk_copy_at_rest(const struct sim_disk *disk, struct sim_disk *ret_copy)
 {
     sim_disk_init(ret_copy);
+    ret_copy->copies = disk->copies;
     copy_directory(ret_copy, disk->root, ret_copy->root, 0);
 }

@@ -50,6 +50,7 @@ struct sim_disk {
     size_t change_capacity;
     uint64_t pages_used;
     uint64_t damage;
+    uint64_t copies; /* how often sim_disk_restore_files has replaced the files */
 };
 
 void sim_disk_init(struct sim_disk *disk);

@@ -193,3 +193,10 @@ void sim_disk_restore(struct sim_host *host, const struct sim_image *image)
     sim_fault(host->world, host, SIM_FAULT_RESTORE);
     SIM_TRACE(host->world, host, "its disk is replaced by an old copy");
 }
+
+void sim_disk_restore_files(struct sim_host *host, const struct sim_image *image)
+{
+    const uint64_t copies = host->disk.copies;
+    sim_disk_restore(host, image);
+    host->disk.copies += copies + 1;
+}

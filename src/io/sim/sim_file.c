@@ -389,6 +389,13 @@ uint32_t sim_sector_size(struct io *io, struct io_file *file)
     return host == NULL ? 0 : host->disk_faults.sector_size;
 }
 
+/* Only tells a file from its copies, not from other files. */
+struct io_file_id sim_file_id(struct io *io, struct io_file *file)
+{
+    (void)io;
+    return (struct io_file_id){.inode = file->inode == NULL ? 0 : file->inode->disk->copies + 1};
+}
+
 /* Releases what the kernel holds for an open file, also after a crash of the process. */
 static void file_release(struct io_file *file)
 {

@@ -536,5 +536,6 @@ static const struct io_calls sim_calls = {
     .unmap = sim_unmap,
     .forget = sim_forget,
     .sector_size = sim_sector_size,
+    .file_id = sim_file_id,
     .file_close = sim_file_close,
 };

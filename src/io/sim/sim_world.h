@@ -298,6 +298,7 @@ void sim_file_start(struct io *io, struct io_file_op *op, const struct io_file_r
 int sim_lock(struct io *io, struct io_file *file);
 void sim_forget(struct io *io, struct io_file *file);
 uint32_t sim_sector_size(struct io *io, struct io_file *file);
+struct io_file_id sim_file_id(struct io *io, struct io_file *file);
 void sim_file_close(struct io *io, struct io_file *file);
 void sim_files_cut_off(struct sim_io *io);
 void sim_files_init(struct sim_host *host);

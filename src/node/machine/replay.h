@@ -8,8 +8,9 @@
  *     a leader confirms a linearizable read ──► apply up to its read index ────┘
  *
  * The first way needs no leader, but a crash record that can be trusted. After a reboot the record
- * may be out of date. The server then still replays as far as the record says, so that operators
- * can log in to diagnose it, but only the second way ends the replay.
+ * may be out of date, and so may that of a copied directory. The server then still replays as far
+ * as the record says, so that operators can log in to diagnose it, but only the second way ends the
+ * replay.
  */
 #ifndef NODE_MACHINE_REPLAY_H
 #define NODE_MACHINE_REPLAY_H

@@ -16,6 +16,7 @@
  * tag u64, its term u64.
  */
 #include "base/mutation.h"
+#include "node/copied_directory.h"
 #include "node/node.h"
 
 /* bytes of one turn's questions; followers repeat dropped ones */
@@ -82,7 +83,6 @@ static void release(struct kvapp_node *node, uint64_t tag, uint64_t index)
 
 int read_index_take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
-    (void)from;
     struct reads *reads = &node->reads;
     struct read_index_response response;
     const int err = read_index_response_decode(payload, &response);
@@ -91,6 +91,7 @@ int read_index_take_response(struct kvapp_node *node, uint64_t from, struct slic
     }
     if (response.index != 0) {
         release(node, response.tag, response.index);
+        copied_directory_note_read(node, from);
     } else if (response.tag == reads->sent_tag) { /* The asked server does not lead. */
         reads->retry_ms = shared_now_ms(&node->shared) + node->config.timing.heartbeat_ms;
     }

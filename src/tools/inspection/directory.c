@@ -324,7 +324,7 @@ static void judge_slot(struct inspection *inspection, unsigned slot, struct slic
         inspection_find(inspection, refused ? VERDICT_REFUSED : VERDICT_REPAIRED, "VOTE", offset,
                         "copy %u of the vote record %s", slot, what);
     }
-    uint64_t space = offset + VOTE_RECORD_SIZE;
+    uint64_t space = offset + VOTE_MARKED_SIZE;
     size_t rest = minus(least(offset + VOTE_SLOT_SPACING, file.size), space);
     size_t wrong = slice_first_nonzero(slice_of(file.data + (rest > 0 ? space : 0), rest));
     if (wrong < rest) {
