@@ -74,9 +74,9 @@ static void on_stored(struct storage_receive *receive, int err, const char *sent
 }
 
 /* Returns why this server takes no snapshot at this index, or NULL. */
-static const char *refusal_of(const struct kvapp_node *node, uint64_t index)
+static const char *refusal_of(struct kvapp_node *node, uint64_t from, uint64_t index)
 {
-    if (dispute_is_open(node)) {
+    if (dispute_refuses_snapshot(node, from)) {
         return "this server refuses snapshots until the divergence is resolved";
     }
     return catch_up_refuses_offer(node, index) ? "the member has too little memory for it" : NULL;
@@ -101,7 +101,7 @@ void snapshot_receive_offer(struct kvapp_node *node, const struct snapshot_offer
         return;
     }
     discard_note_commit(&node->snapshot.discard, offer->index);
-    const char *refusal = refusal_of(node, offer->index);
+    const char *refusal = refusal_of(node, offer->from, offer->index);
     if (refusal != NULL) {
         send_status(inbound, SNAPSHOT_FAILED, 0, refusal);
         return;
@@ -177,8 +177,9 @@ void snapshot_receive_step(struct kvapp_node *node)
         end(transfer, SNAPSHOT_INSTALLED, "");
         return;
     }
-    const char *refusal =
-        transfer->inbound == NULL ? NULL : refusal_of(node, transfer->offer.index);
+    const char *refusal = transfer->inbound == NULL
+                              ? NULL
+                              : refusal_of(node, transfer->offer.from, transfer->offer.index);
     if (refusal != NULL) {
         send_status(transfer->inbound, SNAPSHOT_FAILED, 0, refusal);
         snapshot_receive_stop(node);

@@ -19,6 +19,7 @@ compat_program = executable(
 foreach name, suites : {
     'configuration': ['releases'], 'console': ['releases'], 'full_replies': [],
     'init_upgrade': ['releases'], 'links': [],
+    'mixed_disputes': ['releases'],
     'mixed_json': ['releases'], 'mixed_leases': ['releases'], 'mixed_origins': ['releases'],
     'mixed_protections': ['releases'], 'module_types': [],
     'program': [], 'redis_version': ['releases'], 'roles': ['releases'], 'samples': [],
@@ -29,7 +30,7 @@ foreach name, suites : {
         python,
         # One variant for all cases, since old versions have no network threads.
         args: [files('test_@0@.py'.format(name)), binaries, '--io', 'portable'],
-        depends: [compat_program, compat_replay, log_tool],
+        depends: [compat_program, compat_replay, kvapp_planted, log_tool],
         protocol: 'tap',
         suite: ['cases'] + suites,
     )

@@ -355,8 +355,8 @@ void apply_committed(struct kvapp_node *node)
          n < count && bytes < READ_BYTES && !state_machine_has_worked_enough(&node->machine); n++) {
         struct slice encoded;
         struct reply reply;
-        if (!state_digest_matches(node) ||
-            kv_applied_index(node_kv(node)) >= node->core.commit_index ||
+        state_digest_compare(node);
+        if (kv_applied_index(node_kv(node)) >= node->core.commit_index ||
             (memory_had_large_reply(&node->memory) && memory_holds_writes(&node->memory)) ||
             (quarantine_is_active(&node->quarantine) && !quarantine_admits(node))) {
             return;

@@ -1,10 +1,13 @@
 /*
  * Only followers compare digests, so the leader learns everything from their notices. Lost notices
- * are repeated. A cluster that has never had a dispute sends none.
+ * are repeated.
  *
  *     follower ── DIFFERS ──► leader ── OPEN ──► all members
- *                                    ◄─ AGREES ─ a data voter whose next digest matches
- *              ◄─ OUTVOTED ── if that voter is a third server
+ *                                    ◄─ AGREES ─ each data member whose next digest matches
+ *              ◄─ OUTVOTED ── if the leader and those that agree are a majority
+ *
+ * Followers that differ from the leader may also differ from each other. So a leader never
+ * concludes that it is wrong: it hands over, and is outvoted like any other follower.
  *
  * A dispute is stored in the crash record, so the disk formats stay the same. That file is not
  * synced, but both servers store the dispute, and the next comparison finds a mismatch again.
@@ -12,13 +15,17 @@
 #include "node/machine/dispute.h"
 
 #include "base/hash.h"
+#include "base/mutation.h"
 #include "node/node.h"
 #include "protocol/peer/dispute.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { NOTICE_MS = 500 };
+enum {
+    NOTICE_MS = 500,
+    HAND_OVER_MS = 10 * 1000, /* Without a majority for any state, leadership keeps rotating. */
+};
 
 const char dispute_sentence[] = "the data of two servers has diverged, so the cluster has stopped "
                                 "serving: see `kvapp client health`";
@@ -61,7 +68,7 @@ bool dispute_explain(const struct kvapp_node *node, char *text, size_t size)
     (void)snprintf(
         text, size,
         "nodes %" PRIu64 " and %" PRIu64 " have diverged by entry %" PRIu64
-        ", and refuse clients until it is known which is right. Copy both data "
+        ", and refuse clients until a majority shows which is right. Copy both data "
         "directories, restart both servers, and start any stopped member. If this "
         "persists, back up both with `kvapp rewind DIR --to-end`, restore the backups "
         "on test servers, and compare them with `kvapp migrate --verify`. Then stop the "
@@ -74,7 +81,7 @@ static void halt(struct kvapp_node *node)
 {
     char text[HEALTH_SENTENCE_SIZE];
     node->dispute.notice_ms = 0;
-    node->digest.sent_ms = 0; /* A third server may end the dispute within a round trip. */
+    node->digest.sent_ms = 0; /* The other servers may end the dispute within a round trip. */
     node->shared.more_work = true;
     snapshot_stop(node);
     CHECK(dispute_explain(node, text, sizeof text));
@@ -106,7 +113,9 @@ static void begin(struct kvapp_node *node, uint64_t opponent, uint64_t index)
 
 static void end(struct kvapp_node *node, uint64_t id, const char *reason)
 {
-    node->dispute = (struct dispute){.mark.distrusted_index = raft_last_index(node->core.raft)};
+    node->dispute.mark =
+        (struct dispute_mark){.distrusted_index = raft_last_index(node->core.raft)};
+    node->dispute.differing_term = 0;
     save_mark(node);
     TRACE(&node->trace, TRACE_WARN, "the divergence is resolved: node %" PRIu64 " %s", id, reason);
 }
@@ -135,27 +144,27 @@ static bool is_data_voter(const struct kvapp_node *node, uint64_t id)
     return member != NULL && member->voter && !member_is_witness(node, id);
 }
 
-/* A voter that is not connected to this server may be a witness, whatever it was before. */
-static bool may_have_witness(const struct kvapp_node *node, uint64_t leader)
+/* A server that has only differed from an earlier leader may agree with the present one. */
+static bool differs_from_leader(const struct kvapp_node *node)
 {
-    const struct raft_membership *members = newest_members(node);
-    for (size_t i = 0; i < members->count && level_of(members) >= LEVEL_WITNESS; i++) {
-        const uint64_t id = members->members[i].id;
-        struct peer_view peer;
-        if (members->members[i].voter && id != node->config.id && id != leader &&
-            !(shared_find_peer(&node->shared, id, &peer) && peer.is_connected)) {
-            return true;
-        }
-    }
-    return witness_voter_count(node) > 0;
+    return dispute_is_open(node) && node->dispute.differing_term == raft_term(node->core.raft);
 }
 
-bool dispute_note_mismatch(struct kvapp_node *node, uint64_t leader, uint64_t index)
+void dispute_note_mismatch(struct kvapp_node *node, uint64_t leader, uint64_t term, uint64_t index)
 {
-    /* A leader that is already in a dispute may owe its quorum to its opponent. */
-    const bool keeps_quorum = node->dispute.asked_by == leader || may_have_witness(node, leader);
-    if (dispute_is_open(node) || (is_data_voter(node, node->config.id) && keeps_quorum)) {
-        begin(node, leader, index);
+    if (node->dispute.differing_term != term) {
+        node->dispute.differing_term = term;
+        node->dispute.notice_ms = 0;
+        node->shared.more_work = true;
+    }
+    begin(node, leader, index);
+}
+
+/* A server that needs a snapshot cannot compare digests, and its state is of no further use. */
+bool dispute_refuses_snapshot(struct kvapp_node *node, uint64_t from)
+{
+    if (dispute_is_open(node) && from == node->core.leader) {
+        node->dispute.differing_term = raft_term(node->core.raft);
     }
     return dispute_is_open(node);
 }
@@ -169,6 +178,157 @@ void dispute_note_match(struct kvapp_node *node, uint64_t leader, uint64_t index
     if (is_ended_by_match(node, index)) {
         end(node, leader, "has the same state");
     }
+}
+
+/* ---- the leader counts ---- */
+
+static struct dispute_tally *current_tally(struct kvapp_node *node)
+{
+    struct dispute_tally *tally = &node->dispute.tally;
+    if (tally->term != raft_term(node->core.raft)) {
+        *tally = (struct dispute_tally){.term = raft_term(node->core.raft)};
+    }
+    return tally;
+}
+
+/* Returns the slot for a member's report. There are as many slots as members. */
+static struct dispute_report *report_of(struct kvapp_node *node, uint64_t id)
+{
+    struct dispute_report *unused = NULL;
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        struct dispute_report *report = &current_tally(node)->reports[i];
+        if (report->id == id) {
+            return report;
+        }
+        if (node_member(&node->core, report->id) == NULL) {
+            unused = report;
+        }
+    }
+    CHECK(unused != NULL);
+    *unused = (struct dispute_report){0};
+    return unused;
+}
+
+static bool differs(const struct dispute_report *report)
+{
+    return report->id != 0 && !report->agrees;
+}
+
+/* The reports of the data voters. */
+struct count {
+    size_t voters;
+    size_t agreeing; /* including the leader */
+    size_t differing;
+    uint64_t index; /* the last entry at which any member is known to differ; 0: none does */
+};
+
+static struct count count_reports(struct kvapp_node *node)
+{
+    const struct raft_membership *members = logged_members(node);
+    struct count count = {.index = node->dispute.mark.index};
+    for (size_t i = 0; i < members->count; i++) {
+        const struct dispute_report *report = report_of(node, members->members[i].id);
+        count.index = differs(report) ? larger(count.index, report->index) : count.index;
+    }
+    for (size_t i = 0; i < members->count; i++) {
+        const uint64_t id = members->members[i].id;
+        const struct dispute_report *report = report_of(node, id);
+        if (is_data_voter(node, id)) {
+            count.voters++;
+            count.agreeing +=
+                id == node->config.id || (report->agrees && report->index >= count.index);
+            count.differing += differs(report);
+        }
+    }
+    return count;
+}
+
+static void outvote(struct kvapp_node *node, uint64_t index)
+{
+    struct dispute_tally *tally = current_tally(node);
+    tally->confirmed_index = index;
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        if (differs(&tally->reports[i])) {
+            notify(node, tally->reports[i].id, DISPUTE_OUTVOTED, index);
+        }
+        tally->reports[i] = (struct dispute_report){0};
+    }
+    if (dispute_is_open(node)) {
+        end(node, node->config.id, "has the same state as a majority");
+    }
+}
+
+/* Takes the voters in a cycle, so that leadership reaches a majority's state if there is one. */
+static void hand_over(struct kvapp_node *node)
+{
+    const struct raft_membership *members = logged_members(node);
+    const struct raft_member *self = node_member(&node->core, node->config.id);
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    if (self == NULL || now_ms < node->dispute.hand_over_ms || !leadership_may_pass(node)) {
+        return;
+    }
+    for (size_t i = 1; i < members->count; i++) {
+        const struct raft_member *next =
+            &members->members[((size_t)(self - members->members) + i) % members->count];
+        if (differs(report_of(node, next->id)) && leadership_could_pass_to(node, next) &&
+            leadership_transfer_is_caught_up(node, next->id)) {
+            TRACE(&node->trace, TRACE_WARN,
+                  "a majority differs from this server's state: transfers leadership to node "
+                  "%" PRIu64,
+                  next->id);
+            node->dispute.hand_over_ms = now_ms + HAND_OVER_MS;
+            (void)leadership_pass_to(node, next->id);
+            return;
+        }
+    }
+}
+
+/* A joint membership has two majorities, so the decision waits for the end of the change. */
+static void decide(struct kvapp_node *node)
+{
+    const struct count count = count_reports(node);
+    if (count.index == 0 || logged_members(node)->joint) {
+        return;
+    }
+    const uint64_t opponent = node->dispute.mark.opponent;
+    if (2 * count.agreeing > count.voters || MUTATION(outvote_alone)) {
+        outvote(node, count.index);
+    } else if (2 * count.differing > count.voters) {
+        hand_over(node);
+    } else if (count.differing == 0 && node_member(&node->core, opponent) != NULL) {
+        const struct dispute_report *report = report_of(node, opponent);
+        if (report->agrees && is_ended_by_match(node, report->index)) {
+            end(node, opponent, "has the same state");
+        }
+    }
+}
+
+static void take_report(struct kvapp_node *node, struct dispute_report report)
+{
+    if (!report.agrees && report.index <= current_tally(node)->confirmed_index) {
+        notify(node, report.id, DISPUTE_OUTVOTED, current_tally(node)->confirmed_index);
+        return;
+    }
+    struct dispute_report *known = report_of(node, report.id);
+    if (!report.agrees && differs(known)) {
+        return; /* Under load, the other reports would never catch up with a rising index. */
+    }
+    *known = report;
+    if (!report.agrees && is_data_voter(node, report.id)) {
+        begin(node, report.id, report.index);
+    }
+    decide(node);
+}
+
+static bool has_differing_member(struct kvapp_node *node)
+{
+    const struct dispute_tally *tally = current_tally(node);
+    for (size_t i = 0; i < MEMBERS_MAX; i++) {
+        if (differs(&tally->reports[i]) && node_member(&node->core, tally->reports[i].id) != NULL) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- a witness ---- */
@@ -217,9 +377,13 @@ bool dispute_allows_sending(const struct kvapp_node *node, uint64_t to, uint64_t
 
 /* ---- notices ---- */
 
+/* Version 0.8 discards its state after any mismatch, unless the leader has asked for a report. */
 void dispute_announce(struct kvapp_node *node, uint64_t to)
 {
-    if (dispute_is_open(node)) {
+    const uint32_t level = level_of_peer(node, to);
+    const bool asks = level != 0 && !member_is_witness(node, to) &&
+                      (has_differing_member(node) || level < LEVEL_DISPUTES);
+    if (dispute_is_open(node) || asks) {
         notify(node, to, DISPUTE_OPEN, node->dispute.mark.index);
     }
 }
@@ -228,7 +392,7 @@ static void give_way(struct kvapp_node *node, uint64_t leader)
 {
     shared_stop(&node->shared, KV_ERR_DIVERGED,
                 "state digest mismatch at entry %" PRIu64
-                ": a third server agrees with the leader, node %" PRIu64
+                ": a majority agrees with the leader, node %" PRIu64
                 ". This server is shutting down. After a restart, it moves its log and snapshots "
                 "aside and recovers from the other servers",
                 node->dispute.mark.index, leader);
@@ -239,16 +403,14 @@ static void give_way(struct kvapp_node *node, uint64_t leader)
 static void take_notice(struct kvapp_node *node, uint64_t from, struct dispute_notice notice)
 {
     struct dispute *dispute = &node->dispute;
-    if (notice.kind == DISPUTE_DIFFERS) {
-        begin(node, from, notice.index);
+    const bool is_report = notice.kind == DISPUTE_DIFFERS || notice.kind == DISPUTE_AGREES;
+    if (is_report && node_leads(node)) {
+        take_report(node,
+                    (struct dispute_report){from, notice.index, notice.kind == DISPUTE_AGREES});
     } else if (notice.kind == DISPUTE_OPEN) {
         dispute->asked_by = from;
-    } else if (notice.kind == DISPUTE_AGREES && is_ended_by_match(node, notice.index)) {
-        if (from != dispute->mark.opponent) {
-            notify(node, dispute->mark.opponent, DISPUTE_OUTVOTED, notice.index);
-        }
-        end(node, from, "has the same state");
-    } else if (notice.kind == DISPUTE_OUTVOTED && dispute_is_open(node)) {
+    } else if (notice.kind == DISPUTE_OUTVOTED && from == node->core.leader &&
+               differs_from_leader(node)) {
         give_way(node, from);
     }
 }
@@ -264,7 +426,7 @@ int dispute_received(struct kvapp_node *node, uint64_t from, struct slice payloa
         distrust(node, storage_snapshot_newest(node->core.storage));
     } else if (node->config.is_witness && notice.kind == DISPUTE_SETTLED) {
         distrust(node, notice.index);
-    } else if (!node->config.is_witness && is_data_voter(node, from)) {
+    } else if (!node->config.is_witness && node_member(&node->core, from) != NULL) {
         take_notice(node, from, notice);
     }
     return 0;
@@ -280,7 +442,7 @@ static void send_notices(struct kvapp_node *node)
         const bool is_witness = member_is_witness(node, id);
         if (dispute_is_open(node) && is_witness) {
             dispute_announce(node, id);
-        } else if (dispute_is_open(node) && id == node->core.leader) {
+        } else if (id == node->core.leader && differs_from_leader(node)) {
             notify(node, id, DISPUTE_DIFFERS, dispute->mark.index);
         } else if (is_witness) {
             notify(node, id, DISPUTE_SETTLED, dispute->mark.distrusted_index);
@@ -302,5 +464,8 @@ void dispute_step(struct kvapp_node *node)
     if (shared_now_ms(&node->shared) >= dispute->notice_ms) {
         dispute->notice_ms = shared_now_ms(&node->shared) + NOTICE_MS;
         send_notices(node);
+        if (node_leads(node)) {
+            decide(node);
+        }
     }
 }

@@ -1,26 +1,17 @@
 /*
  * Checks that all members have the same state. The leader regularly sends the digest of its state
- * to every member. A follower whose digest differs at the same entry stops before it serves
- * anything from its state.
+ * to every member. A follower whose digest differs at the same entry opens a dispute
+ * (dispute.h).
  *
  *     leader     applied ─► state_digest_send ─► sent after the append with the same commit index
- *     follower   state_digest_receive ─► kept until this entry is applied ─► state_digest_matches
+ *     follower   state_digest_receive ─► kept until this entry is applied ─► state_digest_compare
  *
  * A leader only applies committed entries, so a digest is valid whichever term it arrives in. It is
  * sent together with the commit index of its entry, or later, so few followers have applied more by
  * then; those ignore it. In an idle cluster the digest is repeated for members that have come back
  * and applied everything.
- *
- * No quorum decides which server is right. The follower that differs stops, and when it is started
- * again, the others rebuild its state. Until then it neither votes nor campaigns
- * (src/raft/repair.c). So if the leader is wrong, all its followers stop, it loses its quorum, and
- * the cluster halts. Witnesses would keep its quorum, so with them a mismatch opens a dispute
- * instead (dispute.h).
  */
 #include "node/node.h"
-
-#include <inttypes.h>
-#include <stdio.h>
 
 enum {
     DIGEST_ENTRIES = 1024, /* After this many entries the leader sends the next digest. */
@@ -68,39 +59,25 @@ int state_digest_receive(struct kvapp_node *node, uint64_t from, struct slice pa
     if (err == 0 && digests->held.index == 0) {
         digests->held = digest;
         digests->held_from = from;
+        digests->held_term = raft_term(node->core.raft);
     }
     return err;
 }
 
-static void fail(struct kvapp_node *node, uint64_t own)
+void state_digest_compare(struct kvapp_node *node)
 {
-    const struct digests *digests = &node->digest;
-    char sentence[sizeof node->error];
-    (void)snprintf(sentence, sizeof sentence,
-                   "state digest mismatch at entry %" PRIu64 ": this server has %016" PRIx64
-                   ", but the leader, node %" PRIu64 ", has %016" PRIx64
-                   ". This server is shutting down. After a restart, it moves its log and "
-                   "snapshots aside and recovers from the other servers. If several servers stop "
-                   "with this error, leave them stopped and compare the digests with `kvapp client "
-                   "status` and, for snapshots, `kvapp inspect`",
-                   digests->held.index, own, digests->held_from, digests->held.digest);
-    node_fail(node, KV_ERR_DIVERGED, sentence);
-}
-
-bool state_digest_matches(struct kvapp_node *node)
-{
-    struct state_digest *held = &node->digest.held;
-    if (held->index == 0 || kv_applied_index(node->machine.kv) < held->index) {
-        return true;
+    struct digests *digests = &node->digest;
+    const uint64_t index = digests->held.index;
+    if (index == 0 || kv_applied_index(node->machine.kv) < index) {
+        return;
     }
-    const uint64_t own = kv_digest(node->machine.kv);
-    const bool is_comparable = kv_applied_index(node->machine.kv) == held->index;
-    if (is_comparable && own == held->digest) {
-        dispute_note_match(node, node->digest.held_from, held->index);
-    } else if (is_comparable && !dispute_note_mismatch(node, node->digest.held_from, held->index)) {
-        fail(node, own);
-        return false;
+    digests->held.index = 0;
+    if (kv_applied_index(node->machine.kv) > index) {
+        return;
     }
-    held->index = 0;
-    return true;
+    if (kv_digest(node->machine.kv) == digests->held.digest) {
+        dispute_note_match(node, digests->held_from, index);
+    } else {
+        dispute_note_mismatch(node, digests->held_from, digests->held_term, index);
+    }
 }

@@ -12,12 +12,13 @@ struct digests {
     struct state_digest held; /* follower: a leader's digest, kept until this server has applied its
                                  index; index 0: none */
     uint64_t held_from;
+    uint64_t held_term; /* this server's term when the digest arrived */
 };
 
 void state_digest_send(struct kvapp_node *node);
 int state_digest_receive(struct kvapp_node *node, uint64_t from, struct slice payload);
 /* Call it between two entries. Compares the state with the leader's digest, if that is for the last
- * applied entry. Returns false after a difference, which stops the node. */
-bool state_digest_matches(struct kvapp_node *node);
+ * applied entry. */
+void state_digest_compare(struct kvapp_node *node);
 
 #endif

@@ -6,9 +6,9 @@
 
 enum dispute_notice_kind {
     DISPUTE_DIFFERS = 0,  /* to the leader: the sender's digest differs at `index` */
-    DISPUTE_OPEN = 1,     /* from the leader, or to a witness: the sender is in a dispute */
-    DISPUTE_AGREES = 2,   /* to a leader in a dispute: the sender's digest matches at `index` */
-    DISPUTE_OUTVOTED = 3, /* from the leader: a third server agrees with it at `index` */
+    DISPUTE_OPEN = 1,     /* from the leader: report a match; to a witness: there is a dispute */
+    DISPUTE_AGREES = 2,   /* to a leader that asks: the sender's digest matches at `index` */
+    DISPUTE_OUTVOTED = 3, /* from the leader: a majority agrees with it at `index` */
     DISPUTE_SETTLED = 4,  /* to a witness: replace the snapshots up to `index` */
     DISPUTE_NOTICE_KINDS,
 };

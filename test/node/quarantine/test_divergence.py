@@ -1,5 +1,5 @@
-"""Diverged states in clusters with witnesses. One server has a planted bug (planted_bugs.c) that
-executes a command twice."""
+"""Diverged states. Some servers have a planted bug (planted_bugs.c) that executes a command
+twice."""
 
 import os
 import sys
@@ -29,14 +29,16 @@ def lead(env: Environment, cluster: Cluster, server: Server) -> None:
     wait_until(transfer, WAIT_S, "server %d leads" % server.id)
 
 
-def start(env: Environment, leader: int, size: int = 3) -> Cluster:
-    """Server 1 has the bug."""
-    cluster = env.witness_cluster(size, start=False, binary=planted(env), arguments=[
+def start(env: Environment, leader: int, size: int = 3, has_witnesses: bool = True,
+          wrong_count: int = 1) -> Cluster:
+    """The first `wrong_count` servers have the bug."""
+    create = env.witness_cluster if has_witnesses else env.cluster
+    cluster: Cluster = create(size, start=False, binary=planted(env), arguments=[
         "--segment-size", "4M", "--snapshot-bytes", "64K",
         "--election-timeout-min", "1000", "--election-timeout-max", "2000"])
     for server in cluster.servers:
         etcd.open_port(env, server)
-        server.start(environment=BUG if server.id == 1 else None)
+        server.start(environment=BUG if server.id <= wrong_count else None)
     cluster.wait_settled(WAIT_S)
     lead(env, cluster, cluster.server(leader))
     return cluster
@@ -190,12 +192,46 @@ def a_server_in_a_dispute_refuses_the_snapshot_of_an_unaware_leader(env: Environ
 
 
 @case(timeout=120)
-def a_third_data_voter_decides_only_by_agreeing_with_the_leader(env: Environment) -> None:
+def a_diverged_leader_of_three_hands_over_and_is_rebuilt(env: Environment) -> None:
+    cluster = start(env, leader=1, has_witnesses=False)
+    wrong, *right = cluster.servers
+    diverge(cluster)
+    expect_equal(wrong.wait(WAIT_S), 1, "exit status")
+    expect_correct(*right)
+    wrong.start()
+    wait_until(lambda: attempt(wrong, ("LLEN", KEY)) == [1], WAIT_S, "the rebuilt value")
+    expect(not any("state digest mismatch" in server.log() for server in right), "one discard")
+
+
+@case(timeout=120)
+def two_of_five_voters_do_not_outvote_the_others(env: Environment) -> None:
+    cluster = start(env, leader=1, size=5, has_witnesses=False, wrong_count=2)
+    leader, accomplice, *right = cluster.servers
+    right[2].terminate()
+    diverge(cluster)
+    expect_halted(leader, *right[:2])
+    right[2].start()
+    for server in (leader, accomplice):
+        expect_equal(server.wait(WAIT_S), 1, "exit status")
+    expect_correct(*right)
+
+
+@case(timeout=120)
+def two_voters_keep_their_states_until_a_restart_fixes_the_leader(env: Environment) -> None:
+    cluster = start(env, leader=1, size=2, has_witnesses=False)
+    wrong, right = cluster.servers
+    diverge(cluster)
+    expect_halted(wrong, right)
+    wrong.kill()
+    wrong.start()
+    expect_correct(wrong, right)
+
+
+@case(timeout=120)
+def a_majority_of_the_data_voters_decides_without_the_witnesses(env: Environment) -> None:
     cluster = start(env, leader=1, size=5)
     wrong, *right = cluster.servers[:3]
     diverge(cluster)
-    expect_halted(wrong, *right)
-    lead(env, cluster, right[0])
     expect_equal(wrong.wait(WAIT_S), 1, "exit status")
     expect_correct(*right)
     for _ in range(2):
@@ -206,7 +242,7 @@ def a_third_data_voter_decides_only_by_agreeing_with_the_leader(env: Environment
 
 
 @case(timeout=120)
-def an_absent_voter_counts_as_a_witness_until_it_returns(env: Environment) -> None:
+def an_absent_voter_decides_when_it_returns(env: Environment) -> None:
     cluster = start(env, leader=2)
     wrong, right, third = cluster.servers
     stop_as_data_member(cluster, third)
@@ -226,8 +262,6 @@ def a_returning_voter_that_also_differs_from_the_leader_keeps_its_state(env: Env
     diverge(cluster)
     expect_halted(wrong, right)
     third.start()
-    expect_halted(third)
-    lead(env, cluster, right)
     expect_equal(wrong.wait(WAIT_S), 1, "exit status")
     expect_correct(right, third)
 
