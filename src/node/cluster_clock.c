@@ -19,18 +19,31 @@
 #include "base/amounts.h"
 #include "base/assert.h"
 #include "base/mutation.h"
+#include "base/number.h"
 #include "node/node.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 enum {
     /* A slow clock loses 1/1000 of the time. That is more than the error of a machine's clock, and
      * less than anybody notices in the life of a key. */
     SLOWER_PARTS = 1000,
+    /* At that rate, a day would take three years to lose. So the time loses 1/10 while it is more
+     * than FAR_AHEAD_US ahead. */
+    MUCH_SLOWER_PARTS = 10,
+    FAR_AHEAD_US = 60 * 1000 * 1000,
+    DAY_MS = 24 * 3600 * 1000,
     FRESH_ELECTIONS = 2, /* How long a clock sample is used, in election timeouts: longer than an
                             election takes, and longer than a leader leads without replies */
 };
 
 /* Later than every clock, and small enough that sums of times do not overflow. */
 static const uint64_t TIME_MS_MAX = UINT64_C(1) << 50;
+
+static const uint64_t JUMP_US_MAX = UINT64_C(90) * DAY_MS * 1000;
+/* The year 2020. An earlier time is from a clock that was never set. */
+static const uint64_t PLAUSIBLE_US_MIN = UINT64_C(1577836800) * 1000 * 1000;
 
 static uint64_t to_us(uint64_t time_ms)
 {
@@ -41,7 +54,8 @@ uint64_t cluster_clock_time_us(const struct cluster_clock *clock, uint64_t now_u
 {
     CHECK(now_us >= clock->since_us);
     uint64_t passed_us = now_us - clock->since_us;
-    uint64_t lost_us = clock->slow ? (passed_us + SLOWER_PARTS - 1) / SLOWER_PARTS : 0;
+    const uint64_t parts = clock->is_far_ahead ? MUCH_SLOWER_PARTS : SLOWER_PARTS;
+    uint64_t lost_us = clock->slow ? (passed_us + parts - 1) / parts : 0;
     return clock->time_us + passed_us - lost_us;
 }
 
@@ -55,6 +69,8 @@ static void restart_at(struct cluster_clock *clock, uint64_t now_us, uint64_t ti
 void cluster_clock_set(struct cluster_clock *clock, uint64_t now_us, uint64_t time_ms)
 {
     restart_at(clock, now_us, to_us(time_ms), true);
+    clock->is_far_ahead = false;
+    clock->has_log_time = true;
 }
 
 void cluster_clock_reach(struct cluster_clock *clock, uint64_t now_us, uint64_t time_ms)
@@ -66,9 +82,24 @@ void cluster_clock_reach(struct cluster_clock *clock, uint64_t now_us, uint64_t 
 
 void cluster_clock_follow(struct cluster_clock *clock, uint64_t now_us)
 {
-    if (!clock->slow) {
+    if (!clock->slow || clock->is_far_ahead) {
         restart_at(clock, now_us, cluster_clock_time_us(clock, now_us), true);
+        clock->is_far_ahead = false;
     }
+}
+
+/* Returns whether the time must wait before it jumps to `wall_us`. The wait begins with the first
+ * such call, and ends early if the clock is corrected. */
+static bool jump_waits(struct cluster_clock *clock, uint64_t now_us, uint64_t wall_us)
+{
+    const uint64_t time_us = cluster_clock_time_us(clock, now_us);
+    const bool is_large =
+        clock->has_log_time && time_us >= PLAUSIBLE_US_MIN && wall_us > time_us + JUMP_US_MAX;
+    if (is_large && clock->jump_us == 0) {
+        clock->jump_due_us = now_us + clock->jump_wait_us;
+    }
+    clock->jump_us = is_large ? wall_us - time_us : 0;
+    return is_large && now_us < clock->jump_due_us;
 }
 
 /* ---- clock samples ---- */
@@ -159,17 +190,24 @@ void cluster_clock_correct(struct cluster_clock *clock, uint64_t now_us, uint64_
         wait_us = wait_old_us > wait_us ? wait_old_us : wait_us;
     }
     CHECK(up_us <= wait_us);
+    if (up_us != 0 && jump_waits(clock, now_us, up_us)) {
+        up_us = 0;
+    }
     const uint64_t time_us = cluster_clock_time_us(clock, now_us);
     clock->ahead_us = minus(time_us, wait_us);
-    bool slow = time_us > wait_us;
-    if (up_us > time_us || slow != clock->slow) {
+    const bool slow = time_us > wait_us;
+    const bool is_far_ahead = clock->ahead_us > FAR_AHEAD_US;
+    if (up_us > time_us || slow != clock->slow || is_far_ahead != clock->is_far_ahead) {
         restart_at(clock, now_us, up_us > time_us ? up_us : time_us, slow);
+        clock->is_far_ahead = is_far_ahead;
     }
+    clock->has_log_time = clock->has_log_time || up_us != 0;
 }
 
 uint64_t cluster_clock_recovery_ms(const struct cluster_clock *clock)
 {
-    return clock->ahead_us / 1000 * SLOWER_PARTS;
+    const uint64_t far_us = minus(clock->ahead_us, FAR_AHEAD_US);
+    return far_us / 1000 * MUCH_SLOWER_PARTS + (clock->ahead_us - far_us) / 1000 * SLOWER_PARTS;
 }
 
 /* ---- of a node ---- */
@@ -185,6 +223,25 @@ static void sample_own_clock(struct kvapp_node *node)
 {
     const uint64_t wall_ms = io_wall_ms(node->io);
     cluster_clock_add_sample(&node->clock, io_clock_us(node->io), node->config.id, wall_ms);
+}
+
+static bool has_daily_entries(const struct kvapp_node *node)
+{
+    return level_of(newest_members(node)) >= LEVEL_DAILY_ENTRY || level_is_founding(node);
+}
+
+static void choose_jump_wait(struct kvapp_node *node)
+{
+    node->clock.jump_wait_us =
+        has_daily_entries(node) ? 1000 * (uint64_t)node->options.clock_jump_wait_ms : 0;
+}
+
+/* A server that does not lead knows only its own clock. */
+static void follow(struct kvapp_node *node)
+{
+    const uint64_t now_us = io_now_us(node->io);
+    cluster_clock_follow(&node->clock, now_us);
+    (void)jump_waits(&node->clock, now_us, to_us(io_wall_ms(node->io)));
 }
 
 /* Reads the role from the Raft core, because a new leader creates its first entry before
@@ -219,15 +276,76 @@ void cluster_clock_start(struct kvapp_node *node)
     if (storage_get(node->core.storage, storage_last_index(node->core.storage), &newest) == 0) {
         cluster_clock_reach(&node->clock, now_us, get_u64(newest.data + ENTRY_TIME_OFFSET));
     }
+    const struct raft *raft = node->core.raft;
+    node->clock.has_log_time = raft_last_index(raft) > raft_base_index(raft);
+    choose_jump_wait(node);
+    follow(node);
+    char text[HEALTH_SENTENCE_SIZE];
+    if (cluster_clock_explain(node, text, sizeof text)) {
+        TRACE(&node->trace, TRACE_WARN, "%s", text);
+    }
 }
 
 void cluster_clock_step(struct kvapp_node *node)
 {
+    choose_jump_wait(node);
     if (core_role(&node->core) == RAFT_LEADER) {
         (void)cluster_clock_now_ms(node); /* Corrects the time even when nothing is written. */
     } else {
-        cluster_clock_follow(&node->clock, io_now_us(node->io));
+        follow(node);
     }
+}
+
+/* Returns how much longer a jump waits; 0: none does. */
+static uint64_t jump_wait_left_us(const struct kvapp_node *node)
+{
+    return node->clock.jump_us == 0 ? 0 : minus(node->clock.jump_due_us, io_now_us(node->io));
+}
+
+bool cluster_clock_forbids_leading(const struct kvapp_node *node)
+{
+    return jump_wait_left_us(node) > 0;
+}
+
+uint64_t cluster_clock_entry_due_ms(const struct kvapp_node *node)
+{
+    const struct kv *kv = node_kv(node);
+    const bool is_idle = kv_applied_index(kv) == raft_last_index(node->core.raft);
+    return is_idle && has_daily_entries(node) ? kv_time_ms(kv) + DAY_MS : UINT64_MAX;
+}
+
+uint64_t cluster_clock_far_ahead_ms(const struct kvapp_node *node)
+{
+    return node->clock.is_far_ahead ? node->clock.ahead_us / 1000 : 0;
+}
+
+bool cluster_clock_explain(const struct kvapp_node *node, char *text, size_t size)
+{
+    char gap[DURATION_TEXT_SIZE];
+    char left[DURATION_TEXT_SIZE];
+    const bool leads = core_role(&node->core) == RAFT_LEADER;
+    if (jump_wait_left_us(node) > 0) {
+        (void)snprintf(text, size,
+                       "%s %s ahead of the log of node %" PRIu64 ", which %s for another %s. Check "
+                       "the date now, because cluster time never goes back. If the date is right, "
+                       "wait, or restart with --clock-jump-wait 0",
+                       leads ? "most servers' clocks are" : "this machine's clock is",
+                       number_describe_duration(node->clock.jump_us / 1000, gap), node->config.id,
+                       leads ? "ignores them" : "does not become the leader",
+                       number_describe_duration(jump_wait_left_us(node) / 1000, left));
+        return true;
+    }
+    if (cluster_clock_far_ahead_ms(node) > 0) {
+        (void)snprintf(
+            text, size,
+            "cluster time is %s ahead of most servers' clocks, so TTLs last 11%% longer, "
+            "and writes with an absolute expiry time may be refused. Check NTP. If the "
+            "clocks are right, cluster time needs %s to match them",
+            number_describe_duration(cluster_clock_far_ahead_ms(node), gap),
+            number_describe_duration(cluster_clock_recovery_ms(&node->clock), left));
+        return true;
+    }
+    return false;
 }
 
 void cluster_clock_tell(struct shared *shared, const struct raft_message *message,

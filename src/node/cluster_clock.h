@@ -7,9 +7,15 @@
  *
  * Only a quorum corrects the time; during a joint membership, a quorum of both voter sets. If a
  * quorum's clocks are ahead, the time jumps to the latest moment that a quorum has reached. If a
- * quorum's clocks are behind, the time runs a little slower until a quorum has reached it; it never
+ * quorum's clocks are behind, the time runs slower until a quorum has reached it; it never
  * goes back. So a jump of any one server's wall clock has no effect while most clocks are correct.
  * After an outage of all servers the time continues from the wall clocks.
+ *
+ * Because a jump cannot be undone, one of more than 90 days waits for --clock-jump-wait. A leader
+ * keeps counting meanwhile. A server that starts with such a clock cannot tell it from a long
+ * outage, and would expire keys too early or too late, so it does not campaign. An idle leader logs
+ * an entry each day, so that an old log does mean an outage. Older feature levels have no such
+ * entries, and a new or restored cluster has no log: there, the time jumps immediately.
  *
  * Each vote carries the voter's wall clock. So a leader knows the clocks of a quorum before it
  * creates its first entry, and a new cluster begins with the right time.
@@ -43,8 +49,13 @@ struct cluster_clock {
     uint64_t time_us;  /* the cluster time at the moment `since_us` */
     uint64_t since_us; /* on the monotonic clock */
     bool slow; /* Since `since_us`, the cluster time runs slower than the monotonic clock. */
-    uint64_t asked_us; /* leader: the moment of the last correction */
-    uint64_t ahead_us; /* leader: how far the time was then ahead of a quorum's clocks */
+    bool is_far_ahead;     /* leader: with `slow`, by more than a minute, so it runs much slower */
+    bool has_log_time;     /* The time continues that of a log entry. */
+    uint64_t jump_wait_us; /* how long a large jump waits; 0: not at all */
+    uint64_t jump_us;      /* the size of the jump that waits; 0: none */
+    uint64_t jump_due_us;  /* when that jump is accepted, on the monotonic clock */
+    uint64_t asked_us;     /* leader: the moment of the last correction */
+    uint64_t ahead_us;     /* leader: how far the time was then ahead of a quorum's clocks */
     struct clock_sample samples[MEMBERS_MAX];
 };
 
@@ -89,6 +100,20 @@ void cluster_clock_start(struct kvapp_node *node);
 
 /* Call it once a turn. */
 void cluster_clock_step(struct kvapp_node *node);
+
+/* Whether this server's clock is so far ahead of the log that it must not lead yet. */
+bool cluster_clock_forbids_leading(const struct kvapp_node *node);
+
+/* Leader: returns the cluster time at which an idle log needs its next entry; UINT64_MAX: never. */
+uint64_t cluster_clock_entry_due_ms(const struct kvapp_node *node);
+
+/* Leader: returns how far the time is ahead of a quorum's clocks, or 0 if that is less than a
+ * minute. */
+uint64_t cluster_clock_far_ahead_ms(const struct kvapp_node *node);
+
+/* Writes how cluster time differs from the clocks, and the remedy. Returns false if they are close.
+ */
+bool cluster_clock_explain(const struct kvapp_node *node, char *text, size_t size);
 
 /* Call it before a message to a member is encoded. Prefixes some messages with this server's wall
  * clock. *told_us is when the member was last sent the wall clock. */

@@ -3,6 +3,7 @@ storage_tool = executable('storage_tool', 'storage_tool.c', dependencies: [stora
 foreach file : [
     'test_abuse.py', 'test_audit.py', 'test_backup.py', 'test_basic.py', 'test_catch_up.py',
     'test_cert.py', 'test_client_tls.py', 'test_commands.py', 'test_completion.py',
+    'test_clocks.py', 'test_copies.py',
     'test_data_directory.py', 'test_wrong_cluster.py',
     'test_elections.py', 'test_embed.py', 'test_emergencies.py', 'test_failures.py',
     'test_first_start.py', 'test_forward.py',

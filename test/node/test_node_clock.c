@@ -133,6 +133,36 @@ static void a_time_ahead_of_a_majority_runs_slower_but_never_back(void **state)
     assert_in_range(ahead_ms(&voters) + 1, 0, 2);
 }
 
+static void a_time_that_is_an_hour_ahead_is_right_within_two_days(void **state)
+{
+    (void)state;
+    struct voters voters;
+    begin(&voters, 1);
+    pass(&voters, 1, (const int64_t[]){HOUR_MS});
+    pass(&voters, 1, (const int64_t[]){0});
+    const int seconds = (int)(cluster_clock_recovery_ms(&voters.clock) / 1000);
+    assert_in_range(seconds, 1, 48 * 3600);
+    pass(&voters, seconds + 100, (const int64_t[]){0});
+    assert_in_range(ahead_ms(&voters) + 1, 0, 2);
+}
+
+static void a_jump_of_years_waits_and_a_correction_cancels_it(void **state)
+{
+    (void)state;
+    const int64_t years_ms = INT64_C(20000) * HOUR_MS;
+    struct voters voters;
+    begin(&voters, 3);
+    voters.clock.jump_wait_us = 600 * SECOND_US;
+    pass(&voters, 1, (const int64_t[]){0, 0, 0}); /* The first jump, from 1970, does not wait. */
+    for (int i = 0; i < 2; i++) {
+        pass(&voters, 1, (const int64_t[]){0, 0, 0});
+        pass(&voters, 590, (const int64_t[]){0, years_ms, years_ms});
+        assert_int_equal(ahead_ms(&voters), 0);
+    }
+    pass(&voters, 20, (const int64_t[]){0, years_ms, years_ms});
+    assert_int_equal(ahead_ms(&voters), years_ms);
+}
+
 static void frequent_corrections_do_not_slow_the_time_down_more(void **state)
 {
     (void)state;
@@ -301,6 +331,8 @@ int main(void)
         cmocka_unit_test(two_wrong_clocks_of_five_change_nothing),
         cmocka_unit_test(the_time_jumps_forward_when_two_of_three_clocks_do),
         cmocka_unit_test(a_time_ahead_of_a_majority_runs_slower_but_never_back),
+        cmocka_unit_test(a_time_that_is_an_hour_ahead_is_right_within_two_days),
+        cmocka_unit_test(a_jump_of_years_waits_and_a_correction_cancels_it),
         cmocka_unit_test(frequent_corrections_do_not_slow_the_time_down_more),
         cmocka_unit_test(without_a_majority_nothing_is_corrected),
         cmocka_unit_test(four_voters_need_three_clocks),

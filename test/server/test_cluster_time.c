@@ -86,7 +86,31 @@ static void the_leader_warns_only_after_a_majority_of_the_clocks_was_ahead(void 
 
     jump_and_return(&cluster, 2);
     assert_true(leader_has_warned(&cluster));
-    assert_int_equal(cluster_clock_recovery_ms(&cluster.chosen->clock) / HOUR_MS / 24, 41);
+    assert_int_equal(cluster_clock_recovery_ms(&cluster.chosen->clock) / HOUR_MS, 26);
+    cluster_done(&cluster);
+}
+
+static bool has_logged_again(struct cluster *cluster)
+{
+    return kvapp_node_applied_index(cluster->chosen) > (uint64_t)cluster->status;
+}
+
+static void an_idle_leader_logs_one_entry_each_day(void **state)
+{
+    (void)state;
+    struct cluster cluster;
+    cluster_init(&cluster);
+    run_until(&cluster, is_founded);
+    cluster.chosen = cluster.nodes[leader_of(&cluster)];
+    run_for_seconds(&cluster, 3);
+    const uint64_t index = kvapp_node_applied_index(cluster.chosen);
+    for (size_t i = 0; i < SERVERS; i++) {
+        sim_clock_jump(cluster.hosts[i], 24 * HOUR_MS);
+    }
+    cluster.status = (int)index;
+    run_until(&cluster, has_logged_again);
+    run_for_seconds(&cluster, 3);
+    assert_int_equal(kvapp_node_applied_index(cluster.chosen), index + 1);
     cluster_done(&cluster);
 }
 
@@ -95,6 +119,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stall_in_the_middle_of_a_turn_does_not_count_twice),
         cmocka_unit_test(the_leader_warns_only_after_a_majority_of_the_clocks_was_ahead),
+        cmocka_unit_test(an_idle_leader_logs_one_entry_each_day),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

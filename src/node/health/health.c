@@ -3,6 +3,7 @@
 #include "base/mutation.h"
 #include "base/number.h"
 #include "io/address.h"
+#include "node/copied_directory.h"
 #include "node/health/backup_problems.h"
 #include "node/health/index_problems.h"
 #include "node/health/memory_problems.h"
@@ -190,7 +191,8 @@ static void check_leader(const struct kvapp_node *node, struct health *health)
     } else if (health_list_absent(node, absent, sizeof absent) == 0) {
         health_add(
             health, HEALTH_NO_LEADER, node->config.id,
-            "no leader is known, although all voters are connected: an election is in progress");
+            "no leader is known, although all voters are connected: an election is in progress, "
+            "or too many of them report that they cannot vote or lead");
     } else {
         health_add(
             health, HEALTH_NO_LEADER, node->config.id,
@@ -379,7 +381,9 @@ static void check_serving(struct kvapp_node *node, struct health *health)
     } else {
         check_start(node, health);
     }
-    if (raft_is_repairing(node->core.raft)) {
+    if (copied_directory_explain(node, sentence, sizeof sentence)) {
+        health_add(health, HEALTH_REPAIRING, node->config.id, "%s", sentence);
+    } else if (raft_is_repairing(node->core.raft)) {
         health_add(health, HEALTH_REPAIRING, node->config.id,
                    "node %" PRIu64
                    " lost its log and is recovering it from the other servers: meanwhile "
@@ -401,6 +405,9 @@ static void check_serving(struct kvapp_node *node, struct health *health)
                    "the disk of node %" PRIu64
                    " is full: free some space; the server then resumes automatically",
                    node->config.id);
+    }
+    if (cluster_clock_explain(node, sentence, sizeof sentence)) {
+        health_add(health, HEALTH_CLOCK, node->config.id, "%s", sentence);
     }
     if (dispute_explain(node, sentence, sizeof sentence)) {
         health_add(health, HEALTH_DIVERGED, node->config.id, "%s", sentence);

@@ -33,7 +33,7 @@ static bool cannot_lead(const struct kvapp_node *node)
 {
     return (state_machine_lacks_memory(&node->machine) &&
             !quarantine_blocks_cluster(&node->quarantine)) ||
-           discard_forbids_votes(node);
+           discard_forbids_votes(node) || cluster_clock_forbids_leading(node);
 }
 
 bool inputs_time(struct kvapp_node *node)

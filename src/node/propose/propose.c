@@ -9,6 +9,7 @@
  * command; into the log cache; and into the tree.
  */
 #include "node/node.h"
+#include "state/commands/absolute_expiry.h"
 
 #include "base/amounts.h"
 #include "base/mutation.h"
@@ -78,13 +79,13 @@ void propose_stop(struct kvapp_node *node)
 /*
  * Keys expire by the cluster time in log entries. So when the next key expires, an entry has to
  * carry that time before a read can see the key again. An entry that is staged anyway does;
- * otherwise this function stages a PURGE, which also frees expired keys. Returns the number of
- * entries that it staged.
+ * otherwise this function stages a PURGE, which also frees expired keys. A PURGE is also the daily
+ * entry of an idle log. Returns the number of entries that it staged.
  */
 static uint64_t stage_expiry(struct kvapp_node *node, uint64_t first, uint64_t count,
                              uint64_t time_ms)
 {
-    uint64_t expires_ms = kv_next_expiry(node_kv(node));
+    uint64_t expires_ms = least(kv_next_expiry(node_kv(node)), cluster_clock_entry_due_ms(node));
     if (expires_ms > time_ms || disk_full_expiry_us(node) > io_now_us(node->io) ||
         node->proposer.purge_index > kv_applied_index(node_kv(node))) {
         return 0;
@@ -150,6 +151,18 @@ static uint64_t growth_of(const struct kvapp_node *node, struct slice command, u
                                             : result_growth(map, command);
 }
 
+static bool clock_rejects(struct kvapp_node *node, const struct request *request,
+                          struct slice command)
+{
+    const uint64_t ahead_ms = cluster_clock_far_ahead_ms(node);
+    if (ahead_ms == 0 || !absolute_expiry_comes_early(command_iterator_of_encoded(command),
+                                                      cluster_clock_now_ms(node), ahead_ms)) {
+        return false;
+    }
+    request_fail(request, KV_ERR_REFUSED, absolute_expiry_sentence);
+    return true;
+}
+
 /* Leader: whether the first request of the queue needs no log entry. This function passes a read on
  * to reads.c, because every write before the read is staged or was rejected, and it rejects writes
  * on a full disk. */
@@ -161,7 +174,7 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
         return true;
     }
     return quarantine_rejects(&node->quarantine, request, command) ||
-           user_changes_rejects(node, request, command) ||
+           user_changes_rejects(node, request, command) || clock_rejects(node, request, command) ||
            disk_full_rejects(node, request, command) ||
            memory_rejects_growth(&node->memory, request, growth_of(node, command, kept_max)) ||
            memory_rejects_large_write(&node->memory, request, command) ||

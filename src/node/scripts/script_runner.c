@@ -356,6 +356,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     state->services = runner->host.services;
     state->peers_take_parts = runner->host.peers_take_parts(node->front);
     state->level = node->level.used;
+    state->ahead_ms = cluster_clock_far_ahead_ms(node);
     state->is_redis_8 = founding_is_redis_8(node);
     struct entry_budget budget = entry_budget_for_scripts(node);
     if (state->level >= LEVEL_WORK) {

@@ -18,6 +18,7 @@ commands_row_sources = files(
     'shards/split.c',
 )
 commands_sources = commands_row_sources + files(
+    'absolute_expiry.c',
     'arguments.c',
     'call.c',
     'check.c',

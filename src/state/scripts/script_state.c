@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "base/mutation.h"
 #include "base/prefault.h"
+#include "state/commands/absolute_expiry.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/executor/fork_notes.h"
@@ -377,7 +378,11 @@ static void execute(struct script_state *state, const struct command_row *row,
                                       .context = &context,
                                       .commands = &state->commands,
                                       .notes = &state->notes};
-    const bool is_valid = command_translate(&translation);
+    const bool is_valid =
+        command_translate(&translation) &&
+        (!absolute_expiry_comes_early(command_iterator_of_batch(buf_slice(&state->commands)),
+                                      state->now_ms, state->ahead_ms) ||
+         translation_fail(&translation, "ERR %s", absolute_expiry_sentence));
     if (is_valid && state->account != NULL && (row->traits & USES_USER) != 0) {
         execute_restricted(state, &translation, request, writer);
     } else if (is_valid) {

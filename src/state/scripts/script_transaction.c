@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/prefault.h"
+#include "state/commands/absolute_expiry.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"
 #include "state/commands/executor/fork_notes.h"
@@ -180,7 +181,7 @@ static size_t reply_room(const struct execution *execution)
 }
 
 /* Executes the next command or script, and appends its reply. Returns false if a script was
- * stopped; then its reply says why. */
+ * stopped; then its reply says why. Also returns false, without a reply, for a refused command. */
 static bool execute(struct execution *execution, struct command_iterator *parts)
 {
     struct slice part;
@@ -195,6 +196,10 @@ static bool execute(struct execution *execution, struct command_iterator *parts)
         buf_clear(answer);
         buf_shrink(answer, ANSWER_SIZE_MAX);
         return done;
+    }
+    if (absolute_expiry_comes_early(command_iterator_of_encoded(part), state->now_ms,
+                                    state->ahead_ms)) {
+        return false;
     }
     struct reply reply;
     state->work = 0;
