@@ -338,7 +338,7 @@ OPTION(FAULTS, "faults", OPTION_TEXT, "LIST", OWNER_SIM,
     .help = "The kinds of faults that a seed may pick: all, none, or some of power, kill, stop, "
             "pause, partition, cut-off, link, reset, accept, slow-disk, stall, io-error, "
             "full-disk, rot, clock, jump, client, membership, transfer, wipe, upgrade, unmount, "
-            "memory, crash, role.")
+            "memory, crash, role, copy.")
 
 OPTION(BEYOND, "beyond", OPTION_FLAG, NULL, OWNER_SIM,
     .help = "Let any number of disks fail, not only a minority. The cluster may then stop, but "

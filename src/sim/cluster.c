@@ -56,6 +56,8 @@ static void count_branch(struct simulation *simulation, const char *line)
         {"discarding the old snapshots", REACHED_LOG_DISCARDED},
         {"memory is available again after", REACHED_NO_MEMORY},
         {"log and snapshots were moved to", REACHED_SET_ASIDE},
+        {"this server started from a copy", REACHED_COPY_STARTED},
+        {"a majority has confirmed node", REACHED_COPY_CONFIRMED},
         {"has recovered its lost entries", REACHED_REPAIRED},
         {"has a different data directory than before", REACHED_WIPED_REFUSED},
         {"still leader: the transfer", REACHED_TRANSFER_FAILED},

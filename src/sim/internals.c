@@ -17,6 +17,11 @@ void internals_durable_vote(const struct storage *storage, uint64_t *ret_term,
     *ret_voted_for = storage->vote.newest.voted_for;
 }
 
+bool internals_is_marked_in_use(const struct storage *storage)
+{
+    return storage->vote.newest.in_use.inode != 0;
+}
+
 bool internals_log_was_quarantined(const struct storage *storage)
 {
     return storage->was_quarantined;

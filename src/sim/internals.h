@@ -16,6 +16,8 @@ void internals_durable_vote(const struct storage *storage, uint64_t *ret_term,
                             uint64_t *ret_voted_for);
 /* Whether the server has quarantined its log and snapshots since it started. */
 bool internals_log_was_quarantined(const struct storage *storage);
+/* Whether VOTE on the disk has an in-use mark. */
+bool internals_is_marked_in_use(const struct storage *storage);
 /* Whether recovery is retrying a failed read. */
 bool internals_retries_read(const struct storage *storage);
 /* Whether the server has retried a failed read since it started. */

@@ -37,7 +37,8 @@
     X(UNMOUNT, "unmount")       /* a majority starts without its disks */                          \
     X(MEMORY, "memory")         /* machines run out of memory */                                   \
     X(CRASH, "crash")           /* an entry crashes some or all of the servers that apply it */    \
-    X(ROLE, "role")             /* data members become witnesses, and the reverse */
+    X(ROLE, "role")             /* data members become witnesses, and the reverse */               \
+    X(COPY, "copy")             /* data directories are copied, and the copies are put back */
 
 enum simulation_fault {
 #define SIMULATION_FAULT_ENUM(name, word) FAULT_##name,
@@ -102,6 +103,9 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(CHANGE_INTERRUPTED, "a membership change interrupted by an election")                        \
     X(REMOVED_ENDED, "a removed server that stopped")                                              \
     X(WIPED_REFUSED, "a server refused because its disk was wiped")                                \
+    X(COPY_STARTED, "a server that started from a copy of its running directory")                  \
+    X(COPY_CONFIRMED, "such a server whose leader a majority confirmed")                           \
+    X(COPY_MOVED, "a directory that was moved after a clean stop")                                 \
     X(BEGINS_NOTHING, "an empty server that does not create a new cluster")                        \
     X(TRANSFERRED, "a leadership transfer")                                                        \
     X(TRANSFER_FAILED, "a leadership transfer that timed out")                                     \

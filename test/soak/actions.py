@@ -8,6 +8,8 @@ import functools
 import json
 import random
 import re
+import shutil
+import subprocess
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -262,6 +264,31 @@ def power_failure(context: Context) -> None:
             context.site.start(member)
 
 
+def old_copy(context: Context) -> None:
+    """
+    A job copies a running machine's data. Later the disk breaks, and the operator starts the
+    machine from the copy. It needs all other machines to catch up.
+    """
+    site = context.site
+    with context.trouble(is_exclusive=True):
+        member = context.member
+        data = Path(member.data)
+        copy = Path(site.env.folder, f"{context.chance.getrandbits(32):x}.copy")
+        member.pause()
+        subprocess.run(["cp", "-a", data, copy], check=True)
+        member.resume()
+        site.pause(context.duration_s)
+        member.kill()
+        for path in data.iterdir():  # The directory itself is a mount point.
+            if path.is_dir():
+                shutil.rmtree(path)
+            else:
+                path.unlink()
+        subprocess.run(["cp", "-a", f"{copy}/.", data], check=True)
+        shutil.rmtree(copy)
+        site.start(member)
+
+
 def misconfigure(context: Context, directories: dict[Member, Path]) -> None:
     """Runs stopped servers with a mistake for a while. They may refuse to start."""
     site = context.site
@@ -392,6 +419,7 @@ ACTIONS = (
     Action(restart, 0.3), Action(replacement, 0.15), Action(undo, 0.15), Action(split, 0.6),
     Action(kill, 0.3), Action(hang, 0.15), Action(full_disk, 0.35), Action(stalled_disk, 0.15),
     Action(power_failure, 0.1), Action(restart_elsewhere, 0.1), Action(forgotten_option, 0.2),
+    Action(old_copy, 0.15),
     Action(process_crash, 0.4), Action(upload, 0.3), Action(bulk_import, 0.25, Sessions),
     Action(mass_deletion, 0.6, Sessions), Action(bitop, 0.8, Bitmaps),
     Action(new_index_field, 0.4, Documents), Action(report, 0.5, Documents),

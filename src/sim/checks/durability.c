@@ -71,6 +71,7 @@ void durability_after_turn(struct simulation *simulation, struct server *server)
     struct view *view = &server->view;
     check_discarded(simulation, server);
     note_damage(server);
+    server->runs_on_copy = server->runs_on_copy && raft_is_repairing(server->node->core.raft);
     if (view->lost_count == 0 || raft_is_repairing(server->node->core.raft)) {
         return;
     }
@@ -102,6 +103,9 @@ void durability_after_recovery(struct simulation *simulation, struct server *ser
     bool lost = raft_is_repairing(server->node->core.raft);
     if (lost) {
         note_loss(server, before);
+    }
+    if (lost && server->runs_on_copy) {
+        return; /* It has lost its term and vote, too. */
     }
     if (lost && !server->may_be_damaged) {
         simulation_fail(simulation, "durability",

@@ -260,7 +260,8 @@ static void check_leader_completeness(struct simulation *simulation, const struc
 
 /*
  * Checks that a quorum has voted for the new leader, with votes that are on disk. The vote of a
- * server that is in a later term, or whose disk was wiped, is no longer known and counts as given.
+ * server that is in a later term, or whose disk was replaced, is no longer known and counts as
+ * given.
  */
 static void check_elected(struct simulation *simulation, const struct server *server)
 {
@@ -271,7 +272,8 @@ static void check_elected(struct simulation *simulation, const struct server *se
         const struct view *voter = &cluster->servers[i].view;
         bool votes =
             voter->durable_term == server->view.term && voter->durable_vote == server->number + 1;
-        if (votes || voter->durable_term > server->view.term || cluster->servers[i].wiped) {
+        if (votes || voter->durable_term > server->view.term || cluster->servers[i].wiped ||
+            cluster->servers[i].runs_on_copy) {
             granted |= 1u << i;
         }
     }

@@ -233,6 +233,8 @@ static bool needs_operator(const struct simulation *simulation,
     case HEALTH_ARCHIVE:       /* The archiver logs no more notes after the faults. */
     case HEALTH_ARCHIVE_GAP:
         return true;
+    case HEALTH_CLOCK:
+        return clocks_majority_jumped(simulation->clocks);
     case HEALTH_MEMORY_LOW:
     case HEALTH_MEMORY_FULL:
     case HEALTH_WRITES_BLOCKED:

@@ -14,6 +14,7 @@ enum {
     SETTLED_US = 1000 * 1000, /* how far cluster time may be behind at the end, because heartbeats
                                  and messages take time */
     SLOWER_PARTS = 1000,      /* cluster time may run slower than a clock by 1/SLOWER_PARTS */
+    MUCH_SLOWER_PARTS = 10,   /* the same once a majority of the wall clocks has jumped */
     CAMPAIGN_ELECTIONS = 12,  /* election timeouts that an election may take, together with the
                                  longest pause of a process (faults.c) */
 };
@@ -92,6 +93,11 @@ void clocks_jump(struct clocks *clocks, const struct server *server, int64_t ms)
     sim_clock_jump(server->host, ms);
 }
 
+bool clocks_majority_jumped(const struct clocks *clocks)
+{
+    return clocks->majority_jumped;
+}
+
 /* ---- cluster time ---- */
 
 static struct stamp stamp_now(const struct clocks *clocks, uint64_t time_ms)
@@ -104,6 +110,11 @@ static struct stamp stamp_now(const struct clocks *clocks, uint64_t time_ms)
     };
 }
 
+static uint64_t slower_parts(const struct clocks *clocks)
+{
+    return clocks->majority_jumped ? MUCH_SLOWER_PARTS : SLOWER_PARTS;
+}
+
 static bool is_ahead(const struct stamp *stamp)
 {
     return 1000 * stamp->time_ms > stamp->true_us + stamp->ahead_us + ROUNDING_US;
@@ -113,7 +124,7 @@ static bool is_ahead(const struct stamp *stamp)
  * a leader. */
 static uint64_t allowed_lag_us(const struct clocks *clocks, const struct stamp *stamp)
 {
-    uint64_t slower_us = sim_world_now(clocks->simulation->world) / SLOWER_PARTS;
+    uint64_t slower_us = sim_world_now(clocks->simulation->world) / slower_parts(clocks);
     /* During the election, voters told the new leader their clocks. So it only misses the time
      * since then. But a candidate that was paused ignores clocks that it heard before the pause. */
     uint64_t campaign_us = CAMPAIGN_ELECTIONS * cluster_election_us(clocks->simulation->cluster);
@@ -129,10 +140,12 @@ static bool is_behind(const struct clocks *clocks, const struct stamp *stamp)
 }
 
 /* Whether cluster time advanced too little between two entries of one leader. */
-static bool stood_still(const struct stamp *before, const struct stamp *after)
+static bool stood_still(const struct clocks *clocks, const struct stamp *before,
+                        const struct stamp *after)
 {
     uint64_t passed_us = after->true_us - before->true_us;
-    uint64_t allowed_lag_us = after->behind_us - before->behind_us + passed_us / SLOWER_PARTS;
+    uint64_t allowed_lag_us =
+        after->behind_us - before->behind_us + passed_us / slower_parts(clocks);
     return 1000 * (after->time_ms - before->time_ms) + allowed_lag_us + ROUNDING_US < passed_us;
 }
 
@@ -166,7 +179,7 @@ void clocks_check_entry(struct clocks *clocks, struct record *record, const stru
     if (previous != NULL && previous->stamp.time_ms > time_ms) {
         wrong = "which is earlier than that of the previous entry";
     } else if (previous != NULL && previous->term == record->term && !record->stamp.is_begin &&
-               stood_still(&previous->stamp, &record->stamp)) {
+               stood_still(clocks, &previous->stamp, &record->stamp)) {
         wrong = "but the leader's clock has advanced further since the previous entry";
     } else if (!clocks->majority_jumped && is_ahead(&record->stamp)) {
         wrong = "which is further ahead than the clocks can be";
@@ -221,13 +234,14 @@ void clocks_check_expired(const struct clocks *clocks, const struct record *reco
 
 /* Returns how far the cluster time of the leader that created this entry may be behind at a later
  * time. */
-static uint64_t leader_lag_us(const struct stamp *made, const struct stamp *later)
+static uint64_t leader_lag_us(const struct clocks *clocks, const struct stamp *made,
+                              const struct stamp *later)
 {
     uint64_t time_us = 1000 * made->time_ms;
     uint64_t leader_lag_us = made->true_us > time_us ? made->true_us - time_us : 0;
     if (later->true_us > made->true_us) {
         leader_lag_us += later->behind_us - made->behind_us;
-        leader_lag_us += (later->true_us - made->true_us) / SLOWER_PARTS;
+        leader_lag_us += (later->true_us - made->true_us) / slower_parts(clocks);
     }
     return leader_lag_us;
 }
@@ -251,7 +265,7 @@ void clocks_check_read(const struct clocks *clocks, const struct stamp *asked, s
         return;
     }
     for (; index <= log->committed_count; index++) {
-        uint64_t us = leader_lag_us(&log->committed[index].record->stamp, asked);
+        uint64_t us = leader_lag_us(clocks, &log->committed[index].record->stamp, asked);
         explained_us = us > explained_us ? us : explained_us;
     }
     if (1000 * expires_ms + explained_us + ROUNDING_US < asked->true_us) {

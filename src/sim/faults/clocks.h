@@ -19,7 +19,8 @@
  *     sent. But a follower may find a value that was written after that.
  *
  * All of this holds while only a minority of the wall clocks has jumped, in every membership. After
- * a majority has jumped, cluster time may be ahead. In half of the runs, only a minority jumps.
+ * a majority has jumped, cluster time may be ahead, or run 10% slow. In half of the runs, only a
+ * minority jumps.
  */
 #ifndef SIM_FAULTS_CLOCKS_H
 #define SIM_FAULTS_CLOCKS_H
@@ -53,6 +54,8 @@ void clocks_set_rate(struct clocks *clocks, const struct server *server, int32_t
 /* Makes the server's wall clock jump. Does nothing if this run limits jumps to a minority of the
  * clocks and this jump would exceed that limit. */
 void clocks_jump(struct clocks *clocks, const struct server *server, int64_t ms);
+/* Whether the wall clocks of a majority of some membership have jumped. */
+bool clocks_majority_jumped(const struct clocks *clocks);
 /* Checks the time of a new entry. `previous` is the entry before it, or NULL. */
 void clocks_check_entry(struct clocks *clocks, struct record *record, const struct record *previous,
                         uint64_t time_ms, const char *who);

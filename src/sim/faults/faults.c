@@ -10,14 +10,13 @@
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/faults/clocks.h"
+#include "sim/faults/copies.h"
 #include "sim/faults/network_faults.h"
 #include "sim/faults/operator.h"
+#include "sim/faults/rot.h"
 #include "sim/scenarios/unmounted.h"
 #include "sim/witness/roles.h"
 
-#include <errno.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 enum {
@@ -31,9 +30,6 @@ enum {
     CRASH_POINT_DOWN_US = SECOND_US / 5,
     ROLE_PERCENT = 70,
     WITNESS_UPGRADE_SEEDS = 9,
-    ROT_SEGMENTS = 64,
-    ROT_SNAPSHOT_BYTES = 4096,
-    ROT_ENTRIES = 256, /* a shorter log is not damaged */
 };
 
 /* One kind of fault, and when it happens next. */
@@ -60,6 +56,7 @@ struct faults {
     uint32_t drawn;
     struct sim_event crash_point;
     struct network_faults *network;
+    struct copies *copies;
     struct unmounted *unmounted;
 };
 
@@ -287,51 +284,6 @@ static void inject_full(struct faults *faults)
     }
 }
 
-/* Flips a bit of the file at `offset`, or makes that place unreadable. */
-static int rot(struct simulation *simulation, struct server *server, const char *path,
-               uint64_t offset)
-{
-    unsigned bit = (unsigned)simulation_draw(simulation, 0, 7);
-    return simulation_chance(simulation, 30) ? sim_disk_break(server->host, path, offset)
-                                             : sim_disk_flip(server->host, path, offset, bit);
-}
-
-static void flip_snapshot(struct simulation *simulation, struct server *server)
-{
-    const struct storage *storage = server->node->core.storage;
-    bool newest = simulation_chance(simulation, 50);
-    uint64_t index = newest ? storage_snapshot_newest(storage) : storage_snapshot_oldest(storage);
-    char path[64];
-    (void)snprintf(path, sizeof path, "/data/snapshot-%016" PRIx64, index);
-    uint64_t offset = simulation_draw(simulation, 0, ROT_SNAPSHOT_BYTES - 1);
-    (void)rot(simulation, server, path, offset);
-}
-
-/* Damages the older half of a server's log. The newest batches stay intact: there, recovery cannot
- * tell damage from a torn tail (docs/reference/data-directory.md). */
-static void flip_log(struct simulation *simulation, struct server *server)
-{
-    const struct view *view = &server->view;
-    uint64_t base = raft_base_index(server->node->core.raft);
-    if (view->durable < base + ROT_ENTRIES) {
-        return;
-    }
-    uint64_t size = 0;
-    for (uint64_t i = base; i < base + (view->durable - base) / 2; i++) {
-        size += view->log[i]->encoded.size;
-    }
-    uint64_t segment_size = simulation->cluster->segment_size;
-    uint64_t limit = size < segment_size ? size : segment_size;
-    uint64_t offset = simulation_draw(simulation, 0, limit - 1);
-    int err = -ENOENT;
-    for (unsigned number = 1; number <= ROT_SEGMENTS && err == -ENOENT; number++) {
-        char path[64];
-        (void)snprintf(path, sizeof path, "/data/log-%016x", number);
-        err = rot(simulation, server, path, offset);
-    }
-}
-
-/* Damages a stored bit in a log file or a snapshot. */
 static void inject_rot(struct faults *faults)
 {
     struct simulation *simulation = faults->simulation;
@@ -339,11 +291,7 @@ static void inject_rot(struct faults *faults)
     if (server == NULL || server->node == NULL || server->node->shared.state != NODE_SERVING) {
         return;
     }
-    if (simulation_chance(simulation, 50)) {
-        flip_snapshot(simulation, server);
-    } else {
-        flip_log(simulation, server);
-    }
+    rot_inject(simulation, server);
 }
 
 static void inject_wipe(struct faults *faults)
@@ -436,6 +384,9 @@ static void inject_kind(struct faults *faults, enum simulation_fault kind)
     case FAULT_UPGRADE:
         inject_upgrade(faults);
         break;
+    case FAULT_COPY:
+        copies_inject(faults->copies);
+        break;
     case FAULT_ROLE:
         roles_change(simulation->cluster);
         break;
@@ -502,6 +453,7 @@ struct faults *faults_new(struct simulation *simulation)
 {
     struct faults *faults = memory_new(1, sizeof *faults);
     faults->simulation = simulation;
+    faults->copies = copies_new(simulation);
     faults->network = network_faults_new(simulation);
     faults->unmounted = unmounted_new(simulation);
     struct cluster *cluster = simulation->cluster;
@@ -564,6 +516,7 @@ void faults_free(struct faults *faults)
         sim_world_cancel(world, &faults->disks[i].end);
         sim_world_cancel(world, &faults->clocks[i].end);
     }
+    copies_free(faults->copies);
     network_faults_free(faults->network);
     unmounted_free(faults->unmounted);
     free(faults);
@@ -593,6 +546,7 @@ void faults_heal(struct faults *faults)
     }
     unmounted_heal(faults->unmounted);
     operator_heal(simulation->operators);
+    copies_heal(faults->copies);
     end_all(faults);
     sim_network_keep_alive(simulation->world);
     workload_heal(simulation->workload);
