@@ -314,6 +314,12 @@ struct kvapp_node_options {
     /* How long the node waits before it accepts that the clocks are more than 90 days ahead of the
      * log [10 minutes]. */
     uint32_t clock_jump_wait_ms;
+    /* A user without a password serves only loopback clients, and without TLS the peer port accepts
+     * only members. See docs/SECURITY.md [true]. */
+    bool protected_mode;
+    /* The password that the `default` user of a new cluster gets. It has no effect once that user
+     * has been changed, or without `protected_mode` [NULL: none]. */
+    const char *initial_password;
 };
 
 /* ---- changing options while the node runs ---- */

@@ -91,9 +91,10 @@ enum feature_level {
     LEVEL_ORIGINS = 11,     /* The log names users and scripts: command/origin.h. */
     LEVEL_SHARDS = 11,      /* A cluster may be a shard: src/shards. */
 
-    LEVEL_SESSION_IDS = 12, /* The log has the ids of sessions: command/session_id.h. */
-    LEVEL_DAILY_ENTRY = 12, /* The log has an entry for each day: node/cluster_clock.h. */
-    LEVEL_DISPUTES = 12,    /* A follower never discards its state without being outvoted. */
+    LEVEL_SESSION_IDS = 12,    /* The log has the ids of sessions: command/session_id.h. */
+    LEVEL_DAILY_ENTRY = 12,    /* The log has an entry for each day: node/cluster_clock.h. */
+    LEVEL_DISPUTES = 12,       /* A follower never discards its state without being outvoted. */
+    LEVEL_PROTECTED_MODE = 12, /* Older servers serve the whole network without a password. */
 
     LEVEL_NEWEST = 12,
     LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */

@@ -49,7 +49,7 @@ static const struct directive {
     {"port|tls-port", .advice = ports},
     {"save|appendonly|appendfsync|dbfilename|appendfilename", .advice = durable},
     {"replicaof|slaveof|cluster-enabled|masterauth", .advice = replicated},
-    {"user|aclfile|rename-command|protected-mode", .advice = users},
+    {"user|aclfile|rename-command", .advice = users},
     {"daemonize|supervised|pidfile|logfile", .advice = foreground},
     {"databases", .advice = "there are always 16 databases"},
     {"include", .advice = "run `kvapp config check` on the included file, too"},

@@ -360,6 +360,19 @@ SERVER_OPTION(INITIAL_ADMIN, "initial-admin", OPTION_TEXT, "NAME:HASH", GROUP_SE
             "password in hexadecimal. Once the cluster has users, the option changes nothing. Set "
             "it on all servers, instead of --requirepass.")
 
+SERVER_OPTION(INITIAL_PASSWORD_FILE, "initial-password-file", OPTION_PATH, "FILE", GROUP_SECURITY,
+    .is_new = true,
+    .help = "The password that the default user of a new cluster gets. If the file is missing, the "
+            "first server of a new cluster generates it. Ignored with --requirepass, "
+            "--initial-admin or --protected-mode no. The container image sets this option.")
+
+SERVER_OPTION(PROTECTED_MODE, "protected-mode", OPTION_ENUM, "MODE", GROUP_SECURITY,
+    FIELD(protected_mode), .choices = "no|yes", .initial = "yes", .at_run_time = true,
+    .is_new = true,
+    .help = "Whether users without a password are limited to loopback clients, and the peer port "
+            "to the members' hosts. With `no`, anyone who can reach the server may be its "
+            "administrator.")
+
 SERVER_OPTION(HOLD_FEATURE_LEVEL, "hold-feature-level", OPTION_FLAG, NULL, GROUP_CLUSTER,
     FIELD(hold_feature_level), .at_run_time = true,
     .help = "Refuse requests that need a higher feature level until `kvapp client upgrade "
@@ -489,8 +502,11 @@ SHARED_OPTION(TLS_KEY, "tls-key", OPTION_PATH, "FILE", GROUP_SECURITY, OWNERS_CO
 
 SHARED_OPTION(TLS_CA, "tls-ca", OPTION_PATH, "FILE", GROUP_SECURITY, OWNERS_CONNECTED,
     .at_run_time = true,
-    .help = "The CA certificates for verifying servers and clients. Defaults to the system trust "
-            "store.")
+    .help = "The CA certificates for verifying other members and clients. Required in a cluster, "
+            "and with --tls-clients. A server never accepts a CA of the system trust store.",
+    .other_owners = OWNERS_CONNECTED,
+    .other_help = "The CA certificates for verifying the servers. Defaults to the system trust "
+                  "store.")
 
 SERVER_OPTION(TLS_CLIENTS, "tls-clients", OPTION_ENUM, "RULE", GROUP_SECURITY,
     .initial = "ignored", .choices = "ignored|optional|required", .at_run_time = true,

@@ -112,6 +112,7 @@ const struct subcommand subcommand_table[] = {
             "    verbose = yes\n"
             "\n"
             "`kvapp config example` prints a file with every option as a comment.\n"
+            "`kvapp config password` prints the password in KVAPP_INITIAL_PASSWORD_FILE.\n"
             "`kvapp config reload PID` makes the server with this process id reload its file,\n"
             "and fails if the server has not applied the change.\n"
             "\n"
