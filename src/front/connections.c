@@ -5,6 +5,7 @@
 #include "front/protocol_choice.h"
 #include "front/users/certificates.h"
 #include "front/witness_gate.h"
+#include "io/address.h"
 #include "protocol/native/frame_reader.h"
 
 #include <stdlib.h>
@@ -513,6 +514,7 @@ static void admit(struct port *port, struct io_stream *stream, int64_t error, bo
     connection->port = port;
     connection->stream = stream;
     connection->is_at_etcd_port = is_at_etcd_port;
+    connection->is_remote = !address_is_loopback(connection_peer(connection).text);
     connection->receive.on_done = on_received;
     connection->close.on_done = on_closed;
     list_init(&connection->link);

@@ -128,6 +128,7 @@ struct client_connection {
     bool closing;
     bool has_begun; /* The first bytes have arrived, and were decrypted if the client uses TLS. */
     bool is_at_etcd_port;
+    bool is_remote; /* The client's address is not a loopback address. */
     bool is_tunnel; /* It has come to the HTTP port through the client port: web/port/tunnel.h. */
     struct console_request console;
     bool renews_leases;   /* It has sent an etcd keepalive, so a busy node does not pause it. */

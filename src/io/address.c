@@ -142,6 +142,16 @@ bool address_host_is_loopback(const char *host)
     return address_is_loopback(address);
 }
 
+bool addresses_are_loopback(const struct io_addresses *addresses)
+{
+    for (size_t i = 0; i < addresses->count; i++) {
+        if (!is_loopback(&addresses->at[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
 void address_text(const struct io_address *address, char ret_text[ADDRESS_SIZE_MAX])
 {
     char host[INET6_ADDRSTRLEN] = "?";

@@ -26,6 +26,9 @@ bool address_is_loopback(const char *host_port);
 /* The same for a host without a port. */
 bool address_host_is_loopback(const char *host);
 
+/* Whether all of the addresses are loopback addresses. */
+bool addresses_are_loopback(const struct io_addresses *addresses);
+
 /* Writes "host:port", with brackets around an IPv6 host. */
 void address_text(const struct io_address *address, char ret_text[ADDRESS_SIZE_MAX]);
 

@@ -80,6 +80,9 @@ struct node_callbacks {
     struct client_totals (*measure_clients)(const struct kvapp_node *node);
     /* False after a start, until the server has the current users and so can admit any client. */
     bool (*admits_clients)(const struct kvapp_node *node);
+    /* Adds a finding if protected mode denies clients. Returns false if the server must therefore
+     * not become ready. */
+    bool (*check_protected_mode)(const struct kvapp_node *node, struct health *health);
     /* Adds the findings about shards. Returns false if this server's shard serves no keys. */
     bool (*check_shards)(const struct kvapp_node *node, struct health *health);
 };

@@ -71,7 +71,10 @@ const char *node_tls_distrust(const struct node_tls *own, const struct io_stream
     if (is_revoked(own, identity->key)) {
         return "the certificate has been revoked";
     }
-    return own->tls == NULL || own->authorities == NULL || io_tls_still_trusts(own->tls, stream)
+    if (own->tls != NULL && own->authorities == NULL) {
+        return "the server that verifies it has no --tls-ca, and does not trust the system's CAs";
+    }
+    return own->tls == NULL || io_tls_still_trusts(own->tls, stream)
                ? NULL
                : "the CA of the certificate is no longer trusted";
 }

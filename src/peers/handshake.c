@@ -7,6 +7,7 @@
 
 #include "base/fixed_text.h"
 #include "node/node.h"
+#include "peers/strangers.h"
 
 #include <inttypes.h>
 
@@ -251,6 +252,7 @@ int handshake_receive(struct inbound *inbound, const struct frame *frame)
         return KV_ERR_MALFORMED;
     }
     int err = peer_hello_decode(frame->payload, &hello);
+    err = err != 0 ? err : strangers_check(inbound, &hello);
     if (err != 0) {
         return err;
     }

@@ -8,6 +8,7 @@
 #include "peers/peers.h"
 
 #include "node/node.h"
+#include "peers/strangers.h"
 #include "peers/wrong_port.h"
 
 #include "base/memory.h"
@@ -122,6 +123,8 @@ void inbound_recheck_members(struct kvapp_node *node)
             TRACE(&node->trace, err == KV_ERR_WRONG_SHARD ? TRACE_DEBUG : TRACE_WARN,
                   "closing the connection from a server that is no longer accepted: %s", text);
             start_close(inbound);
+        } else if (strangers_must_leave(inbound)) {
+            start_close(inbound);
         }
     }
 }
@@ -131,8 +134,9 @@ static int take_frame(void *context, const struct frame *frame)
     struct inbound *inbound = context;
     struct kvapp_node *node = inbound->node;
     if (frame->type == FRAME_SHARD_HELLO && !inbound->is_answered) {
-        inbound->is_link = true;
-        return FRAME_READER_RETRY;
+        const int result = strangers_check_link(inbound);
+        inbound->is_link = result == 0;
+        return inbound->is_link ? FRAME_READER_RETRY : result;
     }
     if (inbound->from == 0) {
         return inbound->may_ask ? admission_receive(inbound, frame)

@@ -1,8 +1,8 @@
 /*
- * With TLS, a server accepts only the hosts of members. But a server that is behind does not know
- * the members that have joined since, and one of them may be the leader from which it must catch
- * up. So servers tell each other the addresses in their newest membership, and a server that has
- * been accepted can introduce others.
+ * With TLS or protected mode, a server accepts only the hosts of members. But a server that is
+ * behind does not know the members that have joined since, and one of them may be the leader from
+ * which it must catch up. So servers tell each other the addresses in their newest membership, and
+ * a server that has been accepted can introduce others.
  */
 #include "peers/peers.h"
 
@@ -14,8 +14,8 @@ void introductions_send(struct outbound *outbound)
     struct kvapp_node *node = outbound->node;
     const struct raft_logged_membership *newest = raft_membership(node->core.raft);
     if (outbound->state != OUTBOUND_UP || outbound->protocol < LEVEL_TRUST ||
-        node->tls.mode == KVAPP_TLS_OFF || outbound->introduced_index == newest->index ||
-        newest->membership.count == 0) {
+        (node->tls.mode == KVAPP_TLS_OFF && !node->options.protected_mode) ||
+        outbound->introduced_index == newest->index || newest->membership.count == 0) {
         return;
     }
     struct buf addresses = {0};

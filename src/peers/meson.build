@@ -25,6 +25,7 @@ peers_lib = static_library(
     'snapshot_pace.c',
     'snapshot_receive.c',
     'snapshot_send.c',
+    'strangers.c',
     'tls.c',
     'wrong_port.c',
     include_directories: inc,

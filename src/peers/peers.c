@@ -8,6 +8,7 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "node/node.h"
+#include "peers/strangers.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -411,6 +412,7 @@ static void stop(struct outbound *outbound)
 void peers_stop(struct peers *peers)
 {
     snapshot_sends_stop(peers);
+    strangers_stop(peers->strangers);
     reports_stop(&peers->reports);
     reports_stop(&peers->histories);
     reports_stop(&peers->witness_metrics);
@@ -445,6 +447,7 @@ void peers_free(struct peers *peers)
     if (peers->join.node != NULL) {
         outbound_done(&peers->join);
     }
+    strangers_free(peers->strangers);
     forwards_done(&peers->forwards);
     reports_forget(&peers->reports);
     reports_forget(&peers->histories);
@@ -458,6 +461,7 @@ struct peers *peers_new(struct kvapp_node *node)
 {
     struct peers *peers = memory_new(1, sizeof *peers);
     peers->node = node;
+    peers->strangers = strangers_new(node);
     list_init(&peers->inbound);
     reports_init(&peers->reports, node, REPORT_STATUS);
     reports_init(&peers->histories, node, REPORT_HISTORY);

@@ -25,6 +25,8 @@ struct histogram;
 struct inbound;
 struct kvapp_node;
 struct peers;
+struct shard_directory;
+struct strangers;
 
 enum { REFUSAL_TEXT_SIZE = 400 };
 
@@ -242,7 +244,8 @@ struct inbound {
     uint64_t received_us;     /* when bytes last arrived */
     bool paused;
     bool closing;
-    bool is_link; /* It comes from another shard, and waits to be handed over. */
+    bool is_unverified; /* A joining server has accepted it from an unknown host: strangers.h. */
+    bool is_link;       /* It comes from another shard, and waits to be handed over. */
 
     /* From the handshake. */
     uint64_t from;             /* the peer's id; 0: not accepted yet, or refused */
@@ -458,6 +461,9 @@ struct peers {
     int (*on_lease_frame)(struct front *front, uint64_t from, const struct frame *frame);
     /* Takes over a connection from another shard: shards/shards.h. */
     void (*on_link)(struct kvapp_node *node, struct io_stream *stream, struct slice hello);
+    /* Returns the members of all shards, or NULL. */
+    const struct shard_directory *(*shard_directory)(const struct kvapp_node *node);
+    struct strangers *strangers;
     struct outbound outbounds[OUTBOUNDS_MAX];
     struct snapshot_send snapshot_sends[OUTBOUNDS_MAX]; /* to the same servers */
     size_t outbound_count;                              /* slots that are or were in use */

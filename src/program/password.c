@@ -155,6 +155,12 @@ bool password_read_config(const char *path, char password[PASSWORD_SIZE], char *
     return is_valid;
 }
 
+const char *password_initial_file(void)
+{
+    const char *path = getenv("KVAPP_INITIAL_PASSWORD_FILE");
+    return path != NULL && access(path, F_OK) == 0 ? path : NULL;
+}
+
 bool password_find(const struct options *options, char ret_password[PASSWORD_SIZE], char *error,
                    size_t error_size)
 {
@@ -176,6 +182,10 @@ bool password_find(const struct options *options, char ret_password[PASSWORD_SIZ
     if (password_is_in_config(options)) {
         text_copy(ret_password, PASSWORD_SIZE, options->file->password.text);
         return true;
+    }
+    if (user == NULL && password_initial_file() != NULL) {
+        return password_read_file(option_table[OPTION_INITIAL_PASSWORD_FILE].name,
+                                  password_initial_file(), ret_password, error, error_size);
     }
     if (user != NULL && !ask(user, ret_password)) {
         return EXPLAINED(false, error, error_size,

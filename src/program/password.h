@@ -15,6 +15,10 @@ enum { PASSWORD_SIZE = 1024 };
 bool password_find(const struct options *options, char ret_password[PASSWORD_SIZE], char *error,
                    size_t error_size);
 
+/* Returns the file in KVAPP_INITIAL_PASSWORD_FILE if it exists, or NULL. password_find falls back
+ * to it, so that `kvapp client` needs no login in a server's container. */
+const char *password_initial_file(void);
+
 /* Whether password_find takes the password from the client's configuration file. */
 bool password_is_in_config(const struct options *options);
 

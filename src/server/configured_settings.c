@@ -16,9 +16,14 @@ enum {
     WARN_MS = 5000,
 };
 
+static size_t password_id(void)
+{
+    return cluster_setting_find(slice_of_string(setting_password_name));
+}
+
 static bool is_password(size_t id)
 {
-    return id < CLUSTER_SETTINGS && cluster_setting_name(id) == setting_password_name;
+    return id == password_id();
 }
 
 static const char *name_of(size_t id)
@@ -59,6 +64,9 @@ int configured_settings_check(const struct kvapp_node_options *options, char *er
             !cluster_setting_parse(id, slice_of_string(given->value), value, problem)) {
             return EXPLAINED(KV_ERR_INVALID, error, error_size, "%.100s: %s", given->name, problem);
         }
+    }
+    if (options->initial_password != NULL && options->initial_password[0] == '\0') {
+        return EXPLAINED(KV_ERR_INVALID, error, error_size, "the initial password is empty");
     }
     return options->initial_admin == NULL ? 0 : check_initial_admin(options, error, error_size);
 }
@@ -168,6 +176,13 @@ void configured_settings_init(struct kvapp_node *node, const struct kvapp_node_o
         all->is_done = false;
     }
     configured_settings_change(node, options);
+    if (options->initial_password != NULL && options->protected_mode &&
+        options->initial_admin == NULL && !all->settings[password_id()].is_given) {
+        char problem[SETTING_PROBLEM_SIZE];
+        CHECK(cluster_setting_parse(password_id(), slice_of_string(options->initial_password),
+                                    all->initial_password, problem));
+        accounts_set_interim_password(&node->front->users->accounts, all->initial_password);
+    }
 }
 
 /* Encodes the call with these words, if the cluster's feature level allows it. */
@@ -275,10 +290,41 @@ static void compare_initial_admin(struct kvapp_node *node)
     }
 }
 
+/* Enforces the initial password locally, and makes it pending once the cluster turns out to be new.
+ */
+static void offer_initial_password(struct kvapp_node *node)
+{
+    struct configured_settings *all = &node->server->configured;
+    if (all->initial_password[0] == '\0' || node->shared.state != NODE_SERVING) {
+        return;
+    }
+    struct configured_setting *setting = &all->settings[password_id()];
+    struct accounts *accounts = &node->front->users->accounts;
+    if (setting->is_given) { /* A reload has added --requirepass. */
+        all->initial_password[0] = '\0';
+        return;
+    }
+    const bool has_level = node->level.used >= LEVEL_PROTECTED_MODE;
+    const bool is_old =
+        !has_level && raft_last_index(node->core.raft) > 0 && !level_is_founding(node);
+    if (accounts_default(accounts)->create != 0 || !node->options.protected_mode) {
+        all->initial_password[0] = '\0';
+    }
+    accounts_set_interim_password(accounts, is_old ? "" : all->initial_password);
+    if (all->initial_password[0] != '\0' && has_level && accounts->is_certain &&
+        node->front->shards->number == 0) {
+        memcpy(setting->value, all->initial_password, sizeof setting->value);
+        setting->is_pending = true;
+        all->is_done = false;
+        all->initial_password[0] = '\0';
+    }
+}
+
 void configured_settings_step(struct kvapp_node *node)
 {
     struct configured_settings *all = &node->server->configured;
     compare_initial_admin(node);
+    offer_initial_password(node);
     if (all->is_done || node->core.leader == 0 || node->shared.state != NODE_SERVING) {
         return;
     }
@@ -309,5 +355,6 @@ void configured_settings_step(struct kvapp_node *node)
     if (all->is_done) {
         all->since_ms = 0;
         accounts_set_interim_password(&node->front->users->accounts, "");
+        offer_initial_password(node);
     }
 }

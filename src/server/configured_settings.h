@@ -13,6 +13,10 @@
  * The option `initial-admin` is submitted in the same way, as KV.INITADMIN, until the cluster has
  * users. The leader accepts no other change of users before it (node/propose/user_changes.h).
  *
+ * The option `initial_password` is submitted as `requirepass`, but only if the `default` user was
+ * never changed. A cluster of an older release does not get it, because its clients would be locked
+ * out of all servers at once.
+ *
  * Until the password or the administrator is applied, this server enforces it locally
  * (state/redis/accounts.h).
  */
@@ -39,6 +43,8 @@ struct configured_setting {
 struct configured_settings {
     struct caller caller;
     struct configured_setting settings[CONFIGURED_COUNT];
+    /* The option `initial_password`, from cluster_setting_parse; "" once it is not needed. */
+    char initial_password[SETTING_SIZE_MAX];
     bool has_compared_admin; /* `initial-admin` was compared with the cluster's users. */
     bool is_done;            /* Nothing is pending, and this server has applied `revision`. */
     bool has_settled;        /* Clients no longer wait for the settings. */

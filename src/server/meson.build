@@ -12,6 +12,7 @@ server_lib = static_library(
     'own_name.c',
     'parts.c',
     'ports.c',
+    'protected_mode.c',
     'readiness.c',
     'recovery.c',
     'server.c',

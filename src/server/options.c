@@ -205,6 +205,16 @@ static int check_reads(enum kvapp_reads reads, char *error, size_t error_size)
                      "can ask for stale reads");
 }
 
+/* A server that is alone and ignores client certificates verifies nobody, so it needs no CA. */
+static bool lacks_ca(const struct kvapp_node_options *options)
+{
+    const bool has_peers = options->join != NULL || options->has_shard ||
+                           (options->cluster != NULL && strchr(options->cluster, ',') != NULL);
+    return options->tls != KVAPP_TLS_OFF && options->tls_certificate != NULL &&
+           options->tls_authorities == NULL &&
+           (has_peers || options->tls_clients != KVAPP_TLS_CLIENTS_IGNORED);
+}
+
 int node_check_run_time_options(const struct kvapp_node_options *options, char *error,
                                 size_t error_size)
 {
@@ -222,6 +232,14 @@ int node_check_run_time_options(const struct kvapp_node_options *options, char *
     if ((size_t)options->tls > KVAPP_TLS_REQUIRE ||
         (size_t)options->tls_clients > KVAPP_TLS_CLIENTS_REQUIRED) {
         return EXPLAINED(KV_ERR_INVALID, error, error_size, "invalid TLS mode");
+    }
+    if (lacks_ca(options)) {
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "--tls-cert needs --tls-ca %s, because the system's CAs are not trusted "
+                         "to vouch for them: set it to the CA that has signed their certificates",
+                         options->tls_clients != KVAPP_TLS_CLIENTS_IGNORED
+                             ? "to verify clients (--tls-clients)"
+                             : "to verify the other servers");
     }
     if (options->snapshot_entries == 0 || options->snapshot_rate == 0) {
         return EXPLAINED(

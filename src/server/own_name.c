@@ -13,23 +13,6 @@
 #include "node/node.h"
 #include "server/server.h"
 
-static bool is_loopback(const struct io_address *address)
-{
-    char text[ADDRESS_SIZE_MAX];
-    address_text(address, text);
-    return address_is_loopback(text);
-}
-
-static bool all_are_loopback(const struct io_addresses *addresses)
-{
-    for (size_t i = 0; i < addresses->count; i++) {
-        if (!is_loopback(&addresses->at[i])) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static bool has_same_port(const char *one, const char *other)
 {
     char host[ADDRESS_SIZE_MAX];
@@ -51,7 +34,7 @@ static enum neighbour look_at(struct kvapp_node *node, const char *member)
 {
     struct io_addresses addresses;
     if (member[0] == '\0' || strcmp(member, node->config.address) == 0 ||
-        io_resolve(node->io, member, &addresses) != 0 || all_are_loopback(&addresses)) {
+        io_resolve(node->io, member, &addresses) != 0 || addresses_are_loopback(&addresses)) {
         return NEIGHBOUR_NEAR;
     }
     if (has_same_port(member, node->config.address) && io_is_own_address(&addresses.at[0])) {
@@ -81,7 +64,7 @@ void own_name_check(struct kvapp_node *node, const struct io_addresses *addresse
     char own[ADDRESS_SIZE_MAX];
     char host[ADDRESS_SIZE_MAX];
     char port[PORT_TEXT_SIZE_MAX];
-    if (strncmp(node->config.listen, "*:", 2) == 0 && all_are_loopback(addresses)) {
+    if (strncmp(node->config.listen, "*:", 2) == 0 && addresses_are_loopback(addresses)) {
         address_text(&addresses->at[0], own);
         TRACE(&node->trace, TRACE_WARN,
               "%s resolves only to %s, which other machines cannot reach: use 0.0.0.0%s to listen "
@@ -90,7 +73,7 @@ void own_name_check(struct kvapp_node *node, const struct io_addresses *addresse
         return;
     }
     if (node->options.listen != NULL || address_known(node->config.address, &known) ||
-        !all_are_loopback(addresses)) {
+        !addresses_are_loopback(addresses)) {
         return;
     }
     const enum neighbour found = look_at_all(node);

@@ -20,6 +20,7 @@
 #include "node/search/linker.h"
 #include "peers/peers.h"
 #include "peers/replace_lost.h"
+#include "server/protected_mode.h"
 #include "server/server.h"
 #include "shards/shards.h"
 
@@ -169,6 +170,7 @@ static const struct part parts[] = {
     {.step = take_snapshot},
     {.step = etcd_duties_step, .wake_us = etcd_duties_next_us},
     {.step = configured_settings_step},
+    {.step = protected_mode_step},
     {.step = admin_reset_step},
     {.step = trust_step},
     {.step = trust_enforce_step},

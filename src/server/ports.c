@@ -129,6 +129,7 @@ static int open_port(struct kvapp_node *node, const struct wanted_port *port, ch
         CHECK(io_address_parse(everywhere, &resolved.at[0]) == 0);
         resolved.count = 1;
     }
+    node->server->is_on_network |= !is_http && !addresses_are_loopback(&resolved);
     const int err = listen_with_retries(node, port, &resolved);
     if (err == -EADDRNOTAVAIL) {
         wait_for_foreign_address(node, port);

@@ -7,6 +7,7 @@
 #include "io/address.h"
 #include "node/health/health.h"
 #include "node/node.h"
+#include "server/protected_mode.h"
 #include "server/server.h"
 #include "shards/shards.h"
 
@@ -37,6 +38,9 @@ static enum readiness_state find_state(struct kvapp_node *node)
     if (level_awaited_founder(node) != NULL) {
         return READINESS_FOUNDING;
     }
+    if (protected_mode_obstacle(node) != NULL) {
+        return READINESS_PROTECTED;
+    }
     if (node->front->shards->obstacle != NULL) {
         return READINESS_NO_SHARD;
     }
@@ -54,6 +58,10 @@ static void log_wait(struct kvapp_node *node, enum readiness_state state)
         [READINESS_CATCHING_UP] = "catching up with the leader",
         [READINESS_UNHEALTHY] = "run `kvapp client health` for the cause",
     };
+    if (state == READINESS_PROTECTED) {
+        TRACE(&node->trace, TRACE_WARN, "not ready: %s", protected_mode_obstacle(node));
+        return;
+    }
     if (state != READINESS_FOUNDING) {
         TRACE(&node->trace, TRACE_INFO, "not ready yet: %s",
               state == READINESS_NO_SHARD ? node->front->shards->obstacle : reasons[state]);

@@ -16,7 +16,8 @@ enum readiness_state {
     READINESS_FOUNDING, /* Most commands need the feature level that a new cluster is about to get.
                          */
     READINESS_CATCHING_UP,
-    READINESS_NO_SHARD, /* The server's shard serves no keys yet. */
+    READINESS_NO_SHARD,  /* The server's shard serves no keys yet. */
+    READINESS_PROTECTED, /* Protected mode denies the server's clients. */
     READINESS_UNHEALTHY,
     READINESS_READY,
 };

@@ -20,6 +20,7 @@
 #include "node/search/linker.h"
 #include "peers/peers.h"
 #include "server/options.h"
+#include "server/protected_mode.h"
 #include "server/shard_health.h"
 #include "shards/shards.h"
 #include "state/commands/check.h"
@@ -214,6 +215,7 @@ static const struct node_callbacks callbacks = {
     .stage_duties = etcd_duties_stage,
     .measure_clients = measure_clients,
     .admits_clients = login_has_current_users,
+    .check_protected_mode = protected_mode_check,
     .check_shards = shard_health_check,
 };
 
@@ -272,6 +274,11 @@ static void accept_link(struct kvapp_node *node, struct io_stream *stream, struc
     shards_accept(node->front->shards, stream, hello);
 }
 
+static const struct shard_directory *shard_directory(const struct kvapp_node *node)
+{
+    return node->front->shards->directory;
+}
+
 static void put_console_url(const struct kvapp_node *node, char ret_url[SHARD_URL_SIZE])
 {
     if (node->config.proxy_host[0] != '\0' && node->front->http_address[0] != '\0') {
@@ -284,6 +291,7 @@ static void put_console_url(const struct kvapp_node *node, char ret_url[SHARD_UR
 static struct shards *make_shards(struct kvapp_node *node)
 {
     node->peers->on_link = accept_link;
+    node->peers->shard_directory = shard_directory;
     return shards_new(&(struct shards_host){.node = node,
                                             .io = node->io,
                                             .config = &node->config,

@@ -20,11 +20,13 @@ enum { HTTP_PORT_OFFSET = 2000 }; /* default HTTP port minus the peer port */
 struct server_state {
     struct io_timer wake;
     struct io_signal signal;
-    struct io_timer listen_again; /* set while an address of this server does not exist yet */
-    size_t ports_open;            /* how many of the ports for members and clients are open */
-    uint32_t browser_port;        /* the second HTTP port, if browsers refuse the first one */
-    const char *everywhere;       /* "0.0.0.0" or "[::]" to listen at, or NULL: see own_name.c */
-    bool lacks_browser_port;      /* Browsers refuse the HTTP port, and no other port is free. */
+    struct io_timer listen_again;   /* set while an address of this server does not exist yet */
+    size_t ports_open;              /* how many of the ports for members and clients are open */
+    uint32_t browser_port;          /* the second HTTP port, if browsers refuse the first one */
+    const char *everywhere;         /* "0.0.0.0" or "[::]" to listen at, or NULL: see own_name.c */
+    bool lacks_browser_port;        /* Browsers refuse the HTTP port, and no other port is free. */
+    bool is_on_network;             /* A port for members or clients has a non-loopback address. */
+    bool has_passed_protected_mode; /* See protected_mode.h. */
     bool signal_started;
     bool owns_io;
     bool in_step;      /* The application's callbacks are being called. */

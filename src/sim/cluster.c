@@ -174,6 +174,7 @@ void cluster_start(struct server *server)
     take_role(server);
     struct kvapp_node_options options;
     kvapp_node_options_init(&options);
+    options.protected_mode = false; /* Simulated clients have their own hosts, and no password. */
     options.node_id = server->number + 1;
     options.bind = server->address;
     options.witness = server->is_witness;

@@ -129,7 +129,7 @@ ARROWS = {
         "tools", "tools/history"],
     "tools/config": [
         "config", "program", "server", "server/configuration", "server/process", "tools",
-        "io/tls.h"],
+        "io/address.h", "io/tls.h"],
     "tools/console": [
         "client", "config", "front/web/pages", "program", "protocol", "tools", "io/io.h",
         "io/send_buffer.h", "io/tls.h"],

@@ -138,6 +138,7 @@ struct etcd_call *call_open(struct client_connection *connection, const struct c
         .connection = connection,
         .state = open->bytes,
         .token = slice_of(open->bytes + state_size, token.size),
+        .is_remote = connection->is_remote,
         .needs_leader = head->needs_leader,
         .is_json = head->is_json,
     };

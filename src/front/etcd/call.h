@@ -57,6 +57,7 @@ struct etcd_call {
     struct slice token;                   /* of Authenticate; valid as long as the call */
     bool needs_leader;                    /* The client has sent the metadata `hasleader`. */
     bool is_json;                         /* The call has come through the gateway. */
+    bool is_remote;                       /* as in the connection, which the call may outlive */
     bool has_fresh_token; /* The token had not expired when the call first used it. */
     bool is_over;
     uint32_t references; /* see etcd_call_ref */

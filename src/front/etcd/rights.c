@@ -5,6 +5,7 @@
 #include "front/etcd/auth/token_expiry.h"
 #include "front/etcd/auth/users.h"
 #include "front/front.h"
+#include "front/users/login.h"
 #include "front/users/login_etcd.h"
 #include "io/tls.h"
 #include "state/access/user.h"
@@ -20,10 +21,22 @@ bool etcd_rights_are_open(struct front *front)
            auth_facts(etcd_users(front)).enabled == 0;
 }
 
-bool etcd_rights_allow_metrics(struct front *front)
+static bool is_denied(struct front *front, bool is_remote, struct slice name)
 {
-    const struct acl_rights rights = acl_rights_of(front, slice_of_string(user_default_name));
-    return rights.is_open && rights.may_monitor;
+    return login_denies(front, is_remote, accounts_find(login_present_accounts(front), name));
+}
+
+const char *etcd_rights_refuse_metrics(const struct client_connection *connection)
+{
+    const struct slice name = slice_of_string(user_default_name);
+    const struct acl_rights rights = acl_rights_of(connection->front, name);
+    if (is_denied(connection->front, connection->is_remote, name)) {
+        return PROTECTED_MODE_DENIAL;
+    }
+    return rights.is_open && rights.may_monitor
+               ? NULL
+               : "authentication is enabled, so /metrics is only served on --http-port, to users "
+                 "who may run INFO";
 }
 
 /* ---- the client ---- */
@@ -81,14 +94,20 @@ static enum etcd_error find_acl_user(struct etcd_call *call, struct token_claim 
                                      struct etcd_client *client)
 {
     struct acl_rights rights = acl_rights_of(call->front, client->name);
+    bool is_connection_user = call->token.size == 0; /* by a certificate, or the console's login */
     claim->stamp = rights.stamp;
     if (client->name.size == 0 || !rights.is_on ||
         (call->token.size > 0 && !has_valid_token(call, claim))) {
+        is_connection_user = false;
         set_name(client, user_default_name);
         rights = acl_rights_of(call->front, client->name);
         if (!rights.is_open || !rights.may_use_etcd) {
             return call->token.size > 0 ? ETCD_ERR_AUTH_TOKEN : ETCD_ERR_USER_EMPTY;
         }
+    }
+    if (!is_connection_user && is_denied(call->front, call->is_remote, client->name)) {
+        return login_present_accounts(call->front)->is_certain ? ETCD_ERR_PROTECTED_MODE
+                                                               : ETCD_ERR_NO_LEADER;
     }
     client->is_root = true;
     client->manages_users = rights.may_manage_etcd;
@@ -185,7 +204,8 @@ enum etcd_error etcd_rights_of_root(struct etcd_call *call)
 
 uint64_t etcd_rights_version(struct front *front)
 {
-    return login_present_accounts(front)->digest + auth_facts(etcd_users(front)).revision;
+    return login_present_accounts(front)->digest + auth_facts(etcd_users(front)).revision +
+           front->options->protected_mode;
 }
 
 enum etcd_error etcd_rights_since(struct front *front, uint64_t version)

@@ -51,13 +51,13 @@ enum etcd_error etcd_rights_to_list_members(struct etcd_call *call);
 /* For administration of the cluster. */
 enum etcd_error etcd_rights_of_root(struct etcd_call *call);
 
-/* Whether everybody may do everything. */
+/* Whether everybody whom protected mode admits may do everything. */
 bool etcd_rights_are_open(struct front *front);
 
-/* Whether everybody may see /metrics, as at the HTTP port. */
-bool etcd_rights_allow_metrics(struct front *front);
+/* Returns why the client may not see /metrics without a login, or NULL if it may. */
+const char *etcd_rights_refuse_metrics(const struct client_connection *connection);
 
-/* Returns a number that changes whenever an ACL user or an etcd user changes. */
+/* Returns a number that changes whenever an ACL user, an etcd user or protected mode changes. */
 uint64_t etcd_rights_version(struct front *front);
 
 /* Returns ETCD_OK if a permission check made at `version` is still valid. Otherwise returns

@@ -155,7 +155,9 @@ static void reply(struct client_connection *connection, const struct request *re
     if (result->admin != NULL && result->admin->has_health) {
         index_access_encode_health(connection, result->admin, out);
     } else if (result->admin != NULL) {
-        admin_response_encode(result->admin, out);
+        struct admin_response response = *result->admin;
+        login_hide_incarnations(connection, &response);
+        admin_response_encode(&response, out);
     } else if (result->reply.status == KV_ERR_NOT_LEADER) {
         put_redirect(connection->front, request->id, out);
     } else if (result->reply.status == KV_ERR_WRONG_SHARD && result->reply.data.size == 0) {
@@ -382,6 +384,7 @@ static int take_admin(struct client_connection *connection, struct slice payload
         };
         decoded.may_see_protections =
             decoded.verb == ADMIN_HEALTH && login_may_run_info(connection);
+        decoded.is_anonymous = login_is_denied(connection);
         connection_accept(connection, &request);
         audit_expect_admin(connection, &request, &decoded);
         submit_admin(&request, &decoded, false);

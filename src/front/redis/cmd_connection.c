@@ -63,6 +63,9 @@ static bool read_hello(const struct handler_call *call)
                               SLICE_ARGS(request->arguments[i]));
         }
     }
+    if (login_is_denied(call->connection)) {
+        return login_put_denial(call->connection, "", writer);
+    }
     if (login_is_missing(call->connection)) {
         return WITH_ERROR(false, writer,
                           "NOAUTH HELLO must be called with the client already authenticated, "

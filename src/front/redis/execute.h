@@ -82,7 +82,11 @@ bool acl_prepare(struct client_connection *connection, struct resp_request *requ
 
 /* ---- login_redis.c ---- */
 
-/* AUTH and HELLO. Appends an error and returns false if the password is wrong. */
+/* Appends the error for a connection that protected mode denies, and returns false. */
+bool login_put_denial(const struct client_connection *connection, const char *prefix,
+                      const struct resp_writer *writer);
+
+/* AUTH and HELLO. Appends an error and returns false if the login is refused. */
 bool login_with(struct client_connection *connection, const struct resp_request *request,
                 struct slice name, struct slice password, const struct resp_writer *writer);
 

@@ -100,6 +100,16 @@ static bool waits_for_users(const struct client_connection *connection,
     return view_freshness(front->node).delays_status || (needs_them && login_awaits_users(front));
 }
 
+bool login_put_denial(const struct client_connection *connection, const char *prefix,
+                      const struct resp_writer *writer)
+{
+    if (!login_is_certain(connection)) { /* The user may have a password by now. */
+        return WITH_ERROR(false, writer, "%sCLUSTERDOWN %s", prefix,
+                          login_why_not_ready(connection->front));
+    }
+    return WITH_ERROR(false, writer, "%sDENIED " PROTECTED_MODE_DENIAL, prefix);
+}
+
 /* Whether a connection with limits may make the request. If not, appends the error. */
 static bool is_allowed(struct client_connection *connection, const struct command_row *row,
                        const struct resp_request *request, const struct resp_writer *writer)
@@ -112,6 +122,9 @@ static bool is_allowed(struct client_connection *connection, const struct comman
     }
     const char *abort =
         redis_id(row) == REDIS_EXEC ? "EXECABORT Transaction discarded because of: " : "";
+    if (login_is_denied(connection) && (row->flags & ROW_NO_AUTH) == 0) {
+        return login_put_denial(connection, abort, writer);
+    }
     if (login_is_missing(connection) && (row->flags & ROW_NO_AUTH) == 0) {
         return WITH_ERROR(false, writer, "%sNOAUTH Authentication required.", abort);
     }
@@ -294,7 +307,7 @@ bool login_with(struct client_connection *connection, const struct resp_request 
                 struct slice name, struct slice password, const struct resp_writer *writer)
 {
     if (login_try(connection, name, password)) {
-        return true;
+        return !login_is_denied(connection) || login_put_denial(connection, "", writer);
     }
     login_note_wrong(connection, name);
     note_refusal(connection, "auth", request->arguments[0], name);

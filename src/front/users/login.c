@@ -32,10 +32,26 @@ struct accounts *login_accounts(const struct client_connection *connection)
 
 /* ---- the user of a connection ---- */
 
+bool login_denies(const struct front *front, bool is_remote, const struct account *account)
+{
+    return is_remote && front->options->protected_mode && user_is_open(account->user);
+}
+
+bool login_is_denied(const struct client_connection *connection)
+{
+    return !connection->has_logged_in &&
+           login_denies(connection->front, connection->is_remote, connection->account);
+}
+
+bool login_may_diagnose(const struct client_connection *connection)
+{
+    return login_is_denied(connection) && !login_accounts(connection)->is_certain;
+}
+
 bool login_is_missing(const struct client_connection *connection)
 {
     /* A witness's empty state has an open `default` user, whatever the cluster's users are. */
-    return connection->front->config->is_witness ||
+    return connection->front->config->is_witness || login_is_denied(connection) ||
            (!connection->has_logged_in && !user_is_open(connection->account->user));
 }
 
@@ -143,11 +159,18 @@ uint64_t login_user(const struct client_connection *connection)
                : submit_user(connection->front->node, slice_of_string(connection->user));
 }
 
+static bool may_log_in_as(const struct client_connection *connection, const struct account *account)
+{
+    return !login_denies(connection->front, connection->is_remote, account) ||
+           account == find_certified(connection);
+}
+
 void login_as(struct client_connection *connection, struct account *account)
 {
     /* Nobody has checked a password of `default` while it has none. */
-    connection->has_logged_in =
-        account != accounts_default(login_accounts(connection)) || !user_is_open(account->user);
+    const bool is_anonymous =
+        account == accounts_default(login_accounts(connection)) && user_is_open(account->user);
+    connection->has_logged_in = !is_anonymous && may_log_in_as(connection, account);
     set_account(connection, account);
 }
 
@@ -216,6 +239,27 @@ static void renew_all(struct front *front, bool were_known)
     const struct list *clients = &front->clients->connections;
     for (const struct list *at = clients->next; at != clients; at = at->next) {
         renew(CONTAINER_OF(at, struct client_connection, link), were_known);
+    }
+}
+
+/* Protected mode was turned on or off. Ends the connections that it denies now. */
+static void renew_protection(struct front *front)
+{
+    const struct list *clients = &front->clients->connections;
+    for (const struct list *at = clients->next; at != clients; at = at->next) {
+        struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
+        if (connection->account == NULL || connection->stream == NULL || connection->closing) {
+            continue;
+        }
+        const bool is_denied = !may_log_in_as(connection, connection->account);
+        connection->has_logged_in &= !is_denied;
+        set_account(connection, connection->account);
+        if (is_denied) {
+            connection_end(connection);
+        }
+        if (is_denied && connection->protocol->user_changed != NULL) {
+            connection->protocol->user_changed(connection, false, true);
+        }
     }
 }
 
@@ -351,6 +395,7 @@ void login_init(struct front *front, const struct redis_index *index)
     struct users *users = memory_new(1, sizeof *users);
     front->users = users;
     users->index = index;
+    users->was_protected = front->options->protected_mode;
     accounts_init(&users->accounts, index);
     caller_init(&users->discovery.caller, front->node, on_discovered);
     users->discovery.caller.is_maintenance = true;
@@ -393,6 +438,10 @@ void login_update(struct front *front)
         renew_all(front, was_known);
     } else if (has_changed) {
         renew_outdated(&users->accounts);
+    }
+    if (users->was_protected != front->options->protected_mode) {
+        users->was_protected = front->options->protected_mode;
+        renew_protection(front);
     }
     if (view_freshness(front->node).fresh_ms != UINT64_MAX) {
         users->discovery.confirmed_ms = view_freshness(front->node).fresh_ms;
@@ -446,7 +495,7 @@ void login_defer(struct client_connection *connection, struct slice name, struct
     keep_unconfirmed(connection, name, password);
     connection->unconfirmed->is_deferred = true;
     (void)check_login_again(connection);
-    if (login_is_missing(connection)) {
+    if (login_is_missing(connection) && !login_is_denied(connection)) {
         /* A status request tells whether the password was right, so guessing must be slow. */
         char peer[ADDRESS_SIZE_MAX];
         io_stream_peer(connection->stream, peer);
@@ -460,12 +509,13 @@ bool login_try(struct client_connection *connection, struct slice name, struct s
     if (!accounts_accept(accounts, name, password)) {
         return false;
     }
+    struct account *account = accounts_find(accounts, name);
     /* At the HTTP port each request is a login: Prometheus sends one all the time. */
     if (!connection->port->is_http) {
-        login_record(connection, name, true);
+        login_record(connection, name, may_log_in_as(connection, account));
     }
     forget_unconfirmed(connection);
-    login_as(connection, accounts_find(accounts, name));
+    login_as(connection, account);
     if (connection->has_logged_in && may_have_old_users(connection->front)) {
         keep_unconfirmed(connection, name, password);
     }

@@ -2,10 +2,14 @@
  * The user of a connection, for all protocols. A connection starts as the user that its certificate
  * names, if that user exists, and otherwise as `default`. While the user has all permissions and
  * needs no password, connection->limits is NULL, and nothing is checked.
+ *
+ * In protected mode, a user without a password serves only loopback clients. login_denies decides
+ * that for every port and protocol. A denied connection counts as not logged in.
  */
 #ifndef FRONT_USERS_LOGIN_H
 #define FRONT_USERS_LOGIN_H
 
+#include "base/protected_mode.h"
 #include "front/connections.h"
 #include "front/users/certificates.h"
 #include "state/access/login_throttle.h"
@@ -35,6 +39,7 @@ struct users {
     struct acl_log acl_log;
     struct guesses guesses;
     struct client_certificates certificates;
+    bool was_protected; /* the option `protected_mode`, as of the last login_update */
 };
 
 /* Resets the connection to its initial user: the one that its certificate names, or `default`. */
@@ -88,7 +93,18 @@ const char *login_why_not_ready(const struct front *front);
 /* Whether the connection has to log in before it can do anything else. */
 bool login_is_missing(const struct client_connection *connection);
 
-/* Logs the connection in as the user if the password is correct. Returns whether it is. */
+/* Whether protected mode denies this user to a client that has no certificate for it. */
+bool login_denies(const struct front *front, bool is_remote, const struct account *account);
+
+/* Whether protected mode is why the login is missing. Tell the client PROTECTED_MODE_DENIAL. */
+bool login_is_denied(const struct client_connection *connection);
+
+/* Whether a denied client may see the server's status, health and metrics. Until the users are
+ * certain, `default` may only seem to lack a password, so nobody could log in for a diagnosis. */
+bool login_may_diagnose(const struct client_connection *connection);
+
+/* Logs the connection in as the user if the password is correct. Returns whether it is. Any
+ * password is correct for a user without one, so check login_is_denied afterwards. */
 bool login_try(struct client_connection *connection, struct slice name, struct slice password);
 
 /* Logs the connection in as a user whose password was checked earlier. */

@@ -7,6 +7,7 @@
 #include "command/command_iterator.h"
 #include "front/front.h"
 #include "front/users/login.h"
+#include "front/users/login_etcd.h"
 #include "protocol/native/admin.h"
 #include "protocol/native/config.h"
 #include "protocol/native/frame_reader.h"
@@ -254,6 +255,17 @@ static bool is_harmless(const struct front *front, const struct frame *frame)
              (admin.verb == ADMIN_VOID && view_of(front->node).is_held)));
 }
 
+static bool is_allowed_diagnosis(const struct client_connection *connection,
+                                 const struct frame *frame)
+{
+    struct admin_request admin;
+    return login_may_diagnose(connection) &&
+           (frame->type == FRAME_STATUS_REQUEST ||
+            (frame->type == FRAME_ADMIN_REQUEST &&
+             admin_request_decode(frame->payload, &admin) == 0 &&
+             (admin.verb == ADMIN_LIST || admin.verb == ADMIN_HEALTH)));
+}
+
 /* A witness cannot check permissions, so it only reports its own status and health. */
 static bool is_for_witness(const struct frame *frame)
 {
@@ -271,7 +283,8 @@ static bool needs_newer_users(const struct client_connection *connection, const 
     if (!login_knows_users(connection)) {
         /* A login that the old users refuse may be right. */
         return !is_harmless(front, frame) ||
-               (connection->unconfirmed != NULL && login_is_missing(connection));
+               (connection->unconfirmed != NULL && login_is_missing(connection) &&
+                !is_allowed_diagnosis(connection, frame));
     }
     return !login_is_certain(connection) && view_leader(front->node) != 0 &&
            !is_harmless(front, frame);
@@ -315,6 +328,14 @@ int login_check_frame(struct client_connection *connection, const struct frame *
         ret_refusal->status = KV_ERR_NO_LEADER; /* The client asks another server. */
         (void)snprintf(ret_refusal->sentence, sizeof ret_refusal->sentence, "%s",
                        login_why_not_ready(front));
+    } else if (is_allowed_diagnosis(connection, frame)) {
+        ret_refusal->status = 0;
+    } else if (login_is_denied(connection)) {
+        /* Unless the users are certain, another server may serve the client. */
+        ret_refusal->status = login_is_certain(connection) ? KV_ERR_LOGIN : KV_ERR_NO_LEADER;
+        (void)snprintf(ret_refusal->sentence, sizeof ret_refusal->sentence, "%s",
+                       login_is_certain(connection) ? PROTECTED_MODE_DENIAL
+                                                    : login_why_not_ready(front));
     } else if (login_is_missing(connection)) {
         const char *certified = io_tls_peer(connection->stream);
         ret_refusal->status = KV_ERR_LOGIN;
@@ -337,6 +358,21 @@ bool login_may_run_info(const struct client_connection *connection)
     size_t place;
     tried.request.row = find_row(&tried, "info");
     return !connection->front->config->is_witness && check_request(&tried, &place) == USER_MAY;
+}
+
+void login_hide_incarnations(const struct client_connection *connection,
+                             struct admin_response *response)
+{
+    const struct accounts *accounts = login_accounts(connection);
+    if (connection->limits == NULL ||
+        (!login_is_missing(connection) &&
+         acl_rights_of_account(accounts, connection->account).may_back_up)) {
+        return;
+    }
+    for (size_t i = 0; i < response->membership.count; i++) {
+        struct raft_member *member = &response->membership.members[i];
+        member->incarnation = member->incarnation != 0;
+    }
 }
 
 bool login_has_old_rights(struct client_connection *connection, const struct request *request)
@@ -389,13 +425,16 @@ bool login_native(struct client_connection *connection, struct slice user, struc
     }
     if (only_asks) {
         connection->login_due_ms = 0;
-        *ret_name = login_is_missing(connection) ? NULL : connection->account->name;
+        /* A denied client hears the reason in the reply to its next request. */
+        *ret_name = login_is_denied(connection)    ? ""
+                    : login_is_missing(connection) ? NULL
+                                                   : connection->account->name;
         return true;
     }
     const uint64_t delay_ms = is_delay_over ? 0 : login_delay_ms(connection);
     if (delay_ms == 0 && login_try(connection, user, password)) {
         connection->login_due_ms = 0;
-        *ret_name = connection->account->name;
+        *ret_name = login_is_denied(connection) ? "" : connection->account->name;
         return true;
     }
     if (!is_delay_over) {
@@ -438,6 +477,9 @@ int login_may_watch(struct client_connection *connection, struct account *accoun
         return KV_ERR_NO_LEADER;
     }
     login_reset(connection);
+    if (!keys && login_may_diagnose(connection) && check_request(&tried, &place) == USER_MAY) {
+        return 0;
+    }
     /* `kvapp console --user` may have the administrator's certificate. */
     const bool names_user = connection->is_tunnel && user.size > 0;
     if (!names_user && !login_is_missing(connection) && check_request(&tried, &place) == USER_MAY &&
@@ -451,6 +493,9 @@ int login_may_watch(struct client_connection *connection, struct account *accoun
     } else if (!login_native(connection, user, password, &name)) {
         return FRAME_READER_RETRY;
     } else if (name == NULL) {
+        return KV_ERR_LOGIN;
+    }
+    if (login_is_denied(connection)) {
         return KV_ERR_LOGIN;
     }
     const bool is_allowed = may(&tried) && (!keys || may_use_prefix(&tried, all_keys, KEY_READ));

@@ -4,6 +4,7 @@
 
 #include "front/users/login.h"
 
+struct admin_response;
 struct frame;
 
 /* The reply to a frame that the user of the connection may not send. */
@@ -42,5 +43,10 @@ bool login_has_old_rights(struct client_connection *connection, const struct req
  * FRAME_READER_RETRY as above. */
 int login_may_watch(struct client_connection *connection, struct account *account,
                     struct slice user, struct slice password, bool keys);
+
+/* An incarnation proves membership at the peer port (peers/strangers.h). So a user who may not read
+ * the log learns only whether a member has one. */
+void login_hide_incarnations(const struct client_connection *connection,
+                             struct admin_response *response);
 
 #endif

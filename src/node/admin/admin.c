@@ -102,7 +102,7 @@ static void answer_health(struct kvapp_node *node, struct admin_wait *wait)
         .leader = node->core.leader,
         .has_health = true,
     };
-    view_health(node, HEALTH_WITH_KEYS, &health);
+    view_health(node, wait->request.is_anonymous ? HEALTH_PUBLIC : HEALTH_WITH_KEYS, &health);
     if (!wait->request.may_see_protections) {
         health_hide_protections(&health, node->config.id);
     }

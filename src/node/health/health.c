@@ -234,7 +234,7 @@ static void add_no_member(const struct kvapp_node *node, struct health *health)
 static bool needs_no_login(const struct shared *shared, const struct kv *kv)
 {
     const struct map *map = kv_map(kv);
-    return kv_needs_no_password(kv) &&
+    return !shared->options->protected_mode && kv_needs_no_password(kv) &&
            (shared->options->initial_admin == NULL || (map != NULL && users_digest(map) != 0));
 }
 
@@ -439,7 +439,7 @@ static void check_serving(struct kvapp_node *node, struct health *health)
     if (node_tls_explain(&node->tls, text, sizeof text)) {
         health_add(health, HEALTH_CERTIFICATE, node->config.id, "%s", text);
     }
-    if (health_is_open(&node->tls, node_kv(node), sentence)) {
+    if (!health->has[HEALTH_OPEN] && health_is_open(&node->tls, node_kv(node), sentence)) {
         health_add(health, HEALTH_OPEN, node->config.id, "%s", sentence);
     }
 }
@@ -489,7 +489,9 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
     *health = (struct health){0};
     measure(node, health);
     bool shard_serves = false;
+    bool denies_clients = false;
     if (node->shared.state == NODE_SERVING) {
+        denies_clients = !node->shared.callbacks->check_protected_mode(node, health);
         check_serving(node, health);
         shard_serves = node->shared.callbacks->check_shards(node, health);
     } else if (node->shared.state == NODE_STARTING) {
@@ -517,7 +519,8 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
         !health->has[HEALTH_NO_MEMBER] && !health->has[HEALTH_HELD] &&
         !health->has[HEALTH_DIVERGED] && !health->has[HEALTH_STARTING] &&
         !state_machine_lacks_memory(&node->machine) && !catch_up_awaits_snapshot(node);
-    health->takes_clients = health->serves_reads && !other_cluster_refuses_writes(node);
+    health->takes_clients =
+        health->serves_reads && !denies_clients && !other_cluster_refuses_writes(node);
     health->serves_writes = health->takes_clients && !health->has[HEALTH_MEMORY_FULL] &&
                             !(MUTATION(unready_for_minority) && health->has[HEALTH_MEMBER_AWAY]) &&
                             !quarantine_blocks_maintenance(&node->quarantine) &&

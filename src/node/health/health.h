@@ -26,8 +26,9 @@ void health_hide_protections(struct health *health, uint64_t own_id);
  * their number. */
 size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size);
 
-/* Writes a warning and a remedy if other machines can reach the client port without a password or
- * without TLS. Returns false if the port is on loopback, if both are required, or on a witness. */
+/* Writes a warning and a remedy if other machines can reach the client port without TLS, or
+ * with protected mode off and without a password. Returns false if the port is on loopback, if both
+ * are required, or on a witness. */
 bool health_is_open(const struct node_tls *tls, const struct kv *kv,
                     char ret_text[HEALTH_SENTENCE_SIZE]);
 

@@ -49,6 +49,7 @@ struct admin_request {
     size_t edit_count;
     struct membership_edit edits[ADMIN_EDITS_MAX]; /* for a change, which has at least one edit */
     bool may_see_protections; /* for health; not encoded, but set by the server that receives it */
+    bool is_anonymous;        /* The same. The findings must not name keys. */
 };
 
 /* One voter set of a membership change. */

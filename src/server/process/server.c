@@ -12,6 +12,7 @@
 #include "server/configuration/shard_check.h"
 #include "server/process/audit.h"
 #include "server/process/cluster_options.h"
+#include "server/process/initial_password.h"
 #include "server/process/log.h"
 #include "server/process/service_manager.h"
 #include "server/process/settings.h"
@@ -212,10 +213,12 @@ static int run(const struct options *options, const struct supervision *supervis
     char error[SERVER_MISTAKE_SIZE] = "";
     struct kvapp_node_options node_options;
     struct cluster_options of_cluster;
+    struct initial_password initial;
     kvapp_node_options_init(&node_options);
     if (!server_check_first(options, error, sizeof error) ||
         server_options_fill(options, &node_options, error, sizeof error) != 0 ||
-        cluster_options_fill(options, &of_cluster, &node_options, error, sizeof error) != 0) {
+        cluster_options_fill(options, &of_cluster, &node_options, error, sizeof error) != 0 ||
+        !initial_password_fill(options, &initial, &node_options, error, sizeof error)) {
         complain(style, "kvapp server: ", error);
         return SERVER_USAGE;
     }
@@ -224,6 +227,9 @@ static int run(const struct options *options, const struct supervision *supervis
     }
     if (of_cluster.warning[0] != '\0' && node_options.log_level >= KVAPP_LOG_WARN) {
         log_line(style, KVAPP_LOG_WARN, of_cluster.warning);
+    }
+    if (initial.notice[0] != '\0') {
+        log_line(style, KVAPP_LOG_INFO, initial.notice);
     }
     node_options.log = log_line;
     node_options.log_unwritten = log_unwritten;

@@ -2,6 +2,7 @@
 
 #include "node/node.h"
 #include "program/clock.h"
+#include "server/protected_mode.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,6 +18,7 @@ struct reported {
     enum node_state state;
     enum raft_role role;
     uint64_t leader;
+    const char *obstacle;
     bool has_storage;
     bool anything;
 };
@@ -72,6 +74,8 @@ static void describe(const struct kvapp_node *node, char ret_lines[TEXT_SIZE])
         (void)snprintf(ret_lines, TEXT_SIZE, "STOPPING=1\nSTATUS=%s", node->error);
     } else if (node->shared.state != NODE_SERVING) {
         (void)snprintf(ret_lines, TEXT_SIZE, "STOPPING=1\nSTATUS=stopping");
+    } else if (protected_mode_obstacle(node) != NULL) {
+        (void)snprintf(ret_lines, TEXT_SIZE, "STATUS=%s", protected_mode_obstacle(node));
     } else if (view_of(node).leading_witness != 0) {
         (void)snprintf(ret_lines, TEXT_SIZE,
                        "READY=1\nSTATUS=node %" PRIu64
@@ -99,7 +103,7 @@ void service_reloaded(int manager, const struct kvapp_node *node, const char *mi
     if (node->shared.state != NODE_SERVING) {
         return;
     }
-    if (mistake[0] == '\0') {
+    if (mistake[0] == '\0' || protected_mode_obstacle(node) != NULL) {
         describe(node, lines);
     } else {
         (void)snprintf(lines, sizeof lines, "READY=1\nSTATUS=the configuration was not applied: %s",
@@ -110,13 +114,16 @@ void service_reloaded(int manager, const struct kvapp_node *node, const char *mi
 
 static void report(int manager, const struct kvapp_node *node, struct reported *reported)
 {
+    const bool is_serving = node->shared.state == NODE_SERVING;
     const struct reported now = {.state = node->shared.state,
+                                 .obstacle = is_serving ? protected_mode_obstacle(node) : NULL,
                                  .role = node->core.role,
                                  .leader = kvapp_node_leader(node),
                                  .has_storage = node->core.storage != NULL,
                                  .anything = true};
     if (reported->anything && now.state == reported->state && now.role == reported->role &&
-        now.leader == reported->leader && now.has_storage == reported->has_storage) {
+        now.leader == reported->leader && now.has_storage == reported->has_storage &&
+        now.obstacle == reported->obstacle) {
         return;
     }
     char lines[TEXT_SIZE];

@@ -37,6 +37,7 @@ void shard_node_start(struct shard_node *server)
     sim_host_boot(server->host, &server->io);
     struct kvapp_node_options options;
     kvapp_node_options_init(&options);
+    options.protected_mode = false; /* Simulated clients have their own hosts, and no password. */
     options.node_id = server->id;
     options.bind = server->address;
     options.witness = server->is_witness;

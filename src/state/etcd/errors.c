@@ -1,6 +1,7 @@
 #include "state/etcd/errors.h"
 
 #include "base/assert.h"
+#include "base/protected_mode.h"
 
 STATIC_CHECK(ETCD_ERR_PERMISSION_DENIED == 54, "servers of version 0.4 know these numbers");
 
@@ -93,6 +94,7 @@ static const struct {
     [ETCD_ERR_PERMISSION_NOT_GRANTED] = {PRECONDITION,
                                          "etcdserver: permission is not granted to the role"},
     [ETCD_ERR_PERMISSION_DENIED] = {DENIED, "etcdserver: permission denied"},
+    [ETCD_ERR_PROTECTED_MODE] = {DENIED, "etcdserver: " PROTECTED_MODE_DENIAL},
 };
 
 unsigned etcd_error_code(enum etcd_error error)

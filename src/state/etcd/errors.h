@@ -65,6 +65,7 @@ enum etcd_error {
     ETCD_ERR_PERMISSION_NOT_GIVEN,
     ETCD_ERR_PERMISSION_NOT_GRANTED,
     ETCD_ERR_PERMISSION_DENIED,
+    ETCD_ERR_PROTECTED_MODE, /* etcd has no such error. It is never logged or sent to a peer. */
 
     ETCD_ERRORS,
 };

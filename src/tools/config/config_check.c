@@ -9,6 +9,7 @@
 #include "config/config_example.h"
 #include "config/config_file.h"
 #include "io/tls.h"
+#include "program/password.h"
 #include "server/configuration/server_check.h"
 #include "server/configuration/shard_check.h"
 #include "server/process/config_reload.h"
@@ -210,8 +211,30 @@ static int check(const char *path, const struct options *given)
     return checked.mistakes == 0 ? EXIT_DONE : EXIT_FAILED;
 }
 
+/* The container image has no other program that could print a file. */
+static int print_password(void)
+{
+    char password[PASSWORD_SIZE];
+    char error[OPTIONS_ERROR_SIZE];
+    const char *path = password_initial_file();
+    if (path == NULL) {
+        return tool_error("config", EXIT_FAILED,
+                          "KVAPP_INITIAL_PASSWORD_FILE names no file: only the first server of a "
+                          "new cluster generates a password, and only if it is given none");
+    }
+    if (!password_read_file("initial-password-file", path, password, error, sizeof error)) {
+        return tool_error("config", EXIT_FAILED, "%s", error);
+    }
+    (void)puts(password);
+    return EXIT_DONE;
+}
+
 int config_main(const struct options *options)
 {
+    if (options->argument_count == 1 &&
+        slice_equal(options->arguments[0], slice_of_string("password"))) {
+        return print_password();
+    }
     if (options->argument_count == 1 &&
         slice_equal(options->arguments[0], slice_of_string("example"))) {
         config_example_print(stdout);

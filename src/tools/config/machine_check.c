@@ -14,6 +14,7 @@
 #include "server/options.h"
 #include "server/process/audit.h"
 #include "server/process/cluster_options.h"
+#include "tools/config/protected_check.h"
 #include "tools/inspection/inspection.h"
 
 #include <errno.h>
@@ -212,6 +213,7 @@ size_t machine_check(const struct options *options, bool is_shared)
         return machine.mistakes;
     }
     check_tls(&machine, io);
+    machine.mistakes += protected_check(io, options, &machine.node);
     io_free(io);
     return machine.mistakes;
 }

@@ -3,6 +3,7 @@ tools_config_lib = static_library(
     'tools_config',
     'config_check.c',
     'machine_check.c',
+    'protected_check.c',
     include_directories: inc,
     implicit_include_directories: false,
     dependencies: [process, tools],

@@ -205,6 +205,26 @@ static int ask(struct io *io, const struct options *options, const char *page)
     return strncmp(answer, "HTTP/1.1 200 ", 13) == 0 ? PROBE_YES : PROBE_NO;
 }
 
+enum probe_access probe_access(struct io *io, const struct options *options)
+{
+    struct question question = {0};
+    char answer[ANSWER_SIZE];
+    if (!make_question(options, "live", &question)) {
+        return PROBE_ACCESS_UNKNOWN;
+    }
+    memcpy(question.address, question.config.client_listen, sizeof question.address);
+    (void)snprintf(question.request, sizeof question.request, "*1\r\n$4\r\nPING\r\n%s", quit);
+    (void)exchange(io, &question, question.options.tls == KVAPP_TLS_REQUIRE, answer);
+    const struct slice reply = slice_of_string(answer);
+    if (slice_has_prefix(reply, slice_of_string("+PONG")) ||
+        slice_has_prefix(reply, slice_of_string("-NOPERM")) ||
+        slice_has_prefix(reply, slice_of_string("-DENIED"))) {
+        return PROBE_ACCESS_OPEN;
+    }
+    return slice_has_prefix(reply, slice_of_string("-NOAUTH")) ? PROBE_ACCESS_LOGIN
+                                                               : PROBE_ACCESS_UNKNOWN;
+}
+
 /* If the file has sections, the check must pass for all servers, or `leader` for any of them. */
 static int ask_all(struct io *io, const struct options *options, const char *page)
 {

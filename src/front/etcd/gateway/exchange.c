@@ -150,7 +150,7 @@ void exchange_begin(struct exchange *exchange, const struct http_request *reques
         open_call(exchange, request);
     } else if (exchange->route != NULL) {
         response_error(response, 405, CALL_UNIMPLEMENTED, "this path requires POST");
-    } else if (gateway_page_write(exchange->connection->front, request, &page)) {
+    } else if (gateway_page_write(exchange->connection, request, &page)) {
         response->carrier->send_whole(response->context, page.status, page.type,
                                       buf_slice(&page.body));
         buf_done(&page.body);

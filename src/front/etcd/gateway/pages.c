@@ -116,22 +116,23 @@ static bool write_checks(struct front *front, const struct http_request *request
 
 /* `etcdctl check datascale` reads this page. Logins at this port are tokens, which Prometheus
  * cannot get. */
-static void write_metrics(struct front *front, const struct http_request *request,
-                          struct http_page *page)
+static void write_metrics(const struct client_connection *connection,
+                          const struct http_request *request, struct http_page *page)
 {
-    if (etcd_rights_allow_metrics(front)) {
-        http_page_write(front, NULL, request, page);
+    const char *refusal = etcd_rights_refuse_metrics(connection);
+    if (refusal == NULL) {
+        http_page_write(connection->front, NULL, request, page);
     } else {
         page->status = 403;
         page->type = "text/plain; charset=utf-8";
-        buf_print(&page->body, "authentication is enabled, so /metrics is only served on "
-                               "--http-port, to users who may run INFO\n");
+        buf_print(&page->body, "%s\n", refusal);
     }
 }
 
-bool gateway_page_write(struct front *front, const struct http_request *request,
-                        struct http_page *ret_page)
+bool gateway_page_write(const struct client_connection *connection,
+                        const struct http_request *request, struct http_page *ret_page)
 {
+    struct front *front = connection->front;
     *ret_page = (struct http_page){.status = 200, .type = "application/json"};
     if (is(request->path, "/version")) {
         buf_print(&ret_page->body,
@@ -144,7 +145,7 @@ bool gateway_page_write(struct front *front, const struct http_request *request,
         return true;
     }
     if (is(request->path, "/metrics")) {
-        write_metrics(front, request, ret_page);
+        write_metrics(connection, request, ret_page);
         return true;
     }
     const char *base =

@@ -7,7 +7,7 @@
 #include "protocol/http/http_request.h"
 
 /* Returns false, and writes nothing, if there is no page at the request's path. */
-bool gateway_page_write(struct front *front, const struct http_request *request,
-                        struct http_page *ret_page);
+bool gateway_page_write(const struct client_connection *connection,
+                        const struct http_request *request, struct http_page *ret_page);
 
 #endif

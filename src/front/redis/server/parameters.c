@@ -205,8 +205,6 @@ static const struct parameter parameters[] = {
     {"notify-keyspace-events", .format = format_notify},
     {"port", .format = format_port,
      .refusal = "start the server with a different --bind or --client-port-offset"},
-    {"protected-mode", .value = "no",
-     .refusal = "control access with users (ACL SETUSER) or client certificates (--tls-clients)"},
     {"repl-backlog-size", .option = "repl-backlog-size", .parse = parse_backlog_size},
     {"requirepass", .format = format_password},
     {"search-default-scorer", .value = "BM25STD", .refusal = "pass SCORER with each query"},

@@ -231,6 +231,9 @@ static bool log_in_by_acl(struct viewer *viewer, const struct credentials *given
                 : "log in to browse keys",
             ret_refusal);
     }
+    if (login_is_denied(connection)) {
+        return http_refuse(401, PROTECTED_MODE_DENIAL, ret_refusal);
+    }
     if (!given->is_client && (!has_password || user_is_open(connection->account->user))) {
         return http_refuse(
             401,

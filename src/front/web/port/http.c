@@ -146,7 +146,9 @@ static bool write_allowed_page(struct client_connection *connection,
         return false;
     }
     if (err == KV_ERR_LOGIN) {
-        http_page_refuse(401, login_sentence(request), ret_page);
+        http_page_refuse(
+            401, login_is_denied(connection) ? PROTECTED_MODE_DENIAL : login_sentence(request),
+            ret_page);
     } else if (err == KV_ERR_NO_LEADER) {
         http_page_refuse(503, replay_sentence, ret_page);
     } else if (err != 0) {

@@ -1,0 +1,82 @@
+#include "server/protected_mode.h"
+
+#include "front/front.h"
+#include "front/users/login.h"
+#include "node/health/health.h"
+#include "node/node.h"
+#include "server/server.h"
+
+#include <stdio.h>
+
+static bool denies(const struct kvapp_node *node, const struct account *account)
+{
+    return !node->config.is_witness &&
+           login_denies(node->front, node->server->is_on_network, account);
+}
+
+const char *protected_mode_obstacle(const struct kvapp_node *node)
+{
+    const struct accounts *accounts = &node->front->users->accounts;
+    /* A server that waits to be added has no users yet. */
+    if (node->server->has_passed_protected_mode || !denies(node, accounts_default(accounts)) ||
+        node_member(&node->core, node->config.id) == NULL) {
+        return NULL;
+    }
+    return accounts->is_certain ? PROTECTED_MODE_DENIAL : login_why_not_ready(node->front);
+}
+
+bool protected_mode_check(const struct kvapp_node *node, struct health *health)
+{
+    const struct accounts *accounts = &node->front->users->accounts;
+    if (accounts->is_certain && denies(node, accounts_default(accounts))) {
+        health_add(health, HEALTH_OPEN, node->config.id, "%s", PROTECTED_MODE_DENIAL);
+    }
+    const char *obstacle = protected_mode_obstacle(node);
+    if (obstacle != NULL && health->not_voting[0] == '\0') {
+        (void)snprintf(health->not_voting, sizeof health->not_voting, "%s", obstacle);
+    }
+    return obstacle == NULL;
+}
+
+static bool has_older_member(const struct kvapp_node *node)
+{
+    const struct raft_membership *members = newest_members(node);
+    for (size_t i = 0; i < members->count; i++) {
+        const uint32_t level = level_of_peer(node, members->members[i].id);
+        if (level != 0 && level < LEVEL_PROTECTED_MODE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void stop_upgrade(struct kvapp_node *node, const struct accounts *accounts)
+{
+    for (size_t i = 0; i < accounts->count; i++) {
+        if (denies(node, accounts->all[i])) {
+            shared_stop(&node->shared, KV_ERR_REFUSED,
+                        "the upgrade cannot continue: the user %.64s has no password, so protected "
+                        "mode would deny its clients on other machines. The other servers still "
+                        "serve them. Give that user and its clients a password, or set "
+                        "protected-mode = no if the whole network is trusted. Then start this "
+                        "server again",
+                        accounts->all[i]->name);
+            return;
+        }
+    }
+}
+
+void protected_mode_step(struct kvapp_node *node)
+{
+    if (node->server->has_passed_protected_mode || node->shared.state != NODE_SERVING) {
+        return;
+    }
+    const struct accounts *accounts = login_present_accounts(node->front);
+    if (!accounts->is_certain) {
+        return;
+    }
+    if (has_older_member(node)) {
+        stop_upgrade(node, accounts);
+    }
+    node->server->has_passed_protected_mode = !denies(node, accounts_default(accounts));
+}
