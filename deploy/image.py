@@ -29,13 +29,13 @@ FOLDERS = [("bin", 0o755, 0), ("data", 0o700, USER), ("dev", 0o755, 0), ("etc", 
            ("proc", 0o555, 0), ("sys", 0o555, 0), ("tmp", 0o1777, 0)]
 # Those of Debian's ca-certificates. The bundle in /etc may also have private ones of this machine.
 AUTHORITIES = "/usr/share/ca-certificates/mozilla/*.crt"
-# Only buckets trust them. At the system's path, a server without --tls-ca would let in every client
-# that has a certificate of a public authority.
+# Only buckets trust them. At the system's path, so would a client without --tls-ca.
 BUNDLE = "etc/public-authorities.pem"
 CONFIG = {
     "User": "%d:%d" % (USER, USER),
     "Env": ["PATH=/bin", "KVAPP_DATA_DIR=/data", "KVAPP_LISTEN=[::]:8080",
-            "KVAPP_HTTP_HOST=::", "AWS_CA_BUNDLE=/" + BUNDLE],
+            "KVAPP_HTTP_HOST=::", "KVAPP_INITIAL_PASSWORD_FILE=/data/password",
+            "AWS_CA_BUNDLE=/" + BUNDLE],
     "Entrypoint": ["kvapp"],
     "Cmd": ["server"],
     "WorkingDir": "/",

@@ -1,5 +1,6 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 388a163bfee195cf6a59ae9c3b5bab1c0ca44d39025f9b0d30f3550f01ce86dd
+# Checksum of the chart: 88980fb428080cff35705bd7e805c9f03486070bd95333e2eab394b77c49e055
+# To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -200,6 +201,8 @@ spec:
                 kvapp.$(NAMESPACE),
                 kvapp.$(NAMESPACE).svc,
                 kvapp.$(NAMESPACE).svc.cluster.local
+            - name: KVAPP_INITIAL_PASSWORD_FILE
+              value: /data/password
             - name: KVAPP_LISTEN
               value: '[::]:8080'
             - name: KVAPP_REPLACE_LOST

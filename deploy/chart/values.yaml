@@ -81,11 +81,14 @@ tls:
   key: tls.key
   authority: ca.crt
 
-# A job runs the commands at each install and upgrade; without Helm, recreate it. To require the
-# password even before its first run, set options.requirepass-file to /users/password. Avoid
-# options.requirepass, which exposes the password in the pod spec.
+# A new cluster requires the password from the start. A job runs the commands at each install and
+# upgrade; without Helm, recreate it. Avoid options.requirepass, which exposes the password in the
+# pod spec.
 users:
-  secret: "" # contains the keys below; without a secret, every client has full access
+  secret: "" # contains the keys below; without a secret, the password is generated
+  # Whether a generated password is kept in the secret NAME-password, or else on the first server's
+  # volume. With `helm template` or Argo CD, which cannot keep that secret, set `secret` or false.
+  generateSecret: true
   passwordKey: password # the default user's password
   commandsKey: commands # `kvapp client` commands that create the users
   # For the pods that run these commands, and the `helm test` pod. On Kubernetes 1.29 and later,

@@ -141,3 +141,52 @@ resources:
 {{- $version := (first .).Capabilities.KubeVersion.Version }}
 {{- if semverCompare (printf ">=1.%d.0-0" (last .)) $version }}true{{ end }}
 {{- end }}
+
+{{- /* How a cluster without users.secret gets its password: "secret", from password.yaml; "volume",
+from its first server; or "", if the options decide. */ -}}
+{{- define "kvapp.generatedPassword" -}}
+{{- $options := include "kvapp.options" . | fromYaml }}
+{{- $isSet := pick $options "requirepass" "requirepass-file" "initial-admin" "initial-password-file" }}
+{{- if not (or (.Values.users).secret $isSet (eq (get $options "protected-mode") "no")) }}
+{{- eq (toString (.Values.users).generateSecret) "false" | ternary "volume" "secret" }}
+{{- end }}
+{{- end }}
+
+{{- /* The `name` and `key` of the secret with the default user's password, if there is one. Every
+pod mounts it as /users/password. */ -}}
+{{- define "kvapp.passwordSecret" -}}
+{{- if (.Values.users).secret -}}
+name: {{ quote .Values.users.secret }}
+key: {{ .Values.users.passwordKey | default "password" | quote }}
+{{- else if eq (include "kvapp.generatedPassword" .) "secret" -}}
+name: {{ print (include "kvapp.name" .) "-password" | quote }}
+key: password
+{{- end }}
+{{- end }}
+
+{{- /* The options with which kvapp's clients log in, also under `kubectl exec` in a server's pod.
+They fall back to initial-password-file, so a password in extraEnv takes precedence over it. */ -}}
+{{- define "kvapp.clientLogin" -}}
+{{- if (.Values.users).secret -}}
+password-file: /users/password
+{{- else if include "kvapp.passwordSecret" . -}}
+initial-password-file: /users/password
+{{- else }}
+{{- with get (include "kvapp.options" . | fromYaml) "requirepass" -}}
+password: {{ quote . }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* The TLS options of a client. kvapp.clientPod has these, the login, and their volumes. */ -}}
+{{- define "kvapp.clientTls" -}}
+{{- if (.Values.tls).secret }}
+{{- $files := include "kvapp.tlsFiles" . | fromYaml -}}
+tls: {{ .Values.tls.mode | default "require" | quote }}
+tls-ca: /tls/{{ $files.authority }}
+{{- if $files.clientKey }}
+tls-cert: /tls/{{ $files.clientCertificate }}
+tls-key: /tls/{{ $files.clientKey }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -70,7 +70,7 @@ key: {{ quote $key }}
 {{- join ",\n" $servers }}
 {{- end }}
 
-{{- /* What servers and clients must know: the servers, and how to connect to them. The list ends
+{{- /* What servers and clients must know: the servers, and the login. The list ends
 with the first shards or with the pod's own, so that a later split does not restart the pod. */ -}}
 {{- define "kvapp.commonOptions" -}}
 {{- $shards := include "kvapp.firstShards" . | fromJsonArray }}
@@ -82,28 +82,12 @@ with the first shards or with the pod's own, so that a later split does not rest
 {{- $lists = append $lists (include "kvapp.addresses" (set (omit $ "Shard") "Shard" .)) }}
 {{- end -}}
 cluster: {{ join "/\n" $lists | quote }}
-{{- if (.Values.tls).secret }}
-tls: {{ .Values.tls.mode | default "require" | quote }}
-tls-ca: /tls/{{ (include "kvapp.tlsFiles" . | fromYaml).authority }}
-{{- end }}
-{{- if (.Values.users).secret }}
-password-file: /users/password
-{{- else }}
-{{- with get (include "kvapp.options" . | fromYaml) "requirepass" }}
-password: {{ quote . }}
-{{- end }}
-{{- end }}
+{{ include "kvapp.clientLogin" . }}
 {{- end }}
 
 {{- define "kvapp.clientOptions" -}}
 {{ include "kvapp.commonOptions" . }}
-{{- if (.Values.tls).secret }}
-{{- $files := include "kvapp.tlsFiles" . | fromYaml }}
-{{- if $files.clientKey }}
-tls-cert: /tls/{{ $files.clientCertificate }}
-tls-key: /tls/{{ $files.clientKey }}
-{{- end }}
-{{- end }}
+{{ include "kvapp.clientTls" . }}
 {{- end }}
 
 {{- define "kvapp.serverOptions" -}}
@@ -142,11 +126,25 @@ listen: "[::]:8080"
 http-host: "::"
 data-dir: /data
 replace-lost: "yes"
+{{- /* Unlike requirepass-file, the initial password never locks out the clients of a running
+cluster. Servers ignore it without protected mode. */}}
+{{- $given := include "kvapp.options" . | fromYaml }}
+{{- if eq (include "kvapp.generatedPassword" .) "volume" }}
+initial-password-file: /data/password
+{{- else if (.Values.users).secret }}
+{{- if ne (get $given "protected-mode") "no" }}
+initial-password-file: /users/password
+{{- else if not (pick $given "requirepass" "initial-admin") }}
+requirepass-file: /users/password
+{{- end }}
+{{- end }}
 {{- if and (include "kvapp.isSplitOff" .) (not (include "kvapp.isLost" .)) }}
 await-split: "yes"
 {{- end }}
 {{- if (.Values.tls).secret }}
 {{- $files := include "kvapp.tlsFiles" . | fromYaml }}
+tls: {{ .Values.tls.mode | default "require" | quote }}
+tls-ca: /tls/{{ $files.authority }}
 tls-cert: /tls/{{ $files.certificate }}
 tls-key: /tls/{{ $files.key }}
 {{- end }}

@@ -157,13 +157,13 @@ container:
       {{- end }}
     {{- end }}
 {{- end }}
-{{- with ($values.users).secret }}
+{{- with include "kvapp.passwordSecret" .root | fromYaml }}
 - name: users
   secret:
-    secretName: {{ quote . }}
+    secretName: {{ quote .name }}
     defaultMode: 0440
     items:
-      - {key: {{ $values.users.passwordKey | default "password" | quote }}, path: password}
+      - {key: {{ quote .key }}, path: password}
       {{- if eq $.component "users" }}
       - {key: {{ $values.users.commandsKey | default "commands" | quote }}, path: commands}
       {{- end }}

@@ -49,11 +49,11 @@ tlsConfig:
       "sourceLabels" (list "__meta_kubernetes_pod_label_app_kubernetes_io_component") }}
 {{- $_ := set $endpoint "relabelings" (append $endpoint.relabelings $drop) }}
 {{- end }}
-{{- if and (.Values.users).secret (not $endpoint.basicAuth) (not $endpoint.authorization) }}
+{{- $password := include "kvapp.passwordSecret" . | fromYaml }}
+{{- if and $password (not $endpoint.basicAuth) (not $endpoint.authorization) }}
 {{- $_ := set $endpoint "basicAuth" (dict
       "username" (dict "name" (print $name "-monitor") "key" "username")
-      "password" (dict "name" .Values.users.secret
-        "key" (.Values.users.passwordKey | default "password"))) }}
+      "password" $password) }}
 ---
 # The operator requires even the username to come from a secret.
 apiVersion: v1
