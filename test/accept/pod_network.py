@@ -26,6 +26,7 @@ import yaml
 
 import chart
 
+GENERATED = "kvapp-password"  # the secret that the chart creates
 NETWORK, GATEWAY = "10.77.%d.%d", "10.77.0.1"
 NAMESPACE = "default"
 # How long after its start a pod's name can be resolved.
@@ -108,9 +109,13 @@ def start_network() -> None:
 # ---- pods ----
 
 def plain_servers():
-    """The pod of the servers in deploy/kubernetes.yaml."""
+    """The pod of the servers in deploy/kubernetes.yaml, with the chart's generated secret."""
     with open(chart.MANIFESTS, encoding="utf-8") as file:
-        return chart.pod_of(chart.find(yaml.safe_load_all(file), "StatefulSet"))
+        pod = chart.pod_of(chart.find(yaml.safe_load_all(
+            file.read().replace("/data/password", "/users/password")), "StatefulSet"))
+    pod["spec"]["volumes"] = [{"name": "users", "secret": {"secretName": GENERATED}}]
+    pod["spec"]["containers"][0]["volumeMounts"].append({"name": "users", "mountPath": "/users"})
+    return pod
 
 
 def container_of(env, pod, name):
@@ -120,6 +125,8 @@ def container_of(env, pod, name):
     """
     container, root = pod["spec"]["containers"][0], os.path.join(env.folder, name)
     mounts = {one["name"]: one["mountPath"] for one in container["volumeMounts"]}
+    if not os.path.exists(os.path.join(env.folder, GENERATED)):
+        write_secret(env, GENERATED, {"password": "a-generated-password"})
     for volume in pod["spec"].get("volumes", []):
         folder = root + mounts[volume["name"]]
         os.makedirs(folder, exist_ok=True)
@@ -235,7 +242,7 @@ class Pods:
         self.template = template or plain_servers()
         self.all = [Pod(env, self.names, number, self.template) for number in range(3)]
         self.for_clients = {name: value for name, value in self.all[0].environment.items()
-                            if name.startswith("KVAPP_TLS")}
+                            if name.startswith(("KVAPP_TLS", "KVAPP_INITIAL_PASSWORD_FILE"))}
         self.cluster = self.all[0].environment["KVAPP_CLUSTER"]
 
     def __enter__(self):

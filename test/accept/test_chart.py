@@ -82,8 +82,11 @@ def helm_finds_no_fault_in_the_chart(_env):
 @case()
 def the_plain_manifests_are_those_of_the_chart(_env):
     with open(MANIFESTS, encoding="utf-8") as file:
-        expect_equal(without_comments(file.read()), without_comments(template({}, "--skip-tests")),
-                     "deploy/kubernetes.yaml, which ./dev manifests writes")
+        text = file.read()
+    rendered = template({"users": {"generateSecret": False}}, "--skip-tests")
+    expect_equal(without_comments(text), without_comments(rendered),
+                 "deploy/kubernetes.yaml, which ./dev manifests writes")
+    expect("kind: Secret" not in text, "it has no password")
 
 
 @case()
@@ -105,19 +108,17 @@ def cluster_wide_settings_reach_the_servers_and_the_password_also_the_clients(_e
 
 
 @case()
-def an_installation_warns_unless_the_password_applies_from_the_start(env: Environment) -> None:
+def a_password_is_generated_unless_one_is_given(env: Environment) -> None:
     # `helm template` does not print the notes, so a copy of the chart wraps them in an object.
     copy = shutil.copytree(CHART, os.path.join(env.folder, "chart"))
     with open(os.path.join(copy, "templates", "notes.yaml"), "w", encoding="ascii") as file:
         file.write('notes: {{ include (print .Template.BasePath "/NOTES.txt") . | quote }}')
-
-    def warns(options: dict[str, str], *words: str) -> bool:
-        values = {"users": {"secret": "users"}, "options": options}
-        return "until the users job has run" in template(values, *words, chart=copy)
-
-    expect(warns({}), "a warning without the option")
-    expect(not warns({"requirepass-file": "/users/password"}), "none with it")
-    expect(not warns({}, "--is-upgrade"), "none at an upgrade")
+    expect("kvapp config password" in template({}, chart=copy), "the notes say how to read it")
+    expect(find(objects({}), "Secret")["data"] != find(objects({}), "Secret")["data"], "it is random")
+    for values in ({"users": {"secret": "users"}}, {"options": {"requirepass-file": "/a"}},
+                   {"options": {"protected-mode": False}}):
+        found = template(values, chart=copy)
+        expect("kvapp-password" not in found and "config password" not in found, "none", values)
 
 
 @case()

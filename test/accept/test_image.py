@@ -126,8 +126,10 @@ def the_image_runs_the_quick_start(env: Environment) -> None:
     expect_equal(kvapp[:3], ["docker", "exec", start[start.index("--name") + 1]], "the container")
     with Container(env, image()) as server:
         server.start().wait_for("kvapp", "server", "--probe", "ready")
+        password = server.run("kvapp", "config", "password")[1].strip()
         with in_network(server.first_process()):
-            run_quick_start(env, server.exec_command(*kvapp[3:]), data)
+            run_quick_start(env, server.exec_command(*kvapp[3:]), data, REDISCLI_AUTH=password,
+                            ETCDCTL_USER="default:" + password)
         expect_equal(server.stop(), 0, "exit status")
 
 
@@ -208,9 +210,11 @@ def the_servers_of_the_compose_file_form_a_cluster(env):
         leader = wait_until(lambda: [server for server in servers if server.run(
             "kvapp", "server", "--probe", "leader")[0] == 0], 10, "a leader")[0]
         other = [server for server in (one, two, three) if server is not leader][0]
+        password = one.run("kvapp", "config", "password")[1].strip()
         expect_equal(leader.stop(timeout=10), 0, "exit status")
         expect("transfer" in leader.log(), "it hands over its leadership", leader.log()[-2000:])
-        expect_equal(other.run("kvapp", "client", "put", "a", "b"), (0, "OK\n"), "put")
+        expect_equal(other.run("kvapp", "client", "--password-file", "/dev/stdin", "put", "a", "b",
+                               stdin=password.encode()), (0, "OK\n"), "put")
         for server in servers:
             if server is not leader:
                 expect_equal(server.stop(), 0, "exit status")

@@ -137,15 +137,13 @@ def run_until(env, container, condition, what):
 
 
 @case(timeout=120)
-def the_manual_requires_the_password_before_the_job_has_run(env: Environment) -> None:
+def the_password_is_required_before_the_job_has_run(env: Environment) -> None:
     write_secret(env, "kvapp-users", {"password": "secret"})
-    path = chart.from_manual(r"--set options.requirepass-file=(\S+)")
-    found = chart.objects({"users": {"secret": "kvapp-users"},
-                           "options": {"requirepass-file": path}})
+    found = chart.objects({"users": {"secret": "kvapp-users"}})
     with Pods(env, chart.pod_of(chart.find(found, "StatefulSet"))) as pods:
         pods.start_all()
         expect_equal(pods.all[0].execute("client", "list").returncode, 0, "with the password")
-        refused = pods.client("list")
+        refused = env.run("client", "--cluster", pods.cluster, "list")
         expect(refused.returncode != 0 and b"password" in refused.stderr, "without it", refused)
 
 
@@ -252,7 +250,6 @@ def a_backup_from_a_pod_is_restored_as_the_manual_says(env):
 def the_other_commands_of_the_manual_work_in_their_pods(env: Environment) -> None:
     write_secret(env, "kvapp-users", {"password": "first"})
     found = chart.objects({"users": {"secret": "kvapp-users"},
-                           "options": {"requirepass-file": "/users/password"},
                            "backup": {"enabled": True, "logEvery": "1s"}})
     words, variables = container_of(env, chart.pod_of(chart.find(found, "Deployment")), "backup")
     archive = pathlib.Path(env.folder, "backup", "backups")

@@ -22,6 +22,7 @@ foreach name, suites : {
     'mixed_disputes': ['releases'],
     'mixed_json': ['releases'], 'mixed_leases': ['releases'], 'mixed_origins': ['releases'],
     'mixed_protections': ['releases'], 'module_types': [],
+    'open_upgrade': ['releases'],
     'program': [], 'redis_version': ['releases'], 'roles': ['releases'], 'samples': [],
     'search_level': [], 'surface': [], 'upgrade': ['releases'], 'witness_status': ['releases'],
 }

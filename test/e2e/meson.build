@@ -15,6 +15,7 @@ foreach file : [
     'test_network.py', 'test_paths.py', 'test_protections.py', 'test_reads.py', 'test_repair.py',
     'test_minority.py', 'test_reset_admin.py', 'test_trust.py', 'test_trust_hosts.py',
     'test_service.py', 'test_shell.py', 'test_keyspaces.py', 'test_redis_files.py',
+    'test_strangers.py',
     'test_signals.py', 'test_snapshot.py', 'test_snapshot_rate.py', 'test_tls.py',
     'test_top.py', 'test_trace.py', 'test_two_clusters.py', 'test_types.py',
     'test_witness_procedures.py',

@@ -91,7 +91,7 @@ def a_server_that_is_known_at_no_address_says_so(env):
 def servers_listen_elsewhere_than_they_are_known(env):
     cluster = env.cluster(start=False)
     for server in cluster.servers:
-        server.arguments += ["--listen", "0.0.0.0:%d" % server.port]
+        server.arguments += ["--listen", "0.0.0.0:%d" % server.port, "--protected-mode", "no"]
     cluster.start()
     cluster.wait_leader()
     for server in cluster.servers:

@@ -126,7 +126,7 @@ def a_server_says_that_others_may_use_it_without_a_password(env):
     need_namespaces()
     server = env.lone_server([])
     server.arguments = ["--bind", server.address, "--listen", "0.0.0.0:%d" % server.port,
-                        "--data-dir", server.data, "--io", env.io]
+                        "--data-dir", server.data, "--io", env.io, "--protected-mode", "no"]
     server.start()
     client = ["client", "--cluster", server.address]
     wait_until(lambda: env.run(*client, "put", "a", "b").returncode == 0, 10, "the first write")
@@ -228,7 +228,7 @@ def a_server_waits_for_its_address(env):
     for number, one in enumerate([server, stopped]):
         address = "10.9.8.%d:%d" % (number + 1, one.port)
         one.arguments = ["--bind", address, "--data-dir", one.data, "--io", env.io]
-        one.start()
+        one.start("--protected-mode", "no")
         wait_until(lambda one=one: "without it, use --listen 0.0.0.0:%d" % one.port in one.log(),
                    10, "what it waits for")
     expect_equal(stopped.terminate(), 0, "exit status of one that still waits")

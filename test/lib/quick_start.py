@@ -41,7 +41,7 @@ def console_responds() -> bool:
             return False
 
 
-def run_quick_start(env: Environment, kvapp: list[str], data: str) -> None:
+def run_quick_start(env: Environment, kvapp: list[str], data: str, **variables: str) -> None:
     """Replaces only the path of the binary by `kvapp`, and that of the data directory by `data`."""
     def paste(line: str) -> list[str]:
         program, *words = shlex.split(line)
@@ -49,8 +49,9 @@ def run_quick_start(env: Environment, kvapp: list[str], data: str) -> None:
             words = kvapp + [data if word == "data" else word for word in words]
         else:  # With --no-raw, redis-cli prints what it would at a terminal.
             words = [program] + ["--no-raw"] * (program == "redis-cli") + words
-        done = subprocess.run(words, cwd=env.folder, env=environment_of(), stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True, timeout=WAIT_S, check=False)
+        done = subprocess.run(words, cwd=env.folder, env=environment_of(**variables), text=True,
+                              stdin=subprocess.DEVNULL, capture_output=True, timeout=WAIT_S,
+                              check=False)
         expect_equal(done.returncode, 0, f"exit status of {line}: {done.stdout}{done.stderr}")
         return done.stdout.splitlines()
 

@@ -177,8 +177,7 @@ KEPT = ("client-output-buffer-limit", "repl-backlog-size", "maxmemory-clients", 
         "latency-tracking-info-percentiles", "maxmemory", "notify-keyspace-events",
         "maxmemory-policy", "maxmemory-samples", "lfu-*")
 # Here such a value would promise what kvapp does not do.
-HARMFUL = {"protected-mode yes": "ACL SETUSER",
-           "proto-max-bulk-len 2gb": "512 MiB", "min-replicas-to-write 1": "a majority",
+HARMFUL = {"proto-max-bulk-len 2gb": "512 MiB", "min-replicas-to-write 1": "a majority",
            "acl-pubsub-default allchannels": "name allchannels`",
            "replica-priority 0": "any voter", "replica-serve-stale-data yes": "never get stale",
            "tcp-keepalive 5": "every 60 seconds"}

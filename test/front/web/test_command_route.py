@@ -129,7 +129,7 @@ def without_tls_only_loopback_can_write(env: Environment) -> None:
     server = env.cluster(size=1, start=False, arguments=[
         *EDIT, "--http-browse", "anywhere", "--http-url", "https://kv.example/", "--tls", "allow",
         "--tls-ca", authority.path, "--tls-cert", authority.sign("server")]).servers[0]
-    server.start()
+    server.start("--protected-mode", "no")
     wait_until(lambda: is_serving(server), 20, "a server")
     tls = ssl.create_default_context(cafile=authority.path)
     expect_equal([Viewer(server, ticket="").via(source=REMOTE, tls=context).post("", SET)[0]
