@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 88980fb428080cff35705bd7e805c9f03486070bd95333e2eab394b77c49e055
+# Checksum of the chart: f5d82c339a712b1fc288260e08b3fac872047ba82c43e1f13b729c3daffe0f44
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml
@@ -18,6 +18,20 @@ spec:
       app.kubernetes.io/name: kvapp
       app.kubernetes.io/instance: "kvapp"
       app.kubernetes.io/component: server
+
+---
+# Source: kvapp/templates/founding.yaml
+# Only a server with an empty volume uses this option, so changing it restarts no pod.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: "kvapp-founding"
+  labels:
+    app.kubernetes.io/instance: kvapp
+    app.kubernetes.io/name: kvapp
+    app.kubernetes.io/version: 0.9.0
+data:
+  founding: automatic
 
 ---
 # Source: kvapp/templates/services.yaml
@@ -207,12 +221,11 @@ spec:
               value: '[::]:8080'
             - name: KVAPP_REPLACE_LOST
               value: "yes"
-            - name: KVAPP_ADDED_SHARDS
+            - name: KVAPP_FOUNDING
               valueFrom:
                 configMapKeyRef:
-                  key: addresses
-                  name: kvapp-added-shards
-                  optional: true
+                  key: founding
+                  name: kvapp-founding
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:

@@ -14,6 +14,9 @@ splits: 0
 # The numbers of the shards that have lost all their volumes, and have no backup. Their pods then
 # start empty. Run `kvapp client shard assemble --force`, and clear this list again.
 lostShards: []
+# Omits the job that founds the cluster. Helm runs it only at installation. With `helm template` or
+# Argo CD, set this after the first start, so that servers which lose all volumes found no new one.
+skipFounding: false
 # Omits the job that gives new shards their slots. Set it at installation to migrate from a Redis
 # Cluster, and run `kvapp client shard assemble --like URL` yourself.
 skipAssemble: false

@@ -127,6 +127,13 @@ struct kvapp_unwritten {
 };
 
 /* Defaults are in brackets. kvapp_node_options_init sets them. */
+/* When servers with empty data directories found a new cluster. Either way, all servers in
+ * `cluster` must be connected and empty. */
+enum kvapp_founding {
+    KVAPP_FOUNDING_AUTOMATIC,
+    KVAPP_FOUNDING_MANUAL, /* only after `kvapp client found` */
+};
+
 struct kvapp_node_options {
     uint64_t node_id; /* the id of this server, at most UINT64_MAX / 100 [0: the member of `cluster`
                          whose address is `bind`] */
@@ -143,10 +150,9 @@ struct kvapp_node_options {
     /*
      * For servers that keep their names but may lose their data, such as Kubernetes pods [false].
      * Requires `cluster`. If the data directory has data, it determines the node id and the cluster
-     * id, regardless of the id in `cluster`. If it is empty, the server contacts all others in
-     * `cluster`, and creates a new cluster only if they are all empty too. Otherwise it joins with
-     * a new id and replaces the member that has its address, as soon as all other voters are
-     * healthy.
+     * id, regardless of the id in `cluster`. If it is empty while the cluster exists, the server
+     * joins with a new id and replaces the member that has its address, as soon as all other voters
+     * are healthy.
      */
     bool replace_lost;
     const char *data_dir;        /* ["./data"] */
@@ -308,8 +314,8 @@ struct kvapp_node_options {
      * node never creates a cluster: it joins the split that names its address, or replaces a lost
      * member. Requires `replace_lost`, and a `shard` above 0 [false]. */
     bool await_split;
-    /* The addresses of shard 1, 2 and so on, as in `cluster`. Without `has_shard`, the node creates
-     * a cluster only if none of them has data either. Requires `replace_lost` [NULL: none]. */
+    /* The addresses of shard 1, 2 and so on. Without `has_shard`, any value implies
+     * KVAPP_FOUNDING_MANUAL [NULL]. */
     const char *added_shards;
     /* How long the node waits before it accepts that the clocks are more than 90 days ahead of the
      * log [10 minutes]. */
@@ -320,6 +326,7 @@ struct kvapp_node_options {
     /* The password that the `default` user of a new cluster gets. It has no effect once that user
      * has been changed, or without `protected_mode` [NULL: none]. */
     const char *initial_password;
+    enum kvapp_founding founding; /* [automatic] */
 };
 
 /* ---- changing options while the node runs ---- */

@@ -95,6 +95,7 @@ enum feature_level {
     LEVEL_DAILY_ENTRY = 12,    /* The log has an entry for each day: node/cluster_clock.h. */
     LEVEL_DISPUTES = 12,       /* A follower never discards its state without being outvoted. */
     LEVEL_PROTECTED_MODE = 12, /* Older servers serve the whole network without a password. */
+    LEVEL_FOUNDING = 12,       /* An empty server may ask its peers without replacing a member. */
 
     LEVEL_NEWEST = 12,
     LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */

@@ -34,7 +34,7 @@ enum mutation {
     /* Forward a request again when the connection to the leader is lost. */
     MUTATION_forward_again = 23,
     MUTATION_script_early = 24,   /* run scripts before the whole log is applied */
-    MUTATION_begin_anew = 25,     /* servers with empty logs elect a leader although one has data */
+    MUTATION_begin_anew = 25,     /* empty servers found a cluster although another one has data */
     MUTATION_share_sector = 26,   /* log batches share physical sectors of the disk */
     MUTATION_repair_at_once = 27, /* replace a damaged log before a leader has replied */
     /* Remove the log entries after a snapshot while a follower still receives that snapshot. */
@@ -107,6 +107,12 @@ enum mutation {
     MUTATION_search_any_slots = 100, /* merge the parts of a search without checking their slots */
     MUTATION_search_foreign_keys = 101, /* a search finds the keys that a split has moved */
     MUTATION_search_stale_parts = 102,  /* a shard searches without a read index */
+    MUTATION_found_unasked = 103,       /* found a cluster without a client's permission */
+    MUTATION_found_by_majority = 104,   /* found a cluster without the servers that do not reply */
+    MUTATION_reuse_ticket = 105,        /* vote without a permission for this cluster id */
+    MUTATION_serve_unrecorded = 106,    /* accept writes before all voters know the incarnations */
+    MUTATION_same_cluster_id = 107,     /* derive the cluster id from the list of members */
+    MUTATION_first_leader_by_majority = 108,
     MUTATION_index_as_session_id = 110, /* log no random id for a new session */
     MUTATION_trust_copy = 115,          /* a copy of a running server's directory votes */
     MUTATION_copy_keeps_term = 116,     /* such a copy replies to any leader of its own term */

@@ -76,22 +76,28 @@ SERVER_OPTION(JOIN, "join", OPTION_ADDRESS, "HOST:PORT", GROUP_COMMON,
 SERVER_OPTION(REPLACE_LOST, "replace-lost", OPTION_FLAG, NULL, GROUP_CLUSTER,
     .help = "For servers that keep their names but may lose their disks, as in Kubernetes. If the "
             "data directory is empty, the server replaces the member that has its --bind, under a "
-            "new id, as soon as all other members are healthy. A new cluster is bootstrapped only "
-            "if no server in --cluster has data.")
+            "new id, as soon as all other members are healthy.")
+
+SERVER_OPTION(FOUNDING, "founding", OPTION_ENUM, "MODE", GROUP_CLUSTER,
+    FIELD(founding), .is_new = true, .choices = "automatic|manual",
+    .help = "When servers found a new cluster, which always needs every server in --cluster to be "
+            "connected and empty. With manual, they also wait for `kvapp client found`, so "
+            "unmounted disks cannot start an empty cluster. The default is manual for the files of "
+            "`kvapp init`, and if the server has a record of earlier data. Otherwise it is "
+            "automatic.")
 
 SERVER_OPTION(AWAIT_SPLIT, "await-split", OPTION_FLAG, NULL, GROUP_CLUSTER,
     .is_new = true,
     .help = "For the servers of a shard that `kvapp client shard split` creates, instead of "
-            "--join. If the data directory is empty, the server never bootstraps a cluster: it "
+            "--join. If the data directory is empty, the server never founds a cluster: it "
             "joins the split that names its --bind, or replaces a lost member. Needs "
             "--replace-lost and --shard.")
 
 SERVER_OPTION(ADDED_SHARDS, "added-shards", OPTION_MEMBERS, "LIST", GROUP_CLUSTER,
     FIELD(added_shards), .is_new = true,
-    .help = "The addresses of shard 1, 2 and so on, separated by slashes. For servers that "
-            "become shard 0 in a split and have no --shard: if they lose all their data, they do "
-            "not bootstrap a new cluster while another shard has data, because that cluster would "
-            "accept its keys. Needs --replace-lost.")
+    .help = "The addresses of shard 1, 2 and so on, separated by slashes. For a server without "
+            "--shard, this implies --founding manual, because a new cluster would accept the keys "
+            "of those shards.")
 
 SHARED_OPTION(WITNESS, "witness", OPTION_FLAG, NULL, GROUP_CLUSTER,
     OWNER_INIT | OWNER_MEMBER | OWNER_SHARD,

@@ -344,6 +344,10 @@ OPTION(BEYOND, "beyond", OPTION_FLAG, NULL, OWNER_SIM,
     .help = "Let any number of disks fail, not only a minority. The cluster may then stop, but "
             "every reply must still be correct.")
 
+OPTION(ACCIDENTS, "accidents", OPTION_FLAG, NULL, OWNER_SIM,
+    .help = "Wipe, hide, copy and return any subset of the disks at any time, also while the "
+            "cluster is founded. --duration defaults to 20.")
+
 OPTION(PRESSURE, "pressure", OPTION_FLAG, NULL, OWNER_SIM,
     .help = "Make every run a test of memory limits: servers have little memory, and clients send "
             "large requests. By default, only a few seeds do that.")

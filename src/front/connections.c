@@ -2,9 +2,9 @@
 
 #include "base/memory.h"
 #include "front/front.h"
+#include "front/gate.h"
 #include "front/protocol_choice.h"
 #include "front/users/certificates.h"
-#include "front/witness_gate.h"
 #include "io/address.h"
 #include "protocol/native/frame_reader.h"
 
@@ -287,7 +287,7 @@ static bool begin(struct client_connection *connection, struct slice bytes)
         refuse(connection, distrust);
         return false;
     }
-    if (!witness_gate_admits(connection, bytes)) {
+    if (!front_gate_admits(connection, bytes)) {
         return false;
     }
     if (earlier.size > 0) {
@@ -539,7 +539,7 @@ static void admit(struct port *port, struct io_stream *stream, int64_t error, bo
     if (port->is_http) {
         protocol_use(connection, port->protocols[0]);
     }
-    if (view_is_serving(front->node) || port->is_http) {
+    if (view_is_serving(front->node) || view_waiting(front->node) != NULL || port->is_http) {
         start_receiving(connection);
     } else {
         connection->paused = true;
@@ -577,7 +577,9 @@ void front_start(struct front *front)
     struct list *all = &front->clients->connections;
     for (struct list *at = all->next; at != all; at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
-        connection->paused = false;
-        start_receiving(connection);
+        if (connection->paused && !connection->ended && !connection->closing) {
+            connection->paused = false;
+            start_receiving(connection);
+        }
     }
 }

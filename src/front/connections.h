@@ -42,8 +42,7 @@ struct protocol {
     const char *preface;
     bool has_probes;  /* It serves health probes on spare connections (spare.h). */
     bool reads_ahead; /* Its clients may send everything before they read (read_ahead.h). */
-    /* Whether a witness, which cannot check logins, accepts this protocol (witness_gate.h). */
-    bool runs_on_witness;
+    bool has_gate;    /* It handles the clients of a server that has no users (gate.h). */
     const char *too_many_error; /* for a client beyond --clients-max; NULL: it gets no reply */
     /* Whether the connection is exempt from --tls require. NULL: none is. */
     bool (*takes_plaintext)(const struct client_connection *connection);

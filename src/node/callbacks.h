@@ -52,10 +52,6 @@ struct node_callbacks {
     struct send_buffer *(*send_buffer)(struct peers *peers, uint64_t id);
     /* The same for a small message that must not be dropped, however much is unread. */
     struct send_buffer *(*reply_buffer)(struct peers *peers, uint64_t id);
-    /* Whether this server must not campaign now, and whether it must ignore the message. Both
-     * prevent a new, empty cluster from forming while another server has data. */
-    bool (*must_abstain)(struct kvapp_node *node);
-    bool (*must_ignore)(struct kvapp_node *node, const struct raft_message *message);
     bool (*is_receiving_snapshot)(const struct kvapp_node *node);
     /* For writes/submit.c. peers/forward.h describes these three. */
     bool (*reaches_leader)(struct kvapp_node *node);

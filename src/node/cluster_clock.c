@@ -227,7 +227,7 @@ static void sample_own_clock(struct kvapp_node *node)
 
 static bool has_daily_entries(const struct kvapp_node *node)
 {
-    return level_of(newest_members(node)) >= LEVEL_DAILY_ENTRY || level_is_founding(node);
+    return level_of(newest_members(node)) >= LEVEL_DAILY_ENTRY || founding_lacks_members(node);
 }
 
 static void choose_jump_wait(struct kvapp_node *node)

@@ -9,16 +9,15 @@ enum { LOG_CACHE_SIZE_DEFAULT = 8 * 1024 * 1024 };
 
 struct node_config {
     uint64_t id;
-    uint64_t cluster_id; /* a hash of the initial members' ids and addresses; 0: this server joins a
-                            cluster and asks it for the id */
+    uint64_t list_hash;          /* membership_hash of `members`; 0: this server joins a cluster */
     char join[ADDRESS_SIZE_MAX]; /* address of a server whose cluster this one joins; empty: it
                                     joins none */
     struct address_list members; /* the initial members of a new cluster */
     /* The id and the cluster come from the data directory. If it is empty, this server asks its
      * peers. */
     bool replace_lost;
-    size_t added_shard_count;              /* the lists of --added-shards that this server asks */
-    bool is_witness;                       /* node/witness/witness.h */
+    bool founds_manually; /* A new cluster needs a client's permission: node/founding.h. */
+    bool is_witness;      /* node/witness/witness.h */
     char address[ADDRESS_SIZE_MAX];        /* raft address of this server */
     char client_address[ADDRESS_SIZE_MAX]; /* raft port + offset */
     char listen[ADDRESS_SIZE_MAX]; /* the local address on which to accept peers; `address` is what

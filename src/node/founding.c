@@ -6,8 +6,78 @@
  */
 #include "node/founding.h"
 
+#include "base/mutation.h"
 #include "node/node.h"
 #include "state/commands/call.h"
+
+/* ---- permission ---- */
+
+bool founding_may_prepare(const struct kvapp_node *node)
+{
+    return !node->config.founds_manually || node->founding.is_asked || MUTATION(found_unasked);
+}
+
+bool founding_is_prepared(const struct kvapp_node *node)
+{
+    return founding_lacks_members(node) && raft_last_index(node->core.raft) == 0;
+}
+
+bool founding_abstains(const struct kvapp_node *node)
+{
+    return node->config.founds_manually && founding_is_prepared(node) &&
+           node->founding.permitted_id != node->cluster_id && !MUTATION(found_unasked) &&
+           !MUTATION(reuse_ticket);
+}
+
+/* A server that joins becomes a voter only after it has caught up. So if it is asked for its vote
+ * while its log is empty, it has lost its data directory. */
+bool founding_ignores(const struct kvapp_node *node, const struct raft_message *message)
+{
+    if (message->type != RAFT_VOTE_REQUEST || raft_last_index(node->core.raft) != 0 ||
+        raft_is_repairing(node->core.raft)) {
+        return false;
+    }
+    return !founding_is_prepared(node) ||
+           (message->vote_request.last_index == 0 && founding_abstains(node));
+}
+
+/* ---- the first entries ---- */
+
+bool founding_lacks_members(const struct kvapp_node *node)
+{
+    const struct raft *raft = node->core.raft;
+    return raft != NULL && raft_membership(raft)->index == 0 &&
+           raft_membership(raft)->membership.count > 0 && !raft_is_repairing(raft);
+}
+
+static bool lacks_setting(const struct kvapp_node *node)
+{
+    return node->founding.is_logged && !node->founding.is_skipped && !node->config.is_witness &&
+           !kv_setting(node_kv(node), SETTING_REDIS_COMPATIBILITY)->is_stored;
+}
+
+bool founding_is_unfinished(const struct kvapp_node *node)
+{
+    return founding_lacks_members(node) || lacks_setting(node);
+}
+
+uint64_t founding_awaited_voter(const struct kvapp_node *node)
+{
+    const struct raft *raft = node->core.raft;
+    if (node->core.role != RAFT_LEADER || !lacks_setting(node) || MUTATION(serve_unrecorded)) {
+        return 0;
+    }
+    const struct raft_membership *membership = newest_members(node);
+    for (size_t i = 0; i < membership->count; i++) {
+        const struct raft_member *member = &membership->members[i];
+        if (member->voter && member->id != node->config.id &&
+            (member->incarnation == 0 ||
+             raft_match_index(raft, member->id) < raft_membership(raft)->index)) {
+            return member->id;
+        }
+    }
+    return 0;
+}
 
 static bool awaits_member(const struct raft_membership *membership)
 {
@@ -18,15 +88,15 @@ static bool awaits_member(const struct raft_membership *membership)
     return awaits;
 }
 
+/* An upgraded cluster has recorded its members at an older level, and a restored one starts with a
+ * snapshot. */
 void founding_note_members(struct kvapp_node *node)
 {
     const struct raft *raft = node->core.raft;
     uint64_t before = raft_base_index(raft);
     uint64_t raised = raft_membership(raft)->index;
     node->founding.is_logged = false;
-    /* A restored cluster also awaits its members, but it starts with a snapshot. */
-    if ((before > 0 && !node->level.founding && !node->options.has_shard) ||
-        level_of(newest_members(node)) < LEVEL_REDIS_8 ||
+    if (before > 0 || level_of(newest_members(node)) < LEVEL_REDIS_8 ||
         level_of(raft_membership_at(raft, before)) != LEVEL_FIRST) {
         return;
     }
@@ -43,21 +113,35 @@ void founding_note_members(struct kvapp_node *node)
     node->founding.level_term = raft_term_at(raft, raised);
 }
 
-/* Whether the cluster is about to take the first step, as far as this server knows. */
-static bool expects_level(const struct kvapp_node *node)
+bool founding_is_due(const struct kvapp_node *node)
 {
-    if (node->core.raft == NULL || level_awaited_founder(node) == NULL) {
+    return founding_is_unfinished(node) && node->founding.staged_term != raft_term(node->core.raft);
+}
+
+bool founding_take_command(struct kvapp_node *node, struct buf *ret_command)
+{
+    const struct raft *raft = node->core.raft;
+    const uint64_t term = raft_term(raft);
+    const uint64_t applied = kv_applied_index(node_kv(node));
+    if (founding_lacks_members(node) || founding_awaited_voter(node) != 0 ||
+        (node->founding.level_term != term &&
+         (applied < raft_base_index(raft) || raft_term_at(raft, applied) != term))) {
         return false;
     }
-    const struct raft_membership *membership = newest_members(node);
-    for (size_t i = 0; i < membership->count; i++) {
-        const uint32_t known = level_of_peer(node, membership->members[i].id);
-        if (known != 0 && known < LEVEL_REDIS_8) {
-            return false;
-        }
-    }
+    const struct command_row *row = command_row_named(slice_of_string("kv.config"));
+    struct buf arguments = {0};
+    buf_put_sized(&arguments, slice_of_string(setting_name(SETTING_REDIS_COMPATIBILITY)));
+    buf_put_sized(&arguments,
+                  slice_of_string(setting_compatibility_text(founding_is_redis_8(node))));
+    struct command command = command_call(row, 0, buf_slice(&arguments));
+    command.number = call_number(row, reader_of(command.arguments), 0);
+    command_encode(&command, ret_command);
+    buf_done(&arguments);
+    node->founding.staged_term = term;
     return true;
 }
+
+/* ---- the Redis version ---- */
 
 void founding_keep_version(struct kvapp_node *node)
 {
@@ -73,34 +157,7 @@ bool founding_is_redis_8(const struct kvapp_node *node)
     if (setting->is_stored) {
         return setting->number == COMPATIBLE_WITH_8_4;
     }
-    return !node->founding.prefers_redis_7 && (node->founding.is_logged || expects_level(node));
-}
-
-bool founding_is_due(const struct kvapp_node *node)
-{
-    return node->founding.is_logged && !node->founding.is_skipped &&
-           !kv_setting(node_kv(node), SETTING_REDIS_COMPATIBILITY)->is_stored &&
-           node->founding.staged_term != raft_term(node->core.raft);
-}
-
-bool founding_take_command(struct kvapp_node *node, struct buf *ret_command)
-{
-    const struct raft *raft = node->core.raft;
-    const uint64_t term = raft_term(raft);
-    const uint64_t applied = kv_applied_index(node_kv(node));
-    if (node->founding.level_term != term &&
-        (applied < raft_base_index(raft) || raft_term_at(raft, applied) != term)) {
-        return false;
-    }
-    const struct command_row *row = command_row_named(slice_of_string("kv.config"));
-    struct buf arguments = {0};
-    buf_put_sized(&arguments, slice_of_string(setting_name(SETTING_REDIS_COMPATIBILITY)));
-    buf_put_sized(&arguments,
-                  slice_of_string(setting_compatibility_text(founding_is_redis_8(node))));
-    struct command command = command_call(row, 0, buf_slice(&arguments));
-    command.number = call_number(row, reader_of(command.arguments), 0);
-    command_encode(&command, ret_command);
-    buf_done(&arguments);
-    node->founding.staged_term = term;
-    return true;
+    const bool expects_level =
+        founding_lacks_members(node) && level_of_known_members(node) >= LEVEL_REDIS_8;
+    return !node->founding.prefers_redis_7 && (node->founding.is_logged || expects_level);
 }

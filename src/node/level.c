@@ -43,18 +43,15 @@ uint32_t level_understood(const struct kvapp_node *node, const struct raft_membe
     return MUTATION(raise_unasked) ? LEVEL_NEWEST : lowest;
 }
 
-uint32_t level_presumed(const struct kvapp_node *node, const struct raft_membership *membership)
+uint32_t level_of_known_members(const struct kvapp_node *node)
 {
-    if (node->options.has_shard) {
-        return LEVEL_SHARDS; /* All members have --shard, so none runs an older version. */
-    }
+    const struct raft_membership *membership = newest_members(node);
+    uint32_t lowest = node->level.understood;
     for (size_t i = 0; i < membership->count; i++) {
         const uint32_t known = level_of_peer(node, membership->members[i].id);
-        if (known != 0 && known < node->level.of_founder) {
-            return 0;
-        }
+        lowest = known != 0 && known < lowest ? known : lowest;
     }
-    return node->level.of_founder;
+    return lowest;
 }
 
 bool level_explain(const struct kvapp_node *node, const struct raft_member *member, uint32_t needed,
@@ -127,53 +124,21 @@ bool level_is_rising(const struct kvapp_node *node)
     return node->level.used != LEVEL_NEWEST && node->level.used < level_of(newest_members(node));
 }
 
-bool level_is_founding(const struct kvapp_node *node)
-{
-    return node->level.founding ||
-           (node->options.has_shard && level_of(newest_members(node)) == LEVEL_FIRST);
-}
-
-const struct raft_member *level_awaited_founder(const struct kvapp_node *node)
-{
-    const struct raft_membership *membership = newest_members(node);
-    if (!level_is_founding(node) || level_of(membership) != LEVEL_FIRST) {
-        return NULL;
-    }
-    for (size_t i = 0; i < membership->count; i++) {
-        if (membership->members[i].incarnation == 0) {
-            return &membership->members[i];
-        }
-    }
-    return NULL;
-}
-
 int level_prepare(struct kvapp_node *node, uint32_t level, char sentence[LEVEL_SENTENCE_SIZE])
 {
     const struct raft_membership *membership = newest_members(node);
     if (level <= level_of(membership)) {
         return 0;
     }
-    /* A client must not find a new cluster at a level that it is about to leave. */
-    const bool is_founding = level_awaited_founder(node) != NULL;
-    const uint32_t understood = level_understood(node, membership);
-    level = is_founding && understood > level ? understood : level;
     const size_t size = LEVEL_SENTENCE_SIZE;
-    return is_founding                   ? level_raise(node, level, sentence, size)
-           : level > LEVEL_AUTOMATIC_MAX ? refuse_before_finish(node, level, sentence, size)
-                                         : level_raise_unless_held(node, level, sentence, size);
+    return level > LEVEL_AUTOMATIC_MAX ? refuse_before_finish(node, level, sentence, size)
+                                       : level_raise_unless_held(node, level, sentence, size);
 }
 
 int level_prepare_write(struct kvapp_node *node, struct slice command,
                         char sentence[LEVEL_SENTENCE_SIZE])
 {
-    const bool is_note = backups_is_note(command);
-    const bool is_founding = level_awaited_founder(node) != NULL;
-    if (is_note && is_founding && level_understood(node, newest_members(node)) == 0 &&
-        shared_now_ms(&node->shared) <
-            node->core.led_since_ms + node->config.timing.election_max_ms) {
-        return KV_ERR_BUSY; /* The last member may be about to connect. */
-    }
-    if (!is_note || is_founding) {
+    if (!backups_is_note(command)) {
         return level_prepare(node, encoded_command_level(command), sentence);
     }
     (void)snprintf(sentence, LEVEL_SENTENCE_SIZE,
@@ -188,10 +153,6 @@ void level_step(struct kvapp_node *node)
         return;
     }
     const struct raft_logged_membership *newest = raft_membership(node->core.raft);
-    if (newest->index > 0 && level_awaited_founder(node) != NULL) {
-        /* After a restart, this log would look like that of an older version. */
-        own_facts_set_founder_level(&node->facts, level_presumed(node, &newest->membership));
-    }
     if (newest->index > node->core.commit_index) {
         return; /* The membership is not committed, so another leader may still replace it. */
     }

@@ -24,9 +24,6 @@ struct level {
     uint32_t understood;
     uint32_t used; /* the level that the cluster uses, which is committed */
     bool stale;    /* The membership has changed, and with it perhaps the level. */
-    bool founding; /* The cluster is new, so it has no older version to roll back to. */
-    /* What this server understood when it started before the cluster's first membership; or 0. */
-    uint32_t of_founder;
 };
 
 /* Returns the level of a membership, whether it is committed or not. */
@@ -44,10 +41,8 @@ struct send_buffer *level_send_buffer(const struct shared *shared, uint64_t id, 
 /* Returns the highest level that all members understand; 0 if one member's level is not known. */
 uint32_t level_understood(const struct kvapp_node *node, const struct raft_membership *membership);
 
-/* Returns the level for a new cluster whose members have all connected, although some are down now
- * and have not told this server theirs; or 0. They presumably started with this server's version,
- * unless another member has an older one. */
-uint32_t level_presumed(const struct kvapp_node *node, const struct raft_membership *membership);
+/* The same for the newest membership, without the members whose level is not known. */
+uint32_t level_of_known_members(const struct kvapp_node *node);
 
 /*
  * Leader: proposes a membership of this level. Returns 0; KV_ERR_REFUSED with a sentence that names
@@ -65,14 +60,6 @@ int level_raise_unless_held(struct kvapp_node *node, uint32_t level, char *sente
  * an entry that raises the cluster to the command's level.
  */
 
-/* Whether the cluster is new. Older versions have no shards, so a shard without a level always is,
- * whatever this server's log held at its start. */
-bool level_is_founding(const struct kvapp_node *node);
-
-/* A new cluster gets its level as soon as every member has connected, without `upgrade finish`.
- * Until then, returns a member that the log has not recorded as connected; afterwards NULL. */
-const struct raft_member *level_awaited_founder(const struct kvapp_node *node);
-
 /* Whether the log already has the level that a write needs. */
 bool level_allows(const struct kvapp_node *node, struct slice command);
 
@@ -86,8 +73,8 @@ enum { LEVEL_SENTENCE_SIZE = 512 };
  * KV_ERR_REFUSED, `sentence` says what to do. */
 int level_prepare(struct kvapp_node *node, uint32_t level, char sentence[LEVEL_SENTENCE_SIZE]);
 
-/* As level_prepare, for a write that level_allows has refused. A backup note raises the level only
- * of a new cluster, because a backup during an upgrade must not prevent a rollback. */
+/* As level_prepare, for a write that level_allows has refused. A backup note never raises the
+ * level, because a backup during an upgrade must not prevent a rollback. */
 int level_prepare_write(struct kvapp_node *node, struct slice command,
                         char sentence[LEVEL_SENTENCE_SIZE]);
 

@@ -28,6 +28,7 @@ node_lib = static_library(
     'interface/log_reader.c',
     'interface/migration.c',
     'interface/snapshot_reader.c',
+    'interface/submit_found.c',
     'interface/view.c',
     'machine/dispute.c',
     'machine/replay.c',

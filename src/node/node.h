@@ -93,9 +93,8 @@ struct kvapp_node {
     struct shared shared;
     int ended_err;
     char error[512];
-    uint64_t cluster_id; /* 0: not known yet, because this server joins a cluster */
+    uint64_t cluster_id; /* 0: not known yet, because the data directory is empty or not open */
     uint64_t incarnation;
-    bool lacks_data; /* The data directory is empty, and admission is pending. */
     uint64_t started_us;
     uint64_t serving_us; /* when this server began to serve clients */
 

@@ -56,7 +56,6 @@ static void on_read(struct kvapp_node *node, int64_t result)
         own->state_size = facts.state_size;
         own->state_max = facts.state_max;
         own->index_memory = facts.index_memory;
-        own->founder_level = facts.founder_level;
         own_facts_revoke(own, facts.revoked);
     } else {
         TRACE(&node->trace, TRACE_WARN,
@@ -158,7 +157,7 @@ void own_facts_step(struct kvapp_node *node)
         return;
     }
     const struct facts facts = {own->state_size, own->state_max, own->index_memory,
-                                own->founder_level, buf_slice(&own->revoked)};
+                                buf_slice(&own->revoked)};
     facts_encode(&facts, &own->bytes);
     own->is_unsaved = false;
     io_open(node->io, then(own, on_opened_to_write), path_of(node, FACTS_WRITE_NAME).text,
@@ -198,10 +197,4 @@ void own_facts_set_index_memory(struct own_facts *facts, uint64_t size)
 {
     facts->is_unsaved = facts->is_unsaved || facts->index_memory != size;
     facts->index_memory = size;
-}
-
-void own_facts_set_founder_level(struct own_facts *facts, uint32_t level)
-{
-    facts->is_unsaved = facts->is_unsaved || facts->founder_level != level;
-    facts->founder_level = level;
 }

@@ -1,29 +1,25 @@
 /*
- * Admission of a server whose data directory is empty (--replace-lost). It asks the other servers
- * in --cluster in turn, until one of these happens:
+ * A server that has --cluster, and an empty data directory. It neither votes nor serves. It asks
+ * the other servers in turn, until one of these happens:
  *
- *     all others are new, too     ─► it makes its directory, with its id in the list
- *     the leader admits it        ─► it makes one that joins, with the new id that it was given
- *     neither                     ─► it keeps asking, and logs what an operator must do
+ *     all others are empty, and it is the first   ─► it draws a cluster id, and makes its directory
+ *     all others are empty or have never voted    ─► it makes its directory with their cluster id
+ *     the leader admits it (--replace-lost)       ─► it makes one that joins, with a new node id
  *
- * A new cluster is never founded while a server still has the old data. Its first leader needs the
- * vote of every server (raft_config.first_leader_needs_all), so each of them then has a term on its
- * disk. A server that loses its data later finds at least one that is not new, unless all have lost
- * their data. Shard 0 then also asks the shards in --added-shards, one after another, because
- * without its data and without --shard, it cannot know that it has been split.
+ * It also listens for a moment before it founds, because members that are not in its list may call
+ * it. Until then it logs what it waits for. The first two are step 1 of node/founding.h. A server
+ * that loses its data later finds at least one that has voted, unless all have lost their data.
  *
  * With --await-split, the server never founds a cluster. It does not know which shard will be
  * split, but that shard's members connect to their new servers. So it also asks the servers of
  * other shards that have connected to it, whose leader tells it its id. The id in their hello is
  * not used, because the hello may be meant for a server that had this IP address before.
- *
- * The second half of this file handles these requests. The leader decides in replace_lost.c, and
- * replies only once the new member is committed, so no id is given to two servers.
  */
 #include "peers/peers.h"
 
+#include "base/fixed_text.h"
+#include "base/mutation.h"
 #include "node/node.h"
-#include "peers/replace_lost.h"
 #include "protocol/peer/admission.h"
 #include "protocol/peer/membership.h"
 
@@ -31,14 +27,17 @@
 #include <stdio.h>
 
 enum {
-    PAUSE_US = 50 * 1000,          /* between two questions */
-    ANSWER_US = 8 * 1000 * 1000,   /* The leader answers when a majority has stored the change. */
+    /* The pause between two rounds of questions grows with the time that this server has waited. */
+    PAUSE_US_MIN = 10 * 1000,
+    PAUSE_US_MAX = 250 * 1000,
+    WAITED_PER_PAUSE = 8,
+    CALL_US = 300 * 1000, /* A running member calls in this time, which exceeds any back-off. */
     FRESH_US = 5 * 1000 * 1000,    /* how long an answer counts */
-    PATIENCE_US = 3 * 1000 * 1000, /* before the log says what this server waits for */
+    PATIENCE_US = 2 * 1000 * 1000, /* before the log and clients are told what it waits for */
     REPEAT_US = 5 * 1000 * 1000,   /* The log leaves out lines that repeat. */
 };
 
-/* ---- the server that asks ---- */
+/* ---- the answers ---- */
 
 static bool is_fresh(const struct kvapp_node *node, const struct admission_answer *answer)
 {
@@ -66,58 +65,48 @@ static bool is_self(const struct kvapp_node *node, size_t place)
 
 static bool has_other_list(const struct kvapp_node *node, size_t place)
 {
-    return place < node->config.members.count &&
-           node->peers->admission.answers[place].cluster_id != node->config.cluster_id;
+    const struct admission_answer *answer = &node->peers->admission.answers[place];
+    return place < node->config.members.count && answer->state == ADMISSION_EMPTY &&
+           answer->cluster_id != node->config.list_hash;
 }
 
-/* Whether every other server has no data either, and all members would begin the same cluster. */
-static bool all_are_new(const struct kvapp_node *node)
+/* Whether every other server is ready to found the same cluster. Then `ret_id` is its id, or 0 if
+ * it has not been drawn yet. */
+static bool all_are_new(const struct kvapp_node *node, uint64_t *ret_id)
 {
-    for (size_t i = 0; i < count_servers(node); i++) {
+    uint64_t id = 0;
+    for (size_t i = 0; i < node->config.members.count; i++) {
         const struct admission_answer *answer = &node->peers->admission.answers[i];
-        const bool is_new = answer->state == ADMISSION_EMPTY || answer->state == ADMISSION_NEW;
-        if (!is_self(node, i) && (!is_fresh(node, answer) || !is_new || has_other_list(node, i))) {
+        if (is_self(node, i) || (MUTATION(found_by_majority) && !is_fresh(node, answer) && i > 1)) {
+            continue;
+        }
+        const bool is_new = answer->state == ADMISSION_NEW && (id == 0 || id == answer->cluster_id);
+        const bool is_empty =
+            answer->state == ADMISSION_EMPTY && answer->text[0] == '\0' && !has_other_list(node, i);
+        if (!is_fresh(node, answer) || !(is_new || is_empty)) {
+            return false;
+        }
+        id = is_new ? answer->cluster_id : id;
+    }
+    *ret_id = id;
+    return true;
+}
+
+static bool is_first(const struct kvapp_node *node)
+{
+    for (size_t i = 0; i < node->config.members.count; i++) {
+        if (node->config.members.at[i].id < node->config.id) {
             return false;
         }
     }
     return true;
 }
 
-/* Directs the next questions at the shard with this position in --added-shards. */
-static void ask_added_shard(struct kvapp_node *node, size_t position)
-{
-    struct admission *admission = &node->peers->admission;
-    char error[ADDRESS_SENTENCE_SIZE];
-    CHECK(address_list_parse_shard(node->options.added_shards, position, &admission->foreign, error,
-                                   sizeof error) == 0);
-    admission->added_shard = position;
-    for (size_t i = node->config.members.count; i < count_servers(node); i++) {
-        admission->answers[i] = (struct admission_answer){0};
-    }
-}
-
-/* Ends the questions, and makes the data directory. */
-static void finish(struct kvapp_node *node, uint64_t cluster_id)
-{
-    node->cluster_id = cluster_id;
-    node->peers->admission.is_asking = false;
-    node->lacks_data = false;
-    outbound_give_up(&node->peers->join, NULL);
-    node->peers->on_joined(node);
-}
-
-static void begin_cluster(struct kvapp_node *node)
-{
-    TRACE(
-        &node->trace, TRACE_INFO,
-        "no server in --cluster has data: a new cluster is created once all of them are connected");
-    finish(node, node->config.cluster_id);
-}
+/* ---- what it waits for ---- */
 
 static void put_answer(const struct kvapp_node *node, size_t place, struct buf *out)
 {
     const struct admission_answer *answer = &node->peers->admission.answers[place];
-    const char *address = address_at(node, place);
     const char *state = "has no data either";
     if (!is_fresh(node, answer)) {
         state = "does not respond";
@@ -126,77 +115,137 @@ static void put_answer(const struct kvapp_node *node, size_t place, struct buf *
     } else if (has_other_list(node, place)) {
         state = "has a different --cluster list";
     }
-    buf_print(out, "%s%s %s%s%s%s", out->size == 0 ? "" : "; ", address, state,
+    buf_print(out, "%s %s%s%s%s", address_at(node, place), state,
               answer->text[0] == '\0' ? "" : " (", answer->text,
               answer->text[0] == '\0' ? "" : ")");
 }
 
-/* Whether only the servers in --added-shards report data. */
-static bool is_lost_shard(const struct kvapp_node *node)
+static bool knows_of_data(const struct kvapp_node *node)
 {
-    size_t place = 0;
-    while (place < count_servers(node) &&
-           node->peers->admission.answers[place].state != ADMISSION_REFUSED) {
-        place++;
+    for (size_t i = 0; i < node->config.members.count; i++) {
+        const struct admission_answer *answer = &node->peers->admission.answers[i];
+        if (is_fresh(node, answer) && answer->state == ADMISSION_REFUSED) {
+            return true;
+        }
     }
-    return node->config.added_shard_count > 0 && place >= node->config.members.count &&
-           place < count_servers(node);
+    return node->peers->admission.caller[0] != '\0';
 }
 
-/* Says what this server waits for, when that lasts. */
+static const char *awaited_event(const struct kvapp_node *node)
+{
+    if (node->options.await_split) {
+        return "It waits until `kvapp client shard split` names it, or until the leader lets it "
+               "replace the member that had its address";
+    }
+    if (knows_of_data(node)) {
+        return node->config.replace_lost
+                   ? "It waits until the leader lets it replace the member that had its address"
+                   : "It will not create a new cluster, because another server has data. If its "
+                     "disk is not mounted, stop it, mount the disk and restart it";
+    }
+    return founding_may_prepare(node)
+               ? "It waits for every other server, because a new cluster needs all of them"
+               : "If its disk is not mounted, stop it, mount the disk and restart it. Otherwise it "
+                 "waits for the first command after `kvapp init`, or for `kvapp client found`";
+}
+
+static void describe(struct kvapp_node *node)
+{
+    struct buf text = {0};
+    const char *separator = ": ";
+    buf_print(&text, "node %" PRIu64 " has an empty data directory. %s", node->config.id,
+              awaited_event(node));
+    for (size_t i = 0; i < count_servers(node); i++) {
+        if (!is_self(node, i)) {
+            buf_print(&text, "%s", separator);
+            put_answer(node, i, &text);
+            separator = "; ";
+        }
+    }
+    const char *caller = node->peers->admission.caller;
+    if (caller[0] != '\0') {
+        buf_print(&text,
+                  "%s%s has called this server as a member of its cluster (if that is gone, "
+                  "restart this server)",
+                  separator, caller);
+    }
+    text_copy(node->founding.waiting, sizeof node->founding.waiting, buf_slice(&text));
+    buf_done(&text);
+}
+
+/* A server that needs a permission must accept clients at once, because they bring it. */
 static void report(struct kvapp_node *node)
 {
     struct admission *admission = &node->peers->admission;
     const uint64_t now_us = io_now_us(node->io);
-    if (now_us < admission->report_us) {
-        return;
+    const bool is_due = now_us >= admission->report_us;
+    if (is_due || node->config.founds_manually || node->founding.waiting[0] != '\0') {
+        describe(node);
     }
-    admission->report_us = now_us + REPEAT_US;
-    struct buf text = {0};
-    for (size_t i = 0; i < count_servers(node); i++) {
-        if (!is_self(node, i)) {
-            put_answer(node, i, &text);
-        }
-    }
-    TRACE(&node->trace, TRACE_WARN,
-          "the data directory %s is empty. This server is waiting until %s, or until the leader "
-          "lets it replace the member that had its address%s%.*s",
-          node->config.data_dir,
-          node->options.await_split ? "`kvapp client shard split` names it"
-                                    : "all others report that they have no data",
-          text.size == 0 ? "" : ": ", (int)text.size,
-          text.size == 0 ? "" : (const char *)text.data);
-    buf_done(&text);
-    if (is_lost_shard(node)) {
-        TRACE(&node->trace, TRACE_WARN,
-              "this cluster has been split. If shard 0 has lost all its data, restore it. Without "
-              "a backup, start its servers with --shard 0 (in the chart, add 0 to lostShards), "
-              "and run `kvapp client shard assemble --force`");
-    }
-    if (admission->added_shard > 0) {
-        ask_added_shard(node, 0); /* An earlier shard may be restored while this server waits. */
+    if (is_due) {
+        admission->report_us = now_us + REPEAT_US;
+        TRACE(&node->trace, TRACE_WARN, "%s: %s", node->config.data_dir, node->founding.waiting);
     }
 }
 
-/* Chooses the server that is asked next. A server that awaits a split alone asks itself, which
- * keeps the loop running until another one connects. */
+/* ---- asking ---- */
+
+void admission_finish(struct kvapp_node *node, uint64_t cluster_id)
+{
+    node->cluster_id = cluster_id;
+    node->peers->admission.is_asking = false;
+    io_timer_cancel(node->io, &node->peers->admission.wake);
+    outbound_give_up(&node->peers->join, NULL);
+    node->peers->on_joined(node);
+}
+
+/* Returns false if this server has to wait. */
+static bool try_founding(struct kvapp_node *node)
+{
+    const struct admission *admission = &node->peers->admission;
+    uint64_t id = 0;
+    if (node->options.await_split || !founding_may_prepare(node) || admission->caller[0] != '\0' ||
+        io_now_us(node->io) < admission->found_us || !all_are_new(node, &id) ||
+        (id == 0 && !is_first(node))) {
+        return false;
+    }
+    while (id == 0) {
+        id = MUTATION(same_cluster_id) ? node->config.list_hash : io_random(node->io);
+    }
+    TRACE(&node->trace, TRACE_INFO, "no server has data: founding the new cluster %016" PRIx64, id);
+    admission_finish(node, id);
+    return true;
+}
+
+/* Chooses the server that is asked next. One that awaits a split alone asks itself, until
+ * another one connects. */
 static void choose(struct kvapp_node *node)
 {
     const size_t count = count_servers(node);
     struct admission *admission = &node->peers->admission;
     struct outbound *join = &node->peers->join;
     CHECK(count > 0);
-    join->backoff_us = PAUSE_US;
+    join->backoff_us = 0;
     if (join->has_failed_tls && node->tls.mode == KVAPP_TLS_ALLOW && !admission->is_plain) {
         admission->is_plain = true; /* The same server again, without TLS. */
         return;
     }
     admission->is_plain = false;
     join->has_failed_tls = false;
+    const size_t before = admission->asked;
     do {
         admission->asked = (admission->asked + 1) % count;
     } while (count > 1 && is_self(node, admission->asked));
+    if (admission->asked <= before) {
+        const uint64_t waited_us = io_now_us(node->io) - admission->since_us;
+        join->backoff_us = least(PAUSE_US_MIN + waited_us / WAITED_PER_PAUSE, PAUSE_US_MAX);
+    }
     memcpy(join->member_address, address_at(node, admission->asked), sizeof join->member_address);
+}
+
+static void on_wake(struct io_timer *timer)
+{
+    (void)timer; /* The next turn calls admission_wait_step. */
 }
 
 void admission_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_node *node))
@@ -204,22 +253,63 @@ void admission_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_nod
     struct admission *admission = &node->peers->admission;
     node->peers->on_joined = on_joined;
     outbound_init(&node->peers->join, node, 0, node->config.address, PEER_JOIN);
-    if (node->config.added_shard_count > 0) {
-        ask_added_shard(node, 0);
-    }
-    if (count_servers(node) == 1 && !node->options.await_split) {
-        begin_cluster(node);
-        return;
-    }
+    io_timer_init(&admission->wake, on_wake);
     TRACE(&node->trace, TRACE_INFO,
           "the data directory %s is empty: asking the other servers whether they have data",
           node->config.data_dir);
     admission->is_asking = true;
-    node->lacks_data = true;
-    admission->report_us = io_now_us(node->io) + PATIENCE_US;
-    choose(node);
-    outbound_connect(&node->peers->join);
-    inbound_resume(node); /* Others may have asked while the directory was opened. */
+    admission->since_us = io_now_us(node->io);
+    admission->found_us = admission->since_us + CALL_US;
+    admission->report_us = admission->since_us + PATIENCE_US;
+    if (count_servers(node) > 1 || node->options.await_split) {
+        choose(node);
+        outbound_connect(&node->peers->join);
+    }
+    inbound_resume(node); /* Others may have called while the directory was opened. */
+    node->shared.more_work = true;
+}
+
+void admission_stop(struct kvapp_node *node)
+{
+    if (node->peers->admission.is_asking) {
+        io_timer_cancel(node->io, &node->peers->admission.wake);
+    }
+}
+
+void admission_wait_step(struct kvapp_node *node)
+{
+    struct admission *admission = &node->peers->admission;
+    if (!admission->is_asking || try_founding(node)) {
+        return;
+    }
+    if (node->founding.is_asked && !admission->was_permitted) {
+        admission->was_permitted = true; /* A client waits, so ask more often again. */
+        admission->since_us = io_now_us(node->io);
+        if (node->peers->join.state == OUTBOUND_DOWN && count_servers(node) > 1) {
+            outbound_set_timeout(&node->peers->join, PAUSE_US_MIN);
+        }
+    }
+    report(node);
+    const bool is_early = io_now_us(node->io) < admission->found_us;
+    io_timer_set(node->io, &admission->wake, is_early ? admission->found_us : admission->report_us);
+}
+
+/* A listed server is asked again, so it may still turn out to be empty. */
+static void note_caller(struct kvapp_node *node, const char address[ADDRESS_SIZE_MAX])
+{
+    struct admission *admission = &node->peers->admission;
+    const struct address_list *members = &node->config.members;
+    for (size_t i = 0; i < members->count; i++) {
+        if (strcmp(members->at[i].address, address) == 0) {
+            struct admission_answer *answer = &admission->answers[i];
+            if (answer->state != ADMISSION_REFUSED || !is_fresh(node, answer)) {
+                *answer = (struct admission_answer){.state = ADMISSION_REFUSED,
+                                                    .heard_us = larger(io_now_us(node->io), 1)};
+            }
+            return;
+        }
+    }
+    memcpy(admission->caller, address, ADDRESS_SIZE_MAX);
 }
 
 void admission_greeted(struct inbound *inbound, const struct peer_hello *hello)
@@ -228,11 +318,19 @@ void admission_greeted(struct inbound *inbound, const struct peer_hello *hello)
     struct admission *admission = &node->peers->admission;
     struct address_list *callers = &admission->foreign;
     char address[ADDRESS_SIZE_MAX];
-    if (!node->options.await_split || !admission->is_asking || hello->purpose != PEER_MESSAGES ||
-        hello->shard == own_shard_option(node) ||
+    if (!admission->is_asking || hello->purpose != PEER_MESSAGES ||
         (node->tls.mode == KVAPP_TLS_REQUIRE && !io_tls_is_on(inbound->stream)) ||
         membership_address_decode(hello->address, address) != 0 ||
-        !inbound_is_at(inbound, address) || address_list_find_address(callers, address) != NULL) {
+        !inbound_is_at(inbound, address)) {
+        return;
+    }
+    if (hello->shard == own_shard_option(node)) {
+        if (hello->last_index > 0) {
+            note_caller(node, address);
+        }
+        return;
+    }
+    if (!node->options.await_split || address_list_find_address(callers, address) != NULL) {
         return;
     }
     const size_t place = admission->next_caller;
@@ -257,26 +355,43 @@ bool admission_failed(struct kvapp_node *node, const char *reason)
 void admission_next(struct kvapp_node *node)
 {
     if (node->peers->admission.is_asking) {
-        report(node);
         choose(node);
     }
+}
+
+static void note_answer(struct kvapp_node *node, const struct admission_response *response)
+{
+    struct admission *admission = &node->peers->admission;
+    struct admission_answer *answer = &admission->answers[admission->asked];
+    answer->heard_us = larger(io_now_us(node->io), 1);
+    answer->state = response->state;
+    answer->cluster_id = response->cluster_id;
+    text_copy(answer->text, sizeof answer->text, response->text);
+    outbound_close(&node->peers->join, NULL);
 }
 
 void admission_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome)
 {
     struct outbound *join = &node->peers->join;
-    if (welcome->protocol < LEVEL_ADMISSION) {
-        outbound_close(join, "runs an older version of kvapp, which cannot admit a server: upgrade "
-                             "it first");
+    const bool only_asks = !node->config.replace_lost;
+    if (welcome->protocol < (only_asks ? LEVEL_FOUNDING : LEVEL_ADMISSION)) {
+        /* Its leader would take any question for a request to replace a member. */
+        const struct admission_response response = {
+            .state = welcome->cluster_id == 0 ? ADMISSION_EMPTY : ADMISSION_REFUSED,
+            .cluster_id = node->config.list_hash,
+            .text = slice_of_string("and runs an older version of kvapp"),
+        };
+        note_answer(node, &response);
         return;
     }
     const struct admission_request request = {
-        .cluster_id = node->config.cluster_id,
+        .list_hash = node->config.list_hash,
         .address = slice_of_string(node->config.address),
+        .only_asks = only_asks,
     };
     admission_request_encode(&request, send_buffer_begin(&join->out));
     send_buffer_end(&join->out);
-    outbound_set_timeout(join, ANSWER_US);
+    outbound_set_timeout(join, ADMISSION_REPLY_US);
 }
 
 int admission_answered(struct kvapp_node *node, struct slice payload)
@@ -287,211 +402,18 @@ int admission_answered(struct kvapp_node *node, struct slice payload)
     if (err != 0 || !admission->is_asking) {
         return err;
     }
-    if (response.state == ADMISSION_ADMITTED) {
-        const bool is_split = admission->asked >= node->config.members.count;
-        TRACE(&node->trace, is_split ? TRACE_INFO : TRACE_WARN,
-              "the data directory is empty. This server joins cluster %016" PRIx64
-              " as node %" PRIu64 ", copies the data from the others, and %s",
-              response.cluster_id, response.id,
-              is_split ? "serves when the split ends" : "replaces the member that had its address");
-        node->config.id = response.id;
-        memcpy(node->config.join, node->peers->join.address, sizeof node->config.join);
-        finish(node, response.cluster_id);
+    if (response.state != ADMISSION_ADMITTED) {
+        note_answer(node, &response);
         return 0;
     }
-    struct admission_answer *answer = &admission->answers[admission->asked];
-    answer->heard_us = io_now_us(node->io);
-    answer->state = response.state;
-    answer->cluster_id = response.cluster_id;
-    (void)snprintf(answer->text, sizeof answer->text, "%.*s", (int)response.text.size,
-                   (const char *)response.text.data);
-    if (node->options.await_split || !all_are_new(node)) {
-        outbound_close(&node->peers->join, NULL);
-    } else if (admission->added_shard + 1 < node->config.added_shard_count) {
-        ask_added_shard(node, admission->added_shard + 1);
-        admission->report_us = io_now_us(node->io) + PATIENCE_US;
-        outbound_close(&node->peers->join, NULL);
-    } else {
-        begin_cluster(node);
-    }
+    const bool is_split = admission->asked >= node->config.members.count;
+    TRACE(&node->trace, is_split ? TRACE_INFO : TRACE_WARN,
+          "the data directory is empty. This server joins cluster %016" PRIx64 " as node %" PRIu64
+          ", copies the data from the others, and %s",
+          response.cluster_id, response.id,
+          is_split ? "serves when the split ends" : "replaces the member that had its address");
+    node->config.id = response.id;
+    memcpy(node->config.join, node->peers->join.address, sizeof node->config.join);
+    admission_finish(node, response.cluster_id);
     return 0;
-}
-
-/* ---- the server that is asked ---- */
-
-static void respond(struct inbound *inbound, enum admission_state state, uint64_t id,
-                    const char *text)
-{
-    const struct kvapp_node *node = inbound->node;
-    const struct admission_response response = {
-        .state = state,
-        .cluster_id = node->cluster_id != 0 ? node->cluster_id : node->config.cluster_id,
-        .id = id,
-        .text = slice_of_string(text),
-    };
-    admission_response_encode(&response, send_buffer_begin(&inbound->out));
-    send_buffer_end(&inbound->out);
-    send_buffer_flush(&inbound->out);
-}
-
-/* Whether this server has the directory of a cluster that never had a leader. */
-static bool is_new(const struct kvapp_node *node)
-{
-    return raft_last_index(node->core.raft) == 0 && raft_term(node->core.raft) == 0 &&
-           !raft_is_repairing(node->core.raft) && node_member(&node->core, node->config.id) != NULL;
-}
-
-/* Notes that the member with this address has lost its data. Returns how many voters have. */
-static size_t count_lost(struct kvapp_node *node, const char *address)
-{
-    const struct raft_membership *present = newest_members(node);
-    struct admission *admission = &node->peers->admission;
-    const uint64_t now_us = io_now_us(node->io);
-    size_t count = 0;
-    for (size_t i = 0; i < present->count; i++) {
-        if (strcmp(present->members[i].address, address) == 0) {
-            admission->lost_us[i] = now_us;
-        }
-        count += present->members[i].voter && admission->lost_us[i] != 0 &&
-                 now_us - admission->lost_us[i] <= 2 * (uint64_t)ANSWER_US;
-    }
-    return count;
-}
-
-/* Says why nobody admits the server. If most have lost their data, a person must decide. */
-static void explain_no_leader(struct kvapp_node *node, const char *address,
-                              char ret_text[REFUSAL_TEXT_SIZE])
-{
-    const struct raft_membership *present = newest_members(node);
-    size_t voters = 0;
-    for (size_t i = 0; i < present->count; i++) {
-        voters += present->members[i].voter;
-    }
-    const size_t lost = count_lost(node, address);
-    if (voters == 0 || voters - lost > voters / 2) {
-        (void)snprintf(ret_text, REFUSAL_TEXT_SIZE, "but currently no leader");
-        return;
-    }
-    (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
-                   "%zu of %zu servers have empty data directories, so there is no leader. If "
-                   "their disks are not mounted, mount them and restart these servers. If the data "
-                   "is lost, rebuild the cluster from the remaining directory with `kvapp "
-                   "recover`, or from a backup with `kvapp restore`",
-                   lost, voters);
-    if (node->peers->admission.warned_term != raft_term(node->core.raft) + 1) {
-        node->peers->admission.warned_term = raft_term(node->core.raft) + 1;
-        TRACE(&node->trace, TRACE_WARN, "%s", ret_text);
-    }
-}
-
-/* Tells a new server of a split its id, unless it has lost a data directory with that id. Only the
- * leader does, because a follower may be replaying the membership of an earlier split. */
-static void respond_to_other_shard(struct inbound *inbound, const char *address)
-{
-    const struct kvapp_node *node = inbound->node;
-    const struct raft_membership *logged = logged_members(node);
-    const struct raft_member *member = NULL;
-    for (size_t i = 0; i < logged->count && view_is_leader(node); i++) {
-        if (logged->members[i].child != 0 && strcmp(logged->members[i].address, address) == 0) {
-            member = &logged->members[i];
-        }
-    }
-    char text[REFUSAL_TEXT_SIZE];
-    if (member == NULL) {
-        (void)snprintf(text, sizeof text, "of shard %" PRIu32, own_shard_option(node));
-    } else if (member->child != inbound->shard) {
-        (void)snprintf(text, sizeof text,
-                       "its split creates shard %u, not shard %" PRIu32
-                       ": run `kvapp client shard cancel`, and name the servers of shard %u",
-                       member->child, inbound->shard, member->child);
-    } else if (member->incarnation != 0) {
-        (void)snprintf(text, sizeof text,
-                       "node %" PRIu64 " has lost its data directory during the split: unless the "
-                       "slots have moved, run `kvapp client shard cancel`, and split again",
-                       member->id);
-    } else {
-        respond(inbound, ADMISSION_ADMITTED, member->id, "");
-        return;
-    }
-    respond(inbound, ADMISSION_REFUSED, 0, text);
-}
-
-int admission_receive(struct inbound *inbound, const struct frame *frame)
-{
-    struct kvapp_node *node = inbound->node;
-    struct admission *admission = &node->peers->admission;
-    struct admission_request request;
-    char address[ADDRESS_SIZE_MAX];
-    int err = frame->type == FRAME_ADMISSION_REQUEST
-                  ? admission_request_decode(frame->payload, &request)
-                  : KV_ERR_MALFORMED;
-    if (err == 0) {
-        err = membership_address_decode(request.address, address);
-    }
-    if (err != 0) {
-        return err;
-    }
-    if (node->core.raft == NULL && !admission->is_asking) {
-        return FRAME_READER_RETRY; /* This server is opening its data directory. */
-    }
-    char text[REFUSAL_TEXT_SIZE] = "";
-    if (!inbound_is_at(inbound, address)) {
-        respond(inbound, ADMISSION_REFUSED, 0, "the certificate is not valid for that address");
-    } else if (node->core.raft == NULL) {
-        respond(inbound, ADMISSION_EMPTY, 0, "");
-    } else if (inbound->shard != own_shard_option(node)) {
-        respond_to_other_shard(inbound, address);
-    } else if (is_new(node)) {
-        respond(inbound, ADMISSION_NEW, 0, "");
-    } else if (view_is_leader(node) && admission->inbound == NULL) {
-        admission->inbound = inbound;
-        admission->id = 0;
-        memcpy(admission->address, address, sizeof address);
-        node->shared.more_work = true;
-    } else {
-        if (node->core.leader == 0) {
-            explain_no_leader(node, address, text);
-        }
-        respond(inbound, ADMISSION_REFUSED, 0, text);
-    }
-    return 0;
-}
-
-void admission_lost(struct kvapp_node *node, const struct inbound *inbound)
-{
-    if (node->peers->admission.inbound == inbound) {
-        node->peers->admission.inbound = NULL;
-    }
-}
-
-static void answer(struct admission *admission, enum admission_state state, const char *text)
-{
-    struct inbound *inbound = admission->inbound;
-    admission->inbound = NULL;
-    respond(inbound, state, state == ADMISSION_ADMITTED ? admission->id : 0, text);
-}
-
-void admission_step(struct kvapp_node *node)
-{
-    struct admission *admission = &node->peers->admission;
-    if (admission->inbound == NULL) {
-        return;
-    }
-    if (node->core.role != RAFT_LEADER ||
-        (admission->id != 0 && raft_term(node->core.raft) != admission->term)) {
-        answer(admission, ADMISSION_REFUSED, "");
-        return;
-    }
-    if (admission->id == 0) {
-        char sentence[PLAN_SENTENCE_SIZE] = "";
-        if (replace_lost_propose(node, admission->address, &admission->id, sentence) != 0) {
-            answer(admission, ADMISSION_REFUSED, sentence);
-            return;
-        }
-        admission->index = raft_membership(node->core.raft)->index;
-        admission->term = raft_term(node->core.raft);
-    }
-    if (node->core.commit_index >= admission->index) {
-        answer(admission, ADMISSION_ADMITTED, "");
-    }
 }

@@ -58,11 +58,15 @@ int handshake_check_member(const struct kvapp_node *node, const struct peer_hell
     if (member != NULL && member->incarnation != 0 && member->incarnation != hello->incarnation &&
         !is_superseded) {
         return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,
-                         "node %" PRIu64
-                         " has a different data directory than before, so it lacks the writes that "
-                         "it acknowledged. If its disk was wiped or replaced, use `kvapp client "
-                         "member replace`, and start the server with a new id and --join",
-                         hello->from);
+                         "node %" PRIu64 " has a different data directory than before%s",
+                         hello->from,
+                         hello->last_index == 0
+                             ? ", so it lacks the writes that it acknowledged. Mount its disk. If "
+                               "that is lost, use `kvapp client member replace`, and start the "
+                               "server with a new id and --join"
+                             : ", and that directory has data. Check that every server has its own "
+                               "disk mounted, and empty no directory before you know which data is "
+                               "right");
     }
     return 0;
 }
@@ -129,8 +133,7 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
     if (hello->cluster_id != node->cluster_id) {
         return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,
                          "this server belongs to cluster %016" PRIx64 ", not %016" PRIx64
-                         ": check that all servers have the same --cluster list. To add a server "
-                         "to a running cluster, start it with --join and an empty data directory",
+                         ": check that each server has the right disk, and the same --cluster list",
                          node->cluster_id, hello->cluster_id);
     }
     if (hello->to != node->config.id || hello->from == node->config.id) {
@@ -152,8 +155,9 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
 
 /* ---- refused servers ---- */
 
-const struct refusal *handshake_refusal(const struct kvapp_node *node, uint64_t cluster_id,
-                                        uint64_t from)
+/* Returns NULL if the server was never refused, or has been accepted since. */
+static const struct refusal *find_refusal(const struct kvapp_node *node, uint64_t cluster_id,
+                                          uint64_t from)
 {
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
         const struct refusal *refusal = &node->peers->refusals[i];
@@ -167,7 +171,7 @@ const struct refusal *handshake_refusal(const struct kvapp_node *node, uint64_t 
 /* Returns the server's slot, or replaces the oldest refusal. */
 static struct refusal *find_slot(struct kvapp_node *node, const struct peer_hello *hello)
 {
-    const struct refusal *known = handshake_refusal(node, hello->cluster_id, hello->from);
+    const struct refusal *known = find_refusal(node, hello->cluster_id, hello->from);
     if (known != NULL) {
         return &node->peers->refusals[known - node->peers->refusals];
     }
@@ -186,16 +190,16 @@ static void note_refusal(struct kvapp_node *node, const struct peer_hello *hello
         TRACE(&node->trace, TRACE_WARN, "refused a server: %s", text);
     }
     refusal->err = err;
-    refusal->last_index = hello->last_index;
-    text_copy(refusal->address, sizeof refusal->address, hello->address);
     if (err == KV_ERR_FOREIGN && hello->cluster_id != node->cluster_id && node->core.raft != NULL) {
-        other_cluster_note_server(node, hello->cluster_id, refusal->address);
+        char address[ADDRESS_SIZE_MAX];
+        text_copy(address, sizeof address, hello->address);
+        other_cluster_note_server(node, hello->cluster_id, address);
     }
 }
 
 static void forget_refusal(struct kvapp_node *node, const struct peer_hello *hello)
 {
-    if (handshake_refusal(node, hello->cluster_id, hello->from) != NULL) {
+    if (find_refusal(node, hello->cluster_id, hello->from) != NULL) {
         *find_slot(node, hello) = (struct refusal){0};
     }
 }
@@ -229,13 +233,13 @@ static void accept_peer(struct inbound *inbound, const struct peer_hello *hello)
     inbound->from = hello->from;
     inbound->incarnation = hello->incarnation;
     inbound->membership_index = hello->membership_index;
-    inbound->last_index = hello->last_index;
     inbound->purpose = hello->purpose;
     inbound->priority = hello->priority;
     if (hello->purpose == PEER_MESSAGES) {
         io_timer_cancel(node->io, &inbound->deadline);
         char address[ADDRESS_SIZE_MAX];
         text_copy(address, sizeof address, hello->address);
+        other_cluster_note_peer(node);
         peers_note_hello(node, hello, address);
         waits_lost(node, hello->from); /* Answers on its old connection may be lost. */
         if (io_tls_is_on(inbound->stream)) {

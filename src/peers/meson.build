@@ -1,8 +1,8 @@
 peers_lib = static_library(
     'peers',
     'admission.c',
+    'admission_reply.c',
     'append_send.c',
-    'empty_log.c',
     'forward.c',
     'forward_admin.c',
     'forward_keepalive.c',

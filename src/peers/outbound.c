@@ -23,7 +23,7 @@
 #include <stdio.h>
 
 enum {
-    BACKOFF_MAX_US = 250 * 1000, /* empty_log.c waits for longer */
+    BACKOFF_MAX_US = 250 * 1000,
     HANDSHAKE_US = 5 * 1000 * 1000,
 };
 
@@ -115,8 +115,6 @@ static int take_refusal(struct outbound *outbound, const struct peer_welcome *we
               "the server at %s refused this server: %.*s", outbound->address,
               (int)welcome->text.size, (const char *)welcome->text.data);
     }
-    outbound->refusing_cluster = welcome->cluster_id;
-    outbound->refusing_id = welcome->id;
     if (welcome->cluster_id != node->cluster_id && outbound->purpose == PEER_MESSAGES &&
         welcome->status != KV_ERR_WRONG_SHARD) {
         other_cluster_note_server(node, welcome->cluster_id, outbound->address);
@@ -271,7 +269,9 @@ static void on_connected(struct io_dial *dial, struct io_stream *stream, int64_t
     io_timer_cancel(node->io, &outbound->retry);
     if (stream == NULL) {
         outbound->tls_error[0] = '\0'; /* The peer may not even run. */
-        log_failure(outbound, io_error_sentence(result));
+        if (!outbound->is_leaving) {
+            log_failure(outbound, io_error_sentence(result));
+        }
         back_off(outbound);
         return;
     }
@@ -279,6 +279,10 @@ static void on_connected(struct io_dial *dial, struct io_stream *stream, int64_t
     io_stream_resend_soon(node->io, stream);
     if (node->shared.state == NODE_CLOSING) {
         outbound_close(outbound, "this server is shutting down");
+        return;
+    }
+    if (outbound->is_leaving && outbound->purpose == PEER_JOIN) { /* It was cancelled too late. */
+        outbound_close(outbound, NULL);
         return;
     }
     outbound->out.stream = stream;
@@ -330,6 +334,10 @@ void outbound_connect(struct outbound *outbound)
                          strcmp(outbound->address, outbound->member_address) == 0;
     memcpy(outbound->address, uses_reported ? outbound->reported_address : outbound->member_address,
            sizeof outbound->address);
+    if (outbound->purpose == PEER_MESSAGES && !other_cluster_may_call(node, outbound->address)) {
+        outbound_set_timeout(outbound, OUTBOUND_BACKOFF_MIN_US);
+        return;
+    }
     outbound->state = OUTBOUND_CONNECTING;
     outbound->state_since_us = io_now_us(node->io);
     io_timer_set(node->io, &outbound->retry, io_now_us(node->io) + HANDSHAKE_US);
@@ -356,8 +364,9 @@ void outbound_init(struct outbound *outbound, struct kvapp_node *node, uint64_t 
     (void)snprintf(outbound->member_address, sizeof outbound->member_address, "%s", address);
     memcpy(outbound->address, outbound->member_address, sizeof outbound->address);
     io_timer_init(&outbound->retry, on_timer);
-    send_buffer_init(&outbound->out, node->io,
-                     (uint64_t)node->config.timing.network_delay_ms * 1000, sent);
+    /* A starting server has no timer that would send delayed messages. */
+    const uint64_t delay_ms = purpose == PEER_JOIN ? 0 : node->config.timing.network_delay_ms;
+    send_buffer_init(&outbound->out, node->io, delay_ms * 1000, sent);
 }
 
 void outbound_done(struct outbound *outbound)

@@ -75,14 +75,12 @@ static bool is_closed(const struct peers *peers, size_t slot)
            peers->snapshot_sends[slot].outbound.state == OUTBOUND_DOWN;
 }
 
-/* Whether to keep the connection. A membership that is not committed removes no connection. And
- * empty_log.c needs to know which servers have refused this one while its log is empty. */
+/* Whether to keep the connection. A membership that is not committed removes no connection. */
 static bool is_wanted(const struct kvapp_node *node, const struct outbound *outbound)
 {
     return node_member(&node->core, outbound->id) != NULL ||
            inbound_is_connected(node->peers, outbound->id) ||
-           raft_membership(node->core.raft)->index > node->core.commit_index ||
-           (outbound->refused != 0 && raft_last_index(node->core.raft) == 0);
+           raft_membership(node->core.raft)->index > node->core.commit_index;
 }
 
 static void leave(struct kvapp_node *node, size_t slot)
@@ -208,6 +206,7 @@ void peers_note_hello(struct kvapp_node *node, const struct peer_hello *hello, c
     if (outbound->level != 0 && outbound->is_witness != hello->witness) {
         memory_reports_forget(&node->memory.members, hello->from);
     }
+    outbound->empty_us = 0;
     outbound->level = hello->protocol_max;
     outbound->is_witness = hello->witness;
     outbound->is_of_other_shard = hello->shard != own_shard_option(node);
@@ -411,6 +410,7 @@ static void stop(struct outbound *outbound)
 
 void peers_stop(struct peers *peers)
 {
+    admission_stop(peers->node);
     snapshot_sends_stop(peers);
     strangers_stop(peers->strangers);
     reports_stop(&peers->reports);
@@ -485,6 +485,7 @@ bool peers_find(const struct peers *peers, uint64_t id, struct peer_view *ret_vi
     ret_view->round_trips = outbound->round_trips;
     ret_view->level = outbound->level;
     ret_view->is_witness = outbound->is_witness;
+    ret_view->is_empty = inbound == NULL && admission_is_empty(outbound);
     ret_view->protocol = outbound->protocol;
     ret_view->snapshot_index = snapshot_send_index(&peers->snapshot_sends[slot]);
     ret_view->snapshot_percent = snapshot_send_percent(&peers->snapshot_sends[slot]);

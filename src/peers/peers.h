@@ -67,11 +67,10 @@ struct outbound {
     struct large_responses large_responses;
 
     /* What the peer said. */
-    bool is_failure_logged;    /* Log no more failures until the connection is up again. */
-    int refused;               /* the error of the last handshake; 0: none since it was up */
-    uint64_t refusing_cluster; /* the cluster and id of the server that refused this one. It may */
-    uint64_t refusing_id;      /* be another server than the member */
-    uint32_t level;            /* the feature level that it understands; 0: not known */
+    bool is_failure_logged; /* Log no more failures until the connection is up again. */
+    int refused;            /* the error of the last handshake; 0: none since it was up */
+    uint64_t empty_us;      /* when it last reported an empty data directory; 0: never */
+    uint32_t level;         /* the feature level that it understands; 0: not known */
     bool is_witness;
     bool is_of_other_shard;
     uint32_t protocol;         /* of this connection */
@@ -251,7 +250,6 @@ struct inbound {
     uint64_t from;             /* the peer's id; 0: not accepted yet, or refused */
     uint64_t incarnation;      /* of its data directory */
     uint64_t membership_index; /* of the newest membership with the peer, as the peer reports */
-    uint64_t last_index;       /* of its log */
     uint32_t priority;         /* the peer's --priority */
     uint32_t shard;            /* its --shard */
     enum peer_purpose purpose;
@@ -291,8 +289,6 @@ struct refusal {
     uint64_t cluster_id;
     uint64_t from; /* its id in that cluster; 0: the slot is free */
     int err;
-    uint64_t last_index; /* of its log */
-    char address[ADDRESS_SIZE_MAX];
 };
 
 /* Replies to the first frame of an inbound connection, and accepts or refuses the peer. */
@@ -303,9 +299,6 @@ int handshake_receive(struct inbound *inbound, const struct frame *frame);
 int handshake_check_member(const struct kvapp_node *node, const struct peer_hello *hello,
                            char ret_text[REFUSAL_TEXT_SIZE]);
 
-/* Returns the last refusal of a server; NULL if it was never refused, or accepted since. */
-const struct refusal *handshake_refusal(const struct kvapp_node *node, uint64_t cluster_id,
-                                        uint64_t from);
 /* Whether the member was added, and its server has not connected yet. */
 bool handshake_awaits_first(const struct kvapp_node *node, uint64_t id);
 
@@ -389,7 +382,10 @@ void join_verify(struct kvapp_node *node);
 void join_greeted(struct inbound *inbound, const struct peer_hello *hello);
 void join_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome);
 
-/* ---- admission.c: a server with an empty data directory, with --replace-lost ---- */
+/* ---- admission.c and admission_reply.c: a server with an empty data directory ---- */
+
+/* The leader replies when a majority has stored the change. */
+enum { ADMISSION_REPLY_US = 8 * 1000 * 1000 };
 
 /* Another server's reply to this server's admission request. */
 struct admission_answer {
@@ -402,10 +398,13 @@ struct admission_answer {
 struct admission {
     /* The side that asks. */
     bool is_asking;
-    /* Servers of other shards: one list of --added-shards, or with --await-split the latest that
-     * connected. */
+    bool was_permitted;            /* A client's permission has been noticed. */
+    uint64_t since_us;             /* when it began to ask, or got that permission */
+    uint64_t found_us;             /* It founds no cluster before this time, */
+    char caller[ADDRESS_SIZE_MAX]; /* nor after this server with data has called it as a member. */
+    struct io_timer wake;
+    /* With --await-split: the latest servers of other shards that have connected. */
     struct address_list foreign;
-    size_t added_shard; /* the position of that list in --added-shards */
     size_t next_caller; /* the position in `foreign` for the next server that connects */
     size_t asked;  /* the server that is asked now: its position in --cluster, then in `foreign` */
     bool is_plain; /* TLS has failed, so the request is retried without it. */
@@ -415,11 +414,9 @@ struct admission {
     /* The side that is asked. A leader admits one server at a time. */
     struct inbound *inbound; /* the connection of that server; NULL: there is none */
     char address[ADDRESS_SIZE_MAX];
-    uint64_t id;    /* the id that it gets; 0: that is not decided yet */
-    uint64_t index; /* of the membership with this id */
-    uint64_t term;  /* in which it was proposed */
-    /* when each member last reported having no data; by position in the membership */
-    uint64_t lost_us[MEMBERS_MAX];
+    uint64_t id;          /* the id that it gets; 0: that is not decided yet */
+    uint64_t index;       /* of the membership with this id */
+    uint64_t term;        /* in which it was proposed */
     uint64_t replace_ms;  /* when to check whether a new server has caught up: replace_lost_step */
     uint64_t warned_term; /* 1 + the term of the last warning that too many members have no data */
 };
@@ -427,6 +424,11 @@ struct admission {
 /* Asks the other servers, and calls `on_joined` when node->cluster_id and node->config.id are
  * known. */
 void admission_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_node *node));
+/* Call it in each turn while the server starts. Decides whether to found a cluster. */
+void admission_wait_step(struct kvapp_node *node);
+/* Ends the questions, and makes a data directory for this cluster. */
+void admission_finish(struct kvapp_node *node, uint64_t cluster_id);
+void admission_stop(struct kvapp_node *node);
 /* Takes a hello that arrives before this server has a data directory. */
 void admission_greeted(struct inbound *inbound, const struct peer_hello *hello);
 /* The server that is asked cannot be reached. Returns false if this server asks nobody. */
@@ -438,19 +440,12 @@ int admission_answered(struct kvapp_node *node, struct slice payload);
 
 /* Another server asks this one. */
 int admission_receive(struct inbound *inbound, const struct frame *frame);
-/* Its connection is being closed. */
+/* Whether the peer has recently reported an empty data directory. */
+bool admission_is_empty(const struct outbound *outbound);
+/* The connection of a server that asks is being closed. */
 void admission_lost(struct kvapp_node *node, const struct inbound *inbound);
 /* Leader: decides, and replies when the change is committed. */
 void admission_step(struct kvapp_node *node);
-
-/* ---- empty_log.c: elections while this server's log is empty ---- */
-
-/* Whether this server must not campaign, since it could begin a new cluster although another server
- * has data, or may have. */
-bool empty_log_abstains(struct kvapp_node *node);
-
-/* Whether this server must ignore a vote request or a vote, for the same reason. */
-bool empty_log_ignores(struct kvapp_node *node, const struct raft_message *message);
 
 /* ---- peers.c: all connections ---- */
 

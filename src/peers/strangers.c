@@ -279,7 +279,7 @@ int strangers_check(struct inbound *inbound, const struct peer_hello *hello)
         return FRAME_READER_RETRY;
     }
     if (hello->purpose == PEER_JOIN) {
-        const bool is_loading = !has_directory && !node->lacks_data;
+        const bool is_loading = !has_directory && !node->peers->admission.is_asking;
         return is_loading ? FRAME_READER_RETRY : refuse_server(inbound, hello, &search);
     }
     if (!has_directory) {

@@ -1,7 +1,7 @@
 program_lib = static_library(
     'program',
     'config_save.c',
-    'data_record.c',
+    'founding_record.c',
     'destination.c',
     'interrupt.c',
     'line_input.c',

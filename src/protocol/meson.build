@@ -14,6 +14,7 @@ protocol_lib = static_library(
     'native/admin.c',
     'native/backup.c',
     'native/config.c',
+    'native/found.c',
     'native/frame.c',
     'native/frame_reader.c',
     'native/health_problem.c',

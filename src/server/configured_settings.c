@@ -256,7 +256,7 @@ static const char *cause_of_delay(struct kvapp_node *node, size_t id)
     if (has_level) {
         return "the leader does not accept the write; see `kvapp client health`";
     }
-    if (level_awaited_founder(node) != NULL) {
+    if (founding_is_unfinished(node)) {
         return "a new cluster needs every member to connect once; start all members";
     }
     if (!node_is_caught_up(node)) {
@@ -306,7 +306,7 @@ static void offer_initial_password(struct kvapp_node *node)
     }
     const bool has_level = node->level.used >= LEVEL_PROTECTED_MODE;
     const bool is_old =
-        !has_level && raft_last_index(node->core.raft) > 0 && !level_is_founding(node);
+        !has_level && raft_last_index(node->core.raft) > 0 && !founding_is_unfinished(node);
     if (accounts_default(accounts)->create != 0 || !node->options.protected_mode) {
         all->initial_password[0] = '\0';
     }

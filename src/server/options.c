@@ -2,10 +2,10 @@
 
 #include "base/assert.h"
 #include "base/fixed_text.h"
-#include "base/hash.h"
 #include "config/option_table.h"
 #include "front/web/http_host.h"
 #include "io/address.h"
+#include "protocol/peer/membership.h"
 #include "server/configured_settings.h"
 
 #include <stdio.h>
@@ -327,11 +327,9 @@ static int take_list(const struct kvapp_node_options *options, struct node_confi
     }
     config->id = self->id;
     memcpy(config->address, self->address, sizeof config->address);
-    for (size_t i = 0; i < config->members.count; i++) {
-        const struct listed_member *member = &config->members.at[i];
-        config->cluster_id ^=
-            hash_bytes_seeded(member->address, strlen(member->address), member->id);
-    }
+    struct raft_membership initial;
+    membership_of_list(&config->members, &initial);
+    config->list_hash = membership_hash(&initial);
     return check_ports(&config->members, options->client_port_offset, error, error_size);
 }
 
@@ -465,30 +463,6 @@ static int take_redis_version(const char *version, struct node_config *config, c
                      error, error_size);
 }
 
-/* A server with --shard needs no list, because its new cluster waits for `shard assemble`. */
-static int take_added_shards(const struct kvapp_node_options *options, struct node_config *config,
-                             char *error, size_t error_size)
-{
-    if (options->added_shards == NULL || options->has_shard) {
-        return 0;
-    }
-    if (!options->replace_lost) {
-        return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                         "--added-shards needs --replace-lost; otherwise, use --shard 0 after the "
-                         "split");
-    }
-    const char *text = options->added_shards;
-    config->added_shard_count = address_list_count_shards(text);
-    for (size_t i = 0; i < config->added_shard_count; i++) {
-        struct address_list servers;
-        char problem[ADDRESS_SENTENCE_SIZE];
-        if (address_list_parse_shard(text, i, &servers, problem, sizeof problem) != 0) {
-            return EXPLAINED(KV_ERR_INVALID, error, error_size, "--added-shards: %s", problem);
-        }
-    }
-    return 0;
-}
-
 int node_config_init(const struct kvapp_node_options *options, struct node_config *ret_config,
                      char *error, size_t error_size)
 {
@@ -496,6 +470,8 @@ int node_config_init(const struct kvapp_node_options *options, struct node_confi
         .timing = options->timing,
         .client_port_offset = options->client_port_offset,
         .is_witness = options->witness,
+        .founds_manually = options->founding == KVAPP_FOUNDING_MANUAL ||
+                           (options->added_shards != NULL && !options->has_shard),
     };
     if (options->replace_lost && (options->cluster == NULL || options->join != NULL)) {
         return EXPLAINED(
@@ -515,9 +491,6 @@ int node_config_init(const struct kvapp_node_options *options, struct node_confi
     }
     int err = options->join != NULL ? take_join(options, &config, error, error_size)
                                     : take_list(options, &config, error, error_size);
-    if (err == 0) {
-        err = take_added_shards(options, &config, error, error_size);
-    }
     if (err == 0) {
         err = take_listen(options, &config, error, error_size);
     }

@@ -26,7 +26,7 @@ static enum readiness_state find_state(struct kvapp_node *node)
         return READINESS_NO_MEMBER;
     }
     if (kvapp_node_leader(node) == 0) {
-        return READINESS_NO_LEADER;
+        return founding_is_prepared(node) ? READINESS_FOUNDING : READINESS_NO_LEADER;
     }
     if (node->config.is_witness) {
         return node_is_caught_up(node) ? READINESS_READY : READINESS_CATCHING_UP;
@@ -35,7 +35,7 @@ static enum readiness_state find_state(struct kvapp_node *node)
         node->level.used < level_of(newest_members(node))) {
         return READINESS_CATCHING_UP;
     }
-    if (level_awaited_founder(node) != NULL) {
+    if (founding_is_unfinished(node)) {
         return READINESS_FOUNDING;
     }
     if (protected_mode_obstacle(node) != NULL) {
@@ -55,6 +55,7 @@ static void log_wait(struct kvapp_node *node, enum readiness_state state)
         [READINESS_NO_MEMBER] = "waiting to be added to the cluster",
         [READINESS_NO_LEADER] =
             "waiting for a majority of the servers to connect and elect a leader",
+        [READINESS_FOUNDING] = "a new cluster needs every server: start those that are missing",
         [READINESS_CATCHING_UP] = "catching up with the leader",
         [READINESS_UNHEALTHY] = "run `kvapp client health` for the cause",
     };
@@ -62,16 +63,8 @@ static void log_wait(struct kvapp_node *node, enum readiness_state state)
         TRACE(&node->trace, TRACE_WARN, "not ready: %s", protected_mode_obstacle(node));
         return;
     }
-    if (state != READINESS_FOUNDING) {
-        TRACE(&node->trace, TRACE_INFO, "not ready yet: %s",
-              state == READINESS_NO_SHARD ? node->front->shards->obstacle : reasons[state]);
-        return;
-    }
-    const struct raft_member *absent = level_awaited_founder(node);
-    TRACE(&node->trace, TRACE_INFO,
-          "not ready yet: waiting for node %" PRIu64 " at %s. A new cluster refuses most commands "
-          "until every member has connected once",
-          absent->id, absent->address);
+    TRACE(&node->trace, TRACE_INFO, "not ready yet: %s",
+          state == READINESS_NO_SHARD ? node->front->shards->obstacle : reasons[state]);
 }
 
 /* ---- how to connect ---- */

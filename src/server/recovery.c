@@ -1,8 +1,8 @@
 /*
  * Startup: the server opens its data directory, loads the newest snapshot, and starts Raft with the
- * log after that snapshot. A new server with --join first asks which cluster it is joining.
+ * log after that snapshot. A server with an empty directory first asks for its cluster's id.
  *
- *     storage_open ──► no directory yet ──► join_start ──► the cluster's id ──► storage_open
+ *     storage_open ──► empty ──► admission_start or join_start ──► the id ──► storage_open
  *          └─► on_opened ──► FACTS ──► the role ──► snapshot_load_begin ──► on_loaded
  */
 #include "front/front.h"
@@ -14,6 +14,7 @@
 #include "shards/shards.h"
 
 #include "base/memory.h"
+#include "base/mutation.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -49,7 +50,7 @@ static int start_raft(struct kvapp_node *node, const struct storage_recovered *r
         .heartbeat_ms = timing->heartbeat_ms,
         .election_min_ms = timing->election_min_ms,
         .election_max_ms = timing->election_max_ms,
-        .first_leader_needs_all = node->config.replace_lost,
+        .first_leader_needs_all = !MUTATION(first_leader_by_majority),
         .lease = node->options.reads == KVAPP_READS_LEASE,
         .disk_stall_ms = stall_ms < STALL_MS_MIN ? STALL_MS_MIN : stall_ms,
         .window_appends = node->config.is_witness ? WITNESS_APPEND_WINDOW : APPEND_WINDOW,
@@ -102,39 +103,6 @@ static int start_raft(struct kvapp_node *node, const struct storage_recovered *r
     return err;
 }
 
-static bool has_no_membership(const struct storage_recovered *restored,
-                              const struct restored_memberships *memberships)
-{
-    return restored->snapshot_index == 0 && memberships->count == 0;
-}
-
-/* A cluster is new until all initial members have connected, even if its servers restart before. */
-static bool is_founding(const struct kvapp_node *node, const struct storage_recovered *restored,
-                        const struct restored_memberships *memberships)
-{
-    /* A restored cluster also awaits its members, but it starts with a snapshot. */
-    const bool may_be_restored = restored->snapshot_index != 0 && node->facts.founder_level == 0;
-    if (restored->initial_members.size == 0 || may_be_restored || restored->lost_until != 0) {
-        return false;
-    }
-    if (has_no_membership(restored, memberships)) {
-        return true;
-    }
-    const struct raft_membership *newest = membership_newest(memberships);
-    /* An older version may have logged the membership, so a rollback may have to stay possible. */
-    if (node->options.hold_feature_level || level_of(newest) != LEVEL_FIRST) {
-        return false;
-    }
-    for (size_t i = 0; i < newest->count; i++) {
-        const struct raft_member *member = &newest->members[i];
-        if (member->incarnation == 0 &&
-            raft_find_member(&memberships->initial, member->id) != NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool has_split(const struct restored_memberships *memberships)
 {
     bool has_new_server = false;
@@ -165,10 +133,6 @@ static void on_loaded(struct kvapp_node *node)
         const struct raft_membership *newest = membership_newest(&memberships);
         copied_directory_start(node, &restored,
                                newest->count == 1 && newest->members[0].id == restored.node_id);
-        node->level.founding = is_founding(node, &restored, &memberships);
-        node->level.of_founder = node->level.founding && has_no_membership(&restored, &memberships)
-                                     ? node->level.understood
-                                     : node->facts.founder_level;
         err = start_raft(node, &restored, &memberships);
         membership_start(node, &memberships, restored.snapshot_index);
         other_cluster_start(node, &memberships,
@@ -281,7 +245,7 @@ static void on_closed(void *context)
     node->core.storage = NULL;
     const bool joins = node->server->joining && node->shared.state == NODE_STARTING;
     node->server->joining = false;
-    if (joins && node->config.replace_lost) {
+    if (joins && node->config.join[0] == '\0') {
         admission_start(node, server_open_storage);
     } else if (joins) {
         join_start(node, server_open_storage);

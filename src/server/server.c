@@ -202,8 +202,6 @@ static const struct node_callbacks callbacks = {
     .send_buffer = peers_send_buffer,
     .reply_buffer = peers_reply_buffer,
     .protections_of = protections_of,
-    .must_abstain = empty_log_abstains,
-    .must_ignore = empty_log_ignores,
     .is_receiving_snapshot = peers_receive_snapshot,
     .reaches_leader = forward_has_way,
     .forward = forward_send_checked,
@@ -236,7 +234,6 @@ static void init_node(struct kvapp_node *node, const struct node_config *config,
         .context = node,
         .level = (enum trace_level)options->log_level,
     };
-    node->cluster_id = config->replace_lost ? 0 : config->cluster_id;
     node->latency.shared = &node->shared;
     node->tls =
         (struct node_tls){.shared = &node->shared, .core = &node->core, .facts = &node->facts};

@@ -101,3 +101,8 @@ bool shard_health_check(const struct kvapp_node *node, struct health *health)
     }
     return shards->obstacle == NULL;
 }
+
+bool server_is_sharded(const struct kvapp_node *node)
+{
+    return node->front->shards->is_sharded;
+}

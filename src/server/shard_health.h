@@ -13,4 +13,7 @@ struct kvapp_node;
 /* The callback `check_shards` of node/callbacks.h. */
 bool shard_health_check(const struct kvapp_node *node, struct health *health);
 
+/* Whether this server belongs to a shard. */
+bool server_is_sharded(const struct kvapp_node *node);
+
 #endif

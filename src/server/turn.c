@@ -148,6 +148,16 @@ static void between_turns(struct kvapp_node *node)
     set_wake(node);
 }
 
+/* Clients wait while a server starts, unless its data directory stays empty for long. */
+static void wait_for_cluster(struct kvapp_node *node)
+{
+    const bool was_waiting = view_waiting(node) != NULL;
+    admission_wait_step(node);
+    if (!was_waiting && view_waiting(node) != NULL) {
+        front_start(node->front);
+    }
+}
+
 void node_turn(struct kvapp_node *node)
 {
     node->shared.more_work = false;
@@ -158,7 +168,9 @@ void node_turn(struct kvapp_node *node)
     if (node->shared.state == NODE_DRAINING && node->core.raft == NULL) {
         server_close(node); /* The server was stopped before it began to serve. */
     }
-    if (node->shared.state == NODE_SERVING || node->shared.state == NODE_DRAINING) {
+    if (node->shared.state == NODE_STARTING) {
+        wait_for_cluster(node);
+    } else if (node->shared.state == NODE_SERVING || node->shared.state == NODE_DRAINING) {
         parts_step(node);
     }
     peers_flush(node->peers);

@@ -8,6 +8,7 @@
 #include "sim/checks/server_checks.h"
 #include "sim/faults/memory_faults.h"
 #include "sim/internals.h"
+#include "sim/logged_branches.h"
 #include "sim/memory/ceiling.h"
 #include "sim/scenarios/crash_faults.h"
 #include "sim/shape.h"
@@ -36,42 +37,6 @@ bool server_is_member(const struct server *server)
 
 /* ---- log lines ---- */
 
-/* Counts rare branches that can be seen only in a server's log lines. */
-static void count_branch(struct simulation *simulation, const char *line)
-{
-    static const struct {
-        const char *words;
-        enum reached_branch branch;
-    } branches[] = {
-        {"pre-candidate -> follower", REACHED_PRE_VOTE_YIELDED},
-        {"no server won the election", REACHED_SPLIT_VOTE},
-        {"leader -> follower: server", REACHED_DEPOSED},
-        {"leader -> follower: no quorum", REACHED_QUORUM_LOST},
-        {"leader -> follower: the disk has not", REACHED_DISK_LOST},
-        {"so that it reconnects", REACHED_SILENT},
-        {"keys loaded from the snapshot", REACHED_RESTORED},
-        {"a crash left an incomplete write", REACHED_TORN_TAIL},
-        {"is no longer retained for node", REACHED_LOG_GIVEN_UP},
-        {"the disk is full", REACHED_DISK_FULL},
-        {"discarding the old snapshots", REACHED_LOG_DISCARDED},
-        {"memory is available again after", REACHED_NO_MEMORY},
-        {"log and snapshots were moved to", REACHED_SET_ASIDE},
-        {"this server started from a copy", REACHED_COPY_STARTED},
-        {"a majority has confirmed node", REACHED_COPY_CONFIRMED},
-        {"has recovered its lost entries", REACHED_REPAIRED},
-        {"has a different data directory than before", REACHED_WIPED_REFUSED},
-        {"still leader: the transfer", REACHED_TRANSFER_FAILED},
-        {"a snapshot replaces the held entry", REACHED_HELD_SNAPSHOT},
-        {"will not create a new cluster", REACHED_BEGINS_NOTHING},
-    };
-    for (size_t i = 0; i < sizeof branches / sizeof branches[0]; i++) {
-        if (strstr(line, branches[i].words) != NULL) {
-            simulation_reached(simulation, branches[i].branch);
-            return;
-        }
-    }
-}
-
 static void log_line(void *context, enum kvapp_log_level level, const char *line)
 {
     struct server *server = context;
@@ -80,7 +45,7 @@ static void log_line(void *context, enum kvapp_log_level level, const char *line
         return;
     }
     if (level <= KVAPP_LOG_INFO) {
-        count_branch(simulation, line);
+        logged_branches_count(simulation, line);
     }
     SIMULATION_TRACE(simulation, server->name, "%s", line);
 }
@@ -428,6 +393,10 @@ bool cluster_turn(struct cluster *cluster, const struct sim_host *host)
     struct server *server = &cluster->servers[number];
     struct kvapp_node *node = server->node;
     CHECK(node != NULL);
+    if (cluster->is_of_old_release && !server->wiped && server->disk == NULL &&
+        node->peers->admission.is_asking && node->shared.state == NODE_STARTING) {
+        admission_finish(node, node->config.list_hash); /* Old releases asked nobody. */
+    }
     if (server->view.fresh) {
         /* Check the recovered state before the server's first turn can change it. Recovery needs
          * several rounds of I/O, of which some may complete at once. */

@@ -80,7 +80,8 @@ struct cluster {
     struct kvapp_timing timing;
     enum kvapp_reads reads; /* --reads of the servers */
     enum kvapp_redis_writes redis_writes;
-    bool steady; /* no clock ever freezes, as leader leases require */
+    bool is_of_old_release; /* Its servers have created their directories without each other. */
+    bool steady;            /* no clock ever freezes, as leader leases require */
     uint64_t segment_size;
     uint64_t cache_size;
     uint64_t snapshot_entries;

@@ -21,6 +21,7 @@
 #include "sim/faults/operator.h"
 #include "sim/memory/ceiling.h"
 #include "sim/memory/pressure.h"
+#include "sim/scenarios/accidents.h"
 #include "sim/scenarios/crash_faults.h"
 #include "sim/scenarios/migration_client.h"
 #include "sim/shards/sharded.h"
@@ -212,6 +213,10 @@ void simulation_run(const struct simulation_options *options, struct simulation_
 {
     if (options->shards != 0 || options->splits != 0) {
         sharded_simulate(options, ret_result);
+        return;
+    }
+    if (options->has_accidents) {
+        accidents_simulate(options, ret_result);
         return;
     }
     struct simulation_options chosen = *options;

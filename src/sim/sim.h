@@ -107,6 +107,8 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(COPY_CONFIRMED, "such a server whose leader a majority confirmed")                           \
     X(COPY_MOVED, "a directory that was moved after a clean stop")                                 \
     X(BEGINS_NOTHING, "an empty server that does not create a new cluster")                        \
+    X(FOUNDING_ACCIDENT, "a disk accident during the founding")                                    \
+    X(FOUNDED_AGAIN, "a second cluster, after an accident has hit all disks")                      \
     X(TRANSFERRED, "a leadership transfer")                                                        \
     X(TRANSFER_FAILED, "a leadership transfer that timed out")                                     \
     X(CHANGE_ANSWERED, "an operator told that a change is done")                                   \
@@ -245,6 +247,7 @@ struct simulation_options {
     bool beyond;          /* damage any number of disks; then the cluster need not recover */
     bool has_pressure;    /* force a pressure run (memory/pressure.h) for any seed */
     bool has_witnesses;   /* some servers are witnesses (witness/roles.h) */
+    bool has_accidents;   /* any disks are wiped or hidden (scenarios/accidents.h) */
     uint64_t crash_point; /* add a power loss at this crash point; 0: none */
     /* Disables random requests and faults. The watcher triggers them instead. */
     bool calm;

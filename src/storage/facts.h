@@ -3,7 +3,7 @@
  * replaced as a whole, and is optional, since the cluster tells a server most of it again.
  *
  *     checksum of the rest (u64) │ version (u32) │ state_size │ state_max │ index_memory (u64) │
- *     founder_level (u32) │ keys, sized
+ *     unused (u32) │ keys, sized
  */
 #ifndef STORAGE_FACTS_H
 #define STORAGE_FACTS_H
@@ -17,9 +17,8 @@ struct facts {
     /* What a witness has last heard from a leader. Both are 0 on a data member. */
     uint64_t state_size;
     uint64_t state_max;
-    uint64_t index_memory;  /* about what the search indexes take when they are complete */
-    uint32_t founder_level; /* see level_presumed in node/level.h */
-    struct slice revoked;   /* a set of base/key_hash.h */
+    uint64_t index_memory; /* about what the search indexes take when they are complete */
+    struct slice revoked;  /* a set of base/key_hash.h */
 };
 
 void facts_encode(const struct facts *facts, struct buf *out);

@@ -56,6 +56,7 @@ tools_lib = static_library(
     'common/text_table.c',
     'common/time_text.c',
     'connection/channel.c',
+    'connection/found.c',
     'connection/grpc_channel.c',
     'connection/http_channel.c',
     'connection/proxy.c',

@@ -15,13 +15,13 @@ from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-from cluster import Environment
+from cluster import Environment, environment_of
 from control_plane import ControlPlane, Nodes, path_of
 from tap import expect, expect_equal
 
 import chart
 from kube_namespace import Namespace
-from pod_network import NAMESPACE, Pod, Pods, Writer, write_secret
+from pod_network import NAMESPACE, Pod, Pods, Writer, container_of, write_secret
 
 
 class Kubelet(Nodes):
@@ -52,6 +52,19 @@ class Kubelet(Nodes):
             if self.jobs.pop(name).returncode == 0:
                 super().serve_pod(pod)
 
+    def serve_founding(self, pod: Any) -> None:
+        name = pod["metadata"]["name"]
+        if name in self.jobs and self.jobs[name].poll() is None:
+            return
+        if "deletionTimestamp" in pod["metadata"] or (
+                name in self.jobs and self.jobs.pop(name).returncode == 0):
+            super().serve_pod(pod)
+        elif pod["status"]["phase"] == "Pending":
+            words, variables = container_of(self.pods.env, pod, name)
+            self.jobs[name] = subprocess.Popen(
+                [self.pods.env.binary, *words], env=environment_of(**variables),
+                stdout=subprocess.DEVNULL, start_new_session=True)
+
     def stop(self) -> None:
         super().stop()
         for job in self.jobs.values():
@@ -62,6 +75,9 @@ class Kubelet(Nodes):
         name = pod["metadata"]["name"]
         if pod["metadata"]["labels"]["app.kubernetes.io/component"] == "restart":
             self.serve_restart(pod)
+            return
+        if pod["metadata"]["labels"]["app.kubernetes.io/component"] == "found":
+            self.serve_founding(pod)
             return
         if "deletionTimestamp" in pod["metadata"] or "subdomain" not in pod["spec"]:
             if name in self.running:

@@ -27,6 +27,7 @@ import yaml
 import chart
 
 GENERATED = "kvapp-password"  # the secret that the chart creates
+FOUNDING = "kvapp-founding"  # and its ConfigMap
 NETWORK, GATEWAY = "10.77.%d.%d", "10.77.0.1"
 NAMESPACE = "default"
 # How long after its start a pod's name can be resolved.
@@ -127,6 +128,8 @@ def container_of(env, pod, name):
     mounts = {one["name"]: one["mountPath"] for one in container["volumeMounts"]}
     if not os.path.exists(os.path.join(env.folder, GENERATED)):
         write_secret(env, GENERATED, {"password": "a-generated-password"})
+    if not os.path.exists(os.path.join(env.folder, FOUNDING)):
+        write_secret(env, FOUNDING, {"founding": "manual"})
     for volume in pod["spec"].get("volumes", []):
         folder = root + mounts[volume["name"]]
         os.makedirs(folder, exist_ok=True)
@@ -276,8 +279,14 @@ class Pods:
                     wait_until(lambda: self.client("put", "start", "1").returncode == 0, 20,
                                "a write")
                     ended = time.monotonic()
+        if not have_data:
+            self.found()
         self.wait_ready()
         return ended - begun
+
+    def found(self) -> None:
+        """Does what the chart's job does, which Kubernetes repeats until it succeeds."""
+        wait_until(lambda: self.all[0].execute("client", "found").returncode == 0, 60, "founding")
 
     def paste(self, command: str, backups: dict[str, str] | None = None) -> str:
         """Runs a `kubectl exec` of the manual. `backups` is the environment of the backup pod."""

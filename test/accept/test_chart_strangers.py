@@ -39,6 +39,7 @@ def check(env: Environment, found: list[dict[str, Any]]) -> None:
     for secret in (one for one in found if one["kind"] == "Secret"):
         write_secret(env, secret["metadata"]["name"],
                      {"password": base64.b64decode(secret["data"]["password"]).decode()})
+    write_secret(env, "kvapp-founding", chart.find(found, "ConfigMap")["data"])
     pods = [on_hosts(env, chart.find(found, "StatefulSet"), f"kvapp-{number}")
             for number in range(3)]
     with network(Path(env.folder)):
@@ -48,12 +49,18 @@ def check(env: Environment, found: list[dict[str, Any]]) -> None:
             servers.append(doors.start(env, f"db{number}", *words[1:], **ALL_PORTS | variables))
         password = wait_until(lambda: doors.run_on(servers[0], "config", "password",
                                                    **pods[0][1]).stdout.strip(), WAIT_S, "a password")
+
+        def complete(client: dict[str, Any]) -> None:
+            words, variables = on_hosts(env, client, client["metadata"]["name"])
+            done = env.run(*words, environment=variables, timeout=WAIT_S)
+            expect(done.returncode == 0, client["kind"], done)
+
+        for job in (one for one in found if "-found-" in one["metadata"]["name"]):
+            complete(job)
         wait_until(lambda: all("ready to accept" in one.log() for one in servers), WAIT_S, "readiness")
         doors.check(env, Target(Login("default", password)))
         for client in (one for one in found if one["kind"] in ("Job", "Pod", "CronJob")):
-            words, variables = on_hosts(env, client, client["kind"])
-            done = env.run(*words, environment=variables, timeout=WAIT_S)
-            expect(done.returncode == 0, client["kind"], done)
+            complete(client)
 
 
 @case(timeout=120)

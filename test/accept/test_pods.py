@@ -46,6 +46,32 @@ def servers_find_each_other_in_any_order_at_new_addresses(env):
 
 
 @case(timeout=120)
+def only_the_job_of_the_installation_founds_a_cluster(env):
+    found = chart.objects({})
+    for later in (chart.objects({}, "--is-upgrade"), chart.objects({"skipFounding": True})):
+        expect_equal([one for one in later if one["kind"] == "Job"], [], "the jobs")
+    write_secret(env, "kvapp-founding", chart.find(found, "ConfigMap")["data"])
+    words, variables = container_of(env, chart.pod_of(chart.find(found, "Job")), "found")
+    with Pods(env, chart.pod_of(chart.find(found, "StatefulSet"))) as pods:
+        for _ in ("installation", "loss of all volumes"):
+            for pod in pods.all:
+                pod.start()
+            for pod in pods.all:
+                wait_until(lambda pod=pod: "`kvapp client found`" in pod.log(), 20, "what to do")
+            stranger = env.run("client", "--cluster", pods.cluster, "found")
+            expect(b"refuses" in stranger.stderr, "a stranger founds no cluster", stranger)
+            expect(not any(pod.is_ready() for pod in pods.all), "the servers wait")
+            job = env.run(*words, environment=variables, timeout=70)
+            expect_equal(job.returncode, 0, job)
+            pods.wait_ready()
+            expect_equal(pods.client("put", "planet", "earth").stdout, b"OK\n", "a write")
+            for pod in pods.all:
+                pod.stop()
+                pod.lose_volume()
+                os.remove(pod.log_path)
+
+
+@case(timeout=120)
 def a_rolling_update_under_load_fails_no_call_and_loses_nothing(env):
     with Pods(env) as pods:
         pods.start_all()
@@ -167,7 +193,7 @@ def all_containers_work_with_required_certificates_and_a_new_password(env):
     trusted, own = (pathlib.Path(path).read_text("ascii") for path in (authority.path, own))
     write_secret(env, "kvapp-tls", {"ca.crt": trusted, "tls.crt": own, "tls.key": own})
     write_users("first")
-    found = chart.objects({**chart.EVERYTHING, "extraEnv": []})
+    found = chart.objects({**chart.EVERYTHING, "extraEnv": [], "skipFounding": True})
     with Pods(env, chart.pod_of(chart.find(found, "StatefulSet"))) as pods:
         pods.start_all()
         complete("Job")

@@ -64,6 +64,8 @@ def start_new_pods(pods: Pods, found: list[Object]) -> list[Pod]:
     for pod in new:
         pods.all.append(pod)
         pod.start()
+    if len(new) == len(pods.all):
+        complete(pods.env, found, "found")
     return new
 
 
@@ -167,8 +169,7 @@ def long_names_stay_distinct_and_wrong_values_are_refused(_env: Environment) -> 
 @case(timeout=60)
 def the_assemble_job_can_be_skipped(_env: Environment) -> None:
     usual, skipped = (chart.objects({"shards": 2, **more}) for more in ({}, {"skipAssemble": True}))
-    job = chart.find(usual, "Job")
-    expect("assemble" in job["metadata"]["name"], "another job", job)
+    job, = [one for name, one in of_kind(usual, "Job").items() if "assemble" in name]
     expect_equal(skipped, [one for one in usual if one is not job])
 
 
@@ -180,8 +181,8 @@ def raising_splits_changes_no_pod_and_keeps_the_shards_apart(_env: Environment) 
         for before, after in zip(steps, steps[1:]):
             changed = {(one["kind"], one["metadata"]["name"]) for one in before if one not in after}
             expect_equal(changed - {("Service", "kvapp-members"), ("NetworkPolicy", "kvapp"),
-                                    ("Ingress", "kvapp"), ("ServiceMonitor", "kvapp"),
-                                    ("ConfigMap", "kvapp-added-shards")}, set())
+                                    ("Ingress", "kvapp"), ("ServiceMonitor", "kvapp")},
+                         set())
         found = steps[-1]
         sets, services = of_kind(found, "StatefulSet"), of_kind(found, "Service")
         for name, one in sets.items():
@@ -406,9 +407,9 @@ def a_split_that_goes_wrong_is_explained_and_can_be_repeated(env: Environment) -
             {"replicas": 1, "splits": 2, "lostShards": [2]}), "StatefulSet")[
                 "kvapp-shard2"]), third.name)[1]
         third.start()
-        wait_ready([third])
         expect("shard 2: emptied" in pods.paste(
             f"kubectl exec {third.name} -- kvapp client shard assemble --force"), "the assembly")
+        wait_ready([third])
 
 
 @case(timeout=300)
@@ -425,39 +426,23 @@ def shard_0_forms_no_new_cluster_when_it_loses_all_volumes(env: Environment) -> 
         execute(pods, "shard", "split", "0", new[0].host, new[1].host, "--witness", new[2].host,
                 "--yes", "--force")
         restart(old, loses_volumes=True)
-        wait_for_log(old, "If shard 0 has lost all its data")
+        wait_for_log(old, "has an empty data directory")
         expect(not any(pod.is_ready() for pod in old), "a shard without its data gets no clients")
+        done = new[0].execute("client", "shard", "assemble", "--force")
+        expect(b"lostShards" in done.stderr, "a refusal without the shard's number", done)
 
-        def replace_old_pods(objects: list[Object]) -> None:
+        def replace_old_pods(objects: list[Object]) -> list[Pod]:
             for pod in [pod for pod in pods.all if pod not in new]:
                 pod.stop()
                 pods.all.remove(pod)
-            wait_ready(start_new_pods(pods, objects))
+            return start_new_pods(pods, objects)
 
         replace_old_pods(chart.objects({**values, "lostShards": [0]}))
-        done = pods.all[3].execute("client", "put", "a", "misplaced")
-        expect(b"shard assemble" in done.stderr, "a refusal before the assembly", done)
         expect(b"shard 0: emptied" in execute(pods, "shard", "assemble", "--force"), "the assembly")
-        replace_old_pods(found)
+        wait_ready(replace_old_pods(found))
         execute(pods, "put", "b", "of shard 0")
         expect_equal([pods.all[3].execute("client", "get", key).stdout for key in ("a", "b")],
                      [b"of shard 1\n", b"of shard 0\n"])
-
-
-@case(timeout=300)
-def shard_0_waits_while_any_added_shard_has_data(env: Environment) -> None:
-    found = chart.objects({"replicas": 1, "splits": 2, "options": {"check-slots": "enforce"}})
-    with Pods(env, chart.pod_of(of_kind(found, "StatefulSet")["kvapp"])) as pods:
-        pods.all.clear()
-        first, second, third = start_new_pods(pods, found)
-        wait_ready([first])
-        for pod in (second, third):
-            execute(pods, "shard", "split", "0", pod.host, "--yes")
-        restart([first, second], loses_volumes=True)
-        wait_for_log([first], third.host + ":8080 has data")
-        expect(not first.is_ready(), "a shard without its data gets no clients")
-        restart([third], loses_volumes=True)
-        wait_ready([first])
 
 
 @case(timeout=60)
@@ -466,14 +451,6 @@ def lost_shards_changes_only_the_pods_of_those_shards(_env: Environment) -> None
     for lost, name in enumerate(("kvapp", "kvapp-shard1", "kvapp-shard2")):
         after = of_kind(chart.objects({"splits": 2, "lostShards": [lost]}), "StatefulSet")
         expect_equal([one for one in before if before[one] != after[one]], [name])
-
-
-@case(timeout=60)
-def added_shards_needs_replace_lost_and_addresses(env: Environment) -> None:
-    for more in (["127.0.0.1:8081"], ["127.0.0.1:8081/127.0.0.1:port", "--replace-lost"]):
-        done = env.run("server", "--cluster", "127.0.0.1:8080", "--data-dir",
-                       os.path.join(env.folder, "data"), "--added-shards", *more)
-        expect(done.returncode != 0 and b"--added-shards" in done.stderr, more, done.stderr)
 
 
 @case(timeout=60)

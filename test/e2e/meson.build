@@ -6,7 +6,7 @@ foreach file : [
     'test_clocks.py', 'test_copies.py',
     'test_data_directory.py', 'test_wrong_cluster.py',
     'test_elections.py', 'test_embed.py', 'test_emergencies.py', 'test_failures.py',
-    'test_first_start.py', 'test_forward.py',
+    'test_first_start.py', 'test_forward.py', 'test_founding.py',
     'test_full.py', 'test_full_log.py', 'test_health.py', 'test_http.py',
     'test_examples.py', 'test_manual_migration.py', 'test_manual_pages.py',
     'test_init.py', 'test_init_hosts.py', 'test_init_move.py', 'test_initial_admin.py',

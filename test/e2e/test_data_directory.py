@@ -1,4 +1,4 @@
-"""A server of `kvapp init` finds its data from any working directory, or refuses to start."""
+"""A server of `kvapp init` finds its data from any working directory, or waits for it."""
 
 import contextlib
 import os
@@ -14,7 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import resp
 from cluster import CLIENT_OFFSET, ELECTIONS, HOST, SMALL_SEGMENTS, Environment, Server
 from namespaces import enter_namespaces, need_namespaces
-from tap import case, expect, expect_equal, run
+from tap import case, expect, expect_equal, run, wait_until
 from workstation import WAIT_S, Terminal, start_and_wait
 
 
@@ -54,13 +54,20 @@ class Machine(Terminal):
         server.kill()
         return str(server.log())
 
-    def expect_refusal(self, where: str, recorded: str, *words: str, **variables: str) -> None:
+    def expect_wait(self, where: str, empty: str, *words: str) -> None:
+        """The server must name the empty directory, and found no cluster in it."""
         before = sorted(self.root.glob("**/IDENTITY"))
-        server = self.launch(where, *words, **variables)
-        expect_equal(server.wait(WAIT_S), 1, "the exit status")
-        for text in (f"Set `data-dir = {self.root / recorded}`", "To start without the data"):
-            expect(text in server.log(), "the remedy", text, server.log())
+        server = self.launch(where, *words)
+        output = self.run("client", "--timeout", "3s", "incr", "starts", status=3)
+        expect("has an empty data directory" in output, "the cause", output)
+        wait_until(lambda: f"{empty}: node 1 has an empty" in server.log(), WAIT_S, "the path")
+        server.kill()
         expect_equal(sorted(self.root.glob("**/IDENTITY")), before, "the data directories")
+
+    def begin_again(self, where: str, *words: str, **variables: str) -> None:
+        server = self.launch(where, *words, **variables)
+        self.run("client", "found")
+        server.kill()
 
 
 @case(timeout=60)
@@ -110,7 +117,7 @@ def a_member_on_another_host_does_not_inherit_the_path(env: Environment) -> None
     machine.run("client", "put", "planet", "earth")
     machine.run("client", "member", "add", "192.0.2.1", "--learner")
     expect("\ndata-dir = auto\n" in machine.text("server-2.conf"), "the new file's data-dir")
-    expect("\ninitial-admin = " in machine.text("server-2.conf"), "the line that names its record")
+    expect("\ninitial-admin = " in machine.text("server-2.conf"), "the line that marks such a file")
 
 
 @case(timeout=60)
@@ -138,6 +145,7 @@ def a_file_of_the_service_uses_the_directory_of_the_service(env: Environment) ->
         for name, data in (("kvapp", "/var/lib/kvapp"), ("two", "/var/lib/kvapp-two")):
             os.mkdir(data)
             file = shutil.copy(machine.file, f"/etc/kvapp/{name}.conf")
+            machine.begin_again(data, "--config", file, HOME=data)
             machine.count_start(1, data, "--config", file, HOME=data)
             expect(not Path(data, ".local").exists(), "a service needs no record")
             machine.count_start(2, "/etc/kvapp", "--config", f"{name}.conf", HOME="/nonexistent")
@@ -148,85 +156,32 @@ def a_file_of_the_service_uses_the_directory_of_the_service(env: Environment) ->
 def the_variable_of_the_image_overrides_the_file(env: Environment) -> None:
     machine = Machine(env)
     image = {"KVAPP_DATA_DIR": str(machine.root / "volume"), "HOME": os.devnull}
-    log = machine.count_start(1, "first", **image) + machine.count_start(2, "second", **image)
-    expect("cannot be recorded" not in log, "an absolute path needs no record", log)
+    machine.count_start(1, "first", **image)
+    machine.count_start(2, "second", **image)
     expect((machine.root / "volume/IDENTITY").exists(), "the data is on the volume")
 
 
 @case(timeout=60)
-def a_moved_file_does_not_create_another_directory(env: Environment) -> None:
+def a_moved_file_founds_no_second_cluster(env: Environment) -> None:
     machine = Machine(env)
     machine.count_start(1, "first")
     machine.file = machine.file.rename(machine.root / "second/kvapp.conf")
-    machine.expect_refusal("first", "etc/data")
+    machine.expect_wait("first", "second/data")
+    shutil.rmtree(machine.root / "second/data")
     (machine.root / "etc/data").rename(machine.root / "second/data")
     machine.count_start(2, "first")
 
 
 @case(timeout=60)
-def an_old_file_refuses_to_create_a_second_directory(env: Environment) -> None:
+def an_old_file_founds_no_second_cluster_in_another_directory(env: Environment) -> None:
     machine = Machine(env)
     machine.use_file_of_version_0_7()
     machine.count_start(1, "first")
-    machine.expect_refusal("second", "first/data")
-    expect(not (machine.root / "second/data").exists(), "nothing was created")
-    (machine.root / "second/data").mkdir()
-    machine.expect_refusal("second", "first/data")
+    machine.expect_wait("second", "./data")
     machine.count_start(2, "first")
     with machine.file.open("a", encoding="utf-8") as file:
         file.write(f"data-dir = {machine.root}/first/data\n")
     machine.count_start(3, "second")
-
-
-@case(timeout=60)
-def a_server_starts_afresh_in_a_directory_that_the_operator_names(env: Environment) -> None:
-    machine = Machine(env)
-    machine.use_file_of_version_0_7()
-    machine.count_start(1, "first", "--data-dir", "data1")
-    machine.expect_refusal("second", "first/data1", "--data-dir", "data1")
-    machine.expect_refusal("first", "first/data1")
-    machine.count_start(1, "first", "--data-dir", "new")
-    machine.count_start(1, "first", "--data-dir", str(machine.root / "second/data"))
-    machine.expect_refusal("first", "second/data")
-    shutil.rmtree(machine.root / "second/data")
-    machine.count_start(1, "second")
-
-
-@case(timeout=60)
-def an_existing_directory_opens_despite_the_record(env: Environment) -> None:
-    machine = Machine(env)
-    machine.use_file_of_version_0_7()
-    machine.count_start(1, "first")
-    (machine.root / "first/data").rename(machine.root / "second/data")
-    machine.count_start(2, "second")
-    machine.expect_refusal("first", "second/data")
-    shutil.copytree(machine.root / "second/data", machine.root / "first/data")
-    log = machine.count_start(3, "first")
-    expect(f"but used {machine.root}/second/data before" in log, "a warning", log)
-
-
-@case(timeout=60)
-def a_restore_records_its_directory(env: Environment) -> None:
-    machine = Machine(env)
-    machine.use_file_of_version_0_7()
-    server = machine.launch("first")
-    machine.run("client", "incr", "starts")
-    machine.run("client", "backup", machine.root / "backup")
-    server.kill()
-    shutil.rmtree(machine.root / "first/data")
-    with contextlib.chdir(machine.root / "second"):
-        machine.run("restore", machine.root / "backup", "--config", machine.file)
-    machine.expect_refusal("first", "second/data")
-    machine.count_start(2, "second")
-
-
-@case(timeout=60)
-def a_server_without_a_place_for_the_record_starts_with_a_warning(env: Environment) -> None:
-    machine = Machine(env)
-    machine.use_file_of_version_0_7()
-    log = machine.count_start(1, "etc", HOME=os.devnull)
-    expect("cannot be recorded" in log and f"{machine.root}/etc/data" in log, "a warning", log)
-    machine.expect_refusal("second", "etc/data", HOME=os.devnull)  # The data is next to the file.
 
 
 @case(timeout=60)

@@ -4,7 +4,6 @@ import os
 import re
 import shlex
 import signal
-import socket
 import sys
 from pathlib import Path
 
@@ -16,7 +15,7 @@ from cluster import Environment, Server
 from tap import case, expect, expect_equal, run, wait_until
 
 READY = "ready to accept"
-# The leader logs a new cluster's feature level at its first heartbeat, so this widens the window.
+# Slow heartbeats give a client the most time to overtake the founding.
 SLOW = ["--heartbeat-interval", "900", "--election-timeout-min", "1000",
         "--election-timeout-max", "1100"]
 
@@ -55,30 +54,13 @@ def a_wildcard_address_is_logged_as_loopback(env: Environment) -> None:
 
 @case(timeout=60)
 def a_server_that_is_not_ready_tells_clients_the_cause(env: Environment) -> None:
-    cluster = env.cluster(start=False)
-    first = cluster.servers[0]
-    first.start()
-    joiner = env.joiner(cluster, 4)
+    joiner, cause = env.joiner(env.cluster(), 4), b"member add"
     joiner.start()
-    for server, cause in (first, b"waiting for a majority"), (joiner, b"member add"):
-        logged(server, "not ready yet")
-        answer = resp.ask(server.client_address, "CONFIG", "GET", "save")
-        expect(answer.startswith(b"CLUSTERDOWN") and cause in answer, "a Redis client", answer)
-        done = env.run("client", "--cluster", server.address, "--timeout", "1s", "put", "a", "b")
-        expect(cause in done.stderr and b"permission" not in done.stderr, "the shell", done.stderr)
-
-
-@case(timeout=60)
-def a_new_server_that_waits_for_a_slow_member_logs_no_change_of_role(env: Environment) -> None:
-    first, second, _ = env.cluster(start=False).servers
-    first.start()
-    logged(first, "follower -> pre-candidate")
-    # A server with an empty log does not campaign while a member owes it the handshake's reply.
-    host, port = second.address.split(":")
-    with socket.create_server((host, int(port))) as listener:
-        with listener.accept()[0]:
-            wait_until(lambda: first.status().role == "follower", 10, "the end of the campaign")
-    expect("-> follower" not in first.log(), "the log", first.log())
+    logged(joiner, "not ready yet")
+    answer = resp.ask(joiner.client_address, "CONFIG", "GET", "save")
+    expect(answer.startswith(b"CLUSTERDOWN") and cause in answer, "a Redis client", answer)
+    done = env.run("client", "--cluster", joiner.address, "--timeout", "1s", "put", "a", "b")
+    expect(cause in done.stderr and b"permission" not in done.stderr, "the shell", done.stderr)
 
 
 @case(timeout=60)
@@ -86,14 +68,15 @@ def a_server_says_what_it_is_waiting_for(env: Environment) -> None:
     cluster = env.cluster(start=False)
     first, second, third = cluster.servers
     first.start()
-    logged(first, "not ready yet: waiting for a majority")
     second.start()
-    logged(first, f"not ready yet: waiting for node 3 at {third.address}")
+    for server in first, second:
+        logged(server, f"{third.address} does not respond")
+        answer = resp.ask(server.client_address, "GET", "a")
+        expect(answer.startswith(b"LOADING") and b"needs all of them" in answer, "Redis", answer)
     expect(READY not in first.log() + second.log(), "ready too early")
-    for words in (["backup", os.path.join(env.folder, "backup")], ["hexpire", "h", "1", "fields",
-                                                                   "1", "f"]):
-        output = env.client(cluster, *words).stderr
-        expect(b"node 3" in output and b"upgrade finish" not in output, "the cause", output)
+    for words in (["backup", os.path.join(env.folder, "backup")], ["put", "a", "b"], ["health"]):
+        done = env.client(cluster, "--timeout", "1s", *words)
+        expect(b"a new cluster needs all" in done.stdout + done.stderr, "the cause", done)
     third.start()
     for server in cluster.servers:
         logged(server, READY)
@@ -107,8 +90,7 @@ def a_backup_right_after_the_first_start_needs_no_upgrade(env: Environment) -> N
         done = env.client(cluster, "--timeout", "20s", "backup",
                           os.path.join(env.folder, f"backup{size}"), timeout=40)
         expect(done.returncode == 0 and b"upgrade" not in done.stderr, "the backup", done.stderr)
-        if b"Note" not in done.stderr:  # On a busy machine, the third server may start late.
-            expect(env.json(cluster, "health")["backup"], "health reports the backup")
+        expect(env.json(cluster, "health")["backup"], "health reports the backup")
 
 
 @case(timeout=60)

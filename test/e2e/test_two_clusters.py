@@ -15,7 +15,7 @@ import resp
 from cluster import members, voters  # pylint: disable=wrong-import-position
 from tap import case, expect, expect_equal, run, wait_until  # pylint: disable=wrong-import-position
 
-WARNING = "so this server will not create a new cluster"
+WARNING = "It will not create a new cluster"
 
 
 def change(env, cluster, is_done, *words):
@@ -41,8 +41,7 @@ def expect_no_new_cluster(env, cluster, empty):
     done = env.client(cluster, "--timeout", "300", "put", "later", "x")
     expect_equal(done.returncode, 3, "exit status of a put")
     for server in empty:
-        expect_equal(server.log().count(WARNING), 1, "warnings")
-        expect_equal(server.status().last_index, 0, "entries of server %d" % server.id)
+        expect_equal(os.listdir(server.data), ["LOCK"], "the files of server %d" % server.id)
 
 
 def restored(env):
@@ -80,7 +79,7 @@ def they_begin_none_beside_a_server_that_was_recovered(env):
     start_empty(others)
     for server in others:
         wait_until(lambda server=server: WARNING in server.log(), 10, "the warning")
-        expect_equal(server.status().last_index, 0, "entries of server %d" % server.id)
+        expect_equal(os.listdir(server.data), ["LOCK"], "the files of server %d" % server.id)
 
 
 @case()
@@ -184,20 +183,24 @@ def try_alone(env, server):
 
 
 def expect_refusals(env, server):
-    wait_until(lambda: b"refuses writes: " in ask(env, server, "health").stdout, 20, "the refusal")
+    wait_until(lambda: b"refuses reads and writes: " in ask(env, server, "health").stdout, 20,
+               "the refusal")
     expect(is_reported(env, server), "health reports it")
     expect(re.search("WARN.*a cluster of its own, and refuses", server.log()), "the log warns")
     done = ask(env, server, "put", "moon", "no")
     expect(done.returncode != 0 and b"To run it alone, " in done.stderr, "the cure", done.stderr)
     with resp.Connection(server.client_address) as redis:
-        for words in (["SET", "moon", "no"], ["EVAL", "return redis.call('DEL', 'planet')", "0"]):
+        for words in (["SET", "moon", "no"], ["GET", "planet"],
+                      ["EVAL", "return redis.call('DEL', 'planet')", "0"]):
             reply = redis.ask(*words)
             expect("a cluster of its own" in str(reply), "the reply to " + words[0], reply)
-    expect_equal(ask(env, server, "get", "planet").stdout, b"earth\n", "a read")
+    for mode in ("leader", "stale"):
+        done = ask(env, server, "--reads", mode, "get", "planet")
+        expect(b"a cluster of its own" in done.stderr and not done.stdout, "a read", done)
 
 
 @case(timeout=60)
-def a_server_that_was_tried_alone_refuses_writes_until_the_others_are_added(env):
+def a_server_that_was_tried_alone_refuses_clients_until_the_others_are_added(env):
     cluster = env.cluster(start=False)
     first = cluster.servers[0]
     try_alone(env, first)
@@ -218,7 +221,7 @@ def a_server_that_was_tried_alone_begins_anew_with_an_empty_directory(env):
     try_alone(env, first)
     second.start()
     third.start()
-    wait_until(lambda: is_reported(env, second), 20, "the others report it, too")
+    wait_until(lambda: first.address + " has data" in second.log(), 20, "the others name it")
     for server in cluster.servers:
         server.terminate()
     shutil.rmtree(first.data)
@@ -228,20 +231,24 @@ def a_server_that_was_tried_alone_begins_anew_with_an_empty_directory(env):
 
 @case(timeout=60)
 def a_cluster_is_not_ok_while_one_of_its_members_is_a_cluster_of_its_own(env):
-    cluster = env.cluster(start=False)
-    first, second, third = cluster.servers
-    second.start()
-    third.start()
-    wait_until(lambda: ask(env, second, "health").returncode == 0, 30, "two of three are a cluster")
+    cluster = env.cluster()
+    first, second, _ = cluster.servers
+    cluster.stop()
+    shutil.rmtree(first.data)
+    try_alone(env, first)
+    for server in cluster.servers[1:]:
+        server.start()
     restart(first, alone(env, first))
     wait_until(lambda: is_reported(env, second), 20, "the problem")
     expect_equal(ask(env, second, "put", "moon", "yes").returncode, 0, "writes go on")
+    output = ask(env, second, "health").stdout
+    expect(b"only copy" in output and b"replace" not in output, "the advice", output)
     first.terminate()
     wait_well(env, second)
 
 
 @case(timeout=60)
-def a_server_that_was_restored_alone_refuses_writes_when_it_should_join(env):
+def a_server_that_was_restored_alone_refuses_clients_when_it_should_join(env):
     cluster = env.cluster(size=1)
     backup = os.path.join(env.folder, "backup")
     env.client(cluster, "put", "planet", "earth")
@@ -250,10 +257,26 @@ def a_server_that_was_restored_alone_refuses_writes_when_it_should_join(env):
     expect_equal(env.run("restore", backup, *alone(env, server)[:-2]).returncode, 0, "restore")
     server.start()
     expect_refusals(env, server)
-    saved = env.run("export", "--cluster", server.address, os.path.join(env.folder, "saved.rdb"))
-    expect_equal(saved.returncode, 0, "export: %r" % saved.stderr)
     restart(server, alone(env, server))
     wait_well(env, server)
+    saved = env.run("export", "--cluster", server.address, os.path.join(env.folder, "saved.rdb"))
+    expect_equal(saved.returncode, 0, "export: %r" % saved.stderr)
+
+
+@case(timeout=60)
+def a_server_with_the_disk_of_a_running_cluster_serves_none_of_its_keys(env):
+    ours, theirs = env.cluster(), env.cluster()
+    expect_equal(env.client(theirs, "put", "planet", "mars").returncode, 0, "a write")
+    theirs.wait_equal()
+    mixed_up, owner = ours.servers[0], theirs.servers[0]
+    for server in mixed_up, owner:
+        server.terminate()
+    mixed_up.start("--data-dir", owner.data)
+    wait_until(lambda: is_reported(env, mixed_up), 20, "the problem")
+    for mode in ("linearizable", "stale"):
+        done = ask(env, mixed_up, "--timeout", "2s", "--reads", mode, "get", "planet")
+        expect_equal((done.returncode, done.stdout), (3, b""), "a read")
+    expect(not members(env, theirs)[owner.id]["connected"], "it has no vote in the other cluster")
 
 
 @case()

@@ -432,6 +432,8 @@ class Connection:
     def status(self):
         self.send(frame(STATUS_REQUEST, struct.pack("<Q", 77)))
         answer = self.receive()
+        if isinstance(answer, Reply) and "has an empty data directory" in answer.error:
+            raise Closed(answer.error)
         if not isinstance(answer, Status) or answer.request_id != 77:
             raise Malformed("no status")
         return answer

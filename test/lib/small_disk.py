@@ -65,6 +65,16 @@ def volume(path: str, mib: int = 1024) -> Iterator[None]:
 
 
 @contextlib.contextmanager
+def hidden(path: str) -> Iterator[None]:
+    """Covers a volume with an empty file system, as if it were not mounted."""
+    subprocess.run(["mount", "-t", "tmpfs", "none", path], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", "--lazy", path], check=True)
+
+
+@contextlib.contextmanager
 def own_volumes(cluster: Cluster) -> Iterator[None]:
     """Gives each server of a cluster that has not started a volume that `frozen` can stall."""
     with contextlib.ExitStack() as mounted:

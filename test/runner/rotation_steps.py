@@ -90,6 +90,8 @@ def steps(seed: int = 1) -> list[Step]:
         Step("simulator_splits",
              "sim %s --splits 2 %s" % (("", "--witnesses", "--shards 2")[seed % 3], seeds), [],
              alone=True),
+        Step("simulator_accidents",
+             "sim --accidents %s %s" % (("", "", "--witnesses")[seed % 3], seeds), [], alone=True),
         *in_parts("analysis", 6, "check", analyzed, alone=True),
         *in_parts("mutations", 4, "mutations", tests, alone=False),
         Step("coverage", "coverage", ["test/raft/*", "test/storage/*"]),

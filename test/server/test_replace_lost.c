@@ -213,7 +213,7 @@ static void a_server_that_is_not_in_the_list_waits_and_begins_no_cluster(void **
     run_for(&cluster, 20 * (uint64_t)SECOND_US);
     assert_string_equal(voters(&cluster), "1 2");
     assert_true(has_logged(2, "member add N=10.0.0.3:7000"));
-    assert_false(has_logged(2, "a new cluster is created"));
+    assert_false(has_logged(2, "founding the new cluster"));
     end(&cluster);
 }
 

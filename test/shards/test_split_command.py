@@ -110,18 +110,23 @@ def a_terminal_asks_and_ctrl_c_leaves_the_split_running(env: Environment) -> Non
 
 
 @case()
-def only_the_first_split_advises_an_option_even_if_it_is_not_awaited(env: Environment) -> None:
-    advice = "add `shard = 0`"
+def a_split_cluster_that_loses_its_data_is_not_founded_without_shards(env: Environment) -> None:
+    home = {"XDG_STATE_HOME": os.path.join(env.folder, "state")}
     shards = Shards(env, 0).start()
-    words = [*shards.split_words(0, shards.new_servers(0)), "--yes", "--force", "--no-wait"]
-    expect(advice not in shards.succeed(*words, "--dry-run"), "a preview gave the advice")
-    expect_in(advice, shards.succeed(*words))
-    done = shards.run("--json", *words)
-    expect_equal(json.loads(done.stdout)["state"], "begun")
-    expect_in(advice, done.stderr.decode())
-    shards = Shards(env, 2).start()
-    said = shards.succeed(*shards.split_words(0, shards.new_servers(0)), "--yes", "--no-wait")
-    expect(advice not in said, "a cluster with shards got the advice", said)
+    server, = shards.servers
+    server.terminate()
+    server.start(environment=home)
+    shards.split(0)
+    server.terminate()
+    shutil.rmtree(server.data)
+    server.start(environment=home)
+    wait_until(lambda: "`kvapp client found`" in server.log(), 15, "the server waits")
+    expect_in("restart it with `shard = 0`",
+              shards.run("shard", "assemble", "--force").stderr.decode())
+    server.terminate()
+    server.arguments += ["--shard", "0"]
+    server.start(environment=home)
+    expect_in("shard 0: emptied", shards.succeed("shard", "assemble", "--force"))
 
 
 # ---- during a split ----

@@ -39,6 +39,8 @@ NEED_SHARDS = ["ignore_ownership", "ack_users_early", "keep_deleted_users", "ser
 NEED_SPLITS = ["send_unapplied", "release_early", "announce_unapplied", "shared_terms",
                "late_snapshot", "write_while_frozen", "both_outcomes", "search_any_slots",
                "search_foreign_keys"]
+NEED_ACCIDENTS = ["begin_anew", "found_unasked", "found_by_majority", "reuse_ticket",
+                  "serve_unrecorded", "same_cluster_id", "first_leader_by_majority"]
 # Simulated searches are small, so they pause only when memory faults shorten the slices.
 NEED_SHORT_SLICES = ["ignore_cancellation", "log_waits_for_task"]
 # Simulated members report their disks only if they also have a memory limit.
@@ -149,6 +151,8 @@ def hunt(name: str, number: int, seconds: int) -> Catch | None:
         return simulate(number, seconds, ["--shards", "2"])
     if name in NEED_SPLITS:
         return simulate(number, seconds, ["--splits", "2"])
+    if name in NEED_ACCIDENTS:
+        return simulate(number, seconds, ["--accidents"])
     if name in NEED_SHORT_SLICES:
         return simulate(number, seconds, ["--faults", "memory", "--nodes", "1"])
     if name in NEED_DISK_REPORTS:

@@ -24,6 +24,8 @@ WITNESS_SEEDS = "1..40"
 WITNESS_BRANCH_SEEDS = "1..200"
 FIXED_SHARD_SEEDS = "1..4"
 SHARD_BRANCH_SEEDS = "1..100"
+FIXED_ACCIDENT_SEEDS = "1..20"
+ACCIDENT_SEEDS = "1..300"
 SPLIT_BRANCH_SEEDS = "1..200"
 CRASHED = (("2", "2", "none"), ("5", "3", "power"))
 PROGRESS = re.compile(r"^\d+ seeds, .* commits\n", re.MULTILINE)  # printed once a minute
@@ -57,6 +59,7 @@ def expect_fixed_seeds(binary: str) -> None:
     expect_well(binary, "--seeds", FIXED_WITNESS_SEEDS, "--witnesses")
     expect_well(binary, "--seeds", FIXED_SHARD_SEEDS, "--shards", "3")
     expect_well(binary, "--seeds", FIXED_SHARD_SEEDS, "--splits", "2")
+    expect_well(binary, "--seeds", FIXED_ACCIDENT_SEEDS, "--accidents")
 
 
 def expect_same_run(env: Environment, seed: int, *options: str) -> None:
@@ -115,6 +118,8 @@ def every_rare_branch_is_reached(env: Environment) -> None:
     counts |= {words: count for words, count in shards.items() if "shard" in words}
     splits = reached(expect_well(release_of(env), "--seeds", SPLIT_BRANCH_SEEDS, "--splits", "2"))
     counts |= {words: count for words, count in splits.items() if "split" in words}
+    accidents = reached(expect_well(release_of(env), "--seeds", ACCIDENT_SEEDS, "--accidents"))
+    counts |= {words: count for words, count in accidents.items() if "accident" in words}
     missed = [words for words, count in counts.items() if count == 0 and "tiny limits" not in words]
     if missed or len(counts) < 20:
         raise AssertionError("never reached: " + ", ".join(missed))

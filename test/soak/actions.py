@@ -19,7 +19,7 @@ from applications import BATCH_BYTES, Application, Bitmaps, Documents, Sessions
 from clients import Client, Http, error_of
 from deployment import PORT, Deployment, Member, host_of
 from recovery import add_memory_if_outgrown, await_recovery
-from small_disk import fill, frozen, make_room
+from small_disk import fill, frozen, hidden, make_room
 from splits import await_end_of_split, begin_split, cancel_split, retire_newcomers
 from timeline import Span
 
@@ -157,27 +157,32 @@ def restart(context: Context) -> None:
         context.site.start(context.member)
 
 
+def replace_machine(context: Context) -> Member:
+    """Replaces the action's member, which has just been killed."""
+    site, old, number = context.site, context.member, next(context.site.numbers)
+    site.pause(3)  # until the leader considers it dead
+
+    def why_not_replaced(shard: int) -> str:
+        with site.editing:
+            done = site.run("client", *site.shard_option(shard), "member", "replace", old.id,
+                            f"{host_of(number)}:{PORT + shard}")
+            file = site.file_of(number)
+            is_done = file and (shard == 0 or f"[shard {shard}]" in file.read_text())
+        return "" if is_done else f"member replace fails: {done.stderr.decode().strip()}"
+
+    for shard in old.servers:
+        await_recovery(site, functools.partial(why_not_replaced, shard))
+    new = site.install(number, old.has_data)
+    site.start(new)
+    site.members[context.position] = new
+    return new
+
+
 def replacement(context: Context) -> None:
     """A machine is lost with its disk. No cluster survives that during another failure."""
-    site = context.site
     with context.trouble(is_exclusive=True):
-        old, number = context.member, next(site.numbers)
-        old.kill()
-        site.pause(3)  # until the leader considers it dead
-
-        def why_not_replaced(shard: int) -> str:
-            with site.editing:
-                done = site.run("client", *site.shard_option(shard), "member", "replace", old.id,
-                                f"{host_of(number)}:{PORT + shard}")
-                file = site.file_of(number)
-                is_done = file and (shard == 0 or f"[shard {shard}]" in file.read_text())
-            return "" if is_done else f"member replace fails: {done.stderr.decode().strip()}"
-
-        for shard in old.servers:
-            await_recovery(site, functools.partial(why_not_replaced, shard))
-        new = site.install(number, old.has_data)
-        site.start(new)
-        site.members[context.position] = new
+        context.member.kill()
+        new = replace_machine(context)
     context.stage.watch(new)
 
 
@@ -315,6 +320,31 @@ def restart_elsewhere(context: Context) -> None:
             context.site.start(member)
 
 
+def unmounted_disks(context: Context) -> None:
+    """After a power failure, one, two or all machines start before their disks are mounted."""
+    site = context.site
+    with context.trouble(of_all=True):
+        chosen = context.chance.sample(site.members, context.chance.randint(1, 3))
+        with contextlib.ExitStack() as stack:
+            for member in chosen:
+                member.kill()
+                stack.enter_context(hidden(member.data))
+            misconfigure(context, {member: member.home for member in chosen})
+        for member in chosen:
+            site.start(member)
+
+
+def wiped_disk(context: Context) -> None:
+    """A machine starts with an empty disk, until the operator replaces it."""
+    with context.trouble(is_exclusive=True):
+        member = context.member
+        member.kill()
+        subprocess.run(["find", member.data, "-type", "f", "-delete"], check=True)
+        misconfigure(context, {member: member.home})
+        new = replace_machine(context)
+    context.stage.watch(new)
+
+
 def forgotten_option(context: Context) -> None:
     """An edit of a server's file drops a line. The operator restores the line later."""
     with context.trouble():
@@ -420,6 +450,7 @@ ACTIONS = (
     Action(kill, 0.3), Action(hang, 0.15), Action(full_disk, 0.35), Action(stalled_disk, 0.15),
     Action(power_failure, 0.1), Action(restart_elsewhere, 0.1), Action(forgotten_option, 0.2),
     Action(old_copy, 0.15),
+    Action(unmounted_disks, 0.15), Action(wiped_disk, 0.1),
     Action(process_crash, 0.4), Action(upload, 0.3), Action(bulk_import, 0.25, Sessions),
     Action(mass_deletion, 0.6, Sessions), Action(bitop, 0.8, Bitmaps),
     Action(new_index_field, 0.4, Documents), Action(report, 0.5, Documents),

@@ -21,7 +21,6 @@ static struct buf file_with(size_t revoked_size)
         .state_size = 1000,
         .state_max = 2000,
         .index_memory = 3000,
-        .founder_level = 11,
         .revoked = buf_slice(&revoked),
     };
     struct buf file = {0};
@@ -47,7 +46,6 @@ static void facts_are_decoded_as_they_were_encoded(void **state)
     assert_int_equal(facts.state_size, 1000);
     assert_int_equal(facts.state_max, 2000);
     assert_int_equal(facts.index_memory, 3000);
-    assert_int_equal(facts.founder_level, 11);
     assert_int_equal(facts.revoked.size, 2 * KEY_HASH_SIZE);
     assert_int_equal(facts.revoked.data[0], 1);
     assert_int_equal(facts.revoked.data[KEY_HASH_SIZE], 2);

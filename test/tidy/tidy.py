@@ -111,11 +111,11 @@ ARROWS = {
         "node", "peers", "shards", "config/option_table.h", "protocol/http/browser_ports.h",
         "state/access/administrator.h", "state/commands/admin/settings.h",
         "state/commands/admin/users.h", "state/commands/call.h", "state/commands/check.h",
-        "state/commands/admin/trust.h", "state/machine/compaction.h"],
+        "state/commands/admin/trust.h", "state/machine/compaction.h", "protocol/peer/membership.h"],
     "server/configuration": ["config", "server", "kvapp/node.h", "state/commands/admin/settings.h"],
     "program": ["config", "storage/identity.h"],
     "server/process": [
-        "config", "node", "program", "server/configuration", "state/commands",
+        "config", "node", "program", "server", "server/configuration", "state/commands",
         "io/background_thread.h", "io/io.h", "io/share.h"],
     "history": [
         "state/machine", "node/decisions.h", "protocol/native/log.h",

@@ -152,6 +152,13 @@ from its first server; or "", if the options decide. */ -}}
 {{- end }}
 {{- end }}
 
+{{- /* The option `founding`. A job cannot log in with a password that is on a volume. That
+password is lost with the data, so applications cannot log in to a second cluster either. */ -}}
+{{- define "kvapp.founding" -}}
+{{- $usual := eq (include "kvapp.generatedPassword" .) "volume" | ternary "automatic" "manual" }}
+{{- get (include "kvapp.options" . | fromYaml) "founding" | default $usual }}
+{{- end }}
+
 {{- /* The `name` and `key` of the secret with the default user's password, if there is one. Every
 pod mounts it as /users/password. */ -}}
 {{- define "kvapp.passwordSecret" -}}

@@ -81,12 +81,9 @@ spec:
   {{- end }}
 annotations: {{ toJson $values.annotations }}
 env:
-  {{- if not .Shard }}
-  - name: KVAPP_ADDED_SHARDS
+  - name: KVAPP_FOUNDING
     valueFrom:
-      configMapKeyRef:
-        {name: {{ print (include "kvapp.name" .) "-added-shards" }}, key: addresses, optional: true}
-  {{- end }}
+      configMapKeyRef: {name: {{ print (include "kvapp.name" .) "-founding" }}, key: founding}
   {{- range $values.extraEnv }}
   - {{ toJson . }}
   {{- end }}

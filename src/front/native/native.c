@@ -10,6 +10,7 @@
 #include "front/activity.h"
 #include "front/front.h"
 #include "front/native/config.h"
+#include "front/native/empty_server.h"
 #include "front/native/shard_check.h"
 #include "front/users/index_access.h"
 #include "front/users/login_native.h"
@@ -26,15 +27,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum {
-    ERROR_SIZE = 256,
-    STRANGER_FRAME_MAX = 16 * 1024, /* bytes to keep of a frame of a client that has to log in */
-};
+enum { ERROR_SIZE = 256 };
 
 /* What the protocol stores for a connection. */
 struct native_connection {
     struct frame_reader reader;
     uint64_t skipped; /* bytes that are still to come of a frame which was refused before its end */
+    bool is_early;    /* It began while the data directory was empty: empty_server.h. */
 };
 
 /* ---- results ---- */
@@ -445,6 +444,9 @@ static void put_refusal(struct client_connection *connection, const struct login
 static int take_frame(void *context, const struct frame *frame)
 {
     struct client_connection *connection = context;
+    if (frame->type == FRAME_FOUND_REQUEST) {
+        return empty_server_take_found(connection, frame->payload);
+    }
     if (connection_is_full(connection) || !view_is_serving(connection->front->node)) {
         return FRAME_READER_RETRY;
     }
@@ -493,7 +495,9 @@ static bool begins_with(uint8_t byte)
 
 static void open_state(struct client_connection *connection)
 {
-    connection->state = memory_new(1, sizeof(struct native_connection));
+    struct native_connection *native = memory_new(1, sizeof *native);
+    native->is_early = view_waiting(connection->front->node) != NULL;
+    connection->state = native;
     login_reset(connection);
 }
 
@@ -534,6 +538,9 @@ static int refuse_large_frame(struct client_connection *connection)
 static int take(struct client_connection *connection, struct slice bytes)
 {
     struct native_connection *native = connection->state;
+    if (native->is_early) {
+        return empty_server_take(connection, &native->reader, bytes);
+    }
     const size_t skipped = native->skipped < bytes.size ? (size_t)native->skipped : bytes.size;
     native->skipped -= skipped;
     bytes = slice_of(bytes.data + skipped, bytes.size - skipped);
@@ -576,7 +583,7 @@ static void shrink(struct client_connection *connection)
 const struct protocol native_protocol = {
     .name = "native",
     .begins_with = begins_with,
-    .runs_on_witness = true, /* login_check_frame redirects its requests. */
+    .has_gate = true, /* login_check_frame redirects its requests. */
     .open = open_state,
     .close = close_state,
     .take = take,

@@ -7,6 +7,9 @@
 struct admin_response;
 struct frame;
 
+/* The bytes to keep of a frame of a client that has to log in. */
+enum { STRANGER_FRAME_MAX = 16 * 1024 };
+
 /* The reply to a frame that the user of the connection may not send. */
 struct login_refusal {
     uint64_t request_id;

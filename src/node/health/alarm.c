@@ -88,11 +88,7 @@ static void watch_leader(struct kvapp_node *node, uint64_t now_ms)
 {
     struct alarm *alarm = &node->alarms.leaderless;
     const bool is_member = node_member(&node->core, node->config.id) != NULL;
-    /* An empty server that must not begin a new cluster needs no second warning: it has already
-     * logged why there is no leader, and what to do. */
-    const bool is_explained =
-        node->alarms.new_cluster_refused && raft_last_index(node->core.raft) == 0;
-    if (node->core.leader == 0 && is_member && !is_explained) {
+    if (node->core.leader == 0 && is_member) {
         if (alarm->since_ms != node->core.leaderless_ms) {
             begin(alarm, node->config.id, node->core.leaderless_ms, limit_ms(node, LEADERLESS_MS));
         }

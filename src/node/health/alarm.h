@@ -17,9 +17,8 @@ struct alarm {
 };
 
 struct alarms {
-    bool openness_checked;    /* The startup security check has run. */
-    bool new_cluster_refused; /* src/peers has logged its refusal to start a new cluster. */
-    uint64_t look_ms;         /* when to check all conditions next */
+    bool openness_checked; /* The startup security check has run. */
+    uint64_t look_ms;      /* when to check all conditions next */
     struct alarm leaderless;
     struct alarm audit;     /* The audit log cannot be written. */
     uint64_t audit_missing; /* missing audit lines that the server log has reported */

@@ -1,5 +1,6 @@
 #include "node/health/health.h"
 
+#include "base/fixed_text.h"
 #include "base/mutation.h"
 #include "base/number.h"
 #include "io/address.h"
@@ -75,6 +76,38 @@ size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size
     return count;
 }
 
+static bool is_empty(const struct kvapp_node *node, uint64_t id)
+{
+    struct peer_view peer;
+    return shared_find_peer(&node->shared, id, &peer) && peer.is_empty;
+}
+
+bool health_explain_empty_members(const struct kvapp_node *node, char *text, size_t size)
+{
+    const struct raft_membership *membership = newest_members(node);
+    size_t voters = 0;
+    size_t empty = 0;
+    for (size_t i = 0; i < membership->count; i++) {
+        voters += membership->members[i].voter;
+        empty += membership->members[i].voter && is_empty(node, membership->members[i].id);
+    }
+    if (empty > 0 && founding_is_prepared(node) && raft_term(node->core.raft) > 0) {
+        return EXPLAINED(true, text, size,
+                         "%zu of %zu servers have lost their data directories since this server "
+                         "voted for the first leader. If their disks are not mounted, mount them "
+                         "and restart these servers. If they are lost and no server has data, "
+                         "empty all data directories, and found the cluster again",
+                         empty, voters);
+    }
+    return empty > 0 && voters - empty <= voters / 2 && !founding_is_prepared(node) &&
+           EXPLAINED(true, text, size,
+                     "%zu of %zu servers have empty data directories, so there is no leader. If "
+                     "their disks are not mounted, mount them and restart these servers. If the "
+                     "data is lost, rebuild the cluster from the remaining directory with `kvapp "
+                     "recover`, or from a backup with `kvapp restore`",
+                     empty, voters);
+}
+
 static void check_member(const struct kvapp_node *node, const struct raft_member *member,
                          struct health *health)
 {
@@ -85,6 +118,17 @@ static void check_member(const struct kvapp_node *node, const struct raft_member
                    "node %" PRIu64
                    " at %s is running but is not connected, because TLS with it fails: %s",
                    member->id, member->address, error);
+    } else if (is_empty(node, member->id)) {
+        health_add(health, HEALTH_MEMBER_AWAY, member->id,
+                   "node %" PRIu64 " at %s has an empty data directory: mount its disk and restart "
+                   "it, or replace it if the disk is lost",
+                   member->id, member->address);
+    } else if (!member_takes_part(&node->shared, member->id) &&
+               other_cluster_is_at(node, member->address)) {
+        health_add(health, HEALTH_MEMBER_AWAY, member->id,
+                   "node %" PRIu64 " is not connected, because the server at %s has the data of "
+                   "another cluster",
+                   member->id, member->address);
     } else if (!member_takes_part(&node->shared, member->id)) {
         health_add(health, HEALTH_MEMBER_AWAY, member->id,
                    "node %" PRIu64
@@ -174,7 +218,12 @@ static void check_leader(const struct kvapp_node *node, struct health *health)
         view_of(node).leading_witness != 0) {
         return;
     }
-    if (refusal(node) != NULL) {
+    if (health_explain_empty_members(node, absent, sizeof absent)) {
+        health_add(health, HEALTH_NO_LEADER, node->config.id, "%s", absent);
+    } else if (founding_abstains(node)) {
+        health_add(health, HEALTH_NO_LEADER, node->config.id,
+                   "the founding of this cluster was interrupted: run `kvapp client found`");
+    } else if (refusal(node) != NULL) {
         health_add(health, HEALTH_NO_LEADER, node->config.id,
                    "another server rejects this server: \"%s\"", refusal(node));
     } else if (node->core.leader != 0 && tls_error(&node->tls, node->core.leader) != NULL) {
@@ -204,8 +253,13 @@ static void check_leader(const struct kvapp_node *node, struct health *health)
 /* After a power failure, for example, a leader may be elected long before the log is replayed. */
 static void check_start(const struct kvapp_node *node, struct health *health)
 {
-    if (reaches_leader(node) && !node->config.is_witness &&
-        !node->shared.callbacks->admits_clients(node)) {
+    const uint64_t awaited = founding_awaited_voter(node);
+    if (awaited != 0) {
+        health_add(health, HEALTH_STARTING, node->config.id,
+                   "the new cluster accepts writes once node %" PRIu64 " has stored its members",
+                   awaited);
+    } else if (reaches_leader(node) && !node->config.is_witness &&
+               !node->shared.callbacks->admits_clients(node)) {
         health_add(health, HEALTH_STARTING, node->config.id,
                    "node %" PRIu64 " has not caught up since its start: it has applied %" PRIu64
                    " of %" PRIu64 " log entries",
@@ -494,12 +548,10 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
         denies_clients = !node->shared.callbacks->check_protected_mode(node, health);
         check_serving(node, health);
         shard_serves = node->shared.callbacks->check_shards(node, health);
+    } else if (view_waiting(node) != NULL) {
+        health_add(health, HEALTH_STARTING, node->config.id, "%s", view_waiting(node));
     } else if (node->shared.state == NODE_STARTING) {
-        health_add(health, HEALTH_STARTING, node->config.id,
-                   node->lacks_data ? "node %" PRIu64
-                                      " has an empty data directory and is waiting for "
-                                      "the other servers: see its log for details"
-                                    : "node %" PRIu64 " is loading its data",
+        health_add(health, HEALTH_STARTING, node->config.id, "node %" PRIu64 " is loading its data",
                    node->config.id);
     } else {
         health_add(health, HEALTH_STOPPING, node->config.id, "node %" PRIu64 " is stopping",
@@ -513,14 +565,14 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
         check_protections(node, health);
     }
     const bool leads = node->core.role == RAFT_LEADER;
-    health->serves_reads =
-        node->shared.state == NODE_SERVING && !node->config.is_witness && shard_serves &&
-        (reaches_leader(node) || MUTATION(ready_without_leader)) &&
-        !health->has[HEALTH_NO_MEMBER] && !health->has[HEALTH_HELD] &&
-        !health->has[HEALTH_DIVERGED] && !health->has[HEALTH_STARTING] &&
-        !state_machine_lacks_memory(&node->machine) && !catch_up_awaits_snapshot(node);
-    health->takes_clients =
-        health->serves_reads && !denies_clients && !other_cluster_refuses_writes(node);
+    health->serves_reads = node->shared.state == NODE_SERVING && !node->config.is_witness &&
+                           shard_serves &&
+                           (reaches_leader(node) || MUTATION(ready_without_leader)) &&
+                           !health->has[HEALTH_NO_MEMBER] && !health->has[HEALTH_HELD] &&
+                           !health->has[HEALTH_DIVERGED] && !health->has[HEALTH_STARTING] &&
+                           !state_machine_lacks_memory(&node->machine) &&
+                           !catch_up_awaits_snapshot(node) && !other_cluster_refuses_clients(node);
+    health->takes_clients = health->serves_reads && !denies_clients;
     health->serves_writes = health->takes_clients && !health->has[HEALTH_MEMORY_FULL] &&
                             !(MUTATION(unready_for_minority) && health->has[HEALTH_MEMBER_AWAY]) &&
                             !quarantine_blocks_maintenance(&node->quarantine) &&

@@ -26,6 +26,10 @@ void health_hide_protections(struct health *health, uint64_t own_id);
  * their number. */
 size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size);
 
+/* If there can be no leader because members have empty data directories, writes the remedy and
+ * returns true. */
+bool health_explain_empty_members(const struct kvapp_node *node, char *text, size_t size);
+
 /* Writes a warning and a remedy if other machines can reach the client port without TLS, or
  * with protected mode off and without a password. Returns false if the port is on loopback, if both
  * are required, or on a witness. */

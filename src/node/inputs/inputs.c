@@ -43,8 +43,7 @@ bool inputs_time(struct kvapp_node *node)
         return false;
     }
     const struct raft_event event = {
-        .type = node->shared.callbacks->must_abstain(node) || cannot_lead(node) ? RAFT_ABSTAINED
-                                                                                : RAFT_TICKED,
+        .type = founding_abstains(node) || cannot_lead(node) ? RAFT_ABSTAINED : RAFT_TICKED,
     };
     CHECK(step_event(node, event) == 0);
     membership_log_facts(node);
@@ -109,7 +108,7 @@ int inputs_message(struct kvapp_node *node, const struct raft_message *message,
                             message->append_request.commit_index);
     }
     if ((message->type == RAFT_TIMEOUT_NOW && cannot_lead(node)) ||
-        node->shared.callbacks->must_ignore(node, message) ||
+        founding_ignores(node, message) ||
         (message->type == RAFT_VOTE_REQUEST && discard_forbids_votes(node)) ||
         (entries.size > 0 && catch_up_awaits_snapshot(node) && !quarantine_needs_decision(node)) ||
         disk_full_ignores(node, entries.size)) {

@@ -12,6 +12,7 @@
 #define NODE_INTERFACE_SUBMIT_H
 
 #include "node/requests/request.h"
+#include "protocol/native/found.h"
 
 struct admin_request;
 struct command_row;
@@ -132,6 +133,12 @@ void key_uses_note_command(struct caller *caller, struct slice bytes);
 /* Submits an admin request. Its result is in result->admin. With `at_leader`, a follower forwards
  * it: see forward_admin in peers/forward.h. */
 void submit_admin(const struct request *request, const struct admin_request *admin, bool at_leader);
+
+/* Replies to a request to found a cluster (node/founding.h), which is also possible while the data
+ * directory is empty. `refusal` says why the client may not found it, or is NULL. The text is
+ * borrowed. */
+struct found_response submit_found(struct kvapp_node *node, uint64_t cluster_id,
+                                   const char *refusal);
 
 /* Requests a snapshot. Returns an index that the snapshot will cover. */
 uint64_t submit_snapshot(struct kvapp_node *node);

@@ -9,7 +9,7 @@ struct group_view view_of(const struct kvapp_node *node)
     const struct raft *raft = node->core.raft;
     struct group_view view = {
         .state = node->shared.state,
-        .is_new_cluster = node->level.founding,
+        .is_new_cluster = founding_lacks_members(node),
         .role_code = (uint8_t)core_role(&node->core),
         .has_keys =
             node_kv(node) != NULL && !node->shared.has_dropped_state && !node->config.is_witness,
@@ -59,6 +59,13 @@ uint64_t view_leader(const struct kvapp_node *node)
 const char *view_outage(const struct kvapp_node *node)
 {
     return dispute_is_open(node) ? dispute_sentence : NULL;
+}
+
+const char *view_waiting(const struct kvapp_node *node)
+{
+    const bool is_waiting =
+        node->shared.state == NODE_STARTING && node->founding.waiting[0] != '\0';
+    return is_waiting ? node->founding.waiting : NULL;
 }
 
 uint32_t view_level(const struct kvapp_node *node)

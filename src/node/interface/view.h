@@ -42,7 +42,7 @@ struct group_view {
     uint64_t last_index;
     uint64_t members_index; /* index of the membership that view_members returns */
     uint32_t logged_level;  /* the feature level in the log, which may not be committed yet */
-    /* This process co-founded the cluster, which gets the newest feature level. */
+    /* The cluster is being founded, and is about to get the newest feature level. */
     bool is_new_cluster;
     uint64_t leader_changes;
     uint64_t leading_witness; /* the id of a witness that is handing over leadership; 0: none */
@@ -70,6 +70,9 @@ uint64_t view_time_ms(struct kvapp_node *node);      /* the cluster time */
 bool view_is_redis_8(const struct kvapp_node *node); /* redis-compatibility is 8.4. */
 /* The version that INFO and HELLO report. */
 const char *view_redis_version(const struct kvapp_node *node);
+/* If this server cannot start because its data directory is empty, returns what it waits for.
+ * Otherwise returns NULL. */
+const char *view_waiting(const struct kvapp_node *node);
 /* A cluster-wide setting as CONFIG GET shows it. */
 const char *view_setting(const struct kvapp_node *node, enum setting_id id);
 
@@ -149,6 +152,7 @@ struct peer_view {
     uint64_t heard_us;    /* when the peer last sent something */
     uint32_t level;       /* the newest feature level that the peer understands, 0: not known */
     bool is_witness;      /* as of its last handshake; not known while `level` is 0 */
+    bool is_empty;        /* Its server has just reported an empty data directory. */
     uint32_t protocol;    /* version of the peer protocol on the connection to the peer */
     uint64_t snapshot_index;   /* the last entry of the snapshot that this server is sending to the
                                   peer, 0: none */

@@ -8,8 +8,8 @@
  *     a leader meets a member for the first time ─► logs a membership with its incarnation
  *
  * A server whose disk was wiped or replaced has a new incarnation. It is rejected, because it would
- * vote without knowing what it has acknowledged. src/peers/empty_log.c keeps several such servers
- * from forming a quorum.
+ * vote without knowing what it has acknowledged. node/founding.h explains why several such servers
+ * cannot form a quorum.
  *
  * The data directory stores the initial members, because a restart with other options would
  * otherwise change who takes part in the first election.
@@ -44,7 +44,7 @@ static int check_list(const struct node_config *config, const struct storage_rec
                       const struct raft_membership *initial_members, char *error, size_t error_size)
 {
     const bool joined = config->replace_lost && initial_members->count == 0;
-    if (config->cluster_id == 0 || config->cluster_id == restored->cluster_id || joined) {
+    if (config->list_hash == 0 || config->list_hash == membership_hash(initial_members) || joined) {
         return 0;
     }
     struct buf text = {0};
@@ -265,24 +265,25 @@ void membership_log_facts(struct kvapp_node *node)
             found += member->incarnation != 0;
         }
     }
-    /* Wait a moment for the other members, so that one entry can hold all incarnations, and the
-     * level of a new cluster. A longer wait would let a member lose its disk unnoticed. */
-    const bool is_incomplete = unknown > 0 || (level_awaited_founder(node) != NULL &&
-                                               level_understood(node, present) == 0);
-    uint64_t now_ms = shared_now_ms(&node->shared);
-    uint64_t wait_ms = node->config.timing.election_max_ms;
-    if (is_incomplete && now_ms < node->core.led_since_ms + wait_ms) {
+    if (founding_lacks_members(node)) {
+        const uint32_t level = level_of_known_members(node);
+        wanted.level = level > LEVEL_FIRST ? level : 0;
+    } else if (unknown > 0 && shared_now_ms(&node->shared) <
+                                  node->core.led_since_ms + node->config.timing.election_max_ms) {
+        /* Wait a moment for the other members, so that one entry can hold all incarnations. A
+         * longer wait would let a member lose its disk unnoticed. */
         return;
-    }
-    if (level_is_founding(node) && found > 0 && unknown == 0) {
-        /* The level never falls, even if a member that is away has not told its level. */
-        uint32_t level = level_understood(node, &wanted);
-        level = level != 0 ? level : level_presumed(node, &wanted);
-        wanted.level = level > LEVEL_FIRST && level > wanted.level ? level : wanted.level;
     }
     if (found + update_roles(node, &wanted) == 0) {
         return;
     }
     int err = step_change_members(node, &wanted);
     CHECK(err == 0 || err == KV_ERR_BUSY || err == KV_ERR_NOT_LEADER || err == KV_ERR_NO_MEMORY);
+}
+
+void membership_found(struct kvapp_node *node)
+{
+    if (node->core.role == RAFT_LEADER && founding_lacks_members(node)) {
+        membership_log_facts(node);
+    }
 }

@@ -1,17 +1,22 @@
 /*
- * Detects two clusters that were meant to be one. A server that was first run or restored alone
- * keeps its own cluster when it is later started with a list of members or with --join.
+ * Detects a data directory that belongs to another cluster than the server's options name. For
+ * example, a server that was first run or restored alone keeps its own cluster when it is later
+ * started with a list of members or with --join.
  *
- *     what this server knows                                        health   writes
- *     it is alone, and its options name others                      not OK   go on
+ *     what this server knows                                        health   reads and writes
+ *     it is alone, and its options name others                      not OK   served
  *         and its log shows that it has always been alone           not OK   refused
  *         and a server of another cluster wants or answers it       not OK   refused
- *     a member or a server in --cluster belongs to another cluster  not OK   go on
+ *     neither its address nor any in --cluster is a member's        not OK   wait for a listed peer
+ *     a member or a server in --cluster belongs to another cluster  not OK   served with a leader
  *
  * The first row also matches a server whose other members were removed before its last snapshot,
- * which must keep working. With --replace-lost, the second row is a growing cluster whose new
- * servers do not start their own, so writes continue. A recovered server is alone on purpose, so it
- * keeps its old options, and only the last row applies.
+ * which must keep working. With --replace-lost, the second row is a growing cluster, which keeps
+ * serving. A recovered server is alone on purpose, so it keeps its old options, and only the last
+ * row applies.
+ *
+ * The fourth row is a disk of another cluster, whose members would accept it, or a cluster whose
+ * servers have all moved. So the server calls only the addresses in --cluster.
  */
 #include "node/members/other_cluster.h"
 
@@ -34,11 +39,31 @@ bool other_cluster_ignores_options(const struct kvapp_node *node)
     return node->other_cluster.is_alone && (config->members.count > 1 || has_join(config));
 }
 
-bool other_cluster_refuses_writes(const struct kvapp_node *node)
+bool other_cluster_refuses_clients(const struct kvapp_node *node)
 {
+    const struct other_cluster *other = &node->other_cluster;
     return other_cluster_ignores_options(node) &&
-           (node->other_cluster.cluster_id != 0 ||
-            (node->other_cluster.has_whole_log && !node->config.replace_lost));
+           (other->cluster_id != 0 || other->is_wanted ||
+            (other->has_whole_log && !node->config.replace_lost));
+}
+
+bool other_cluster_is_suspected(const struct kvapp_node *node)
+{
+    return (node->other_cluster.is_elsewhere || node->other_cluster.cluster_id != 0) &&
+           node->core.leader == 0 && node->shared.fresh_ms == UINT64_MAX;
+}
+
+bool other_cluster_may_call(const struct kvapp_node *node, const char *address)
+{
+    return !node->other_cluster.is_elsewhere ||
+           address_list_find_address(&node->config.members, address) != NULL;
+}
+
+bool other_cluster_is_at(const struct kvapp_node *node, const char *address)
+{
+    const struct other_cluster *other = &node->other_cluster;
+    return other->cluster_id != 0 && shared_now_ms(&node->shared) <= other->met_ms + MET_MS_MAX &&
+           strcmp(other->address, address) == 0;
 }
 
 /* ---- words ---- */
@@ -65,8 +90,8 @@ static void explain_join(const struct node_config *config, const char *verdict,
         ret_text, HEALTH_SENTENCE_SIZE,
         "node %" PRIu64
         " is a cluster of its own%s: its data directory was not created by --join %.100s. To join, "
-        "start it with an empty data directory, and with a new id if it was a member before; save "
-        "its keys first with `kvapp export`. To run it alone, start it without --join",
+        "start it with an empty data directory, and with a new id if it was a member before. To "
+        "run it alone, for example to save its keys with `kvapp export`, start it without --join",
         config->id, verdict, config->join);
 }
 
@@ -75,19 +100,28 @@ bool other_cluster_explain(const struct kvapp_node *node, char ret_text[HEALTH_S
     const struct other_cluster *other = &node->other_cluster;
     const struct node_config *config = &node->config;
     if (other_cluster_ignores_options(node)) {
-        const char *verdict = other_cluster_refuses_writes(node) ? ", and refuses writes" : "";
+        const char *verdict =
+            other_cluster_refuses_clients(node) ? ", and refuses reads and writes" : "";
         (has_join(config) ? explain_join : explain_list)(config, verdict, ret_text);
         return true;
     }
-    if (other->cluster_id == 0 || shared_now_ms(&node->shared) > other->met_ms + MET_MS_MAX) {
+    if (other->is_elsewhere) {
+        (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
+                       "the data directory of node %" PRIu64 " knows none of the addresses in "
+                       "--cluster, so it may belong to another cluster. If all servers have moved, "
+                       "start the others. Otherwise, mount the right disk or correct --cluster",
+                       config->id);
+        return true;
+    }
+    if (!other_cluster_is_at(node, other->address)) {
         return false;
     }
     (void)snprintf(
         ret_text, HEALTH_SENTENCE_SIZE,
         "the server at %.200s belongs to another cluster (%016" PRIx64 ") than node %" PRIu64
-        ", so their data differs. Stop the server that is in the wrong cluster. If its data "
-        "directory was not mounted, mount it and restart. Otherwise add it as a new member with an "
-        "empty directory: see `kvapp client member add` or `member replace`",
+        ", so their data differs. Check that every server has its own disk mounted. Either side "
+        "may have the only copy of your data, so compare them with `kvapp inspect` before you "
+        "empty a data directory",
         other->address, other->cluster_id, config->id);
     return true;
 }
@@ -102,11 +136,33 @@ static void warn(const struct kvapp_node *node)
 
 /* ---- what happens ---- */
 
+static bool is_member_address(const struct kvapp_node *node, const char *address)
+{
+    const struct raft_membership *membership = newest_members(node);
+    for (size_t i = 0; i < membership->count; i++) {
+        if (strcmp(membership->members[i].address, address) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_elsewhere(const struct kvapp_node *node)
+{
+    const struct address_list *listed = &node->config.members;
+    bool knows_none = listed->count > 1 && newest_members(node)->count > 1;
+    for (size_t i = 0; i < listed->count; i++) {
+        knows_none = knows_none && !is_member_address(node, listed->at[i].address);
+    }
+    return knows_none;
+}
+
 void other_cluster_start(struct kvapp_node *node, const struct restored_memberships *memberships,
                          bool has_whole_log)
 {
     struct other_cluster *other = &node->other_cluster;
     other->has_whole_log = has_whole_log;
+    other->is_elsewhere = is_elsewhere(node);
     other->is_alone = memberships->initial.count == 1 && memberships->snapshot.count <= 1 &&
                       !membership_is_recovered(memberships);
     for (size_t i = 0; i < memberships->count; i++) {
@@ -120,28 +176,32 @@ void other_cluster_note_members(struct kvapp_node *node)
     node->other_cluster.is_alone = node->other_cluster.is_alone && newest_members(node)->count == 1;
 }
 
-/* Whether the address is that of a member, or stands in --cluster. */
-static bool is_expected(const struct kvapp_node *node, const char *address)
+void other_cluster_note_peer(struct kvapp_node *node)
 {
-    const struct raft_membership *membership = newest_members(node);
-    for (size_t i = 0; i < membership->count; i++) {
-        if (strcmp(membership->members[i].address, address) == 0) {
-            return true;
-        }
+    node->other_cluster.is_elsewhere = false;
+}
+
+void other_cluster_note_founder(struct kvapp_node *node)
+{
+    const bool has_refused = other_cluster_refuses_clients(node);
+    node->other_cluster.is_wanted = true;
+    if (other_cluster_refuses_clients(node) && !has_refused) {
+        warn(node);
     }
-    return address_list_find_address(&node->config.members, address) != NULL;
 }
 
 void other_cluster_note_server(struct kvapp_node *node, uint64_t cluster_id, const char *address)
 {
-    if (cluster_id == 0 || !(other_cluster_ignores_options(node) || is_expected(node, address))) {
+    const bool is_expected = is_member_address(node, address) ||
+                             address_list_find_address(&node->config.members, address) != NULL;
+    if (cluster_id == 0 || !(other_cluster_ignores_options(node) || is_expected)) {
         return;
     }
-    const bool has_refused = other_cluster_refuses_writes(node);
+    const bool has_refused = other_cluster_refuses_clients(node);
     node->other_cluster.met_ms = shared_now_ms(&node->shared);
     node->other_cluster.cluster_id = cluster_id;
     (void)snprintf(node->other_cluster.address, sizeof node->other_cluster.address, "%s", address);
-    if (other_cluster_refuses_writes(node) && !has_refused) {
+    if (other_cluster_refuses_clients(node) && !has_refused) {
         warn(node);
     }
 }

@@ -430,7 +430,7 @@ static void prepare_level(struct kvapp_node *node)
 
 static void propose(struct kvapp_node *node)
 {
-    if (!node->shared.is_script_running) {
+    if (!node->shared.is_script_running && !founding_lacks_members(node)) {
         prepare_level(node);
     }
     staging_begin_batch(&node->staging);
@@ -463,7 +463,7 @@ void propose_batch(struct kvapp_node *node)
 {
     write_delay_clear_timer(write_queue_delay(&node->queue));
     node->proposer.waits_for_sizes = false;
-    if (other_cluster_refuses_writes(node)) {
+    if (other_cluster_refuses_clients(node)) {
         char sentence[HEALTH_SENTENCE_SIZE];
         CHECK(other_cluster_explain(node, sentence));
         reject_writes(node, KV_ERR_REFUSED, sentence); /* Keys still expire, by the batch below. */

@@ -69,6 +69,17 @@ static bool rejects(struct kvapp_node *node, const struct request *request, stru
         request_fail(request, KV_ERR_BUSY, dispute_sentence);
         return true;
     }
+    if (other_cluster_refuses_clients(node) && !request->caller->is_maintenance) {
+        char sentence[HEALTH_SENTENCE_SIZE];
+        CHECK(other_cluster_explain(node, sentence));
+        request_fail(request, KV_ERR_REFUSED, sentence);
+        return true;
+    }
+    if (other_cluster_is_suspected(node) && !request->caller->is_maintenance) {
+        request_fail(request, KV_ERR_BUSY,
+                     "this server's data may belong to another cluster: see `kvapp client health`");
+        return true;
+    }
     return quarantine_rejects(&node->quarantine, request, command);
 }
 

@@ -278,7 +278,7 @@ void snapshot_take(struct kvapp_node *node)
         write_chunk(node);
     } else if (node->snapshot.state == SNAPSHOT_IDLE && !kv_is_suspended(node_kv(node)) &&
                !node->shared.callbacks->is_receiving_snapshot(node) && node->load.kv == NULL &&
-               is_due(node) && members_are_known(node)) {
+               is_due(node) && members_are_known(node) && !founding_is_unfinished(node)) {
         begin(node);
     }
 }

@@ -8,7 +8,7 @@
 /* While a witness catches up, the entry that raises the level may still be on its way. */
 bool witness_level_is_too_low(const struct kvapp_node *node)
 {
-    return level_of(newest_members(node)) < LEVEL_WITNESS && !level_is_founding(node) &&
+    return level_of(newest_members(node)) < LEVEL_WITNESS && !founding_lacks_members(node) &&
            raft_last_index(node->core.raft) > 0 &&
            (node->core.leader == 0 || node_is_caught_up(node));
 }

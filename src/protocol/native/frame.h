@@ -51,6 +51,8 @@ enum frame_type {
     FRAME_ACTIVITY_RESPONSE = 42,
     FRAME_LOG_REQUEST = 48, /* protocol/native/log.h */
     FRAME_LOG_RESPONSE = 49,
+    FRAME_FOUND_REQUEST = 68, /* protocol/native/found.h */
+    FRAME_FOUND_RESPONSE = 69,
     /* Between servers: protocol/peer/peer.h. */
     FRAME_PEER_HELLO = 7,
     FRAME_PEER_WELCOME = 8,

@@ -1,5 +1,6 @@
 /*
- *     AdmissionRequest     cluster_id u64 │ address (size u32, bytes)
+ *     AdmissionRequest     list_hash u64 │ address (size u32, bytes) │ flags u32 (1: only asks),
+ *                          unless they are 0
  *     AdmissionResponse    state u32 │ cluster_id u64 │ id u64 │ text (size u32, bytes)
  */
 #include "protocol/peer/admission.h"
@@ -8,9 +9,13 @@
 
 static void admission_request_fields(struct codec *codec, struct admission_request *request)
 {
-    codec_u64(codec, &request->cluster_id);
+    codec_u64(codec, &request->list_hash);
     codec_sized(codec, &request->address);
-    codec_require(codec, request->cluster_id != 0);
+    if (codec_has_more(codec, request->only_asks)) {
+        codec_flags(codec, &request->only_asks, NULL, NULL);
+        codec_require(codec, request->only_asks);
+    }
+    codec_require(codec, request->list_hash != 0);
     codec_require(codec, request->address.size > 0 && request->address.size < ADDRESS_SIZE_MAX);
 }
 

@@ -1,5 +1,5 @@
 /*
- * A server with an empty data directory asks a peer whether the peer has data, and requests
+ * A server with an empty data directory asks a peer whether the peer has data, and may request
  * admission in place of the member that lost its data. docs/reference/peer-protocol.md has the
  * layouts.
  */
@@ -9,22 +9,23 @@
 #include "protocol/native/frame.h"
 
 struct admission_request {
-    uint64_t cluster_id;  /* of the cluster that the sender would create; not 0 */
+    uint64_t list_hash;   /* membership_hash of the sender's --cluster; not 0 */
     struct slice address; /* the sender's; it replaces the member with this address */
+    bool only_asks;       /* It must not be admitted. This needs LEVEL_FOUNDING. */
 };
 
 /* What the responding server's data directory contains. */
 enum admission_state {
-    ADMISSION_EMPTY = 0,    /* an empty data directory, too */
-    ADMISSION_NEW = 1,      /* the directory of a new cluster, which has had no leader yet */
-    ADMISSION_REFUSED = 2,  /* data; `text` says why it does not admit the sender */
+    ADMISSION_EMPTY = 0,   /* an empty data directory, too; any `text` says why it founds nothing */
+    ADMISSION_NEW = 1,     /* the directory of a new cluster with this list; it has never voted */
+    ADMISSION_REFUSED = 2, /* data; `text` says why it does not admit the sender */
     ADMISSION_ADMITTED = 3, /* data, and the sender is a member now, with the id `id` */
     ADMISSION_STATE_COUNT,
 };
 
 struct admission_response {
     enum admission_state state;
-    uint64_t cluster_id; /* of the responder's cluster, or of the one that it would create */
+    uint64_t cluster_id; /* of the responder's cluster; its list_hash if it is empty */
     uint64_t id;         /* 0 unless the sender is admitted */
     struct slice text;
 };

@@ -1,6 +1,7 @@
 #include "protocol/peer/membership.h"
 
 #include "base/assert.h"
+#include "base/hash.h"
 #include "kvapp/err.h"
 #include "protocol/peer/peer.h"
 
@@ -81,6 +82,16 @@ void membership_of_list(const struct address_list *members, struct raft_membersh
         member->voter = true;
         memcpy(member->address, members->at[i].address, sizeof member->address);
     }
+}
+
+uint64_t membership_hash(const struct raft_membership *membership)
+{
+    uint64_t hash = 0;
+    for (size_t i = 0; i < membership->count; i++) {
+        const struct raft_member *member = &membership->members[i];
+        hash ^= hash_bytes_seeded(member->address, strlen(member->address), member->id);
+    }
+    return hash;
 }
 
 int membership_decode(struct slice payload, struct raft_membership *ret_membership)

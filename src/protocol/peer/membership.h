@@ -25,6 +25,9 @@ int membership_decode(struct slice payload, struct raft_membership *ret_membersh
 /* Makes a membership in which every listed server votes, sorted by id. */
 void membership_of_list(const struct address_list *members, struct raft_membership *ret_membership);
 
+/* Returns a hash of the members' ids and addresses, by which servers compare their lists. */
+uint64_t membership_hash(const struct raft_membership *membership);
+
 /* Copies a member's address to a string. Returns KV_ERR_MALFORMED unless it is "host:port". */
 int membership_address_decode(struct slice bytes, char ret_address[RAFT_ADDRESS_SIZE]);
 

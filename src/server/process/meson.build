@@ -3,6 +3,7 @@ process_lib = static_library(
     'audit.c',
     'cluster_options.c',
     'config_reload.c',
+    'founding_guard.c',
     'initial_password.c',
     'line_writer.c',
     'log.c',

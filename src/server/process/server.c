@@ -6,12 +6,12 @@
 #include "config/config_file.h"
 #include "io/io.h"
 #include "node/node.h"
-#include "program/data_record.h"
 #include "server/configuration/server_check.h"
 #include "server/configuration/server_options.h"
 #include "server/configuration/shard_check.h"
 #include "server/process/audit.h"
 #include "server/process/cluster_options.h"
+#include "server/process/founding_guard.h"
 #include "server/process/initial_password.h"
 #include "server/process/log.h"
 #include "server/process/service_manager.h"
@@ -133,35 +133,18 @@ static void explain_options(const struct options *options, enum kvapp_log_level 
     explain_variables(style, level);
 }
 
-/* Creates the node, unless its data is in another directory. Returns an exit status. */
-static int create_node(const struct options *options, const struct kvapp_node_options *node_options,
-                       struct log_style *style, struct kvapp_node **ret_node)
-{
-    char error[OPTIONS_ERROR_SIZE] = "";
-    struct buf message = {0};
-    const enum data_record_verdict verdict = data_record_check(options, &message);
-    const bool is_refused = verdict == DATA_RECORD_REFUSES;
-    const int err =
-        is_refused ? KV_ERR_IO : kvapp_node_new(node_options, error, sizeof error, ret_node);
-    if (err != 0) {
-        complain(style, "kvapp server: ", is_refused ? (const char *)message.data : error);
-    } else if ((verdict == DATA_RECORD_DIFFERS ||
-                (verdict == DATA_RECORD_IS_DUE && !data_record_write(options, &message))) &&
-               node_options->log_level >= KVAPP_LOG_WARN) {
-        log_line(style, KVAPP_LOG_WARN, (const char *)message.data);
-    }
-    buf_done(&message);
-    return err == 0 ? SERVER_DONE : err == KV_ERR_INVALID ? SERVER_USAGE : SERVER_FAILED;
-}
-
-static int run_node(const struct options *options, const struct kvapp_node_options *node_options,
+static int run_node(const struct options *options, struct kvapp_node_options *node_options,
                     const struct supervision *supervision, struct log_style *style,
                     struct settings *settings)
 {
+    char error[OPTIONS_ERROR_SIZE] = "";
     struct kvapp_node *node = NULL;
-    const int status = create_node(options, node_options, style, &node);
-    if (status != SERVER_DONE) {
-        return status;
+    struct founding_guard guard;
+    founding_guard_init(&guard, options, node_options);
+    int err = kvapp_node_new(node_options, error, sizeof error, &node);
+    if (err != 0) {
+        complain(style, "kvapp server: ", error);
+        return err == KV_ERR_INVALID ? SERVER_USAGE : SERVER_FAILED;
     }
     io_set_share(node->io, supervision->share);
     if (supervision->share.memory_parts > 1) {
@@ -170,7 +153,7 @@ static int run_node(const struct options *options, const struct kvapp_node_optio
     settings_set_node(settings, node, supervision->socket);
     /* The log says why the node ends. The operator wanted a removed server to end, so that is no
      * failure. */
-    const int err = service_run(supervision->socket, node);
+    err = service_run(supervision->socket, node, &guard);
     kvapp_node_free(node);
     if (err == KV_ERR_NO_MEMORY) {
         return SERVER_RESTARTS;

@@ -20,6 +20,7 @@ struct reported {
     uint64_t leader;
     const char *obstacle;
     bool has_storage;
+    bool is_waiting;
     bool anything;
 };
 
@@ -59,14 +60,18 @@ void service_notify_reloading(int manager)
 
 void service_reloading(int manager, const struct kvapp_node *node)
 {
-    if (node->shared.state == NODE_SERVING) {
+    if (node->shared.state == NODE_SERVING || view_waiting(node) != NULL) {
         service_notify_reloading(manager);
     }
 }
 
 static void describe(const struct kvapp_node *node, char ret_lines[TEXT_SIZE])
 {
-    if (node->shared.state == NODE_STARTING && node->core.storage == NULL) {
+    if (view_waiting(node) != NULL) {
+        /* `systemctl start` must return, since the operator's next command may found the cluster.
+         */
+        (void)snprintf(ret_lines, TEXT_SIZE, "READY=1\nSTATUS=%.600s", view_waiting(node));
+    } else if (node->shared.state == NODE_STARTING && node->core.storage == NULL) {
         (void)snprintf(ret_lines, TEXT_SIZE, "STATUS=waiting for its address or its cluster");
     } else if (node->shared.state == NODE_STARTING) {
         (void)snprintf(ret_lines, TEXT_SIZE, "STATUS=loading the data");
@@ -100,7 +105,7 @@ void service_reloaded(int manager, const struct kvapp_node *node, const char *mi
         (void)snprintf(lines, sizeof lines, SERVICE_RELOADED "%s", mistake);
         service_notify(manager, lines);
     }
-    if (node->shared.state != NODE_SERVING) {
+    if (node->shared.state != NODE_SERVING && view_waiting(node) == NULL) {
         return;
     }
     if (mistake[0] == '\0' || protected_mode_obstacle(node) != NULL) {
@@ -120,10 +125,11 @@ static void report(int manager, const struct kvapp_node *node, struct reported *
                                  .role = node->core.role,
                                  .leader = kvapp_node_leader(node),
                                  .has_storage = node->core.storage != NULL,
+                                 .is_waiting = view_waiting(node) != NULL,
                                  .anything = true};
     if (reported->anything && now.state == reported->state && now.role == reported->role &&
         now.leader == reported->leader && now.has_storage == reported->has_storage &&
-        now.obstacle == reported->obstacle) {
+        now.obstacle == reported->obstacle && now.is_waiting == reported->is_waiting) {
         return;
     }
     char lines[TEXT_SIZE];
@@ -152,17 +158,15 @@ void service_watchdog_feed(struct service_watchdog *watchdog, int manager, uint6
     }
 }
 
-int service_run(int manager, struct kvapp_node *node)
+int service_run(int manager, struct kvapp_node *node, struct founding_guard *guard)
 {
-    if (manager == SERVICE_SYSTEMD && getenv("NOTIFY_SOCKET") == NULL) {
-        return kvapp_node_run(node);
-    }
     struct reported reported = {0};
     struct service_watchdog watchdog = service_watchdog_read(manager);
     const uint64_t wait_ms = watchdog.timeout_us / 2 / 1000;
     const bool is_endless = wait_ms == 0 || wait_ms > UINT32_MAX;
     int err = 0;
     while (err == 0) {
+        founding_guard_step(guard, node);
         report(manager, node, &reported);
         service_watchdog_feed(&watchdog, manager, io_now_us(node->io));
         err = kvapp_node_step(node, is_endless ? UINT32_MAX : (uint32_t)wait_ms);

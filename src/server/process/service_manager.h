@@ -13,6 +13,7 @@
 #define SERVER_PROCESS_SERVICE_MANAGER_H
 
 #include "kvapp/node.h"
+#include "server/process/founding_guard.h"
 
 enum { SERVICE_SYSTEMD = -1 };
 
@@ -20,7 +21,7 @@ enum { SERVICE_SYSTEMD = -1 };
 #define SERVICE_RELOADED "RELOADED="
 
 /* Does the same as kvapp_node_run and reports each change. */
-int service_run(int manager, struct kvapp_node *node);
+int service_run(int manager, struct kvapp_node *node, struct founding_guard *guard);
 
 /* Reports that the configuration file is being reloaded; service_reloaded must follow. Does nothing
  * during startup, or systemd would consider the server ready. `mistake` says why nothing was

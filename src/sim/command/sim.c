@@ -14,6 +14,7 @@ enum {
     SIM_BROKEN = 1,
     SIM_USAGE = 2,
     SECONDS_DEFAULT = 10,
+    ACCIDENTS_DURATION_S = 20,
     SHARDED_DURATION_S = 10,
     JOBS_MAX = 64,
     FREED_KEPT = 64 * 1024 * 1024,
@@ -87,6 +88,21 @@ static const char *choose_shards(const struct options *options, struct sim_plan 
                "--splits";
     }
     return NULL;
+}
+
+static const char *choose_accidents(const struct options *options, struct sim_plan *plan)
+{
+    struct simulation_options *chosen = &plan->options;
+    chosen->has_accidents = true;
+    if (!options_given(options, OPTION_DURATION)) {
+        chosen->duration_s = ACCIDENTS_DURATION_S;
+    }
+    const bool has_other_mode = chosen->shards != 0 || chosen->splits != 0 || chosen->beyond ||
+                                chosen->has_pressure || chosen->crash_point != 0 ||
+                                plan->crash_points || options_number(options, OPTION_WATCH) != 0;
+    return has_other_mode || options_given(options, OPTION_FAULTS)
+               ? "--accidents has its own faults, and works only with --nodes and --witnesses"
+               : NULL;
 }
 
 static const char *fill_plan(const struct options *options, struct sim_plan *plan)
@@ -196,6 +212,9 @@ int sim_main(const struct options *options)
     if (wrong == NULL &&
         (options_given(options, OPTION_SHARDS) || options_given(options, OPTION_SPLITS))) {
         wrong = choose_shards(options, &plan);
+    }
+    if (wrong == NULL && options_number(options, OPTION_ACCIDENTS) != 0) {
+        wrong = choose_accidents(options, &plan);
     }
     if (wrong != NULL) {
         return refuse(wrong);

@@ -499,6 +499,7 @@ struct faults *faults_new(struct simulation *simulation)
     }
     for (size_t i = 0; i < SERVERS_MAX && (faults->drawn & 1u << FAULT_UPGRADE) != 0; i++) {
         cluster->servers[i].old = simulation_chance(simulation, 60);
+        cluster->is_of_old_release = true;
     }
     if (simulation->options->has_witnesses && (faults->drawn & 1u << FAULT_UPGRADE) == 0) {
         roles_draw(cluster);

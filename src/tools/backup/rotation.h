@@ -3,8 +3,8 @@
  * it is named like a backup (place.h), its header has the revision in that name, and it comes from
  * the same cluster. Other files are never touched.
  *
- * The cluster id does not suffice: servers that restart with empty disks and the same member list
- * form a new cluster with the old id. So the members' incarnations must match too. Each backup is
+ * The cluster id does not suffice: up to 0.8, servers that restarted with empty disks formed a new
+ * cluster with the old id. So the members' incarnations must match too. Each backup is
  * compared with the next newer one of the cluster, so all members may be replaced over time.
  *
  * Several jobs may share a place. Each job then applies the largest retention that any of them has

@@ -67,11 +67,13 @@ struct cli_connection {
     char reason[512]; /* why kvapp_client_new failed */
     const struct options *given;
     bool has_password_file; /* It can be read again. */
+    bool has_founded;       /* The ticket of `kvapp init` has just founded the cluster. */
     uint64_t files_stamp;   /* changes when the password file or a TLS file changes */
 };
 
-/* Initializes `connection`, names an implicit cluster (cluster_note.h), and prompts for a missing
- * password. Returns false with a message in `reason`. */
+/* Initializes `connection`, names an implicit cluster (cluster_note.h), prompts for a missing
+ * password, and uses a founding ticket (connection/found.h). Returns false with a message in
+ * `reason`. */
 bool cli_connection_init(struct cli_connection *connection, const struct options *options);
 
 #endif

@@ -26,7 +26,6 @@
 #include "base/memory.h"
 #include "config/config_file.h"
 #include "node/config.h"
-#include "program/data_record.h"
 #include "protocol/peer/membership.h"
 #include "server/configuration/server_check.h"
 #include "server/configuration/server_options.h"
@@ -407,11 +406,6 @@ static int restore(struct restoring *restoring, bool is_first)
         finish(restoring) != EXIT_DONE) {
         return EXIT_FAILED;
     }
-    struct buf warning = {0};
-    if (!data_record_write(restoring->options, &warning)) {
-        (void)fprintf(stderr, "kvapp restore: %s\n", (const char *)warning.data);
-    }
-    buf_done(&warning);
     return EXIT_DONE;
 }
 

@@ -3,6 +3,7 @@
  *
  *     admin.conf       the members, the administrator's login, and certificates
  *     server-ID.conf   everything that server ID needs; with shards, all servers of a machine
+ *     founding.ticket  until the first command has founded the cluster (connection/found.h)
  *     revoked.txt      the revoked keys (revoked_file.h)
  *     certs/           the CA, and the certificates that the files above embed (tools/cert)
  *

@@ -6,6 +6,7 @@
 #include "program/config_save.h"
 #include "server/configuration/server_check.h"
 #include "tools/common/exit_status.h"
+#include "tools/connection/found.h"
 #include "tools/setup/handover.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"
@@ -233,6 +234,16 @@ static int write_admin(struct init *init, const char *password)
     return config_save(path, &change, 1, errors->error, sizeof errors->error);
 }
 
+/* A restored or recovered cluster exists already, so nobody may found it. */
+static int write_ticket(struct init *init, bool is_new)
+{
+    char path[CLUSTER_FILE_SIZE];
+    struct certificate_directory *errors = &init->directory.signer.directory;
+    cluster_directory_admin_path(&init->directory, path);
+    found_ticket_delete(path);
+    return is_new ? found_ticket_create(path, errors->error, sizeof errors->error) : 0;
+}
+
 /* The administrator's file comes last, because tools use the directory as soon as it exists. */
 static int write_files(struct init *init, const char *password, const char *old_authorities)
 {
@@ -249,6 +260,7 @@ static int write_files(struct init *init, const char *password, const char *old_
     if (err == 0 && init->plan != NULL) {
         err = shard_files_write(init->plan, &init->server, &init->directory);
     }
+    err = err != 0 ? err : write_ticket(init, password == init->password);
     err = err != 0 ? err : write_admin(init, password);
     const struct server_list servers = servers_of(init);
     for (size_t i = 0; i < servers.count && err != 0; i++) {
@@ -306,7 +318,8 @@ static void print_result(const struct init *init)
                  OPTIONS_ADMIN_FILE, admin_name, CLUSTER_CERTIFICATES "/");
     const struct instructions instructions = instructions_of(init);
     print_start(init, &instructions);
-    (void)printf("\nThen, on this machine, %screate a user for your application:\n\n",
+    (void)printf("\nThe servers wait for your first command, which founds the cluster. On this "
+                 "machine,\n%screate a user for your application:\n\n",
                  init->plan != NULL ? "assign the slots, and " : "");
     instructions_print_environment(&instructions);
     (void)printf("%s    kvapp client user add app\n"

@@ -175,8 +175,8 @@ static bool collides(const struct survey *survey, enum option_id id, const char 
 static void inherit(const struct survey *survey, enum option_id id, const char *address,
                     struct option_set *options, struct buf *notes)
 {
-    /* These need replace-lost, which is not inherited either. */
-    if (id == OPTION_AWAIT_SPLIT || id == OPTION_ADDED_SHARDS) {
+    /* A server that joins founds nothing, and replace-lost is not inherited either. */
+    if (id == OPTION_AWAIT_SPLIT || id == OPTION_ADDED_SHARDS || id == OPTION_FOUNDING) {
         return;
     }
     bool differ;

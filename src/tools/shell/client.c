@@ -8,6 +8,7 @@
 #include "program/clock.h"
 #include "program/interrupt.h"
 #include "tools/common/cluster_note.h"
+#include "tools/connection/found.h"
 #include "tools/shell/command_help.h"
 #include "tools/shell/commands.h"
 #include "tools/shell/keyspace/keyspace.h"
@@ -165,6 +166,7 @@ bool cli_connection_init(struct cli_connection *connection, const struct options
         connection->options.tls_cert = options_string(options, OPTION_TLS_CERT);
         connection->options.tls_key = options_string(options, OPTION_TLS_KEY);
     }
+    connection->has_founded = found_with_ticket(&connection->options, options->file);
     return shard_choice_apply(connection);
 }
 

@@ -504,6 +504,12 @@ static const struct cli_command own_commands[] = {
         .run = commands_shard,
     },
     {
+        .name = "found",
+        .arguments = "",
+        .help = "Start a new, empty cluster on servers that wait for it; all must be empty",
+        .run = commands_cluster_found,
+    },
+    {
         .name = "upgrade",
         .arguments = "[finish]",
         .help = "Show each member's feature level; finish: raise it and refuse older servers",

@@ -1,13 +1,32 @@
 #include "tools/shell/commands_cluster.h"
 
+#include "tools/connection/found.h"
 #include "tools/shell/commands_member.h"
 #include "tools/shell/member_output.h"
+#include "tools/shell/output_result.h"
 
 #include <stdio.h>
 #include <unistd.h>
 
 /* How long `snapshot compact` waits for a follower to apply a committed entry. */
 enum { APPLY_TRIES = 50, APPLY_PAUSE_MS = 100 };
+
+enum exit_status commands_cluster_found(struct cli *cli, const struct cli_call *call)
+{
+    (void)call;
+    const enum found_result result = found_cluster(&cli->connection->options);
+    if (result == FOUND_RESULT_FAILED) {
+        return output_refuse(&cli->output, "the cluster has not been founded: %s",
+                             cli->connection->reason);
+    }
+    const bool is_new = result == FOUND_RESULT_NEW || cli->connection->has_founded;
+    if (cli->output.json) {
+        output_json(&cli->output, json_pack("{s:b, s:b}", "ok", 1, "founded", is_new));
+        return EXIT_DONE;
+    }
+    return output_status(&cli->output, is_new ? "OK, the cluster is founded"
+                                              : "OK, the cluster exists already; nothing changed");
+}
 
 enum exit_status commands_cluster_leader(struct cli *cli, const struct cli_call *call)
 {

@@ -45,32 +45,16 @@ static bool is_plain_name(struct slice name)
            strspn((const char *)name.data, allowed) == name.size;
 }
 
-/* A new cluster gets its users when all members have connected once. The user may have started them
- * a moment ago, so this waits for a request timeout. It then also waits briefly for the feature
- * level, on which a user's rules depend. */
-static enum exit_status wait_for_members(struct cli *cli)
+/* A user's rules depend on the feature level, which a new cluster logs after its first election. */
+static void wait_for_level(struct cli *cli)
 {
-    enum { POLL_MS = 100, LEVEL_POLLS = 30 };
-    const uint64_t deadline_ns = clock_now_ns() + cli->timeout_ms * 1000000ULL;
-    for (unsigned level_polls = 0;;) {
-        struct kvapp_levels levels;
-        const struct kvapp_peer *missing = NULL;
-        const bool is_new = kvapp_upgrade(cli->client, false, &levels) == 0 &&
-                            levels.used < command_row_named(slice_of_string("acl|setuser"))->level;
-        for (size_t i = 0; is_new && i < levels.peers.count; i++) {
-            missing = levels.understood[i] == 0 ? &levels.peers.at[i] : missing;
-        }
-        if (missing == NULL && (!is_new || ++level_polls == LEVEL_POLLS)) {
-            return EXIT_DONE;
-        }
-        if (missing != NULL && (clock_now_ns() >= deadline_ns || cli_is_interrupted(cli))) {
-            char message[ADDRESS_SIZE_MAX + 128];
-            (void)snprintf(message, sizeof message,
-                           "users can change once every member has connected; start node %llu at "
-                           "%s, then run this again",
-                           (unsigned long long)missing->id, missing->address);
-            return output_refusal(&cli->output, "refused", message);
-        }
+    enum { POLL_MS = 100, POLLS = 30 };
+    const uint32_t needed = command_row_named(slice_of_string("acl|setuser"))->level;
+    struct kvapp_levels levels;
+    for (unsigned polls = 0;
+         polls < POLLS && !cli_is_interrupted(cli) &&
+         kvapp_upgrade(cli->client, false, &levels) == 0 && levels.used < needed;
+         polls++) {
         (void)kvapp_client_run(cli->client, POLL_MS);
     }
 }
@@ -488,8 +472,8 @@ enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call
         .wants_example = wants_example,
         .language = (enum example_language)options_number(call->options, OPTION_EXAMPLE),
     };
-    enum exit_status exit_status = wait_for_members(cli);
-    exit_status = exit_status != EXIT_DONE ? exit_status : commands_users_find(cli, name, &exists);
+    wait_for_level(cli);
+    enum exit_status exit_status = commands_users_find(cli, name, &exists);
     if (exit_status == EXIT_DONE && exists == adds) {
         char message[256];
         (void)snprintf(message, sizeof message, "the user %s %s; '%suser %s %s' %s", login.user,

@@ -694,11 +694,28 @@ static void notice_text(const struct message *message, struct buf *out)
     }
 }
 
+static void founding_text(const struct message *message, struct buf *out)
+{
+    if (message->kind == MESSAGE_FOUND_REQUEST) {
+        NUMBER(&message->found, request_id);
+        NUMBER(&message->found, cluster_id);
+        NUMBER(&message->found, shard_count);
+        BYTES(&message->found, user);
+        BYTES(&message->found, password);
+    } else {
+        NUMBER(&message->found_answer, request_id);
+        NUMBER(&message->found_answer, state);
+        NUMBER(&message->found_answer, cluster_id);
+        BYTES(&message->found_answer, text);
+    }
+}
+
 static void admission_text(const struct message *message, struct buf *out)
 {
     if (message->kind == MESSAGE_ADMISSION_REQUEST) {
-        NUMBER(&message->admission, cluster_id);
+        NUMBER(&message->admission, list_hash);
         BYTES(&message->admission, address);
+        NUMBER(&message->admission, only_asks);
     } else {
         NUMBER(&message->admission_answer, state);
         NUMBER(&message->admission_answer, cluster_id);
@@ -748,6 +765,10 @@ void message_text(const struct message *message, struct buf *out)
         return;
     case MESSAGE_TIMELINE:
         timeline_text(&message->timeline, out);
+        return;
+    case MESSAGE_FOUND_REQUEST:
+    case MESSAGE_FOUND_RESPONSE:
+        founding_text(message, out);
         return;
     case MESSAGE_ACTIVITY_REQUEST:
         text_put_number(out, "request_id", message->activity_request_id);

@@ -24,8 +24,7 @@ STATIC_CHECK((int)MESSAGE_ADMISSION_RESPONSE == (int)FRAME_ADMISSION_RESPONSE,
 
 bool message_kind_is_known(int kind)
 {
-    return (kind >= 0 && kind <= MESSAGE_SPLIT_NOTICE) ||
-           (kind >= MESSAGE_SHARD_QUERY && kind < MESSAGE_KIND_COUNT);
+    return kind >= 0 && kind < MESSAGE_KIND_COUNT;
 }
 
 /* ---- random contents ---- */
@@ -613,13 +612,31 @@ static void any_report(struct prng *prng, struct buf *arena, struct message *mes
 static void any_admission(struct prng *prng, struct buf *arena, struct message *message)
 {
     if (message->kind == MESSAGE_ADMISSION_REQUEST) {
-        message->admission.cluster_id = any_id(prng);
+        message->admission.list_hash = any_id(prng);
+        message->admission.only_asks = any_bool(prng);
         message->admission.address = any_bytes(prng, arena, 1, ADDRESS_SIZE_MAX - 1);
     } else {
         struct admission_response *response = &message->admission_answer;
         response->state = (enum admission_state)prng_between(prng, 0, ADMISSION_STATE_COUNT - 1);
         response->cluster_id = any_id(prng);
         response->id = response->state == ADMISSION_ADMITTED ? any_id(prng) : 0;
+        response->text = any_bytes(prng, arena, 0, 300);
+    }
+}
+
+static void any_founding(struct prng *prng, struct buf *arena, struct message *message)
+{
+    if (message->kind == MESSAGE_FOUND_REQUEST) {
+        message->found.request_id = any_u64(prng);
+        message->found.cluster_id = any_u64(prng);
+        message->found.shard_count = (uint32_t)any_u64(prng);
+        message->found.user = any_bytes(prng, arena, 0, 30);
+        message->found.password = any_bytes(prng, arena, 0, 100);
+    } else {
+        struct found_response *response = &message->found_answer;
+        response->request_id = any_u64(prng);
+        response->state = (enum found_state)prng_between(prng, 0, FOUND_STATE_COUNT - 1);
+        response->cluster_id = response->state == FOUND_PREPARED ? any_id(prng) : 0;
         response->text = any_bytes(prng, arena, 0, 300);
     }
 }
@@ -738,19 +755,36 @@ static void any_split_notice(struct prng *prng, struct split_notice *notice)
     notice->disk_capacity = any_u64(prng);
 }
 
+static void any_key_uses(struct prng *prng, struct buf *arena, struct message *message)
+{
+    message->key_uses.table = any_id(prng);
+    message->key_uses.held = any_u64(prng);
+    message->key_uses.entries = any_bytes(prng, arena, 0, 300);
+    message->key_uses.entries.size -= message->key_uses.entries.size % sizeof(uint64_t);
+}
+
+static void any_login(struct prng *prng, struct buf *arena, struct message *message)
+{
+    message->login.request_id = any_u64(prng);
+    message->login.user = any_bytes(prng, arena, 0, 30);
+    message->login.password = any_bytes(prng, arena, 0, 100);
+}
+
 static void any_newest(struct prng *prng, struct buf *arena, struct message *message)
 {
     switch (message->kind) {
     case MESSAGE_LOGIN_REQUEST:
-        message->login.request_id = any_u64(prng);
-        message->login.user = any_bytes(prng, arena, 0, 30);
-        message->login.password = any_bytes(prng, arena, 0, 100);
+        any_login(prng, arena, message);
         return;
     case MESSAGE_TRACE_REQUEST:
         any_read(prng, arena, message);
         return;
     case MESSAGE_TIMELINE:
         any_timeline(prng, arena, &message->timeline);
+        return;
+    case MESSAGE_FOUND_REQUEST:
+    case MESSAGE_FOUND_RESPONSE:
+        any_founding(prng, arena, message);
         return;
     case MESSAGE_ACTIVITY_REQUEST:
         message->activity_request_id = any_u64(prng);
@@ -800,10 +834,7 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
         any_quarantine(prng, &message->quarantine);
         return;
     case MESSAGE_KEY_USES:
-        message->key_uses.table = any_id(prng);
-        message->key_uses.held = any_u64(prng);
-        message->key_uses.entries = any_bytes(prng, arena, 0, 300);
-        message->key_uses.entries.size -= message->key_uses.entries.size % sizeof(uint64_t);
+        any_key_uses(prng, arena, message);
         return;
     case MESSAGE_REPORT_REQUEST:
     case MESSAGE_REPORT_RESPONSE:
@@ -996,6 +1027,10 @@ static void encode_newest(const struct message *message, struct buf *out)
         encode_read_request(FRAME_TRACE_REQUEST, &message->read, out);
     } else if (message->kind == MESSAGE_TIMELINE) {
         timeline_message_encode(&message->timeline, out);
+    } else if (message->kind == MESSAGE_FOUND_REQUEST) {
+        found_request_encode(&message->found, out);
+    } else if (message->kind == MESSAGE_FOUND_RESPONSE) {
+        found_response_encode(&message->found_answer, out);
     } else if (message->kind == MESSAGE_ACTIVITY_REQUEST) {
         activity_request_encode(message->activity_request_id, out);
     } else if (message->kind == MESSAGE_ACTIVITY_RESPONSE) {
@@ -1241,6 +1276,10 @@ int message_decode(const struct frame *frame, struct message *ret_message)
         return login_request_decode(frame->payload, &ret_message->login);
     case MESSAGE_TIMELINE:
         return timeline_message_decode(frame->payload, &ret_message->timeline);
+    case MESSAGE_FOUND_REQUEST:
+        return found_request_decode(frame->payload, &ret_message->found);
+    case MESSAGE_FOUND_RESPONSE:
+        return found_response_decode(frame->payload, &ret_message->found_answer);
     case MESSAGE_ACTIVITY_REQUEST:
         return activity_request_decode(frame->payload, &ret_message->activity_request_id);
     case MESSAGE_ACTIVITY_RESPONSE:

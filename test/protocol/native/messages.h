@@ -10,6 +10,7 @@
 #include "protocol/native/admin.h"
 #include "protocol/native/backup.h"
 #include "protocol/native/config.h"
+#include "protocol/native/found.h"
 #include "protocol/native/log.h"
 #include "protocol/native/native.h"
 #include "protocol/native/timeline.h"
@@ -96,7 +97,9 @@ enum message_kind {
     MESSAGE_SHARD_RELAY_RESULT,
     MESSAGE_INTRODUCTION,
     MESSAGE_SPLIT_NOTICE,
-    MESSAGE_SHARD_QUERY = 70,
+    MESSAGE_FOUND_REQUEST,
+    MESSAGE_FOUND_RESPONSE,
+    MESSAGE_SHARD_QUERY,
     MESSAGE_SHARD_QUERY_RESULT,
     MESSAGE_KIND_COUNT,
 };
@@ -149,6 +152,8 @@ struct message {
         struct revoked_keys revoked;
         struct introduction introduction;
         struct split_notice split;
+        struct found_request found;
+        struct found_response found_answer;
         struct shard_hello shard_hello;
         struct shard_status shard_status;
         struct shard_directory_notice shard_directory;

@@ -408,6 +408,13 @@ static void record_activity(struct buf *out)
     struct buf entries = {0};
     struct message message = {.kind = MESSAGE_ACTIVITY_REQUEST, .activity_request_id = 19};
     record(out, "activity_request", "what do your clients do?", &message);
+    message =
+        (struct message){.kind = MESSAGE_FOUND_REQUEST,
+                         .found = {1, 0, slice_of_string("admin"), slice_of_string("secret")}};
+    record(out, "found_request", "you may create the directory of a new cluster", &message);
+    message = (struct message){.kind = MESSAGE_FOUND_RESPONSE,
+                               .found_answer = {1, FOUND_PREPARED, 0x1122334455667788}};
+    record(out, "found_response", "that cluster has this id", &message);
     activity_entry_encode(&(struct activity_entry){.kind = ACTIVITY_KEY,
                                                    .numbers = {48, 2},
                                                    .name = slice_of_string("greeting")},
@@ -704,9 +711,11 @@ static void record_reports(struct buf *out)
 static void record_admissions(struct buf *out)
 {
     struct message message = {.kind = MESSAGE_ADMISSION_REQUEST};
-    message.admission = (struct admission_request){.cluster_id = 0x1122334455667788,
+    message.admission = (struct admission_request){.list_hash = 0x1122334455667788,
                                                    .address = slice_of_string("kv-1.kv:8080")};
     record(out, "admission_request", "the server kv-1 has lost its data", &message);
+    message.admission.only_asks = true;
+    record(out, "admission_question", "the server kv-1 is empty: do you have data?", &message);
     message = (struct message){.kind = MESSAGE_ADMISSION_RESPONSE};
     message.admission_answer = (struct admission_response){
         .state = ADMISSION_ADMITTED, .cluster_id = 0x1122334455667788, .id = 1002};

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "client/client.h"
 #include "program/clock.h"
+#include "tools/connection/found.h"
 
 #include <stdlib.h>
 
@@ -322,6 +323,10 @@ static enum exit_status run(struct assembling *assembling, const uint8_t *owners
 {
     struct prng chance;
     prng_init(&chance, io_random(assembling->cli->client->loop->io));
+    /* A shard that has lost all its data waits for its founding. */
+    if (is_forced && found_cluster(&assembling->cli->connection->options) == FOUND_RESULT_FAILED) {
+        return output_refuse(&assembling->cli->output, "%s", assembling->cli->connection->reason);
+    }
     enum exit_status exit_status = describe_all(assembling);
     if (exit_status == EXIT_DONE && !shard_assembly_plan(assembling->candidates, assembling->count,
                                                          owners, &chance, &assembling->plan)) {

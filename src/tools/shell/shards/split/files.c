@@ -259,19 +259,6 @@ enum exit_status split_files_write(struct split_job *job, const bool is_running[
     return exit_status;
 }
 
-void split_files_advise_shard_0(const struct split_job *job)
-{
-    const struct output *output = &job->cli->output;
-    (void)fprintf(output->json ? stderr : output->out,
-                  "\nIf all servers of shard 0 lose their data, they must not form a new cluster "
-                  "that accepts any key.\n%s\n",
-                  parent_replaces_lost(job)
-                      ? "The chart prevents that. Elsewhere, once the split has ended, add "
-                        "--shard 0 for their next start."
-                      : "So once the split has ended, add `shard = 0` to their configuration. They "
-                        "need no restart.");
-}
-
 /* ---- after a cancellation ---- */
 
 static void print_wipe(const struct split_job *job, const struct shard_member *member,

@@ -66,9 +66,6 @@ enum exit_status split_files_open(struct split_job *job);
 /* Writes the files of the new servers that are not running, and prints how to start them. */
 enum exit_status split_files_write(struct split_job *job, const bool is_running[MEMBERS_MAX]);
 
-/* For a cluster's first split, prints the option that the old servers will lack. */
-void split_files_advise_shard_0(const struct split_job *job);
-
 /* After a cancellation, deletes the new servers' sections, and prints what to stop and wipe. */
 enum exit_status split_files_remove(struct split_job *job);
 

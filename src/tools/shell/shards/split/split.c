@@ -221,15 +221,6 @@ static enum exit_status show_result(struct split_job *job, const char *state)
     return EXIT_DONE;
 }
 
-/* For a split that has begun, whether or not it has ended. */
-static enum exit_status show_success(struct split_job *job, const char *state)
-{
-    if (job->child == 1) {
-        split_files_advise_shard_0(job);
-    }
-    return show_result(job, state);
-}
-
 static enum exit_status show_completion(struct split_job *job)
 {
     struct cli *cli = job->cli;
@@ -239,7 +230,7 @@ static enum exit_status show_completion(struct split_job *job)
         (void)fprintf(cli->output.out, "OK, shard %u serves %u slots that shard %u had\n",
                       job->child, shard_directory_count_slots(directory, job->child), job->parent);
     }
-    return show_success(job, "complete");
+    return show_result(job, "complete");
 }
 
 /* Failovers and outages only delay it. */
@@ -297,7 +288,7 @@ static enum exit_status attend(struct split_job *job)
                       job->parent, output_program(output), output_program(output),
                       waits ? "\n" : "");
     }
-    return waits ? watch(job) : show_success(job, "begun");
+    return waits ? watch(job) : show_result(job, "begun");
 }
 
 /* ---- the commands ---- */
@@ -370,7 +361,7 @@ static enum exit_status run(struct split_job *job)
     }
     const bool only_looks =
         split_has_flag(job, OPTION_DRY_RUN) || split_has_flag(job, OPTION_NO_WAIT);
-    return only_looks ? show_success(job, "moved") : watch(job);
+    return only_looks ? show_result(job, "moved") : watch(job);
 }
 
 static enum exit_status cancel(struct split_job *job)

@@ -1,4 +1,4 @@
-#include "front/witness_gate.h"
+#include "front/gate.h"
 
 #include "front/front.h"
 
@@ -17,11 +17,27 @@ static const char *find_data_member(const struct front *front)
     return address;
 }
 
-bool witness_gate_admits(struct client_connection *connection, struct slice bytes)
+static void turn_away(struct client_connection *connection, struct slice bytes,
+                      const char *sentence)
+{
+    if (connection->protocol->turn_away == NULL) {
+        connection_abort(connection);
+    } else {
+        connection->protocol->turn_away(connection, bytes, sentence);
+    }
+}
+
+bool front_gate_admits(struct client_connection *connection, struct slice bytes)
 {
     const struct front *front = connection->front;
-    const struct protocol *protocol = connection->protocol;
-    if (!front->config->is_witness || protocol->runs_on_witness || connection->port->is_http) {
+    if (connection->protocol->has_gate || connection->port->is_http) {
+        return true;
+    }
+    if (view_waiting(front->node) != NULL) {
+        turn_away(connection, bytes, view_waiting(front->node));
+        return false;
+    }
+    if (!front->config->is_witness) {
         return true;
     }
     char address[ADDRESS_SIZE_MAX];
@@ -34,10 +50,6 @@ bool witness_gate_admits(struct client_connection *connection, struct slice byte
                    is_known ? ", such as " : "", is_known ? address : "");
     TRACE(front->trace, TRACE_WARN, "turned away client %s: %s", connection_peer(connection).text,
           sentence);
-    if (protocol->turn_away == NULL) {
-        connection_abort(connection);
-    } else {
-        protocol->turn_away(connection, bytes, sentence);
-    }
+    turn_away(connection, bytes, sentence);
     return false;
 }
