@@ -171,7 +171,6 @@ static const struct part parts[] = {
     {.step = take_snapshot},
     {.step = etcd_duties_step, .wake_us = etcd_duties_next_us},
     {.step = configured_settings_step},
-    {.step = protected_mode_step},
     {.step = admin_reset_step},
     {.step = trust_step},
     {.step = trust_enforce_step},
@@ -190,6 +189,7 @@ static const struct part parts[] = {
     {.step = forward_expire, .is_drained = forwards_none, .stop = forward_stop},
     {.is_drained = waits_is_drained, .stop = waits_stop}, /* Their commands have ended by now. */
     /* resume */
+    {.step = protected_mode_step}, /* before the clients that have waited for the users */
     {.step = step_shards,
      .wake_us = shards_wake_us,
      .is_drained = has_drained_shards,

@@ -14,12 +14,27 @@ static bool denies(const struct kvapp_node *node, const struct account *account)
            login_denies(node->front, node->server->is_on_network, account);
 }
 
+static const struct account *find_denied(const struct kvapp_node *node)
+{
+    const struct accounts *accounts = &node->front->users->accounts;
+    for (size_t i = 0; i < accounts->count; i++) {
+        if (denies(node, accounts->all[i])) {
+            return accounts->all[i];
+        }
+    }
+    return NULL;
+}
+
 const char *protected_mode_obstacle(const struct kvapp_node *node)
 {
     const struct accounts *accounts = &node->front->users->accounts;
     /* A server that waits to be added has no users yet. */
-    if (node->server->has_passed_protected_mode || !denies(node, accounts_default(accounts)) ||
+    if (node->server->has_passed_protected_mode ||
         node_member(&node->core, node->config.id) == NULL) {
+        return NULL;
+    }
+    const bool may_stop = node->level.used < LEVEL_PROTECTED_MODE && find_denied(node) != NULL;
+    if (!may_stop && !denies(node, accounts_default(accounts))) {
         return NULL;
     }
     return accounts->is_certain ? PROTECTED_MODE_DENIAL : login_why_not_ready(node->front);
@@ -50,20 +65,16 @@ static bool has_older_member(const struct kvapp_node *node)
     return false;
 }
 
-static void stop_upgrade(struct kvapp_node *node, const struct accounts *accounts)
+static void refuse_upgrade(struct kvapp_node *node, const struct account *denied)
 {
-    for (size_t i = 0; i < accounts->count; i++) {
-        if (denies(node, accounts->all[i])) {
-            shared_stop(&node->shared, KV_ERR_REFUSED,
-                        "the upgrade cannot continue: the user %.64s has no password, so protected "
-                        "mode would deny its clients on other machines. The other servers still "
-                        "serve them. Give that user and its clients a password, or set "
-                        "protected-mode = no if the whole network is trusted. Then start this "
-                        "server again",
-                        accounts->all[i]->name);
-            return;
-        }
-    }
+    node->front->users->is_upgrade_refused = true;
+    node->shared.more_work = true;
+    shared_stop(&node->shared, KV_ERR_REFUSED,
+                "the upgrade cannot continue: the user %.64s has no password, so protected mode "
+                "would deny its clients on other machines. The other servers still serve them. "
+                "Give that user and its clients a password, or set protected-mode = no if the "
+                "whole network is trusted. Then start this server again",
+                denied->name);
 }
 
 void protected_mode_step(struct kvapp_node *node)
@@ -75,8 +86,9 @@ void protected_mode_step(struct kvapp_node *node)
     if (!accounts->is_certain) {
         return;
     }
-    if (has_older_member(node)) {
-        stop_upgrade(node, accounts);
+    if (has_older_member(node) && find_denied(node) != NULL) {
+        refuse_upgrade(node, find_denied(node));
+    } else {
+        node->server->has_passed_protected_mode = !denies(node, accounts_default(accounts));
     }
-    node->server->has_passed_protected_mode = !denies(node, accounts_default(accounts));
 }

@@ -1,7 +1,10 @@
 """The upgrade of a 0.8 cluster on a network, with and without a password."""
 
+import concurrent.futures
 import contextlib
 import socket
+import subprocess
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -9,7 +12,7 @@ import released  # puts test/lib into the path
 
 import doors
 import resp
-from cluster import Environment, Server
+from cluster import Environment, Server, environment_of
 from doors import Target, run_on, start
 from hosts import ON_HOST, WAIT_S, network, write_script
 from namespaces import enter_namespaces
@@ -77,6 +80,26 @@ def systemd(env: Environment) -> Iterator[tuple[dict[str, str], list[str]]]:
                 heard.append(manager.recv(4096, socket.MSG_DONTWAIT).decode())
 
 
+@contextlib.contextmanager
+def new_clients(env: Environment, binary: str) -> Iterator[None]:
+    """Meanwhile, clients keep connecting to the first server that they reach. None may fail."""
+    is_over = threading.Event()
+
+    def write() -> None:
+        while not is_over.is_set():
+            subprocess.run([binary, "client", "--cluster", CLUSTER, "--timeout", "30s", "incr", "n"],
+                           stdout=subprocess.DEVNULL, env=environment_of(), check=True,
+                           cwd=env.folder)
+
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(write)
+        try:
+            yield
+        finally:
+            is_over.set()
+        writer.result()
+
+
 def is_ready(path: str) -> bool:
     try:
         return doors.fetch(Target(), 10080, path)[0] == 200
@@ -100,7 +123,7 @@ def the_upgrade_of_an_open_cluster_stops_at_its_first_server(env: Environment, r
         # The image's password would lock the clients out of the other servers, too.
         Path(env.folder, "password").write_text(PASSWORD, encoding="ascii")
         first.terminate()
-        with systemd(env) as (variables, heard):
+        with systemd(env) as (variables, heard), new_clients(env, released.build(release)):
             first.start("--initial-password-file", f"{env.folder}/password", environment=variables)
             first.expected_end = True
             wait_until(has_stopped, WAIT_S, "the upgraded server stops")
@@ -114,6 +137,23 @@ def the_upgrade_of_an_open_cluster_stops_at_its_first_server(env: Environment, r
         for server in servers:
             upgrade(env, server, KVAPP_PROTECTED_MODE="no")
             kvapp(env, "put", "a", server.host)
+
+
+@released.case_with_binary(RELEASE, timeout=120)
+def any_user_without_a_password_stops_the_upgrade(env: Environment, release: str) -> None:
+    with network(Path(env.folder)):
+        first = start_cluster(env, release)[0]
+        kvapp(env, "acl", "setuser", "guest", "on", "nopass", "~*", "+@read")
+        kvapp(env, "acl", "setuser", "default", ">" + PASSWORD)
+        install(env, first)
+        first.terminate()
+        first.start()
+        first.expected_end = True
+        expect_equal(first.process.wait(WAIT_S), 1, "exit status")
+        expect("the user guest has no password" in first.log(), "the cause")
+        kvapp(env, "acl", "setuser", "guest", ">" + PASSWORD, KVAPP_PASSWORD=PASSWORD)
+        first.start()
+        await_ready(first, count=2)
 
 
 @released.case_with_binary(RELEASE, timeout=120)

@@ -258,7 +258,7 @@ def members_reach_a_server_whose_name_is_a_loopback_address_on_its_own_machine(e
         server.binary = script
         server.arguments = ["--node-id", str(server.id), "--cluster", text, "--data-dir",
                             server.data, "--io", env.io]
-        server.start()
+        server.start("--protected-mode", "no")  # On one machine, each sees its own address.
     wait_until(lambda: put(servers[0], 1), 15, "a write")
     expect("maps kv1 to 127.0.1.1" in servers[0].log(), "the log has the cause")
 

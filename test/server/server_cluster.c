@@ -79,6 +79,7 @@ void cluster_init(struct cluster *cluster)
         kvapp_node_options_init(&options);
         options.node_id = i + 1;
         options.cluster = "10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000";
+        options.protected_mode = false; /* Clients have their own hosts, and no password. */
         options.data_dir = "/data";
         sim_host_boot(cluster->hosts[i], &cluster->ios[i]);
         assert_int_equal(

@@ -34,6 +34,7 @@ static void boot_server(struct scene *scene)
     kvapp_node_options_init(&options);
     options.node_id = 1;
     options.cluster = "10.0.0.1:7000";
+    options.protected_mode = false; /* The client has its own host, and no password. */
     options.data_dir = "/data";
     char error[256];
     sim_host_boot(scene->server, &scene->server_io);

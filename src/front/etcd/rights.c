@@ -106,8 +106,7 @@ static enum etcd_error find_acl_user(struct etcd_call *call, struct token_claim 
         }
     }
     if (!is_connection_user && is_denied(call->front, call->is_remote, client->name)) {
-        return login_present_accounts(call->front)->is_certain ? ETCD_ERR_PROTECTED_MODE
-                                                               : ETCD_ERR_NO_LEADER;
+        return login_denial_is_final(call->front) ? ETCD_ERR_PROTECTED_MODE : ETCD_ERR_NO_LEADER;
     }
     client->is_root = true;
     client->manages_users = rights.may_manage_etcd;

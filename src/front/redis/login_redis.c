@@ -103,7 +103,7 @@ static bool waits_for_users(const struct client_connection *connection,
 bool login_put_denial(const struct client_connection *connection, const char *prefix,
                       const struct resp_writer *writer)
 {
-    if (!login_is_certain(connection)) { /* The user may have a password by now. */
+    if (!login_denial_is_final(connection->front)) {
         return WITH_ERROR(false, writer, "%sCLUSTERDOWN %s", prefix,
                           login_why_not_ready(connection->front));
     }

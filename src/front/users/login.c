@@ -43,6 +43,11 @@ bool login_is_denied(const struct client_connection *connection)
            login_denies(connection->front, connection->is_remote, connection->account);
 }
 
+bool login_denial_is_final(const struct front *front)
+{
+    return front->users->accounts.is_certain && !front->users->is_upgrade_refused;
+}
+
 bool login_may_diagnose(const struct client_connection *connection)
 {
     return login_is_denied(connection) && !login_accounts(connection)->is_certain;

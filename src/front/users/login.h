@@ -39,7 +39,8 @@ struct users {
     struct acl_log acl_log;
     struct guesses guesses;
     struct client_certificates certificates;
-    bool was_protected; /* the option `protected_mode`, as of the last login_update */
+    bool is_upgrade_refused; /* The server stops, and older members serve the denied clients. */
+    bool was_protected;      /* the option `protected_mode`, as of the last login_update */
 };
 
 /* Resets the connection to its initial user: the one that its certificate names, or `default`. */
@@ -98,6 +99,10 @@ bool login_denies(const struct front *front, bool is_remote, const struct accoun
 
 /* Whether protected mode is why the login is missing. Tell the client PROTECTED_MODE_DENIAL. */
 bool login_is_denied(const struct client_connection *connection);
+
+/* Whether a denied client should give up. Otherwise it gets an error that makes it try another
+ * server, because the user may have a password by now, or an older member may serve it. */
+bool login_denial_is_final(const struct front *front);
 
 /* Whether a denied client may see the server's status, health and metrics. Until the users are
  * certain, `default` may only seem to lack a password, so nobody could log in for a diagnosis. */

@@ -331,11 +331,10 @@ int login_check_frame(struct client_connection *connection, const struct frame *
     } else if (is_allowed_diagnosis(connection, frame)) {
         ret_refusal->status = 0;
     } else if (login_is_denied(connection)) {
-        /* Unless the users are certain, another server may serve the client. */
-        ret_refusal->status = login_is_certain(connection) ? KV_ERR_LOGIN : KV_ERR_NO_LEADER;
+        const bool is_final = login_denial_is_final(front);
+        ret_refusal->status = is_final ? KV_ERR_LOGIN : KV_ERR_NO_LEADER;
         (void)snprintf(ret_refusal->sentence, sizeof ret_refusal->sentence, "%s",
-                       login_is_certain(connection) ? PROTECTED_MODE_DENIAL
-                                                    : login_why_not_ready(front));
+                       is_final ? PROTECTED_MODE_DENIAL : login_why_not_ready(front));
     } else if (login_is_missing(connection)) {
         const char *certified = io_tls_peer(connection->stream);
         ret_refusal->status = KV_ERR_LOGIN;

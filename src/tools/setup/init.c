@@ -187,6 +187,7 @@ static int check_servers(const struct init *init, const struct options *given)
     options.values[OPTION_CLUSTER] = options.values[OPTION_BIND] = typed;
     options.values[OPTION_TLS_CERT] = typed;
     options.values[OPTION_TLS_CERT].text = word; /* The file is not read. */
+    options.values[OPTION_TLS_CA] = options.values[OPTION_TLS_CERT];
     options.values[OPTION_CLUSTER].text = slice_of_string(init->server.at[OPTION_CLUSTER]);
     bool is_valid = true;
     for (size_t i = 0; i < init->members.count && is_valid; i++) {

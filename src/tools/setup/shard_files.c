@@ -111,7 +111,7 @@ static bool check_machine(const struct shard_plan *plan, size_t machine,
     const struct option_set common = common_options(given);
     struct buf text = {0};
     struct options options;
-    buf_print(&text, "tls-cert = unread\n");
+    buf_print(&text, "tls-cert = unread\ntls-ca = unread\n");
     option_set_write_lines(&common, &text);
     write_sections(plan, machine, given, &text);
     const struct slice word = slice_of_string("server");

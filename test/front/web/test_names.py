@@ -82,7 +82,7 @@ def a_server_at_all_addresses_serves_both_families(env: Environment):
     server, etcd_port = env.lone_server([]), env.ports.take()
     where = ["--bind", server.address, "--listen", "[::]:%d" % server.port, "--http-host", "[::]"]
     server.arguments = where + ["--data-dir", server.data, "--io", env.io, "--etcd-port",
-                                str(etcd_port)] + env.threads
+                                str(etcd_port), "--protected-mode", "no"] + env.threads
     done = env.run("server", "--probe", "live", *where)
     expect(b"no server is reachable at [::]:" in done.stderr, "the error", done.stderr)
     server.start()
