@@ -1,5 +1,6 @@
 /* The program `kvapp`: finds the subcommand on the command line and starts it. */
 #include "base/version.h"
+#include "config/review.h"
 #include "server/process/server.h"
 #include "sim/command/sim.h"
 #include "static_program.h"
@@ -207,6 +208,14 @@ static void allow_many_connections(void)
     }
 }
 
+/* A server reviews its options itself, because the outcome depends on its data. */
+static bool needs_review(const struct options *options)
+{
+    return options->subcommand != NULL && options->subcommand->owner != OWNER_SERVER &&
+           options_number(options, OPTION_HELP) == 0 &&
+           options_number(options, OPTION_VERSION) == 0;
+}
+
 /* Parses the command line, and adds what the default files say. */
 static int read_options(const struct slice *words, size_t count, struct options *ret_options,
                         char error[OPTIONS_ERROR_SIZE])
@@ -219,12 +228,16 @@ static int read_options(const struct slice *words, size_t count, struct options 
     char *directory = options_default_directory();
     err = options_find_admin_file(ret_options, directory, error, OPTIONS_ERROR_SIZE);
     free(directory);
+    if (err == 0) {
+        options_find_servers(ret_options, "/etc/kvapp/kvapp.conf");
+    }
+    if (err == 0 && needs_review(ret_options)) {
+        err = review_tool(ret_options, environ, error, OPTIONS_ERROR_SIZE);
+    }
     if (err != 0) {
         options_done(ret_options);
-        return err;
     }
-    options_find_servers(ret_options, "/etc/kvapp/kvapp.conf");
-    return 0;
+    return err;
 }
 
 int main(int argc, char **argv)

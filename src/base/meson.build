@@ -42,6 +42,7 @@ base_sources = files(
     'slabs.c',
     'slots.c',
     'sorter.c',
+    'stand_in.c',
     'text_encoding.c',
     'trace.c',
     'utf8.c',

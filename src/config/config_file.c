@@ -490,7 +490,22 @@ static const char *describe_error(int number)
     }
 }
 
-/* Checks the file's type, size and permissions. Returns the number of mistakes. */
+/* Whether all users can enter the directories above the file. */
+static bool all_can_reach(const char *path)
+{
+    char *real = realpath(path, NULL);
+    bool can_reach = real != NULL;
+    for (char *slash; can_reach && (slash = strrchr(real, '/')) != NULL && slash != real;) {
+        struct stat about;
+        *slash = '\0';
+        can_reach = stat(real, &about) == 0 && (about.st_mode & S_IXOTH) != 0;
+    }
+    free(real);
+    return can_reach;
+}
+
+/* Checks the file's type, and notes its size and permissions. Returns the number of
+ * mistakes. */
 static size_t check_attributes(struct config_file *file, config_mistake_fn mistake, void *context)
 {
     struct stat about;
@@ -501,18 +516,8 @@ static size_t check_attributes(struct config_file *file, config_mistake_fn mista
         mistake(context, 0, "a file with certificates must be a regular file, not a pipe");
         return 1;
     }
-    if (S_ISREG(about.st_mode) && about.st_size == 0) {
-        option_texts_warn(&file->texts,
-                          "%.200s is empty, so all options have their defaults; was it copied "
-                          "completely?",
-                          file->path);
-    }
-    if ((file->key_line != 0 || file->password.line != 0) && (about.st_mode & S_IROTH) != 0) {
-        option_texts_warn(&file->texts,
-                          "%.200s contains a %s, but all users of this machine can read it; "
-                          "restrict it with `chmod 600`",
-                          file->path, file->is_for_client ? "password" : "private key");
-    }
+    file->is_empty = S_ISREG(about.st_mode) && about.st_size == 0;
+    file->is_public = (about.st_mode & S_IROTH) != 0 && all_can_reach(file->path);
     return 0;
 }
 

@@ -48,6 +48,8 @@ struct config_file {
     struct slice service_data; /* the default of data-dir if a service reads the file, or empty */
     bool has_auto_data_dir;    /* `data-dir = auto`, whose setting has the resulting path */
     bool is_for_client;
+    bool is_empty;                  /* a regular file without any bytes */
+    bool is_public;                 /* All users of the machine can read it. */
     struct config_setting password; /* in a client's file; no option has the password itself */
     size_t certificate_line;        /* of the first embedded certificate; 0: there is none */
     size_t key_line;                /* of the first embedded private key; 0: there is none */

@@ -141,6 +141,7 @@ void options_of_shard(const struct options *options, unsigned shard, struct opti
         copy.arguments[i] = options->arguments[i];
     }
     (void)config_file_parse(whole->path, buf_slice(&whole->text), ignore_mistake, NULL, &copy.file);
+    copy.file->is_public = whole->is_public;
     /* The original has the same warnings. */
     struct option_texts repeated = {.warnings = copy.file->texts.warnings};
     copy.file->texts.warnings = NULL;

@@ -351,21 +351,18 @@ static void set_defaults(const struct parser *parser)
     }
 }
 
-/* Writes the option's name as it stands where its value comes from: "--bind", "KVAPP_BIND", or
- * "kvapp.conf:3: bind". */
-static void find_place(const struct options *options, enum option_id id,
-                       char ret_place[CONFIG_PLACE_SIZE])
+void options_find_place(const struct options *options, enum option_id id, char *place, size_t size)
 {
     const struct option *option = &option_table[id];
     const enum option_source source = options->values[id].source;
     if (source == OPTION_FROM_FILE && options->file != NULL) {
-        config_file_place(options->file, id, ret_place, CONFIG_PLACE_SIZE);
-        const size_t used = strlen(ret_place);
-        (void)snprintf(ret_place + used, CONFIG_PLACE_SIZE - used, "%s", option->name);
+        config_file_place(options->file, id, place, size);
+        const size_t used = strlen(place);
+        (void)snprintf(place + used, size - used, "%s", option->name);
     } else if (source == OPTION_FROM_ENVIRONMENT) {
-        (void)snprintf(ret_place, CONFIG_PLACE_SIZE, "%s", option->environment);
+        (void)snprintf(place, size, "%s", option->environment);
     } else {
-        (void)snprintf(ret_place, CONFIG_PLACE_SIZE, "--%s", option->name);
+        (void)snprintf(place, size, "%s%s", source == OPTION_CHANGED ? "" : "--", option->name);
     }
 }
 
@@ -378,7 +375,7 @@ static int check_port(const struct options *options, enum option_id id, const ch
         return 0;
     }
     char name[CONFIG_PLACE_SIZE];
-    find_place(options, id, name);
+    options_find_place(options, id, name, sizeof name);
     return EXPLAINED(
         KV_ERR_INVALID, error, error_size,
         "%s: the client port of %s (its port plus --client-port-offset %u) would exceed 65535",

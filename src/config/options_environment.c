@@ -16,23 +16,6 @@
 
 /* ---- values ---- */
 
-/* Warns of a path that is not the text of the variable, or that may not be what the user means. */
-static void explain_path(const struct parser *parser, const struct option *option, const char *text,
-                         struct slice value)
-{
-    if (strlen(text) != value.size) {
-        option_texts_warn(
-            &parser->options->texts,
-            "%s has quotes or spaces around its value, which are ignored: using the path %.*s",
-            option->environment, shown(value), (const char *)value.data);
-    } else if (strstr(text, " #") != NULL) {
-        option_texts_warn(&parser->options->texts,
-                          "%s contains \" #\", which does not start a comment in the environment: "
-                          "using the path \"%s\"",
-                          option->environment, text);
-    }
-}
-
 static bool has_part(struct slice name, const char *part, bool at_end)
 {
     const uint8_t *found = memmem(name.data, name.size, part, strlen(part));
@@ -102,8 +85,11 @@ static int read_variable(const struct parser *parser, const struct option *optio
                           option->environment);
         return 0;
     }
-    if (is_path) {
-        explain_path(parser, option, text, value);
+    if (is_path && value.size != strlen(text)) {
+        option_texts_warn(
+            &parser->options->texts,
+            "%s has quotes or spaces around its value, which are ignored: using the path %.*s",
+            option->environment, shown(value), (const char *)value.data);
     }
     return parser_set(parser, option, option->environment,
                       option_texts_keep(&parser->options->texts, value), OPTION_FROM_ENVIRONMENT);

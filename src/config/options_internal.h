@@ -25,9 +25,9 @@ void option_write_number(const struct option *option, uint64_t number, char out[
 
 bool option_path_exists(const char *path);
 
-/* Adds warnings, which begin with `name`, about a value that option_check has accepted. */
-void option_warn_of_pitfalls(const struct option *option, const char *name, struct slice text,
-                             struct option_texts *texts);
+/* Writes the option's name as it stands where its value comes from: "--bind", "KVAPP_BIND", or
+ * "kvapp.conf:3: bind". */
+void options_find_place(const struct options *options, enum option_id id, char *place, size_t size);
 
 /* Reads and sets the value of an option. Messages begin with `name`. */
 int parser_set(const struct parser *parser, const struct option *option, const char *name,

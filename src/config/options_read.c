@@ -12,9 +12,7 @@
 #include "config/options_internal.h"
 
 #include "base/memory.h"
-#include "base/utf8.h"
 
-#include <ctype.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -121,29 +119,6 @@ static struct slice trim_path(struct slice text)
     return lookalike_is_blank(&first) || lookalike_is_blank(&last) ? lookalike_trim(text) : text;
 }
 
-/* Warns of what looks different in a terminal, or is replaced by shells only. */
-static void warn_of_path(const char *name, const char *path, struct option_texts *texts)
-{
-    char clause[LOOKALIKE_SENTENCE_SIZE];
-    const char *dollar = strchr(path, '$');
-    if (lookalike_explain(slice_of_string(path), clause)) {
-        option_texts_warn(texts,
-                          "%s: the path \"%s\" does not exist yet, and %s if that is a mistake",
-                          name, path, clause);
-    } else if (!utf8_is_valid(slice_of_string(path))) {
-        option_texts_warn(texts,
-                          "%s: the path \"%s\" does not exist yet, and is not valid UTF-8: was the "
-                          "file saved in a legacy Windows encoding?",
-                          name, path);
-    } else if (path[0] == '~' ||
-               (dollar != NULL && (dollar[1] == '{' || isalpha(dollar[1]) != 0))) {
-        option_texts_warn(texts,
-                          "%s: the path \"%s\" is used literally: only $HOME and the ~ of an "
-                          "existing user are expanded, at the start of a path",
-                          name, path);
-    }
-}
-
 static struct slice read_path(const char *name, struct slice text, struct option_texts *texts)
 {
     const char *literal = (const char *)text.data;
@@ -162,8 +137,6 @@ static struct slice read_path(const char *name, struct slice text, struct option
     char *path = option_path((const char *)clean.data);
     if (strcmp(path, (const char *)clean.data) != 0) {
         clean = option_texts_keep(texts, slice_of_string(path));
-    } else {
-        warn_of_path(name, path, texts);
     }
     free(path);
     return clean;
@@ -205,7 +178,6 @@ int option_read(const struct option *option, const char *name, struct slice text
     uint64_t number = 0;
     int err = option_check(option, name, value, &number, error, error_size);
     if (err == 0) {
-        option_warn_of_pitfalls(option, name, value, texts);
         ret_value->text = value;
         ret_value->number = number;
         return 0;

@@ -96,7 +96,7 @@ const struct subcommand subcommand_table[] = {
     {
         .owner = OWNER_CONFIG,
         .name = "config",
-        .usage = " check FILE",
+        .usage = " check [FILE]",
         .summary = "check a server's configuration file for errors",
         .about =
             "Checks a file for `kvapp server --config FILE` as a server would, and prints each\n"
@@ -111,6 +111,8 @@ const struct subcommand subcommand_table[] = {
             "    memory-max = 512M\n"
             "    verbose = yes\n"
             "\n"
+            "Without FILE, it checks the KVAPP_ variables instead, and the server's options that\n"
+            "follow --, as in `kvapp config check -- --config FILE --node-id 2`.\n"
             "`kvapp config example` prints a file with every option as a comment.\n"
             "`kvapp config password` prints the password in KVAPP_INITIAL_PASSWORD_FILE.\n"
             "`kvapp config reload PID` makes the server with this process id reload its file,\n"

@@ -1,6 +1,8 @@
 #include "program/password.h"
 
 #include "base/fixed_text.h"
+#include "base/stand_in.h"
+#include "base/utf8.h"
 #include "config/config_file.h"
 #include "config/lookalike.h"
 #include "program/interrupt.h"
@@ -65,6 +67,17 @@ static void read_variable(const char *given, char password[PASSWORD_SIZE])
     buf_done(&text);
 }
 
+/* Whether valid UTF-8 has a character from U+0300 to U+036F, as text from macOS may. */
+static bool has_combining_accent(const char *text)
+{
+    for (const uint8_t *at = (const uint8_t *)text; *at != 0; at++) {
+        if (at[0] == 0xcc || (at[0] == 0xcd && at[1] < 0xb0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *password_suspicion(const char *password)
 {
     const size_t size = strlen(password);
@@ -81,9 +94,26 @@ const char *password_suspicion(const char *password)
     if (password[0] == ' ' || password[0] == '\t' || last == ' ' || last == '\t') {
         return "the password begins or ends with whitespace, which counts as part of it";
     }
+    if (!utf8_is_valid(slice_of_string(password))) {
+        return "the password is not valid UTF-8, as if it was saved in a legacy Windows encoding";
+    }
+    if (has_combining_accent(password)) {
+        return "the password has an accent as a separate character, which keyboards do not send";
+    }
     return lookalike_explain(slice_of_string(password), clause)
                ? "the password contains a no-break space, a typographic quote or a similar "
                  "character"
+               : NULL;
+}
+
+const char *password_guessable(struct slice password)
+{
+    if (stand_in_is_switch(password)) {
+        return "this is not a switch, so that word would be the password: choose a real one";
+    }
+    return stand_in_is_placeholder(password)
+               ? "a placeholder is not expanded, so its text would be the password: write the "
+                 "password itself"
                : NULL;
 }
 

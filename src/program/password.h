@@ -34,7 +34,11 @@ bool password_read_file(const char *option, const char *path, char password[PASS
 /* Returns a hint about a rejected password, such as stray quotes or whitespace, or NULL. */
 const char *password_suspicion(const char *password);
 
-/* Prints that hint, if there is one, on standard error. `source` is an option or variable. */
+/* Returns why anybody could guess a new password, and the remedy, or NULL. */
+const char *password_guessable(struct slice password);
+
+/* Prints password_suspicion's hint on standard error, if it has one. `source` is an option or
+ * variable. */
 void password_warn(const char *source, const char *password);
 
 #endif

@@ -5,9 +5,6 @@
  *
  * That is impossible if another member on this machine uses the same port at another address. Then
  * the log names the cause and the remedy.
- *
- * Also warns about `*` as the host: other programs read it as all addresses, but the resolver maps
- * it to loopback.
  */
 #include "io/address.h"
 #include "node/node.h"
@@ -64,14 +61,6 @@ void own_name_check(struct kvapp_node *node, const struct io_addresses *addresse
     char own[ADDRESS_SIZE_MAX];
     char host[ADDRESS_SIZE_MAX];
     char port[PORT_TEXT_SIZE_MAX];
-    if (strncmp(node->config.listen, "*:", 2) == 0 && addresses_are_loopback(addresses)) {
-        address_text(&addresses->at[0], own);
-        TRACE(&node->trace, TRACE_WARN,
-              "%s resolves only to %s, which other machines cannot reach: use 0.0.0.0%s to listen "
-              "on all addresses",
-              node->config.listen, own, node->config.listen + 1);
-        return;
-    }
     if (node->options.listen != NULL || address_known(node->config.address, &known) ||
         !addresses_are_loopback(addresses)) {
         return;

@@ -127,13 +127,13 @@ def work_limit() -> list[Step]:
               ("GEOADD", "places", *places), ("SETRANGE", "page", 200000, "x"),
               ("SET", "line", text("l", 300)), ("PFADD", "visitors", *range(1000)),
               ("SADD", "many", *range(10000))]),
-        Step([("CONFIG", "SET", "command-time-limit", 5)]),
+        Step([("CONFIG", "SET", "command-time-limit", "5ms")]),
         # A pipeline's entry ends where its work is spent, and the rest is logged again. So the
         # counter shows how much work each command was charged.
         *(Step([tuple(line.split()), COUNT] * 250, entries_min=2)
           for line in COSTLY.strip().splitlines()),
         Step(transaction(COUNT, *[sort] * 2)),
-        Step([("CONFIG", "SET", "command-time-limit", 1)]),
+        Step([("CONFIG", "SET", "command-time-limit", "1ms")]),
         *(Step([tuple(line.split()), COUNT] * 250, entries_min=2)
           for line in CHEAP.strip().splitlines()),
         # These are not charged for the size of the string, so their entry does not end early.

@@ -103,7 +103,8 @@ def a_server_starts_with_every_option_of_the_release(env: Any, release: str) -> 
         expect_equal(ask(server, "SET", "key", "value"), b"OK", "a write")
         server.arguments = ["--config", path]
         restart(server, env.binary)
-        expect_equal(env.run("config", "check", path).returncode, 0, "status of config check")
+        expect_equal(env.run("config", "check", path).returncode, int(bool(doubtful)),
+                     "status of config check")
     expect_equal(ask(server, "GET", "key"), b"value", "the old data")
     shown = client(env, server, "config", "get")["servers"][0]["options"]
     for name in doubtful:

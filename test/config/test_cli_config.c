@@ -2,6 +2,7 @@
 #include "base/prng.h"
 #include "config/config_example.h"
 #include "config/config_file.h"
+#include "config/review.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -126,15 +127,19 @@ static void signs_that_nobody_sees_are_named(void **state)
 }
 
 /* Windows once saved texts so. The path is another one than its user sees. */
-static void a_new_path_that_is_not_in_utf8_gets_a_warning(void **state)
+static void a_new_path_that_is_not_in_utf8_is_doubtful(void **state)
 {
     (void)state;
     struct mistakes mistakes;
     struct config_file *file = parse(slice_of_string("\ndata-dir = /srv/d\xe4ta"), &mistakes);
     assert_string_equal((const char *)file->settings[OPTION_DATA_DIR].text.data, "/srv/d\xe4ta");
-    assert_non_null(file->texts.warnings);
-    assert_non_null(strstr(file->texts.warnings->text, "test.conf:2: data-dir: the path"));
-    config_file_free(file);
+    struct options options = {.subcommand = subcommand_find(slice_of_string("server")),
+                              .file = file};
+    char error[OPTIONS_ERROR_SIZE];
+    options_use_file(&options, file);
+    assert_int_equal(review_tool(&options, NULL, error, sizeof error), KV_ERR_INVALID);
+    assert_non_null(strstr(error, "test.conf:2: data-dir: the path"));
+    options_done(&options);
 }
 
 /* The text as Windows and PowerShell save it. */
@@ -455,7 +460,7 @@ int main(void)
         cmocka_unit_test(a_value_may_be_written_in_many_forms),
         cmocka_unit_test(a_value_may_be_spelled_in_many_ways),
         cmocka_unit_test(signs_that_nobody_sees_are_named),
-        cmocka_unit_test(a_new_path_that_is_not_in_utf8_gets_a_warning),
+        cmocka_unit_test(a_new_path_that_is_not_in_utf8_is_doubtful),
         cmocka_unit_test(utf16_is_read),
         cmocka_unit_test(quotes_and_words_keep_signs_that_would_begin_a_comment),
         cmocka_unit_test(a_long_line_is_not_cut),

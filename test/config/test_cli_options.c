@@ -3,6 +3,7 @@
 
 #include "base/prng.h"
 #include "config/config_file.h"
+#include "config/review.h"
 #include "protocol/native/config.h"
 #include "state/commands/admin/settings.h"
 #include "state/values/map.h"
@@ -204,9 +205,8 @@ static void a_path_may_begin_with_the_home_directory(void **state)
                              0);
             assert_string_equal(options_string(&parsed.options, OPTION_DATA_DIR), cases[i].meant);
             const bool is_literal = cases[i].meant[0] == '~' || cases[i].meant[0] == '$';
-            const struct option_text *warning = parsed.options.texts.warnings;
-            assert_true((warning != NULL && strstr(warning->text, "used literally") != NULL) ==
-                        is_literal);
+            assert_int_equal(review_tool(&parsed.options, NULL, parsed.error, sizeof parsed.error),
+                             is_literal ? KV_ERR_INVALID : 0);
             options_done(&parsed.options);
         }
     }

@@ -120,31 +120,13 @@ def the_check_and_a_server_find_the_same_mistake(env):
         path = write(env, "wrong.conf", text)
         done = env.run("config", "check", path)
         expect_equal(done.returncode, 1, "status for %r" % text)
-        sentence = re.sub(r".*HTTP port is disabled.*\n", "", done.stderr.decode())  # a warning
+        sentence = done.stderr.decode()
         expect_equal(sentence.count("\n"), 1, "one mistake, one line: " + sentence)
         expect(sentence.startswith("%s:%d: " % (path, line)) and cause in sentence,
                "line %d: %s" % (line, cause), sentence)
         done = env.run("server", "--config", path)
         expect_equal((done.returncode, done.stderr.decode()),
                      (2, "kvapp server: " + sentence), "a server")
-
-
-@case()
-def doubtful_values_of_released_versions_get_a_warning(env):
-    for text, warning in (("client-timeout = 3600", b"3600s or 3600ms"),
-                          ("bind = 127.0.0.001:8080", b"without leading zeros"),
-                          ("client-timeout = 300", b"300s or 300ms"),
-                          ("audit = yes", b"journal or syslog"),
-                          ("data-dir = Off", b"omit the option"),
-                          ("http-host = no", b"--http-port 0"),
-                          ("http-host = 0.0.0.0:80", b"without a port"),
-                          ("bind = 127.0.0.010:8080", b"octal"),
-                          ("bind = 127.0.0.1:008080", b"five digits"),
-                          ("audit-keys = all", b"* means all"),
-                          ("client-timeout = 5000", b""), ("client-timeout = 300ms", b"")):
-        done = env.run("config", "check", write(env, "doubtful.conf", text))
-        expect_equal((done.returncode, bool(done.stderr)), (0, bool(warning)), text)
-        expect(warning in done.stderr, text, done)
 
 
 @case()

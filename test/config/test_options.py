@@ -272,15 +272,6 @@ def errors_name_options_from_the_environment(env):
 
 
 @case()
-def a_client_that_finds_no_server_names_a_mistyped_variable(env):
-    done = env.run("client", "--cluster", "127.0.0.1:1", "get", "k",
-                   environment={"KVAPP_CLUSTR": "kv1:8080", "KVAPP_HOME": "/srv"})
-    expect_equal(done.returncode, 3, "exit status")
-    expect(b"did you mean KVAPP_CLUSTER?" in done.stderr, "the variable", done.stderr)
-    expect(b"KVAPP_HOME" not in done.stderr, "no other one", done.stderr)
-
-
-@case()
 def the_log_names_the_data_directory(env):
     cluster = env.cluster(size=1)
     server = cluster.wait_leader()

@@ -190,20 +190,19 @@ def a_redis_conf_is_translated(env: Any) -> None:
 
 
 @case()
-def the_environment_configures_a_cache_and_unknown_variables_get_a_warning(env: Any) -> None:
+def the_environment_configures_a_cache(env: Any) -> None:
     server = env.cluster(size=1, start=False).servers[0]
     server.start(environment={
         "KVAPP_MAXMEMORY_POLICY": "allkeys-lru", "KVAPP_REQUIREPASS": "'as it is\n",
-        "KVAPP_APPENDONLY": "yes", "KVAPP_PORT": "6379", "KVAPP_PASSWORD": "for clients",
+        "KVAPP_PASSWORD": "for clients",
         "KVAPP_SERVICE_HOST": "10.0.0.1", "KVAPP_PORT_9080_TCP": "tcp://10.0.0.1:9080",
         "KVAPP_HTTP_HOST": "no"})
     wait_for_log(server, "now applies", 2)
     with resp.Connection(server.client_address) as connection:
         expect_equal(connection.ask("AUTH", "'as it is"), b"OK", "the password")
         expect_equal(connection.ask("CONFIG", "GET", "maxmemory-policy")[1], b"allkeys-lru")
-    warned = {word.rstrip(":") for line in server.log().splitlines() if "WARN" in line
-              for word in line.split() if word.startswith("KVAPP_")}
-    expect_equal(warned, {"KVAPP_APPENDONLY", "KVAPP_PORT", "KVAPP_HTTP_HOST"}, "the warnings")
+    expect(not any("WARN" in line and "KVAPP_" in line for line in server.log().splitlines()),
+           "no variable gets a warning", server.log())
 
 
 run()

@@ -148,7 +148,7 @@ def a_file_of_the_service_uses_the_directory_of_the_service(env: Environment) ->
             machine.begin_again(data, "--config", file, HOME=data)
             machine.count_start(1, data, "--config", file, HOME=data)
             expect(not Path(data, ".local").exists(), "a service needs no record")
-            machine.count_start(2, "/etc/kvapp", "--config", f"{name}.conf", HOME="/nonexistent")
+            machine.count_start(2, "/etc/kvapp", "--config", f"{name}.conf", HOME=os.devnull)
             expect(Path(data, "IDENTITY").exists(), "the data is in " + data)
 
 

@@ -94,7 +94,7 @@ def a_backup_right_after_the_first_start_needs_no_upgrade(env: Environment) -> N
 
 
 @case(timeout=60)
-def a_password_with_a_likely_typo_works_and_is_reported(env: Environment) -> None:
+def a_password_with_a_likely_typo_is_reported_and_works_with_old_data(env: Environment) -> None:
     secret, config = Path(env.folder, "password"), Path(env.folder, "kvapp.conf")
     config.write_text(f"requirepass-file = {secret}\n", encoding="utf-8")
     for text, is_suspect in (("secret \n", True), ("\tsecret\n", True), ("secret\u00a0\n", True),
@@ -103,15 +103,18 @@ def a_password_with_a_likely_typo_works_and_is_reported(env: Environment) -> Non
                              ("a secret\n", False)):
         secret.write_bytes(text.encode())
         done = env.run("config", "check", str(config))
-        expect_equal((done.returncode, b"warning" in done.stderr), (0, is_suspect), repr(text))
+        expect_equal(done.returncode, int(is_suspect), repr(text))
         expect(b"secret" not in done.stderr, "the password is shown", done.stderr)
-    secret.write_bytes(b"secret \n")
     server = env.cluster(size=1, arguments=["--config", str(config)], start=False).servers[0]
     server.start()
     logged(server, READY)
+    server.terminate()
+    secret.write_bytes(b"secret \n")
+    server.start()
+    wait_until(lambda: server.log().count("now applies") == 2, 20, "the new password")
     expect_equal(resp.ask(server.client_address, "AUTH", "secret "), b"OK", "the login")
     server.process.send_signal(signal.SIGHUP)
-    wait_until(lambda: server.log().count("--requirepass-file: the password") == 2, 20,
+    wait_until(lambda: server.log().count("requirepass-file: the password") == 2, 20,
                "warnings at the start and after the reload")
     done = env.run("export", "--cluster", server.address, "--password-file", str(secret),
                    os.path.join(env.folder, "export"))

@@ -46,8 +46,6 @@ def secrets_are_private_and_never_overwritten(env: Environment) -> None:
     other = Path(env.folder, "it's another")
     expect("export KVAPP_CONFIG='" in terminal.run("init", "db1", "--dir", other), "the variable")
     expect(password not in (other / "admin.conf").read_text(encoding="utf-8"), "a new password")
-    (other / "server-1.conf").chmod(0o644)
-    expect("chmod 600" in terminal.run("config", "check", other / "server-1.conf"), "a warning")
 
 
 @case()
@@ -70,7 +68,7 @@ def wrong_arguments_are_refused_before_any_file_is_written(env: Environment) -> 
                          (("db1", "--cluster", "a:1"), "as arguments"),
                          (("db1", "--etcd-port", "9080"), "choose another"),
                          (("db1", "--heartbeat-interval", "5s"), "must be less"),
-                         (("db1", "--audit-keys", "a\ntls = off"), "line break"),
+                         (("db1", "--audit", "-", "--audit-keys", "a\ntls = off"), "line break"),
                          (("db1:1", "db1:2", "--etcd-port", "2379"), "same host")):
         output = terminal.run("init", *words, status=2)
         expect(cause in output, "the cause", words, output)
@@ -85,7 +83,8 @@ def tools_use_the_administrators_file_only_for_its_cluster(env: Environment) -> 
     expect_equal(terminal.run("client", "--cluster", address, "acl", "whoami"), "admin\n", "own")
     expect_equal(terminal.run("client", "--cluster", other.address, "acl", "whoami"), "default\n",
                  "the user at another cluster")
-    terminal.run("bench", "get", "--requests", "10", "--key-space", "10")
+    terminal.run("bench", "get", "--requests", "10", "--key-space", "10",
+                 "--config", terminal.directory / "admin.conf")
     password = json.loads(terminal.run("client", "--json", "user", "add", "app"))["password"]
     expect_equal(terminal.run("client", "--user", "app", "acl", "whoami", KVAPP_PASSWORD=password),
                  "app\n", "another user")
@@ -178,7 +177,7 @@ def users_get_random_passwords_and_the_administrators_file_follows(env: Environm
 @case(timeout=120)
 def a_running_server_is_replaced_by_one_command(env: Environment) -> None:
     terminal = Terminal(env)
-    terminal.init(3, "--audit-keys", "it's #1")
+    terminal.init(3, "--audit", "-", "--audit-keys", "it's #1")
     terminal.run("client", "config", "set", "memory-max", "2G")
     terminal.run("client", "config", "set", "--node-id", "3", "tls-clients", "required")
     terminal.run("client", "config", "set", "--node-id", "3", "priority", "5")

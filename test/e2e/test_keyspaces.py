@@ -59,13 +59,13 @@ def each_keyspace_has_its_own_keys(env: Environment) -> None:
 def differences_from_redis_are_noted_on_standard_error(env: Environment) -> None:
     cluster = env.cluster(size=1)
     lines, notes = shell(env, cluster, "put a 1 EX 60", "hset h f v", "put z 1", "scan",
-                         "EXPIRE a 86400", "put b 1 --ttl 60")
+                         "EXPIRE a 86400", "put b 1 --ttl 5000")
     expect_equal(lines, ["OK", "1", "OK", "a\t1 EX 60", "z\t1", "OK", "OK"], "replies")
-    expect_in(notes, "stored all words", "so h and possibly", "86400 milliseconds", "write 60s")
+    expect_in(notes, "stored all words", "so h and possibly", "86400 milliseconds", "write 5000s")
     _, notes = shell(env, cluster, "put c 1 --ttl 60s", "expire c 60000", "scan z", "ttl c")
     expect_equal(notes, "", "where nothing differs")
     _, notes = shell(env, cluster, "expire c 2592000", "expire c 9 NX", "SCAN 0 MATCH *",
-                     "config rewrite", "select 1", "hgetall h", "select etcd", "put e 1 --ttl 60")
+                     "config rewrite", "select 1", "hgetall h", "select etcd", "put e 1 --ttl 100")
     expect_in(notes, "write 2592000s", "pexpire", "not a cursor", "'config save'",
               "database 0 has this key", "in 1000 milliseconds")
     lines, notes = shell(env, cluster, "set z 2 NX", "getset y 1", *["put d 1 NX"] * 200)

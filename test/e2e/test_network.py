@@ -267,9 +267,8 @@ def members_reach_a_server_whose_name_is_a_loopback_address_on_its_own_machine(e
 def a_star_is_not_every_address_and_the_server_says_so(env):
     need_namespaces()
     server = env.lone_server([])
-    server.arguments = ["--bind", "*:%d" % server.port, "--data-dir", server.data]
-    server.start()
-    wait_until(lambda: "use 0.0.0.0:%d to listen" % server.port in server.log(), 10, "the warning")
+    done = env.run("server", "--bind", "*:%d" % server.port, "--data-dir", server.data)
+    expect(done.returncode == 2 and b"use 0.0.0.0:%d to listen" % server.port in done.stderr, done)
 
 
 @case()

@@ -145,7 +145,7 @@ ARROWS = {
     "sim/command": ["config", "sim", "sim/viewer", "sim/viewer/server", "program"],
     # main.c
     "": ["server/process", "sim/command", "tools", "tools/config", "tools/console",
-         "io/io.h"] + HISTORY_USERS,
+         "config/review.h", "io/io.h"] + HISTORY_USERS,
 }
 PUBLIC = {
     "kvapp/err.h": "base",

@@ -190,7 +190,8 @@ static bool wants(const struct options *options, enum option_id id)
            (id != OPTION_TLS_CLIENTS || options_number(options, id) != 0);
 }
 
-bool server_allows_tls_in_vain(const struct options *options)
+/* That exposes no more than the options say, so it is left to config/review.h. */
+static bool allows_tls_in_vain(const struct options *options)
 {
     return options_given(options, OPTION_TLS) && !options_given(options, OPTION_TLS_CERT) &&
            options_number(options, OPTION_TLS) == OPTION_TLS_ALLOW;
@@ -207,7 +208,7 @@ static void check_tls(struct judge *judge)
     const bool is_off =
         options_given(options, OPTION_TLS) && options_number(options, OPTION_TLS) == OPTION_TLS_OFF;
     char sentence[OPTIONS_ERROR_SIZE];
-    if (is_off || is_changing_tls(options) || server_allows_tls_in_vain(options)) {
+    if (is_off || is_changing_tls(options) || allows_tls_in_vain(options)) {
         return;
     }
     for (size_t i = 0; i < sizeof useless / sizeof useless[0] && !has_certificate; i++) {

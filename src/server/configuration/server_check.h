@@ -30,10 +30,6 @@ bool server_check_first(const struct options *options, char *error, size_t error
 void server_check_name_variables(const struct options *options, const bool concerns[OPTION_COUNT],
                                  char *error, size_t error_size);
 
-/* Whether `--tls allow` is given without a certificate. That exposes nothing beyond what the
- * options already allow, so it is only a warning. */
-bool server_allows_tls_in_vain(const struct options *options);
-
 /* Whether messages must not show the option's value. */
 static inline bool option_is_secret(size_t id)
 {

@@ -23,27 +23,10 @@ static bool read_password(const struct options *options, char password[PASSWORD_
     return password[0] != '\0';
 }
 
-/* Released versions accept such passwords as they are, so they cannot be trimmed or refused. */
-static void check_password(enum option_id id, const char *password, struct cluster_options *room)
-{
-    const char *suspicion = password_suspicion(password);
-    if (suspicion == NULL && id == OPTION_REQUIREPASS_FILE &&
-        strlen(password) == PASSWORD_SIZE - 1) {
-        suspicion = "only the first 1023 bytes of the line are used";
-    }
-    if (suspicion != NULL) {
-        (void)snprintf(room->warning, sizeof room->warning,
-                       "--%s: %s. Clients must send exactly this password; correct it if that is "
-                       "not intended",
-                       option_table[id].name, suspicion);
-    }
-}
-
 int cluster_options_fill(const struct options *options, struct cluster_options *room,
                          struct kvapp_node_options *node_options, char *error, size_t error_size)
 {
     size_t count = 0;
-    room->warning[0] = '\0';
     if (options_given(options, OPTION_SHARD) && options_given(options, OPTION_CHANGES_STREAM) &&
         !stream_name_suits_shards(
             slice_of_string(options_string(options, OPTION_CHANGES_STREAM)))) {
@@ -56,9 +39,6 @@ int cluster_options_fill(const struct options *options, struct cluster_options *
         }
         room->settings[count++] =
             (struct kvapp_setting){.name = setting_password_name, .value = room->password};
-        check_password(OPTION_REQUIREPASS_FILE, room->password, room);
-    } else if (options_given(options, OPTION_REQUIREPASS)) {
-        check_password(OPTION_REQUIREPASS, options_string(options, OPTION_REQUIREPASS), room);
     }
     for (enum option_id id = 0; id < OPTION_COUNT; id++) {
         if (!option_table[id].is_cluster_wide || !options_given(options, id)) {

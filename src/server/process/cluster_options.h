@@ -9,7 +9,6 @@
 struct cluster_options {
     struct kvapp_setting settings[CLUSTER_SETTINGS];
     char password[PASSWORD_SIZE]; /* from --requirepass-file */
-    char warning[320];            /* about a password with a likely typo; "": none */
 };
 
 /* Sets `cluster_settings` of the node's options, which then borrow from `options` and `room`.

@@ -8,6 +8,7 @@ process_lib = static_library(
     'line_writer.c',
     'log.c',
     'server.c',
+    'server_review.c',
     'service_manager.c',
     'settings.c',
     'supervisor.c',

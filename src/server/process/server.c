@@ -2,7 +2,6 @@
 
 #include "base/last_words.h"
 #include "base/memory.h"
-#include "base/secret.h"
 #include "config/config_file.h"
 #include "io/io.h"
 #include "node/node.h"
@@ -14,6 +13,7 @@
 #include "server/process/founding_guard.h"
 #include "server/process/initial_password.h"
 #include "server/process/log.h"
+#include "server/process/server_review.h"
 #include "server/process/service_manager.h"
 #include "server/process/settings.h"
 #include "server/process/supervisor.h"
@@ -72,24 +72,7 @@ static void explain_kubernetes(struct log_style *style, struct slice name)
     log_line(style, KVAPP_LOG_INFO, line);
 }
 
-static void warn_of_variable(struct log_style *style, struct slice name)
-{
-    const struct option *meant = options_mistyped_variable(name, OWNER_SERVER);
-    char line[512];
-    const int used = snprintf(line, sizeof line, "%.*s in the environment is not an option; ",
-                              secret_shown(name), (const char *)name.data);
-    if (meant != NULL) {
-        (void)snprintf(line + used, sizeof line - (size_t)used, "did you mean %s?",
-                       meant->environment);
-    } else {
-        (void)snprintf(line + used, sizeof line - (size_t)used,
-                       "the server ignores it, and `kvapp server --help` lists the variables");
-    }
-    log_line(style, KVAPP_LOG_WARN, line);
-}
-
-/* Explains variables that look like options. */
-static void explain_variables(struct log_style *style, enum kvapp_log_level level)
+static void explain_variables(struct log_style *style)
 {
     struct slice of_kubernetes = {0};
     for (char **at = environ; *at != NULL; at++) {
@@ -98,13 +81,9 @@ static void explain_variables(struct log_style *style, enum kvapp_log_level leve
         if (options_is_of_kubernetes(name, slice_of_string(value + (*value == '=')))) {
             const struct option *same = config_file_option(name);
             of_kubernetes = of_kubernetes.data == NULL || same != NULL ? name : of_kubernetes;
-            continue;
-        }
-        if (options_is_unknown_variable(name)) {
-            warn_of_variable(style, name);
         }
     }
-    if (of_kubernetes.data != NULL && level >= KVAPP_LOG_INFO) {
+    if (of_kubernetes.data != NULL) {
         explain_kubernetes(style, of_kubernetes);
     }
 }
@@ -126,11 +105,29 @@ static void explain_options(const struct options *options, enum kvapp_log_level 
     if (options->file != NULL) {
         log_warnings(&options->file->texts, style);
     }
-    if (server_allows_tls_in_vain(options)) {
-        log_line(style, KVAPP_LOG_WARN,
-                 "--tls allow has no effect without --tls-cert: nothing is encrypted");
+    if (level >= KVAPP_LOG_INFO) {
+        explain_variables(style);
     }
-    explain_variables(style, level);
+}
+
+/* Returns whether the server may start. With data, it only warns of a doubtful option, so that a
+ * restart or an upgrade does not take a service down. */
+static bool passes_review(const struct options *options, enum kvapp_log_level level,
+                          struct log_style *style)
+{
+    struct findings findings = {0};
+    server_review(options, &findings);
+    const struct review_finding *refusal =
+        findings_refusal(&findings, server_has_data(options) ? &findings : NULL);
+    const bool passes = refusal == NULL;
+    if (!passes) {
+        complain(style, "kvapp server: ", refusal->text);
+    }
+    for (size_t i = 0; i < findings.count && passes && level >= KVAPP_LOG_WARN; i++) {
+        log_line(style, KVAPP_LOG_WARN, findings.at[i].text);
+    }
+    findings_done(&findings);
+    return passes;
 }
 
 static int run_node(const struct options *options, struct kvapp_node_options *node_options,
@@ -205,11 +202,11 @@ static int run(const struct options *options, const struct supervision *supervis
         complain(style, "kvapp server: ", error);
         return SERVER_USAGE;
     }
+    if (!passes_review(options, node_options.log_level, style)) {
+        return SERVER_USAGE;
+    }
     if (supervision->socket == SERVICE_SYSTEMD) { /* A supervisor has done this. */
         explain_options(options, node_options.log_level, style);
-    }
-    if (of_cluster.warning[0] != '\0' && node_options.log_level >= KVAPP_LOG_WARN) {
-        log_line(style, KVAPP_LOG_WARN, of_cluster.warning);
     }
     if (initial.notice[0] != '\0') {
         log_line(style, KVAPP_LOG_INFO, initial.notice);

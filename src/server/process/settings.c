@@ -8,6 +8,7 @@
 #include "server/configuration/server_options.h"
 #include "server/process/cluster_options.h"
 #include "server/process/config_reload.h"
+#include "server/process/server_review.h"
 #include "server/process/service_manager.h"
 
 #include <inttypes.h>
@@ -26,8 +27,8 @@ struct settings {
     struct log_style *style;
     enum kvapp_log_level log_level;
     struct kvapp_node *node;
-    int manager; /* service_manager.h */
-    char password_warning[sizeof((struct cluster_options *)NULL)->warning];
+    int manager;               /* service_manager.h */
+    struct findings tolerated; /* the doubts about the options in use */
     /* Why the configuration file as it is now was not applied; "": it was. */
     char mistake[OPTIONS_ERROR_SIZE + 256];
 };
@@ -90,16 +91,21 @@ static int use(struct settings *settings, const struct options *wanted, char *er
         }
     }
     struct cluster_options of_cluster = {0};
-    int err = server_options_fill(&next, &node_options, error, error_size);
+    struct findings findings;
+    int err = server_review_change(wanted, &settings->tolerated, error, error_size, &findings);
+    if (err == 0) {
+        err = server_options_fill(&next, &node_options, error, error_size);
+    }
     if (err == 0) {
         err = cluster_options_fill(&next, &of_cluster, &node_options, error, error_size);
     }
     if (err == 0) {
         err = kvapp_node_change_options(settings->node, &node_options, error, error_size);
     }
+    findings_done(err == 0 ? &settings->tolerated : &findings);
     if (err == 0) {
         settings->now = next;
-        memcpy(settings->password_warning, of_cluster.warning, sizeof of_cluster.warning);
+        settings->tolerated = findings;
         settings->log_level = node_options.log_level;
         settings->style->json = options_number(&next, OPTION_LOG_FORMAT) != 0;
     }
@@ -341,16 +347,14 @@ static void read_saved_file(struct settings *settings)
     config_file_free(file);
 }
 
-/* Names the options whose saved value will not count at the next start. */
-static void warn_of_overrides(const struct settings *settings, const char *path)
+/* Whether the next start would ignore the saved value of an option that a client has changed. */
+static bool is_saved_in_vain(const struct settings *settings, size_t id)
 {
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        if (settings->changed[i] != NULL && overriding(settings, i) != NULL) {
-            say(settings, KVAPP_LOG_WARN,
-                "%s is saved in %.500s, but %s will override it when the server starts again",
-                option_table[i].name, path, overriding(settings, i));
-        }
-    }
+    const struct option_value *started = &settings->started->values[id];
+    const struct option_value *now = &settings->now.values[id];
+    return overriding(settings, id) != NULL &&
+           (option_table[id].type == OPTION_PATH ? !slice_equal(started->text, now->text)
+                                                 : started->number != now->number);
 }
 
 static int save_settings(void *context, char *error, size_t error_size)
@@ -370,6 +374,13 @@ static int save_settings(void *context, char *error, size_t error_size)
         if (settings->changed[i] == NULL) {
             continue;
         }
+        if (is_saved_in_vain(settings, i)) {
+            (void)snprintf(error, error_size,
+                           "%s would override the saved %s at the next start: set the option back "
+                           "before you save, and change it there",
+                           overriding(settings, i), option_table[i].name);
+            return KV_ERR_INVALID;
+        }
         saved.values[i].source = OPTION_FROM_FILE;
         changes[count++] = (struct config_change){.option = &option_table[i],
                                                   .value = slice_of_string(settings->changed[i])};
@@ -378,10 +389,14 @@ static int save_settings(void *context, char *error, size_t error_size)
         return KV_ERR_INVALID;
     }
     const unsigned section = settings->file->has_selection ? settings->file->shard : CONFIG_COMMON;
-    const int err = config_save_section(path, section, changes, count, error, error_size);
+    struct findings findings;
+    int err = server_review_change(&saved, &settings->tolerated, error, error_size, &findings);
+    findings_done(&findings);
+    if (err == 0) {
+        err = config_save_section(path, section, changes, count, error, error_size);
+    }
     if (err == 0) {
         say(settings, KVAPP_LOG_INFO, "saved the configuration in %.500s", path);
-        warn_of_overrides(settings, path);
         read_saved_file(settings);
     }
     return err;
@@ -506,8 +521,8 @@ static void read_again(struct settings *settings)
     for (const struct option_text *at = file->texts.warnings; at != NULL; at = at->next) {
         say(settings, KVAPP_LOG_WARN, "%s", at->text);
     }
-    if (settings->password_warning[0] != '\0') {
-        say(settings, KVAPP_LOG_WARN, "%s", settings->password_warning);
+    for (size_t i = 0; i < settings->tolerated.count; i++) {
+        say(settings, KVAPP_LOG_WARN, "%s", settings->tolerated.at[i].text);
     }
     report_differences(settings, &before, &wanted, file);
     free_texts(settings->changed);
@@ -540,6 +555,7 @@ struct settings *settings_new(const struct options *options, enum kvapp_log_leve
     settings->file = options->file;
     settings->style = style;
     settings->log_level = log_level;
+    server_review(options, &settings->tolerated);
     settings->functions = (struct kvapp_settings){
         .context = settings,
         .list = list_settings,
@@ -560,6 +576,7 @@ struct settings *settings_new(const struct options *options, enum kvapp_log_leve
 void settings_free(struct settings *settings)
 {
     free_texts(settings->changed);
+    findings_done(&settings->tolerated);
     use_saved_file(settings, NULL);
     free(settings);
 }

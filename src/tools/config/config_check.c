@@ -1,10 +1,15 @@
 /*
  * `kvapp config check FILE`. First checks each line separately. If all lines are valid, checks the
- * options together, as `kvapp server --config FILE` would, and then the files that they name.
+ * options together, as `kvapp server --config FILE` would, and then the files that they name. Any
+ * finding of the review (config/review.h) is an error.
+ *
+ * The variables in the environment do not override FILE, because they may be meant for a client.
+ * Without FILE, they and the arguments after -- are the server's options.
  */
 #include "tools/config/config_check.h"
 
 #include "base/address_list.h"
+#include "base/memory.h"
 #include "base/number.h"
 #include "config/config_example.h"
 #include "config/config_file.h"
@@ -13,10 +18,12 @@
 #include "server/configuration/server_check.h"
 #include "server/configuration/shard_check.h"
 #include "server/process/config_reload.h"
+#include "server/process/server_review.h"
 #include "tools/common/exit_status.h"
 #include "tools/config/machine_check.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 static void print_mistake(void *path, size_t line, const char *sentence)
 {
@@ -30,6 +37,7 @@ static void print_mistake(void *path, size_t line, const char *sentence)
 struct checked {
     const struct config_file *file;
     size_t mistakes;
+    bool is_complete; /* The server gets no further options. */
 };
 
 /* If a mistake that was printed before concerns one of the options, nothing is known about the
@@ -38,12 +46,22 @@ static void print_contradiction(void *context, const struct server_mistake *mist
 {
     struct checked *checked = context;
     for (size_t i = 0; i < OPTION_COUNT; i++) {
-        if (mistake->concerns[i] && checked->file->settings[i].is_wrong) {
+        if (mistake->concerns[i] && checked->file != NULL && checked->file->settings[i].is_wrong) {
             return;
         }
     }
     (void)fprintf(stderr, "%s\n", mistake->sentence);
     checked->mistakes++;
+}
+
+/* Prints and releases the findings. */
+static void print_findings(struct checked *checked, struct findings *findings)
+{
+    for (size_t i = 0; i < findings->count; i++) {
+        (void)fprintf(stderr, "%s\n", findings->at[i].text);
+    }
+    checked->mistakes += findings->count;
+    findings_done(findings);
 }
 
 static void set(struct options *options, enum option_id id, const char *text, uint64_t number)
@@ -81,22 +99,26 @@ static bool choose_member(struct options *options)
     return true;
 }
 
-static const char *no_environment(void *context, const char *name)
+/* Empty variables override nothing, but some of them stop a server. */
+static const char *read_empty_variable(void *context, const char *name)
 {
     (void)context;
-    (void)name;
-    return NULL;
+    const char *value = getenv(name);
+    return value != NULL && value[0] == '\0' ? value : NULL;
 }
 
 static void check_server(struct checked *checked, struct options *options)
 {
     const bool joins = options_given(options, OPTION_JOIN);
-    const bool is_shared = choose_member(options);
+    const bool is_shared = !checked->is_complete && choose_member(options);
     const size_t before = checked->mistakes;
     checked->file = options->file;
     (void)server_check_options(options, print_contradiction, checked);
     if (checked->mistakes == 0) {
+        struct findings findings = {0};
+        server_review(options, &findings); /* before machine_check gives up root's permissions */
         checked->mistakes = machine_check(options, is_shared);
+        print_findings(checked, &findings);
     }
     if (is_shared && checked->mistakes == before) {
         (void)printf(
@@ -133,7 +155,7 @@ static void check_together(struct checked *checked, struct config_file *file,
     const struct slice word = slice_of_string("server");
     char error[OPTIONS_ERROR_SIZE];
     struct options options;
-    int err = options_parse(&word, 1, no_environment, NULL, &options, error, sizeof error);
+    int err = options_parse(&word, 1, read_empty_variable, NULL, &options, error, sizeof error);
     CHECK(err == 0);
     options_use_file(&options, file);
     options.file = file;
@@ -188,6 +210,22 @@ static void check_client_tls(struct checked *checked, const struct config_file *
     }
 }
 
+static void review_client_file(struct checked *checked, struct config_file *file,
+                               const struct options *given)
+{
+    struct options options = {.subcommand = given->subcommand, .file = file};
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        const struct config_setting *setting = &file->settings[i];
+        if (setting->line != 0 && !setting->is_wrong) {
+            options.values[i] =
+                (struct option_value){.source = OPTION_FROM_FILE, .text = setting->text};
+        }
+    }
+    struct findings findings = {0};
+    review_values(&options, &findings);
+    print_findings(checked, &findings);
+}
+
 static int check(const char *path, const struct options *given)
 {
     struct config_file *file = NULL;
@@ -199,6 +237,7 @@ static int check(const char *path, const struct options *given)
         }
         if (file->is_for_client) {
             check_client_tls(&checked, file);
+            review_client_file(&checked, file, given);
         } else {
             check_together(&checked, file, given);
         }
@@ -229,6 +268,49 @@ static int print_password(void)
     return EXIT_DONE;
 }
 
+static const char *read_variable(void *context, const char *name)
+{
+    (void)context;
+    return getenv(name);
+}
+
+/* Checks what `kvapp server` would get from the environment and the arguments after `check`. */
+static int check_start(const struct options *given)
+{
+    struct slice *words = memory_new(given->argument_count, sizeof *words);
+    memcpy(words, given->arguments, given->argument_count * sizeof *words);
+    words[0] = slice_of_string("server");
+    char error[OPTIONS_ERROR_SIZE];
+    struct options options;
+    const int err = options_parse(words, given->argument_count, read_variable, NULL, &options,
+                                  error, sizeof error);
+    free(words);
+    if (err != 0) {
+        (void)fprintf(stderr, "%s\n", error);
+        return EXIT_FAILED;
+    }
+    struct checked checked = {.is_complete = true};
+    if (config_file_has_sections(options.file) && !options.file->has_selection) {
+        check_sections(&checked, &options);
+    } else {
+        check_server(&checked, &options);
+    }
+    size_t count = 0;
+    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        count += options_given(&options, id);
+    }
+    options_done(&options);
+    if (checked.mistakes > 0) {
+        return EXIT_FAILED;
+    }
+    if (count == 0) {
+        return tool_error("config", EXIT_USAGE,
+                          "the environment has no options to check; specify a FILE");
+    }
+    (void)printf("no errors, %zu option%s\n", count, count == 1 ? "" : "s");
+    return EXIT_DONE;
+}
+
 int config_main(const struct options *options)
 {
     if (options->argument_count == 1 &&
@@ -247,8 +329,13 @@ int config_main(const struct options *options)
         process <= INT32_MAX) {
         return config_reload((pid_t)process) ? EXIT_DONE : EXIT_FAILED;
     }
-    if (options->argument_count != 2 ||
-        !slice_equal(options->arguments[0], slice_of_string("check"))) {
+    const bool checks =
+        options->argument_count > 0 && slice_equal(options->arguments[0], slice_of_string("check"));
+    if (checks &&
+        (options->argument_count == 1 || options_looks_like_option(options->arguments[1]))) {
+        return check_start(options);
+    }
+    if (!checks || options->argument_count != 2) {
         return tool_error("config", EXIT_USAGE,
                           "expected `kvapp config check FILE`, `kvapp config reload PID` or `kvapp "
                           "config example`");

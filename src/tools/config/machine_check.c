@@ -10,6 +10,7 @@
 #include "base/memory.h"
 #include "config/config_file.h"
 #include "io/tls.h"
+#include "program/data_record.h"
 #include "server/configuration/server_options.h"
 #include "server/options.h"
 #include "server/process/audit.h"
@@ -40,8 +41,10 @@ struct machine {
 static void report(struct machine *machine, enum option_id id, bool is_certain,
                    const char *sentence)
 {
-    char place[CONFIG_PLACE_SIZE];
-    config_file_place(machine->options->file, id, place, sizeof place);
+    char place[CONFIG_PLACE_SIZE] = "";
+    if (machine->options->file != NULL) {
+        config_file_place(machine->options->file, id, place, sizeof place);
+    }
     (void)fprintf(stderr, "%s%s%s%s\n", place,
                   is_certain ? "" : "note, if the server runs on this machine as this user: ",
                   sentence, machine->as_user);
@@ -137,6 +140,15 @@ static void check_identity(struct machine *machine)
     inspection_done(&inspection);
 }
 
+static void check_record(struct machine *machine)
+{
+    struct buf message = {0};
+    if (data_record_check(machine->options, &message) == DATA_RECORD_REFUSES) {
+        report(machine, OPTION_DATA_DIR, true, (const char *)message.data);
+    }
+    buf_done(&message);
+}
+
 /* ---- the other files ---- */
 
 static void check_audit(struct machine *machine)
@@ -154,16 +166,14 @@ static void check_password(struct machine *machine)
     char sentence[OPTIONS_ERROR_SIZE];
     struct cluster_options room;
     struct kvapp_node_options node;
-    if (cluster_options_fill(machine->options, &room, &node, sentence, sizeof sentence) != 0) {
-        report_path(machine, OPTION_REQUIREPASS_FILE,
-                    options_string(machine->options, OPTION_REQUIREPASS_FILE), sentence);
-    } else if (room.warning[0] != '\0') {
-        char place[CONFIG_PLACE_SIZE];
-        const bool has_file = options_given(machine->options, OPTION_REQUIREPASS_FILE);
-        config_file_place(machine->options->file,
-                          has_file ? OPTION_REQUIREPASS_FILE : OPTION_REQUIREPASS, place,
-                          sizeof place);
-        (void)fprintf(stderr, "%swarning: %s\n", place, room.warning);
+    if (cluster_options_fill(machine->options, &room, &node, sentence, sizeof sentence) == 0) {
+        return;
+    }
+    const char *path = options_string(machine->options, OPTION_REQUIREPASS_FILE);
+    if (path != NULL) {
+        report_path(machine, OPTION_REQUIREPASS_FILE, path, sentence);
+    } else {
+        report(machine, OPTION_CHANGES_STREAM, true, sentence);
     }
 }
 
@@ -195,6 +205,7 @@ size_t machine_check(const struct options *options, bool is_shared)
     CHECK(server_options_fill(options, &machine.node, sentence, sizeof sentence) == 0);
     /* The default depends on where the server is started, which need not be here. */
     if (options_given(options, OPTION_DATA_DIR)) {
+        check_record(&machine);
         become_owner(&machine);
         check_data_dir(&machine);
         if (!is_shared) {

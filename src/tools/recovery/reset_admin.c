@@ -29,9 +29,14 @@ static bool find_password(const struct options *options, char ret_password[PASSW
         if (!password_read_file(option, path, ret_password, error, error_size)) {
             return false;
         }
-        (void)snprintf(error, error_size, "--%s: the file has only empty lines", option);
-        password_warn("--new-password-file", ret_password);
-        return ret_password[0] != '\0';
+        const char *mistake = ret_password[0] == '\0'
+                                  ? "the file has only empty lines"
+                                  : password_guessable(slice_of_string(ret_password));
+        mistake = mistake != NULL ? mistake : password_suspicion(ret_password);
+        if (mistake != NULL) {
+            (void)snprintf(error, error_size, "--%s: %s", option, mistake);
+        }
+        return mistake == NULL;
     }
     uint8_t bytes[PASSWORD_BYTES];
     if (getentropy(bytes, sizeof bytes) != 0) {

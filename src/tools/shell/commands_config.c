@@ -7,10 +7,12 @@
 #include "tools/shell/commands_config.h"
 
 #include "config/config_file.h"
+#include "config/review.h"
 #include "tools/common/text_table.h"
 #include "tools/shell/output_result.h"
 #include "tools/shell/shards/scope.h"
 
+#include "base/fixed_text.h"
 #include "base/glob.h"
 #include "base/memory.h"
 #include "state/commands/admin/settings.h"
@@ -396,6 +398,20 @@ static int change_setting(struct cli *cli, size_t id, const char *value,
     return kvapp_call(cli->client, words, 3, ret_reply);
 }
 
+/* Servers would not see the mistake, because they get a finished write. */
+static bool is_doubtful(const struct option *option, struct slice value, const char *canonical,
+                        char *error, size_t error_size)
+{
+    if (option == &option_table[OPTION_REQUIREPASS]) {
+        const char *mistake = password_guessable(value);
+        return mistake != NULL && EXPLAINED(true, error, error_size, "requirepass: %s", mistake);
+    }
+    struct options alone = {0};
+    alone.values[option - option_table] =
+        (struct option_value){.source = OPTION_CHANGED, .text = slice_of_string(canonical)};
+    return review_tool(&alone, NULL, error, error_size) != 0;
+}
+
 static enum exit_status run_change_setting(struct cli *cli, const struct cli_call *call,
                                            const struct option *option, size_t server_count)
 {
@@ -418,6 +434,10 @@ static enum exit_status run_change_setting(struct cli *cli, const struct cli_cal
     char problem[SETTING_PROBLEM_SIZE];
     if (!cluster_setting_parse(id, value, text, problem)) {
         return output_usage(&cli->output, "Error: %s: %s", option->name, problem);
+    }
+    char error[OPTIONS_ERROR_SIZE];
+    if (is_doubtful(option, value, text, error, sizeof error)) {
+        return output_usage(&cli->output, "Error: %s", error);
     }
     struct kvapp_reply reply = {0};
     const int status = change_setting(cli, id, text, &reply);

@@ -4,21 +4,6 @@
 #include "tools/common/advice.h"
 
 #include <stdlib.h>
-#include <unistd.h>
-
-/* Names variables that look like mistyped options, such as KVAPP_CLUSTR: the client may have asked
- * other servers than the user meant. */
-static void explain_variables(FILE *out)
-{
-    for (char **at = environ; *at != NULL; at++) {
-        const struct slice name = slice_of(*at, strcspn(*at, "="));
-        const struct option *option = options_mistyped_variable(name, OWNER_CLIENT);
-        if (option != NULL) {
-            (void)fprintf(out, "Note: %.*s in the environment is not an option; did you mean %s?\n",
-                          (int)name.size, (const char *)name.data, option->environment);
-        }
-    }
-}
 
 /* A variable that was exported for another cluster is easily forgotten. */
 static void explain_overrides(const struct cli *cli)
@@ -48,5 +33,4 @@ void cli_explain_failure(const struct cli *cli)
         (void)fprintf(cli->output.complaints, "Note: %s\n", note);
     }
     explain_overrides(cli);
-    explain_variables(cli->output.complaints);
 }

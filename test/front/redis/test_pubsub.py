@@ -191,7 +191,7 @@ ENDLESS = "redis.call('PUBLISH', 'c', 'never') while true do end"
 def a_script_publishes_when_its_changes_are_committed(env):
     cluster = connected(env)
     for address in cluster.client_addresses:
-        resp.ask(address, "CONFIG", "SET", "script-time-limit", 50)
+        resp.ask(address, "CONFIG", "SET", "script-time-limit", "50ms")
     subscribers = [Subscriber(server, "c") for server in cluster.servers]
     with resp.Connection(cluster.followers()[0].client_address) as client, \
             resp.Connection(cluster.followers()[1].client_address) as reader:

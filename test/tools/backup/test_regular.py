@@ -232,12 +232,10 @@ def backups_to_a_folder_that_cannot_be_written_name_the_cure(env):
 
 
 @case()
-def failing_backups_name_a_mistyped_variable(env):
-    cluster = env.cluster(size=1)
-    succeed(env, cluster, "acl", "setuser", "default", "resetpass", ">word")
-    with RegularBackups(env, cluster, "--every", "1s", new_folder(env),
-                        variables={"KVAPP_PASWORD_FILE": "word"}) as regular:
-        regular.wait_for_text("did you mean KVAPP_PASSWORD_FILE?")
+def backups_do_not_start_with_a_mistyped_variable(env):
+    done = env.run("client", "--cluster", env.cluster(size=1).text, "backup", "--every", "1s",
+                   new_folder(env), environment={"KVAPP_PASWORD_FILE": "word"})
+    expect(done.returncode == 2 and b"did you mean KVAPP_PASSWORD_FILE?" in done.stderr, done)
 
 
 @case(timeout=90)

@@ -308,7 +308,7 @@ static void expire_and_ttl_set_and_show_the_expiry(void **state)
     assert_string_equal(run(fixture, "ttl k"), "300\n");
     assert_string_equal(run(fixture, "expire k 0"), "OK\n");
     assert_string_equal(run(fixture, "ttl k"), "never\n");
-    assert_string_equal(run(fixture, "put-if k 3 v --ttl 70"), "OK\n");
+    assert_string_equal(run(fixture, "put-if k 3 v --ttl 70ms"), "OK\n");
     json_t *object = run_json(fixture, "ttl k");
     assert_int_equal(json_integer_value(json_object_get(object, "ttl_ms")), 70);
     assert_int_equal(json_integer_value(json_object_get(object, "revision")), 4);

@@ -10,6 +10,7 @@
 #include "front/redis/execute.h"
 
 #include "base/amounts.h"
+#include "base/stand_in.h"
 #include "state/commands/admin/settings.h"
 #include "state/commands/call.h"
 #include "state/values/events.h"
@@ -167,6 +168,23 @@ static const char *conflict_of(struct client_connection *connection, const struc
     return NULL;
 }
 
+/* Returns why a value cannot be meant as a name or a password, or NULL. The store must not check
+ * this, because old log entries keep their effect. */
+static const char *mistake_of(const struct split *split)
+{
+    for (size_t i = 1; i < split->count; i += 2) {
+        const struct slice name = split->write->words[i];
+        const struct slice value = split->write->words[i + 1];
+        if ((slice_is_word(name, setting_password_name) ||
+             setting_find(name) == SETTING_CHANGES_STREAM) &&
+            (stand_in_is_switch(value) || stand_in_is_placeholder(value))) {
+            return "a word such as off, or a placeholder, would be used literally: specify the "
+                   "real value, or \"\" for none";
+        }
+    }
+    return NULL;
+}
+
 /* Puts the write of the store in the place of a CONFIG SET with parameters of the cluster. */
 static enum redis_taken before(struct handler_call *call)
 {
@@ -187,6 +205,7 @@ static enum redis_taken before(struct handler_call *call)
         return REDIS_NOT_HANDLED;
     }
     const char *conflict = conflict_of(call->connection, &split);
+    conflict = conflict != NULL ? conflict : mistake_of(&split);
     if (conflict != NULL) {
         return WITH_ERROR(REDIS_REJECTED, call->writer, "ERR CONFIG SET failed - %s", conflict);
     }

@@ -84,7 +84,7 @@ def the_time_limit_applies_to_commands_and_transactions(env: Environment) -> Non
     ]
     with connect(cluster.followers()[0]) as client:
         client.ask("RPUSH", "list", *range(20_000))
-        for limit, is_refused in ((2, True), (200, False), (0, False)):
+        for limit, is_refused in (("2ms", True), (200, False), (0, False)):
             for server in cluster.servers:
                 expect_equal(resp.ask(server.client_address, "CONFIG", "SET", "command-time-limit",
                                       limit), b"OK")
@@ -98,7 +98,7 @@ def the_time_limit_applies_to_commands_and_transactions(env: Environment) -> Non
 
 @case(timeout=60)
 def the_watchdog_spares_a_transaction_within_the_time_limit(env: Environment) -> None:
-    options = ["--watchdog", "1500", "--command-time-limit", "1500"]
+    options = ["--watchdog", "1500ms", "--command-time-limit", "1500ms"]
     server = env.cluster(size=1, binary=release_of(env), arguments=options).wait_settled()
     with connect(server) as client:
         expect_equal(client.ask("CONFIG", "SET", "command-time-limit", 60000), b"OK", "CONFIG SET")
@@ -113,7 +113,7 @@ def the_watchdog_spares_a_transaction_within_the_time_limit(env: Environment) ->
 
 @case(timeout=60)
 def edits_of_a_long_string_survive_a_rollback_a_copy_and_a_restart(env: Environment) -> None:
-    cluster = env.cluster(arguments=["--command-time-limit", "20"])
+    cluster = env.cluster(arguments=["--command-time-limit", "20ms"])
     cluster.wait_settled()
     follower = cluster.followers()[0]
     value = b"\0" * 500_000
@@ -162,7 +162,7 @@ def counters_that_are_edited_in_place_keep_separate_cached_counts(env: Environme
 
 @case()
 def subtracting_many_small_sets_reads_each_set_once(env: Environment) -> None:
-    server = env.cluster(size=1, arguments=["--command-time-limit", "50"]).wait_settled()
+    server = env.cluster(size=1, arguments=["--command-time-limit", "50ms"]).wait_settled()
     with connect(server) as client:
         client.ask("ZADD", "all", *(word for number in range(3000) for word in (-number, number)))
         keys = [f"few{number}" for number in range(1000)]

@@ -219,7 +219,7 @@ def dropped_documents_are_reported_and_can_be_restored(env: Environment) -> None
 def a_drop_is_all_or_nothing_and_works_when_memory_is_full(env: Environment) -> None:
     client = connect(env)
     client.pipeline([("HSET", number, "t", "a", "padding", "x" * 300) for number in range(5000)])
-    succeed(client, "FT.CREATE i SCHEMA t TAG", "CONFIG SET command-time-limit 2")
+    succeed(client, "FT.CREATE i SCHEMA t TAG", "CONFIG SET command-time-limit 2ms")
     expect_error(client, "FT.DROPINDEX i DD", "too much work")
     succeed(client, "CONFIG SET command-time-limit 60000", "CONFIG SET memory-max 1M")
     wait_until(lambda: isinstance(client.ask("HSET", 0, "t", "b"), resp.Error), 20, "full memory")

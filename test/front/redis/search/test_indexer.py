@@ -96,7 +96,7 @@ def an_index_follows_every_way_of_changing_a_key(env: Environment) -> None:
 
 @case()
 def the_writes_of_a_discarded_script_leave_the_index(env: Environment) -> None:
-    cluster = env.cluster(size=1, arguments=["--script-time-limit", "300"])
+    cluster = env.cluster(size=1, arguments=["--script-time-limit", "300ms"])
     client, other = connect(cluster.servers[0]), connect(cluster.servers[0])
     succeed(client, CREATE, "HSET k:1 t a", KEYS)
     client.send(resp.encode("EVAL", """

@@ -79,7 +79,7 @@ def an_update_beyond_a_limit_changes_nothing(env: Environment) -> None:
     expect_error(client, "FT.SYNUPDATE i g " + " ".join(terms[2000:]), "1048576 bytes")
     expect_error(client, f"FT.SYNUPDATE i g x {'y' * 501}", "500 bytes")
     expect_error(client, f"FT.SYNUPDATE i {'g' * 501} x", "500 bytes")
-    succeed(client, "CONFIG SET command-time-limit 2")
+    succeed(client, "CONFIG SET command-time-limit 2ms")
     expect_error(client, "FT.SYNUPDATE i g x", "too much work")
     succeed(client, "CONFIG SET command-time-limit 60000")
     expect_equal(list(dump(client)), terms[:2000], "the terms")
