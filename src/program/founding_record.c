@@ -6,6 +6,7 @@
 #include "program/config_save.h"
 #include "program/destination.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <mntent.h>
@@ -91,11 +92,11 @@ static void read_record(const struct founding_record *record, char ret_text[RECO
     }
 }
 
-static bool has_data(const struct founding_record *record)
+bool founding_record_finds_data(const char *directory)
 {
     char path[PATH_MAX + sizeof "/IDENTITY"];
-    (void)snprintf(path, sizeof path, "%s/IDENTITY", record->data);
-    return access(path, F_OK) == 0;
+    (void)snprintf(path, sizeof path, "%s/IDENTITY", directory);
+    return access(path, F_OK) == 0 || errno != ENOENT;
 }
 
 bool founding_record_forbids(const struct founding_record *record, struct buf *warning)
@@ -113,7 +114,7 @@ bool founding_record_forbids(const struct founding_record *record, struct buf *w
     if (!has_moved && strcmp(recorded, present) != 0) {
         return false;
     }
-    if (!has_data(record)) {
+    if (!founding_record_finds_data(record->data)) {
         buf_print(warning,
                   "%s is empty, but this server had data there, on the file system at %.*s (see "
                   "%s). It does not found a new cluster automatically",

@@ -32,6 +32,10 @@ struct founding_record {
 void founding_record_init(struct founding_record *record, const struct options *options,
                           uint64_t list_hash);
 
+/* Whether a server has run in the directory. One that cannot be read counts as used, so that the
+ * server reports that error. */
+bool founding_record_finds_data(const char *directory);
+
 /* Whether the server must not found a cluster automatically. If a record is the reason and the data
  * directory is empty, this appends a NUL-terminated warning. */
 bool founding_record_forbids(const struct founding_record *record, struct buf *warning);

@@ -240,6 +240,7 @@ def a_full_cluster_accepts_writes_again(env: Environment) -> None:
         expect(admin.ask("XLEN", "changes") > 10_500, "the stream is long")
         site.paste(trim)
         expect_equal(admin.ask("XLEN", "changes"), 10_000, "entries")
+        delete += " --config ~/.config/kvapp/admin.conf"  # There is no terminal to confirm it.
         for command in (compact, delete, limit):
             fill()
             site.paste(command)

@@ -205,8 +205,10 @@ def the_pages_for_operators(env: Environment) -> None:
     with site_of(env) as site:
         site.wait_for_health()
         site.paste("kvapp client --keyspace etcd put planet earth")
-        paste_pages(site, "MONITORING.md", "CONFIGURATION.md", "TROUBLESHOOTING.md", "MEMORY.md",
-                    "UPGRADING.md")
+        paste_pages(site, "MONITORING.md", "CONFIGURATION.md")
+        # There is no terminal to confirm `delete-range`.
+        paste(site, "export KVAPP_CONFIG=~/.config/kvapp/admin.conf")
+        paste_pages(site, "TROUBLESHOOTING.md", "MEMORY.md", "UPGRADING.md")
 
 
 @case(timeout=120)
@@ -250,7 +252,7 @@ def make_the_mistake(site: Site) -> None:
     site.paste("kvapp client mset $(seq -f 'user:%g v' 4703) && kvapp client rpush queue old")
     for words in ("flushall", "mset user:7 new user:8 new user:9 new", "del user:9",
                   "rpush queue new"):
-        site.paste("kvapp client " + words)
+        site.paste("kvapp client --config ~/.config/kvapp/admin.conf " + words)
 
 
 def utc_now() -> str:

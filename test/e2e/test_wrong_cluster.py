@@ -1,10 +1,12 @@
 """
-The tools say when they take their cluster from the administrator's file, and the client asks before
-a flush. The program has its own network, because it uses the default address.
+The tools say when they take their cluster from the administrator's file, and do no harm to it
+without a confirmation. The program has its own network, because it uses the default address.
 """
 
 import os
+import shlex
 import sys
+from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
@@ -38,8 +40,7 @@ def scripts_get_a_note_only_while_a_local_server_listens(env: Environment) -> No
     wait_until(lambda: "ready to accept" in local.log(), WAIT_S, "the local server is ready")
     file, export = str(admin.directory / "admin.conf"), os.path.join(env.folder, "keys.rdb")
     for words in (["client", "get", "planet"], ["client", "--json", "get", "planet"], ["client"],
-                  ["export", export], ["import", "--replace", export],
-                  ["bench", "get", "--requests", "10", "--key-space", "10"]):
+                  ["export", export], ["client", "member", "list"], ["client", "config", "get"]):
         note = errors(admin, *words).partition("\n")[0]
         expect(all(part in note for part in (address, file, "--cluster " + DEFAULT_ADDRESS)),
                "the note", words, note)
@@ -49,7 +50,76 @@ def scripts_get_a_note_only_while_a_local_server_listens(env: Environment) -> No
         expect_equal(errors(admin, "client", *words, "put", "a", "b", **variables), "",
                      f"with {words or variables}")
     local.terminate()
-    expect_equal(errors(admin, "client", "flushall"), "", "after the local server has stopped")
+    expect_equal(errors(admin, "client", "del", "a"), "", "after the local server has stopped")
+
+
+def expect_refusal(admin: workstation.Terminal, line: str, stdin: str = "",
+                   status: int = 1) -> None:
+    done = admin.env.run(*shlex.split(line), environment=admin.variables, stdin=stdin)
+    remedy = f"--config {admin.directory}/admin.conf".encode()
+    expect(done.returncode == status and remedy in done.stdout + done.stderr, line, stdin, done)
+
+
+@case(timeout=120)
+def scripts_do_no_harm_to_a_cluster_that_they_have_not_named(env: Environment) -> None:
+    need_namespaces()
+    admin = workstation.Terminal(env)
+    admin.init(1)
+    export, source = os.path.join(env.folder, "keys.rdb"), "redis://" + admin.address()
+    admin.run("export", export)
+    destructive = ["client flushall", "client --json FLUSHDB", "client swapdb 0 1",
+                   "client delete-range p", "client function flush", "client ft.dropindex i DD",
+                   "client eval \"redis.call('del', 'planet')\" 0", "client quarantine void",
+                   f"import --replace {export}", "bench put --requests 10 --key-space 10",
+                   f"migrate {source} --replace"]
+    changes = ["client put planet mars", "client del planet", "client expire planet 1s",
+               "client config set maxmemory 1mb", "client acl setuser default on nopass",
+               "client member remove 1", f"import {export}", f"migrate {source}"]
+    for line in destructive:
+        expect_refusal(admin, line)
+    expect_refusal(admin, "client", "flushall\nput planet mars\n")
+    expect_refusal(admin, "client", "multi\ndel planet\nflushdb\nexec\n", status=2)
+    local = admin.start(2, "--io", env.io, *SMALL_SEGMENTS)
+    wait_until(lambda: "ready to accept" in local.log(), WAIT_S, "the local server is ready")
+    for line in changes + destructive:
+        expect_refusal(admin, line)
+    expect_equal(admin.run("client", "scan"), "planet\tearth\n", "the keys")
+    file = str(admin.directory / "admin.conf")
+    for line in destructive[:5] + destructive[8:10] + changes[:2]:
+        errors(admin, *shlex.split(line), "--config", file)
+
+
+@case(timeout=60)
+def a_member_on_all_addresses_is_not_mistaken_for_a_local_server(env: Environment) -> None:
+    need_namespaces()
+    admin = workstation.Terminal(env)
+    admin.run("init", "127.0.0.2", *ELECTIONS, *SMALL_SEGMENTS)
+    admin.start(1, "--config", str(admin.directory / "server-1.conf"), "--listen", "0.0.0.0:8080")
+    expect_equal(errors(admin, "client", "put", "planet", "earth"), "", "the standard error")
+
+
+@case(timeout=60)
+def a_forgotten_variable_does_not_divert_a_change(env: Environment) -> None:
+    cluster = filled_cluster(env)
+    file = Path(env.folder, "other.conf")
+    for listed, status in (f"127.0.0.1:{env.ports.take()}", 1), (cluster.text, 0):
+        file.write_text(f"cluster = {listed}\n", encoding="ascii")
+        done = env.run("client", "--config", str(file), "flushall",
+                       environment={"KVAPP_CLUSTER": cluster.text})
+        expect_equal((done.returncode, has_key(cluster)), (status, bool(status)), done)
+
+
+@case(timeout=60)
+def a_terminal_confirms_a_destructive_command(env: Environment) -> None:
+    need_namespaces()
+    admin = workstation.Terminal(env)
+    address, = admin.init(1)
+    for answer, status in ("\n", 1), ("y\n", 0):
+        with Terminal(env, None, env.folder, "delete-range", "p", **admin.variables) as client:
+            client.wait_for(f"Run delete-range on the cluster 1={address}{QUESTION}", WAIT_S)
+            client.type(answer)
+            expect_equal(client.process.wait(WAIT_S), status, f"the exit status after {answer!r}")
+        expect_equal("planet" in admin.run("client", "keys", "*"), status != 0, "the key exists")
 
 
 @case(timeout=60)

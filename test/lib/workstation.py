@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+import socket
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,15 @@ STARTED = re.compile("serving clients at|running as a witness at|asking the othe
 def without_cluster_note(output: str) -> str:
     """Tools print this note if whoever runs the tests has a server on the default address."""
     return re.sub(r"(?m)^Note: using the cluster .*\n", "", output)
+
+
+def has_local_server() -> bool:
+    """Whether whoever runs the tests has a server on the default address."""
+    try:
+        socket.create_server((HOST, 8080 + CLIENT_OFFSET)).close()
+    except OSError:
+        return True
+    return False
 
 
 def client_address(address: str) -> str:
@@ -41,6 +51,10 @@ class Terminal:
         self.servers: dict[int, Server] = {}
 
     def run(self, *words: str | Path, status: int = 0, **variables: str) -> str:
+        file = self.directory / "admin.conf"
+        if (words[0] in ("client", "import", "migrate") and "--cluster" not in words
+                and file.exists() and has_local_server()):  # A change would need a confirmation.
+            variables = {"KVAPP_CONFIG": str(file)} | variables
         done = self.env.run(*map(str, words), timeout=2 * WAIT_S,
                             environment=self.variables | variables)
         expect_equal(done.returncode, status, done)

@@ -1,6 +1,7 @@
 #include "server/process/initial_password.h"
 
 #include "base/fixed_text.h"
+#include "program/founding_record.h"
 #include "server/options.h"
 
 #include <errno.h>
@@ -23,11 +24,9 @@ static bool is_first_of_new_cluster(const struct kvapp_node_options *node_option
 {
     struct node_config config;
     char error[OPTIONS_ERROR_SIZE];
-    char identity[PATH_MAX];
-    (void)snprintf(identity, sizeof identity, "%s/IDENTITY", node_options->data_dir);
     return node_config_init(node_options, &config, error, sizeof error) == 0 &&
            config.join[0] == '\0' && config.members.at[0].id == config.id &&
-           node_options->shard == 0 && access(identity, F_OK) != 0;
+           node_options->shard == 0 && !founding_record_finds_data(node_options->data_dir);
 }
 
 /* Returns 0 or an errno. A crash leaves either no file or the whole password. */

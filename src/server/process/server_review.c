@@ -1,7 +1,7 @@
 #include "server/process/server_review.h"
 
 #include "base/fixed_text.h"
-#include "program/data_record.h"
+#include "program/founding_record.h"
 #include "program/password.h"
 
 #include <stdlib.h>
@@ -10,7 +10,7 @@
 
 bool server_has_data(const struct options *options)
 {
-    return data_record_has_data(options_string(options, OPTION_DATA_DIR));
+    return founding_record_finds_data(options_string(options, OPTION_DATA_DIR));
 }
 
 static void review_password(const struct options *options, enum option_id id, const char *password,

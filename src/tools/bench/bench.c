@@ -18,6 +18,7 @@
 #include "program/clock.h"
 #include "program/interrupt.h"
 #include "tools/common/cli.h"
+#include "tools/common/unnamed_cluster.h"
 #include "tools/connection/shard_discovery.h"
 #include "tools/shell/status/status.h"
 
@@ -417,6 +418,10 @@ int cli_bench_main(const struct options *options)
     struct bench_plan plan = {0};
     if (plan_from_options(options, &plan) != EXIT_DONE) {
         return EXIT_USAGE;
+    }
+    char error[OPTIONS_ERROR_SIZE];
+    if (!unnamed_cluster_confirm(options, HARM_DESTROYS, "bench", error, sizeof error)) {
+        return tool_error("bench", EXIT_NOT, "%s", error);
     }
     struct output output = {
         .out = stdout, .complaints = stderr, .json = options_number(options, OPTION_JSON) != 0};

@@ -71,7 +71,7 @@ struct cli_connection {
     uint64_t files_stamp;   /* changes when the password file or a TLS file changes */
 };
 
-/* Initializes `connection`, names an implicit cluster (cluster_note.h), prompts for a missing
+/* Initializes `connection`, names a default cluster (unnamed_cluster.h), prompts for a missing
  * password, and uses a founding ticket (connection/found.h). Returns false with a message in
  * `reason`. */
 bool cli_connection_init(struct cli_connection *connection, const struct options *options);

@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "config/config_file.h"
 #include "io/tls.h"
-#include "program/data_record.h"
+#include "program/founding_record.h"
 #include "server/configuration/server_options.h"
 #include "server/options.h"
 #include "server/process/audit.h"
@@ -142,11 +142,17 @@ static void check_identity(struct machine *machine)
 
 static void check_record(struct machine *machine)
 {
-    struct buf message = {0};
-    if (data_record_check(machine->options, &message) == DATA_RECORD_REFUSES) {
-        report(machine, OPTION_DATA_DIR, true, (const char *)message.data);
+    char ignored[OPTIONS_ERROR_SIZE];
+    struct node_config config = {0};
+    struct founding_record record;
+    struct buf warning = {0};
+    (void)node_config_init(&machine->node, &config, ignored, sizeof ignored);
+    founding_record_init(&record, machine->options, config.list_hash);
+    if (machine->node.join == NULL && founding_record_forbids(&record, &warning) &&
+        warning.size > 0) {
+        report(machine, OPTION_DATA_DIR, false, (const char *)warning.data);
     }
-    buf_done(&message);
+    buf_done(&warning);
 }
 
 /* ---- the other files ---- */

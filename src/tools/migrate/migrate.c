@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "program/interrupt.h"
 #include "tools/common/exit_status.h"
+#include "tools/common/unnamed_cluster.h"
 #include "tools/migrate/etcd/etcd.h"
 #include "tools/migrate/redis/source.h"
 
@@ -157,11 +158,23 @@ static bool run(struct migration *migration)
     return migrate_redis(migration);
 }
 
+static enum harm harm_of(const struct migration *migration)
+{
+    if (migration->mode == MIGRATE_CHECK || migration->mode == MIGRATE_VERIFY) {
+        return HARM_NONE;
+    }
+    return migration->replaces ? HARM_DESTROYS : HARM_CHANGES;
+}
+
 int migrate_main(const struct options *options)
 {
     struct migration migration = {.options = options};
     if (!read_mode(&migration) || !read_source(&migration)) {
         return EXIT_USAGE;
+    }
+    char error[OPTIONS_ERROR_SIZE];
+    if (!unnamed_cluster_confirm(options, harm_of(&migration), "migrate", error, sizeof error)) {
+        return tool_error("migrate", EXIT_NOT, "%s", error);
     }
     if (!cli_connection_init(&migration.connection, options)) {
         (void)migrate_fail("%s", migration.connection.reason);

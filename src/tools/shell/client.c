@@ -7,7 +7,7 @@
 #include "config/lookalike.h"
 #include "program/clock.h"
 #include "program/interrupt.h"
-#include "tools/common/cluster_note.h"
+#include "tools/common/unnamed_cluster.h"
 #include "tools/connection/found.h"
 #include "tools/shell/command_help.h"
 #include "tools/shell/commands.h"
@@ -138,7 +138,7 @@ bool cli_connection_init(struct cli_connection *connection, const struct options
                              look_at_file(options, OPTION_CONFIG, &about),
         .files_stamp = stamp_files(options),
     };
-    cluster_note_print(options);
+    unnamed_cluster_print_note(options);
     if (!password_find(options, connection->password, connection->reason,
                        sizeof connection->reason)) {
         return false;

@@ -43,9 +43,10 @@ struct cli {
     unsigned warnings_used;   /* of the same limit */
     struct cli_multi multi;
     struct cli_shards shards;
-    bool is_script;        /* The lines come from a file or a pipe. */
-    bool is_multi_ahead;   /* During `watch`: a later line of the input begins a transaction. */
-    bool has_failed_login; /* Commands are refused until `auth` succeeds. */
+    bool is_script;            /* The lines come from a file or a pipe. */
+    bool is_multi_ahead;       /* During `watch`: a later line of the input begins a transaction. */
+    bool has_failed_login;     /* Commands are refused until `auth` succeeds. */
+    bool is_cluster_confirmed; /* confirmation.h */
     uint32_t timeout_ms;
     bool verbose;     /* after each command, print the leader and the time it took */
     FILE *remarks;    /* where `verbose` prints */
@@ -154,7 +155,7 @@ enum exit_status cli_command_run_verbatim(struct cli *cli, const struct slice *w
 
 /* Returns EXIT_DONE if the command can run with the current login and keyspace, and the user has
  * confirmed it where that is needed. Otherwise prints why not. */
-enum exit_status cli_admit(struct cli *cli, const struct cli_command *command);
+enum exit_status cli_admit(struct cli *cli, const struct cli_call *call);
 
 /* Redis's AUTH: replaces the client by one with another login. */
 enum exit_status cli_run_auth(struct cli *cli, const struct cli_call *call);

@@ -2,9 +2,10 @@
 #include "tools/shell/commands.h"
 
 #include "base/memory.h"
+#include "config/review.h"
 #include "program/clock.h"
 #include "tools/shell/command_help.h"
-#include "tools/shell/flush_prompt.h"
+#include "tools/shell/confirmation.h"
 #include "tools/shell/keyspace/keyspace.h"
 #include "tools/shell/redis/notes.h"
 #include "tools/shell/shards/scope.h"
@@ -69,15 +70,16 @@ static enum exit_status run_subcommand(struct cli *cli, const struct cli_call *c
     return exit_status;
 }
 
-enum exit_status cli_admit(struct cli *cli, const struct cli_command *command)
+enum exit_status cli_admit(struct cli *cli, const struct cli_call *call)
 {
+    const struct cli_command *command = call->command;
     if (cli->has_failed_login && !command->is_local && command->run != cli_run_auth) {
         return output_usage(&cli->output,
                             "Error: %s was not run, because an earlier change of user or server "
                             "failed; log in with 'auth USER PASSWORD', or restart the shell",
                             command->name);
     }
-    return keyspace_enter(cli, command) ? flush_prompt_confirm(cli, command) : EXIT_USAGE;
+    return keyspace_enter(cli, command) ? confirmation_get(cli, call) : EXIT_USAGE;
 }
 
 static enum exit_status run_checked(struct cli *cli, const struct cli_call *call)
@@ -94,7 +96,7 @@ static enum exit_status run_checked(struct cli *cli, const struct cli_call *call
         notes_after_usage(cli, call);
         return EXIT_USAGE;
     }
-    enum exit_status exit_status = cli_admit(cli, call->command);
+    enum exit_status exit_status = cli_admit(cli, call);
     if (exit_status != EXIT_DONE) {
         return exit_status;
     }
@@ -162,7 +164,9 @@ static enum exit_status run(struct cli *cli, const struct slice *words, size_t c
         call.count = parsed.argument_count;
     }
     call.options = &parsed;
-    enum exit_status exit_status = run_checked(cli, &call);
+    const enum exit_status exit_status = review_tool(&parsed, NULL, sentence, sizeof sentence) == 0
+                                             ? run_checked(cli, &call)
+                                             : output_usage(&cli->output, "Error: %s", sentence);
     options_done(&parsed);
     return exit_status;
 }

@@ -23,6 +23,7 @@
 #include "storage/snapshot_format.h"
 #include "tools/common/cli.h"
 #include "tools/common/exit_status.h"
+#include "tools/common/unnamed_cluster.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -534,6 +535,11 @@ int import_main(const struct options *options)
         .skips_modules = options_number(options, OPTION_SKIP_MODULES) != 0,
         .is_quiet = options_number(options, OPTION_QUIET) != 0,
     };
+    char error[OPTIONS_ERROR_SIZE];
+    if (!unnamed_cluster_confirm(options, import.keys.replaces ? HARM_DESTROYS : HARM_CHANGES,
+                                 "import", error, sizeof error)) {
+        return tool_error("import", EXIT_NOT, "%s", error);
+    }
     struct cli_connection connection;
     if (!cli_connection_init(&connection, options)) {
         return tool_error("import", EXIT_USAGE, "%s", connection.reason);

@@ -188,7 +188,7 @@ enum exit_status multi_queue(struct cli *cli, const struct cli_command *command,
     }
     const struct cli_call call = {.command = command, .arguments = words + 1, .count = count - 1};
     enum exit_status exit_status = scope_admit_queued(cli, &call);
-    exit_status = exit_status != EXIT_DONE ? exit_status : cli_admit(cli, command);
+    exit_status = exit_status != EXIT_DONE ? exit_status : cli_admit(cli, &call);
     if (exit_status != EXIT_DONE) {
         return exit_status;
     }

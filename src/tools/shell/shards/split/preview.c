@@ -3,8 +3,8 @@
 
 #include "base/amounts.h"
 #include "command/reply_value.h"
-#include "program/interrupt.h"
 #include "protocol/resp/resp_client.h"
+#include "tools/common/question.h"
 #include "tools/common/text_table.h"
 #include "tools/setup/host_list.h"
 #include "tools/shell/shards/machine_room.h"
@@ -12,12 +12,10 @@
 #include "tools/shell/status/overview.h"
 
 #include <inttypes.h>
-#include <unistd.h>
 
 enum {
     BASE_MEMORY = 64 << 20, /* all that a witness needs */
     REDIS_DATABASES = 16,
-    ANSWER_SIZE = 4096, /* fits a terminal's longest line, so no rest is read as a command */
 };
 
 /* The data of a shard. */
@@ -218,20 +216,14 @@ enum exit_status split_preview(struct split_job *job)
 enum exit_status split_confirm(const struct split_job *job)
 {
     struct cli *cli = job->cli;
-    char text[ANSWER_SIZE];
     if (split_has_flag(job, OPTION_YES)) {
         return EXIT_DONE;
     }
-    if (cli->output.json || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
+    if (cli->output.json || !question_is_possible()) {
         return output_refusal(&cli->output, "cancelled",
                               "shards never merge, so a split needs a confirmation: add --yes");
     }
-    (void)fprintf(stderr, "Shards never merge. Split shard %u? [y/N] ", job->parent);
-    if (!interrupt_read_line(STDIN_FILENO, text, sizeof text)) {
-        (void)fputc('\n', stderr);
-    }
-    const struct slice answer = slice_of_string(text);
-    return slice_is_word(answer, "y") || slice_is_word(answer, "yes")
+    return question_ask("Shards never merge. Split shard %u?", job->parent)
                ? EXIT_DONE
                : output_refusal(&cli->output, "cancelled", "not confirmed, so nothing was changed");
 }
