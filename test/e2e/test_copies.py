@@ -61,6 +61,11 @@ def start_copy(server: Server) -> None:
     wait_until(lambda: server.log().count(WAITS) > starts, WAIT_S, "the server notices the copy")
 
 
+def lead(env: Environment, cluster: Cluster, server: Server) -> None:
+    wait_until(lambda: env.client(cluster, "leader", "transfer", str(server.id)).returncode == 0,
+               WAIT_S, "server %d leads" % server.id)
+
+
 def roles(cluster: Cluster) -> tuple[Server, ...]:
     return (cluster.wait_settled(WAIT_S), *cluster.followers())
 
@@ -93,21 +98,25 @@ def a_copy_of_a_running_server_makes_no_majority_until_it_has_caught_up(env: Env
 
 
 @case(timeout=90)
-def a_copy_does_not_help_the_leader_that_its_original_has_deposed(env: Environment) -> None:
+def a_copy_does_not_help_a_leader_that_its_original_may_have_deposed(env: Environment) -> None:
+    """For all that the copy knows, its original has elected the absent server in a later term."""
     cluster = env.cluster()
-    deposed, copied, other = roles(cluster)
+    leader, copied, absent = roles(cluster)
+    leader.terminate()  # With long timeouts, it keeps leading without replies.
+    leader.start("--election-timeout-min", "30000", "--election-timeout-max", "40000")
+    lead(env, cluster, leader)
+    pay(leader)
+    cluster.wait_settled(WAIT_S)
     copy(copied)
-    deposed.pause()
-    pay(other)
-    other.kill()
+    absent.kill()
     copied.kill()
     put_back(copied)
     start_copy(copied)
-    deposed.resume()
-    expect_no_reads(deposed, copied)
-    expect(ask(deposed, "SET", "payment", "0") != b"OK", "the deposed leader accepts no write")
-    other.start()
-    expect_payment(deposed, copied, other)
+    wait_until(lambda: copied.status().leader == leader.id, WAIT_S, "the copy hears the leader")
+    expect_no_reads(leader, copied)
+    expect(ask(leader, "SET", "other", "1") != b"OK", "the leader commits no write")
+    absent.start()
+    expect_payment(leader, copied, absent)
 
 
 @case(timeout=90)
@@ -116,8 +125,7 @@ def a_copy_from_an_earlier_term_catches_up_with_a_leader_that_knew_the_original(
     cluster = env.witness_cluster(5)
     leader, copied, successor, *_ = roles(cluster)
     copy(copied)
-    wait_until(lambda: env.client(cluster, "leader", "transfer", str(successor.id)).returncode == 0,
-               WAIT_S, "a new term")
+    lead(env, cluster, successor)
     written = fill(cluster, 50, 20)
     pay(leader)
     cluster.wait_equal(WAIT_S)

@@ -362,20 +362,4 @@ def a_server_whose_state_differs_from_the_leaders_stops_and_is_rebuilt(env):
     expect_equal(victim.log().count("state digest mismatch"), 1, "it is told once")
 
 
-@case(timeout=60)
-def two_servers_whose_states_differ_both_keep_them(env):
-    cluster = env.cluster(2, arguments=["--snapshot-entries", str(ENTRIES)])
-    fill(cluster, 150, 200, rounds=3)
-    states = cluster.wait_equal()
-    victim = cluster.followers()[0]
-    wait_until(lambda: len(victim.snapshots()) == 2, 10, "two snapshots")
-    victim.terminate()
-    env.storage(victim.data, "of", str(states[0].cluster_id), str(victim.id), "forge")
-    victim.start()
-    wait_until(lambda: all("have diverged" in server.log() for server in cluster.servers), 20,
-               "both servers report it")
-    time.sleep(2)
-    expect_equal(len(cluster.running), 2, "running servers")
-
-
 run()

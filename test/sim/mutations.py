@@ -48,8 +48,9 @@ NEED_DISK_REPORTS = ["refuse_for_minority"]
 # What an end-to-end case catches instead of the simulator.
 CAUGHT_BY = {
     "copy_keeps_term": (
-        "e2e/test_copies.py", "a_copy_does_not_help_the_leader_that_its_original_has_deposed"),
-    "outvote_alone": ("e2e/test_snapshot.py", "two_servers_whose_states_differ_both_keep_them"),
+        "e2e/test_copies.py", "a_copy_does_not_help_a_leader_that_its_original_may_have_deposed"),
+    "outvote_alone": (
+        "node/quarantine/test_divergence.py", "a_bit_that_flips_in_the_leader_costs_no_log"),
     "watch_misses_deletes": (
         "front/etcd/test_services.py", "watches_of_one_stream_get_their_own_events"),
     "watch_keeps_permission": ("front/etcd/test_auth.py", "a_watch_ends_with_its_permission"),

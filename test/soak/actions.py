@@ -280,6 +280,7 @@ def old_copy(context: Context) -> None:
         data = Path(member.data)
         copy = Path(site.env.folder, f"{context.chance.getrandbits(32):x}.copy")
         member.pause()
+        site.pause(0.2)  # until its last writes have completed
         subprocess.run(["cp", "-a", data, copy], check=True)
         member.resume()
         site.pause(context.duration_s)

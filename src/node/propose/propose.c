@@ -9,12 +9,12 @@
  * command; into the log cache; and into the tree.
  */
 #include "node/node.h"
-#include "state/commands/absolute_expiry.h"
 
 #include "base/amounts.h"
 #include "base/mutation.h"
 #include "command/session_id.h"
 #include "node/memory/entry_budget.h"
+#include "state/commands/absolute_expiry.h"
 #include "state/commands/call.h"
 #include "state/types/string/growth.h"
 

@@ -1,10 +1,13 @@
 """Diverged states. Some servers have a planted bug (planted_bugs.c) that executes a command
 twice."""
 
+import contextlib
 import os
+import re
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../front/etcd")]
@@ -201,6 +204,38 @@ def a_diverged_leader_of_three_hands_over_and_is_rebuilt(env: Environment) -> No
     wrong.start()
     wait_until(lambda: attempt(wrong, ("LLEN", KEY)) == [1], WAIT_S, "the rebuilt value")
     expect(not any("state digest mismatch" in server.log() for server in right), "one discard")
+
+
+def overwrite_memory(server: Server, old: bytes, new: bytes) -> None:
+    """Skips the huge mappings of AddressSanitizer."""
+    process = Path("/proc", str(server.process.pid))
+    with open(process / "mem", "r+b", 0) as memory:
+        for span in re.findall(r"^(\w+)-(\w+) rw-p", (process / "maps").read_text(), re.M):
+            first, end = (int(address, 16) for address in span)
+            with contextlib.suppress(OSError):
+                memory.seek(first)
+                content = memory.read(end - first) if end - first < 1 << 27 else b""
+                for found in re.finditer(old, content):
+                    memory.seek(first + found.start())
+                    memory.write(new)
+
+
+@case(timeout=120)
+def a_bit_that_flips_in_the_leader_costs_no_log(env: Environment) -> None:
+    cluster = env.cluster()
+    wrong = cluster.wait_settled(WAIT_S)
+    right = cluster.followers()
+    for part in ("balance=", "1000;"):  # So the whole text is only in the value, not in the log.
+        attempt(wrong, ("APPEND", KEY, part))
+    overwrite_memory(wrong, b"balance=1000;", b"balance=9000;")
+    expect_equal(attempt(wrong, ("GET", KEY)), [b"balance=9000;"], "the flipped value")
+    attempt(wrong, ("APPEND", KEY, "paid"))
+    wait_until(lambda: len(cluster.running) < 3, WAIT_S, "a server is outvoted")
+    expect_equal(cluster.running, right, "the running servers")
+    expect_equal(wrong.wait(), 1, "exit status")
+    for server in right:
+        wait_until(lambda at=server: attempt(at, ("GET", KEY)) == [b"balance=1000;paid"], WAIT_S,
+                   "the value")
 
 
 @case(timeout=120)
