@@ -1,5 +1,6 @@
 #include "peers/strangers.h"
 
+#include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "command/shard_directory.h"
@@ -12,9 +13,10 @@
 #include <stdlib.h>
 
 enum {
-    FRESH_US = 1000 * 1000,       /* Strangers cause at most one lookup of a name in this time. */
+    FRESH_US = 200 * 1000,        /* Strangers cause at most one lookup of a name in this time. */
     UNUSED_US = 60 * 1000 * 1000, /* after which a name is forgotten */
     LOG_US = 60 * 1000 * 1000,    /* between two log lines about refusals */
+    ADDRESS_SHOWN_MAX = 130,
 };
 
 struct host_name {
@@ -39,7 +41,10 @@ struct search {
     const struct inbound *inbound;
     char source[ADDRESS_SIZE_MAX];
     bool is_found;
-    bool is_pending; /* A name is being resolved. */
+    bool is_pending;      /* A name is being resolved. */
+    struct slice claimed; /* the address in the hello; empty for a link */
+    bool is_claim_known;  /* It is that of a known host, */
+    bool is_claim_new;    /* whose name does not resolve yet. */
 };
 
 /* ---- host names ---- */
@@ -127,6 +132,10 @@ static void compare(struct search *search, const char *address)
         search->is_pending = true;
         return;
     }
+    if (slice_equal(search->claimed, slice_of_string(address))) {
+        search->is_claim_known = true;
+        search->is_claim_new = addresses.count == 0;
+    }
     for (size_t i = 0; i < addresses.count; i++) {
         char text[ADDRESS_SIZE_MAX];
         char host[ADDRESS_SIZE_MAX];
@@ -169,10 +178,10 @@ static void compare_members(struct search *search, const struct kvapp_node *node
     }
 }
 
-static struct search search_source(const struct inbound *inbound)
+static struct search search_source(const struct inbound *inbound, struct slice claimed)
 {
     const struct kvapp_node *node = inbound->node;
-    struct search search = {.inbound = inbound};
+    struct search search = {.inbound = inbound, .claimed = claimed};
     char peer[ADDRESS_SIZE_MAX];
     io_stream_peer(inbound->stream, peer);
     address_host(peer, search.source);
@@ -224,11 +233,22 @@ static void explain(const struct search *search, char ret_text[REFUSAL_TEXT_SIZE
 {
     struct kvapp_node *node = search->inbound->node;
     struct strangers *strangers = node->peers->strangers;
-    (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
-                   "protected mode: %.50s is not the address of a member. Add a new server with "
-                   "`kvapp client member add`. If servers connect from other addresses, as behind "
-                   "NAT, use TLS, or set protected-mode = no if the whole network is trusted",
-                   search->source);
+    const int size = (int)least(search->claimed.size, ADDRESS_SHOWN_MAX);
+    const char *claimed = (const char *)search->claimed.data;
+    struct buf text = {0};
+    buf_print(&text, "protected mode: %s is not the address of a member. ", search->source);
+    if (search->is_claim_known) {
+        buf_print(&text, "Check that %.*s resolves to it. ", size, claimed);
+    } else if (size > 0) {
+        buf_print(&text,
+                  "Add a new server with `kvapp client member add N=%.*s`, where N is its id or an "
+                  "unused one. ",
+                  size, claimed);
+    }
+    buf_print(&text,
+              "Behind NAT, use TLS, or set protected-mode = no if the whole network is trusted");
+    text_copy_printable(ret_text, REFUSAL_TEXT_SIZE, buf_slice(&text));
+    buf_done(&text);
     if (io_now_us(node->io) >= strangers->next_log_us) {
         strangers->next_log_us = io_now_us(node->io) + LOG_US;
         TRACE(&node->trace, TRACE_WARN, "refused a server: %s", ret_text);
@@ -249,6 +269,12 @@ static int send_refusal(struct inbound *inbound)
 static int refuse_server(struct inbound *inbound, const struct peer_hello *hello,
                          const struct search *search)
 {
+    if (search->is_claim_new) {
+        /* A new pod connects before DNS has its name. It tries again, so nobody needs to warn. */
+        inbound->is_answered = true;
+        io_timer_set(inbound->node->io, &inbound->deadline, io_now_us(inbound->node->io));
+        return FRAME_READER_PAUSE;
+    }
     char text[REFUSAL_TEXT_SIZE];
     explain(search, text);
     const struct peer_welcome welcome = {
@@ -271,7 +297,7 @@ int strangers_check(struct inbound *inbound, const struct peer_hello *hello)
          (is_incarnation_of(node, hello->from, hello->incarnation) || has_left(node, hello)))) {
         return 0;
     }
-    const struct search search = search_source(inbound);
+    const struct search search = search_source(inbound, hello->address);
     if (search.is_found) {
         return 0;
     }
@@ -297,7 +323,7 @@ int strangers_check_link(struct inbound *inbound)
     if (is_exempt(inbound)) {
         return 0;
     }
-    const struct search search = search_source(inbound);
+    const struct search search = search_source(inbound, slice_of_string(""));
     if (search.is_found) {
         return 0;
     }

@@ -55,6 +55,7 @@ static void start_with(struct cluster *cluster, size_t server, const char *list)
     options.cluster = list;
     options.data_dir = "/data";
     options.replace_lost = true;
+    options.protected_mode = false; /* Without a password, a server would stop beside older ones. */
     options.log = take_line;
     options.log_context = &logs[server];
     (void)sim_disk_make_path(cluster->hosts[server], "/data");
