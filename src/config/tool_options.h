@@ -214,6 +214,10 @@ OPTION(ONE_WAY, "one-way", OPTION_FLAG, NULL, OWNER_MIGRATE,
     .help = "With --cut-over: only block writes at the old Redis, instead of making it a replica "
             "of the cluster. Use it if Redis cannot connect to the cluster.")
 
+OPTION(PUBLISH_DATA, "publish-data", OPTION_FLAG, NULL, OWNER_MIGRATE,
+    .help = "Copy a source that requires a login into a cluster that requires none. Every client "
+            "of the cluster can then read the data.")
+
 OPTION(ROLL_BACK, "roll-back", OPTION_FLAG, NULL, OWNER_MIGRATE,
     .help = "Reverse a cut-over: the old Redis gets the cluster's users and accepts writes, and "
             "the cluster follows it again.")
