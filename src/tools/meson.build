@@ -100,6 +100,7 @@ tools_lib = static_library(
     'migrate/etcd/old_copy.c',
     'migrate/etcd/source.c',
     'migrate/etcd/users.c',
+    'migrate/exposure.c',
     'migrate/follow.c',
     'migrate/hand_over.c',
     'migrate/migrate.c',

@@ -290,7 +290,7 @@ def a_migration_with_logins_is_abandoned_with_one_command(env: Environment) -> N
     for primary in primaries:
         primary.send(("CONFIG", "SET", "requirepass", "old"))
     follower = Migrate(env, shards.clusters[1], primaries[0].url, "--user", "mover",
-                       KVAPP_PASSWORD="secret", KVAPP_SOURCE_PASSWORD="old")
+                       "--publish-data", KVAPP_PASSWORD="secret", KVAPP_SOURCE_PASSWORD="old")
     follower.wait_for("caught up", 2)
     shards.succeed("kv.follow", "stop")
     follower.expect_exit(0, "Shard 0 no longer follows", "Shard 1 no longer follows")

@@ -13,7 +13,7 @@ from migrating import Migrate, Redis, as_dict, expect_same, info, wait_committed
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
 MIB = 1024 * 1024
-OPEN = "anyone can read its data"
+OPEN = "anyone could read its data"
 
 
 def ask_as(address: str, user: str, password: str, *words: Any) -> list[Any]:
@@ -83,17 +83,33 @@ def subscribers_of_the_source_notice_the_cut_over(env: Environment) -> None:
 
 
 @case(timeout=60)
-def protected_data_does_not_become_readable_without_a_warning(env: Environment) -> None:
+def protected_data_is_not_copied_into_an_open_cluster(env: Environment) -> None:
     cluster, redis = env.cluster(size=1), Redis(env)
-    expect(OPEN not in Migrate(env, cluster, redis.url, "--check").expect_exit(0), "an open source")
-    redis.send(("ACL", "SETUSER", "mover", "on", ">secret", "~*", "&*", "+@all"),
-               ("ACL", "SETUSER", "default", "off"))
+    address = cluster.servers[0].client_address
     url = f"redis://mover:secret@{redis.address}"
-    Migrate(env, cluster, url, "--check").expect_exit(0, OPEN)
-    Migrate(env, cluster, url).wait_for(OPEN).wait_for("caught up")
-    resp.ask(cluster.servers[0].client_address, "ACL", "SETUSER", "default", ">closed")
-    output = Migrate(env, cluster, url, "--check", KVAPP_PASSWORD="closed").expect_exit(0)
-    expect(OPEN not in output, "a protected cluster", output)
+    redis.send(("ACL", "SETUSER", "mover", "on", ">secret", "~*", "&*", "+@all"), ("SET", "k", 1))
+    Migrate(env, cluster, url, "--check").expect_exit(0)  # The login protects nothing yet.
+    with resp.Connection(redis.address) as mover:
+        mover.ask("AUTH", "mover", "secret")
+        for rules in ("resetkeys", "~public:*"), (">word",), ("off",):
+            mover.ask("ACL", "SETUSER", "default", *rules)
+            for mode in ["--check"], [], ["--scan"]:
+                Migrate(env, cluster, url, *mode).expect_exit(1, OPEN, "--publish-data")
+    expect_equal([resp.ask(address, "DBSIZE"), resp.ask(address, "KV.FOLLOWING")], [0, []])
+    Migrate(env, cluster, url, "--publish-data").wait_for("caught up")
+    expect_equal(resp.ask(address, "GET", "k"), b"1")
+    resp.ask(address, "ACL", "SETUSER", "default", "resetpass", ">closed")
+    Migrate(env, cluster, url, KVAPP_PASSWORD="closed").wait_for("caught up")
+
+
+@case(timeout=60)
+def a_protected_site_gets_no_open_standby(env: Environment) -> None:
+    site, standby = env.cluster(size=1), env.cluster(size=1)
+    resp.ask(site.servers[0].client_address, "CONFIG", "SET", "requirepass", "first")
+    url = f"redis://:first@{site.servers[0].client_address}"
+    Migrate(env, standby, url).expect_exit(1, OPEN)
+    resp.ask(standby.servers[0].client_address, "CONFIG", "SET", "requirepass", "second")
+    Migrate(env, standby, url, KVAPP_PASSWORD="second").wait_for("caught up")
 
 
 @case(timeout=60)

@@ -262,6 +262,9 @@ def users_come_along_over_tls(env: Environment) -> None:
         for login, error in (("", "role root"), ("root:wrong@", "authentication failed")):
             output = migrate(env, cluster, url.replace("root:secret@", login), *tls, status=1)
             expect(error in output, "the error", output)
+        for mode in ["--check"], []:
+            expect("--publish-data" in migrate(env, cluster, url, *tls, *mode, status=1), mode)
+        tls += ("--publish-data",)
         with following(env, cluster, url, *tls) as follower:
             expect("at kvapp: app gone\n" in follower.output(), "the list", follower.output())
             expect("user name is empty" in etcd.ctl_error(target, "get", "other"), "no login")
@@ -273,6 +276,22 @@ def users_come_along_over_tls(env: Environment) -> None:
     expect_equal(etcd.ctl(target, "--user", "root:secret", "user", "list"), "app\nroot\n")
     expect_equal(etcd.ctl(target, "--user", "app:new", "get", "app/a"), "app/a\n1\n")
     expect("denied" in etcd.ctl_error(target, "--user", "app:new", "get", "other"), "permissions")
+
+
+@case(timeout=60)
+def an_etcd_with_auth_is_copied_only_into_a_cluster_with_a_password(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    target = cluster.servers[0].client_address
+    with Etcd(env) as source:
+        for line in "put k 1", "user add root:secret", "user grant-role root root", "auth enable":
+            etcd.ctl(source.client_address, *line.split())
+        url = "etcd://root:secret@" + source.client_address
+        for mode in ["--check"], []:
+            Migrate(env, cluster, url, *mode).expect_exit(1, "anyone could read its data")
+        expect_equal(etcd.ctl(target, "get", "k"), "")
+        env.client(cluster, "acl", "setuser", "default", "resetpass", ">closed").check_returncode()
+        Migrate(env, cluster, url, KVAPP_PASSWORD="closed").wait_for("Following")
+        expect_equal(etcd.ctl(target, "--user", "root:secret", "get", "k"), "k\n1\n")
 
 
 @case(timeout=60)
@@ -334,9 +353,13 @@ def a_cluster_with_auth_enabled_never_loses_root(env: Environment) -> None:
         for line in ("user add root:secret", "user grant-role root root"):
             etcd.ctl(source.client_address, *line.split())
             etcd.ctl(target, *line.split())
+        env.client(cluster, "acl", "setuser", "mover", "on", ">word", "~*", "+@all")
         etcd.ctl(target, "auth", "enable")
-        with following(env, cluster, source.url, "--replace"):
-            etcd.ctl(source.client_address, "user", "delete", "root")
+        Migrate(env, cluster, source.url, "--replace").expect_exit(1, "needs a login")
+        follower = Migrate(env, cluster, source.url, "--replace", KVAPP_USER="mover",
+                           KVAPP_PASSWORD="word").wait_for("Following")
+        etcd.ctl(source.client_address, "user", "delete", "root")
+        follower.stop_quietly()
         for mode in ("--check", "--cut-over"):
             Migrate(env, cluster, source.url, mode).expect_exit(1, "auth disable")
         etcd.ctl(target, "--user", "root:secret", "auth", "disable")

@@ -72,7 +72,8 @@ def three_members_of_etcd_with_tls(env: Environment) -> None:
                          "--client-cert-auth", "--trusted-ca-file", trusted,
                          credentials=credentials)
     Procedure(env, env.cluster(), source, "etcd://old:2379",
-              ("--source-tls-ca", trusted, "--source-tls-cert", client)).run(source.fail_over)
+              ("--source-tls-ca", trusted, "--source-tls-cert", client, "--publish-data")
+              ).run(source.fail_over)
 
 
 if __name__ == "__main__":

@@ -338,6 +338,8 @@ def it_logs_in_over_tls_and_never_prints_the_password(env: Environment) -> None:
     redis.send(("ACL", "SETUSER", "mover", "on", ">hunter@2", ">hunter@3\n", "+@all", "~*"),
                ("SET", "a", 1))
     tls = ["--source-tls-ca", authority.path, "--source-tls-cert", authority.sign("mover")]
+    Migrate(env, cluster, f"rediss://{HOST}:{port}", *tls).expect_exit(1, "--publish-data")
+    tls.append("--publish-data")
     outputs = [
         Migrate(env, cluster, f"rediss://mover:hunter@{HOST}:{port}", *tls).expect_exit(
             1, "WRONGPASS"),

@@ -176,11 +176,12 @@ def the_user_of_the_manual_can_take_every_step(env: Environment) -> None:
     keys = etcd_keys(first)
     for request in ("HSET", "hash", "a", 1), user, ("ACL", "SETUSER", "default", ">closed"):
         expect(not isinstance(resp.ask(address, *request), resp.Error), "preparing", request)
-    Migrate(env, second, url, "--check").expect_exit(0, "etcd has 1 keys")
-    migrate = Migrate(env, second, url).wait_for("Created the user standby").wait_for("caught up")
+    Migrate(env, second, url, "--check", "--publish-data").expect_exit(0, "etcd has 1 keys")
+    migrate = Migrate(env, second, url, "--publish-data").wait_for("Created the user standby")
+    migrate.wait_for("caught up")
     wait_until(lambda: etcd_keys(second) == keys, 30, "the etcd key")
     Migrate(env, second, url, "--verify").expect_exit(0, "Compared 1 keys: 0 differ")
-    Migrate(env, second, url, "--cut-over").expect_exit(0)
+    Migrate(env, second, url, "--cut-over", "--publish-data").expect_exit(0)
     migrate.expect_exit(0)
     Migrate(env, second, url, "--roll-back", "--force").expect_exit(0)
 

@@ -157,7 +157,8 @@ def a_new_password_of_the_default_user_replaces_requirepass(env: Environment) ->
 @case(timeout=60)
 def users_of_the_source_that_the_cluster_never_had_are_kept(env: Environment) -> None:
     sides = Sides(env, "requirepass secret", login=":secret")
-    sides.cut_over()
+    sides.migrate("--publish-data").wait_for("caught up")
+    sides.migrate("--cut-over", "--publish-data").expect_exit(0)
     sides.at_source("ACL SETUSER exporter on >old +info")
     output = sides.roll_back()
     expect("exporter was never copied" in output and "never opens" in output, "warnings", output)

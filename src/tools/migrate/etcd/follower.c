@@ -5,6 +5,7 @@
 #include "state/etcd/import.h"
 #include "state/etcd/messages.h"
 #include "tools/migrate/etcd/old_copy.h"
+#include "tools/migrate/exposure.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -200,6 +201,22 @@ static bool check_keyspace(struct etcd_follower *follower, bool may_have_data)
            fail_ahead(follower, keyspace.revision);
 }
 
+/* etcd's authentication is copied too, but it does not cover the cluster's other protocols. */
+static bool check_exposure(struct etcd_follower *follower)
+{
+    enum exposure in_cluster = EXPOSES_NOTHING;
+    if (!exposure_of_target(follower->migration, &in_cluster)) {
+        return etcd_follower_lose_target(follower);
+    }
+    bool is_protected = exposure_has_source_certificate(follower->migration);
+    if (in_cluster != EXPOSES_NOTHING && !is_protected &&
+        !etcd_source_has_auth(&follower->source, &is_protected)) {
+        return false;
+    }
+    return in_cluster == EXPOSES_NOTHING || !is_protected ||
+           etcd_follower_fail(follower, SETBACK_FINAL, "%s", exposure_sentence);
+}
+
 bool etcd_follower_check_target(struct etcd_follower *follower)
 {
     const bool replaces = follower->migration->replaces;
@@ -216,7 +233,7 @@ bool etcd_follower_check_target(struct etcd_follower *follower)
     if (!replaces && !follow_check_link(link)) {
         return etcd_follower_fail(follower, SETBACK_PRINTED, "the link cannot continue");
     }
-    return check_keyspace(follower, replaces || link->epoch != 0);
+    return check_exposure(follower) && check_keyspace(follower, replaces || link->epoch != 0);
 }
 
 bool etcd_follower_start(struct etcd_follower *follower)

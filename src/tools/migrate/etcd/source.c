@@ -428,6 +428,17 @@ static bool put_whether_enabled(struct etcd_source *source, struct buf *out)
     return is_enabled || has_failed_with(source, ETCD_ERR_AUTH_NOT_ENABLED);
 }
 
+bool etcd_source_has_auth(struct etcd_source *source, bool *ret_has_auth)
+{
+    struct buf message = {0};
+    const bool is_read = put_whether_enabled(source, &message);
+    if (is_read) {
+        *ret_has_auth = protobuf_number(buf_slice(&message), IMPORT_ENABLES_AUTH) != 0;
+    }
+    buf_done(&message);
+    return is_read;
+}
+
 bool etcd_source_put_users(struct etcd_source *source, struct buf *out)
 {
     const size_t begin = out->size;

@@ -85,6 +85,9 @@ static inline bool etcd_source_is_between_revisions(const struct etcd_source *so
  * a cache. */
 bool etcd_source_lease_ttl(struct etcd_source *source, int64_t id, uint64_t *ret_ttl);
 
+/* Reads whether etcd's authentication is enabled. */
+bool etcd_source_has_auth(struct etcd_source *source, bool *ret_has_auth);
+
 /* These two append the fields of a message of state/etcd/import.h. */
 bool etcd_source_put_leases(struct etcd_source *source, struct buf *out);
 bool etcd_source_put_users(struct etcd_source *source, struct buf *out);

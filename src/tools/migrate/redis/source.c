@@ -1,6 +1,7 @@
 #include "tools/migrate/redis/source.h"
 
 #include "base/memory.h"
+#include "tools/migrate/exposure.h"
 #include "tools/migrate/redis/mirror.h"
 #include "tools/migrate/redis/pairs.h"
 #include "tools/migrate/redis/position.h"
@@ -393,6 +394,20 @@ static bool open_source(struct source *source)
                                          (pairs_open(source) && source_load_links(source)));
 }
 
+/* --verify copies nothing, and a rollback must work while the cluster is down. */
+static bool check_exposure(struct source *source)
+{
+    struct migration *migration = source->migration;
+    enum exposure in_cluster = EXPOSES_NOTHING;
+    if (migration->mode != MIGRATE_VERIFY && migration->mode != MIGRATE_ROLL_BACK &&
+        !exposure_of_target(migration, &in_cluster)) {
+        return migrate_fail_at_target(migration);
+    }
+    return in_cluster == EXPOSES_NOTHING ||
+           in_cluster <= exposure_of_redis(migration, source->shards[0].address) ||
+           migrate_fail("%s", exposure_sentence);
+}
+
 typedef bool (*mode_fn)(struct source *source);
 
 bool migrate_redis(struct migration *migration)
@@ -406,7 +421,8 @@ bool migrate_redis(struct migration *migration)
         .migration = migration, .shards = memory_new(1, sizeof *source.shards), .count = 1};
     source.uses_scan = options_number(migration->options, OPTION_SCAN) != 0;
     source.shards[0] = shard_of(migration, migration->url.address, REDIS_LINK);
-    const bool succeeded = open_source(&source) && modes[migration->mode](&source);
+    const bool succeeded =
+        open_source(&source) && check_exposure(&source) && modes[migration->mode](&source);
     free_shards(&source);
     return succeeded;
 }

@@ -306,23 +306,13 @@ static bool copy_all(struct user_copy *copy, const struct user_table *at_source)
     return is_done;
 }
 
-static bool compare_logins(struct source *source, struct user_copy *copy)
+static bool read_default_user(struct source *source, struct user_copy *copy)
 {
-    struct migration *migration = source->migration;
     struct response user;
     if (!target_call(copy->target, WORDS("ACL", "GETUSER", "default"), &user)) {
-        return migrate_fail_at_target(migration);
+        return migrate_fail_at_target(source->migration);
     }
     copy->requires_login = user.type != '*' || !needs_no_login(user);
-    if (!shard_call(&source->shards[0], WORDS("ACL", "GETUSER", "default"), &user)) {
-        return false;
-    }
-    const bool is_open =
-        user.type == '*' ? needs_no_login(user) : migration->url.password[0] == '\0';
-    if (!is_open && !copy->requires_login) {
-        migrate_say("Warning: the source requires a login, but anyone can read its data in the "
-                    "cluster. Fix: ACL SETUSER default resetpass >PASSWORD");
-    }
     return true;
 }
 
@@ -332,7 +322,7 @@ static bool visit_users(struct source *source, struct user_copy *copy)
     struct user_table at_source = {0};
     struct response list;
     copy->target = &migration->target;
-    if (!compare_logins(source, copy) ||
+    if (!read_default_user(source, copy) ||
         !shard_call(&source->shards[0], WORDS("ACL", "LIST"), &list)) {
         return false;
     }
