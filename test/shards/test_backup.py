@@ -88,7 +88,10 @@ def a_cluster_of_init_is_restored_with_one_command_on_each_machine(env: Environm
     machines.create(machines.host(1), machines.host(2), "--witness", machines.host(3))
     machines.bring_up(1, 2, 3)
     machines.write_all("first")
+    machines.run("client", "user", "add", "gone")
     machines.run("client", "backup", place)
+    machines.run("client", "acl", "deluser", "gone")
+    machines.run("client", "user", "password", "admin")
     machines.run("client", "revoke", "server", "1")
     revoked = re.findall(r"(?m)^[0-9a-f]{64}", machines.text("revoked.txt"))[0]
     for machine in machines.servers.values():
@@ -100,6 +103,8 @@ def a_cluster_of_init_is_restored_with_one_command_on_each_machine(env: Environm
         expect_equal(re.findall(r": shard (\d), server", output), ["0", "1", "2"], output)
     machines.bring_up(4, 5, 6)
     machines.expect_all("first")
+    for shard in "012":
+        expect("gone" not in machines.run("client", "--shard", shard, "acl", "list"), shard)
     wait_until(lambda: all(revoked in machines.run("client", "--shard", shard, "kv.trusted")
                            for shard in "012"), 60, "every shard has recorded the revocation")
 

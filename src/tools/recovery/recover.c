@@ -22,6 +22,7 @@
 #include "tools/recovery/data_dir_replace.h"
 #include "tools/recovery/new_revisions.h"
 #include "tools/recovery/recover_candidates.h"
+#include "tools/recovery/restore_users.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -90,6 +91,7 @@ static int write_new(struct recovery *recovery, struct kv *kv)
     };
     (void)snprintf(alone.members[0].address, sizeof alone.members[0].address, "%s",
                    recovery->address);
+    restore_users_report(kv, false);
     new_revisions_apply(kv, new_revisions_choose(kv_applied_index(kv), "recover"), alone.level);
     struct buf membership = {0};
     membership_encode(&alone, &membership);

@@ -42,6 +42,7 @@
 #include "tools/recovery/new_revisions.h"
 #include "tools/recovery/restore_shard.h"
 #include "tools/recovery/restore_trust.h"
+#include "tools/recovery/restore_users.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -57,6 +58,8 @@ struct restoring {
     const char *directory;
     const struct config_file *config_file; /* NULL: none */
     struct buf protections;                /* that the backup records */
+    struct withdrawn_file withdrawn;
+    bool is_first; /* of the shards of a machine */
     struct node_config config;
     struct buf membership;
     struct snapshot_header header; /* the header of the backup */
@@ -108,6 +111,9 @@ static uint64_t new_cluster_id(const struct restoring *restoring)
     uint8_t asked[sizeof(uint64_t)];
     put_u64(asked, restoring->asked_revision);
     id = hash_bytes_seeded(asked, sizeof asked, id);
+    if (restoring->asked_revision != 0) { /* No snapshot will make the members' users equal. */
+        id += restore_users_digest(&restoring->withdrawn);
+    }
     if (restoring->config.members.count == 1) {
         id ^= (uint32_t)restoring->revision;
     }
@@ -145,6 +151,7 @@ static int renew_state(const struct restoring *restoring, struct blocking_storag
     if (!restore_shard_records(&shard, kv, store->sentence, sizeof store->sentence)) {
         return KV_ERR_INVALID;
     }
+    restore_users_apply(&restoring->withdrawn, kv, restoring->is_first);
     if (restoring->revision != 0) {
         new_revisions_apply(kv, restoring->revision, members.level);
     } else {
@@ -381,6 +388,9 @@ static int prepare(struct restoring *restoring, const char *word, const struct b
     if (open_backup(restoring, word, set) != EXIT_DONE) {
         return EXIT_FAILED;
     }
+    if (!restore_users_read(restoring->config_file, &restoring->withdrawn)) {
+        return tool_error("restore", EXIT_FAILED, "%s", restoring->withdrawn.error);
+    }
     encode_members(restoring);
     if (read_header(restoring, error, sizeof error) != 0) {
         return refuse_backup(restoring, error, sizeof error);
@@ -394,6 +404,7 @@ static int prepare(struct restoring *restoring, const char *word, const struct b
 /* The shards of a machine share its file, so only the first one adds protections to it. */
 static int restore(struct restoring *restoring, bool is_first)
 {
+    restoring->is_first = is_first;
     if (!restoring->is_unfinished && make(restoring) != EXIT_DONE) {
         return EXIT_FAILED;
     }
@@ -514,6 +525,7 @@ static int restore_servers(const struct options *servers, size_t count, bool is_
     for (size_t i = 0; i < count; i++) {
         buf_done(&all[i].membership);
         buf_done(&all[i].protections);
+        withdrawn_file_done(&all[i].withdrawn);
         if (all[i].has_file) {
             backup_file_close(&all[i].file);
         }

@@ -5,6 +5,7 @@
  *     server-ID.conf   everything that server ID needs; with shards, all servers of a machine
  *     founding.ticket  until the first command has founded the cluster (connection/found.h)
  *     revoked.txt      the revoked keys (revoked_file.h)
+ *     withdrawn.txt    the changed and deleted users (withdrawn_file.h)
  *     certs/           the CA, and the certificates that the files above embed (tools/cert)
  *
  * The file of a removed server stays, so that its id is not used again. Functions return 0, or a

@@ -10,6 +10,7 @@
 #include "tools/shell/redis/notes.h"
 #include "tools/shell/shards/scope.h"
 #include "tools/shell/steps.h"
+#include "tools/shell/withdrawals.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -101,7 +102,8 @@ static enum exit_status run_checked(struct cli *cli, const struct cli_call *call
         return exit_status;
     }
     uint64_t start_ns = clock_now_ns();
-    exit_status = call->command->has_subcommands ? run_subcommand(cli, call) : scope_run(cli, call);
+    exit_status =
+        withdrawals_record(cli, call, call->command->has_subcommands ? run_subcommand : scope_run);
     if (exit_status == EXIT_DONE) {
         notes_after_success(cli, call);
     } else if (exit_status == EXIT_USAGE) {
