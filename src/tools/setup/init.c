@@ -13,6 +13,7 @@
 #include "tools/setup/move.h"
 #include "tools/setup/revoked_file.h"
 #include "tools/setup/shard_files.h"
+#include "tools/setup/withdrawn_file.h"
 
 #include <openssl/sha.h>
 #include <stdlib.h>
@@ -460,7 +461,14 @@ static int inherit_from_directory(struct init *init)
     const bool is_read = revoked_file_open(&revoked, path);
     revoked_put_comments(buf_slice(&revoked.keys), &init->directory.server_comments);
     revoked_file_done(&revoked);
-    return is_read ? EXIT_DONE : tool_error("init", EXIT_FAILED, "%s", revoked.error);
+    if (!is_read) {
+        return tool_error("init", EXIT_FAILED, "%s", revoked.error);
+    }
+    struct withdrawn_file withdrawn;
+    const bool has_users = withdrawn_file_open(&withdrawn, path);
+    withdrawn_put_comments(&withdrawn, &init->directory.server_comments);
+    withdrawn_file_done(&withdrawn);
+    return has_users ? EXIT_DONE : tool_error("init", EXIT_FAILED, "%s", withdrawn.error);
 }
 
 static int prepare_restore(struct init *init, const struct options *options, const char *path)
