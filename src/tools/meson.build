@@ -170,6 +170,7 @@ tools_lib = static_library(
     'setup/renew.c',
     'setup/revoked_file.c',
     'setup/running_options.c',
+    'setup/server_name.c',
     'setup/shard_files.c',
     'setup/shard_plan.c',
     'setup/withdrawn_file.c',

@@ -91,7 +91,7 @@ def a_cluster_shrinks_to_one_machine_and_grows_again(env: Environment) -> None:
     expect_equal((list(sections(machines, 1)), list(sections(machines, 2))), ([0], [1]))
     machines.run("config", "check", machines.file(1))
     said = move_member(machines, 0, 1, 2)
-    expect("Stop and disable" in said and "revoke server 1" in said, said)
+    expect("Stop and disable" in said and f"revoke server {machines.host(1)}" in said, said)
     machines.servers[1].kill()
     expect("Revoked 1 key" in machines.run("client", "revoke", "server", "1"), "not revoked")
     machines.expect_all("first")
@@ -142,13 +142,38 @@ def split_first_cluster(env: Environment, host: int) -> Machines:
 
 
 @case(timeout=120)
+def revoke_hits_the_named_machine_or_none(env: Environment) -> None:
+    machines = split_first_cluster(env, 2)
+    shutil.copy(machines.file(1), machines.file(101))  # Now 101 names two machines.
+    said = machines.run("client", "revoke", "server", "101", status=1)
+    expect("ambiguous" in said and machines.host(1) in said and machines.host(2) in said, said)
+    machines.file(101).unlink()
+    for words in (("revoke", "server", "7"), ("revoke", "server", machines.host(7)),
+                  ("--shard", "0", "revoke", "server", "101"),
+                  ("--shard", "1", "revoke", "server", "2")):
+        expect("there is no file" in machines.run("client", *words, status=1), words)
+    expect(not (machines.directory / "revoked.txt").exists(), "nothing is revoked")
+    for words in (("revoke", "server", "101"), ("revoke", "server", "2"),
+                  ("--shard", "1", "revoke", "server", "101"),
+                  ("revoke", "server", machines.host(2))):
+        before = [machines.text(f"server-{number}.conf") for number in (1, 2)]
+        expect(f"Revoked 1 key of {machines.host(2)}" in machines.run("client", *words), words)
+        expect(machines.text("server-1.conf") == before[0]
+               and machines.text("server-2.conf") != before[1], "the new key", words)
+        machines.servers[2].terminate()
+        machines.boot(machines.servers[2])
+        machines.await_voters(1, [101])
+    machines.expect_all("first")
+
+
+@case(timeout=120)
 def both_sides_of_a_split_move_and_are_split_again(env: Environment) -> None:
     machines = split_first_cluster(env, 2)
     said = move_member(machines, 1, 2, 3)
-    expect("(node 102)" in said and "Stop and disable" in said and "revoke server 2" in said, said)
+    expect("(node 102)" in said and f"revoke server {machines.host(2)}" in said, said)
     machines.servers[2].kill()
     said = move_member(machines, 0, 1, 3)
-    expect("Stop and disable" in said and "revoke server 1" in said and "shard-0" not in said, said)
+    expect(f"revoke server {machines.host(1)}" in said and "shard-0" not in said, said)
     machines.servers[1].kill()
     machines.servers[3].terminate()
     machines.boot(machines.servers[3])

@@ -405,12 +405,12 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "revoke",
-        .arguments = "user NAME|server ID|file CERTIFICATE|reapply",
+        .arguments = "user NAME|server ID|server HOST|file CERTIFICATE|reapply",
         .help = "Revoke a leaked key, and close its connections at every member",
         .details = "    revoke user NAME          revokes all of a user's certificates\n"
-                   "    revoke server ID          revokes a server's certificate\n"
+                   "    revoke server ID|HOST     revokes the certificate of a server's machine\n"
                    "    revoke file CERTIFICATE   revokes any certificate, also of your own CA\n"
-                   "    revoke reapply            revokes all keys in revoked.txt again\n"
+                   "    revoke reapply            repeats what revoked.txt and withdrawn.txt list\n"
                    "In the directory of `kvapp init`, the first two also issue a new key. A "
                    "revocation cannot be undone.",
         .arguments_min = 1,

@@ -7,9 +7,11 @@
 #include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"
 #include "tools/setup/revoked_file.h"
+#include "tools/setup/server_name.h"
 #include "tools/shell/commands_member.h"
 #include "tools/shell/commands_users.h"
 #include "tools/shell/trust_calls.h"
+#include "tools/shell/withdrawals.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -23,8 +25,10 @@ struct revocation {
     struct cluster_directory directory;
     bool has_file; /* The client has a configuration file, next to which `file` is. */
     struct revoked_file file;
-    struct buf revoked; /* the keys that the cluster has revoked */
-    struct buf keys;    /* those that this command revokes */
+    struct buf revoked;          /* the keys that the cluster has revoked */
+    struct buf keys;             /* those that this command revokes */
+    struct server_name server;   /* of `revoke server`, */
+    char host[ADDRESS_SIZE_MAX]; /* and its host once that is known */
     struct certificate_pair renewed;
     struct instructions servers; /* those with new certificates */
 };
@@ -162,8 +166,9 @@ static void print_result(struct revocation *revocation)
         output_json(output, object);
         return;
     }
-    (void)fprintf(output->out, "Revoked %zu %s, and closed the connections that used %s.\n", count,
-                  count == 1 ? "key" : "keys", count == 1 ? "it" : "them");
+    (void)fprintf(output->out, "Revoked %zu %s%s%s, and closed the connections that used %s.\n",
+                  count, count == 1 ? "key" : "keys", revocation->host[0] != '\0' ? " of " : "",
+                  revocation->host, count == 1 ? "it" : "them");
     if (pair->key[0] != '\0') {
         (void)fprintf(output->out, "\nThe user's new certificate and key:\n\n    %s\n    %s\n",
                       pair->certificate, pair->key);
@@ -258,31 +263,6 @@ enum exit_status commands_revoke_predecessor(struct cli *cli, const char *user)
 }
 
 /* ---- servers ---- */
-
-/* Returns false if the server has no file. That of a removed server stays. */
-static bool find_address(struct revocation *revocation, const struct kvapp_peer *peer, uint64_t id,
-                         char ret_address[ADDRESS_SIZE_MAX])
-{
-    char path[CLUSTER_FILE_SIZE];
-    char error[OPTIONS_ERROR_SIZE];
-    struct config_file *file = NULL;
-    struct listed_member member = {.id = id};
-    (void)snprintf(member.address, sizeof member.address, "%.*s", ADDRESS_SIZE_MAX - 1,
-                   peer == NULL ? "" : peer->address);
-    if (revocation->has_directory &&
-        cluster_directory_server_path(
-            &revocation->directory, cluster_directory_find_server(&revocation->directory, &member),
-            path) &&
-        add_keys_of_file(revocation, path)) {
-        (void)config_file_read_first(path, error, sizeof error, &file);
-    }
-    const bool has_address = file != NULL && cluster_file_address(file).size > 0;
-    if (has_address) {
-        text_copy(ret_address, ADDRESS_SIZE_MAX, cluster_file_address(file));
-    }
-    config_file_free(file);
-    return has_address;
-}
 
 /* Servers on one host share a certificate. */
 static enum exit_status renew_host(struct revocation *revocation, const struct kvapp_peers *peers,
@@ -385,42 +365,54 @@ static enum exit_status read_members(struct revocation *revocation, struct shard
     return EXIT_DONE;
 }
 
-/* With --shard, `id` is a member of that shard. Otherwise it names the file of a machine. */
-static bool find_host(struct revocation *revocation, const struct shard_members *shards,
-                      uint64_t id, char ret_address[ADDRESS_SIZE_MAX])
+/* Finds the machine, and takes the keys in its files. */
+static enum exit_status find_host(struct revocation *revocation, const struct shard_members *shards,
+                                  const char *word, char ret_address[ADDRESS_SIZE_MAX])
 {
-    struct cluster_directory *directory = &revocation->directory;
-    if (!directory->has_shard) {
-        return find_address(revocation, host_list_find_peer(&shards->peers[0], id), id,
-                            ret_address);
+    const char *program = output_program(&revocation->cli->output);
+    struct named_machine machine = {0};
+    if (revocation->has_directory) {
+        server_name_find(&revocation->server, &revocation->directory, shards->peers, shards->count,
+                         &machine);
     }
-    const struct kvapp_client_options *options = &revocation->cli->connection->options;
-    const struct kvapp_peer *peer =
-        options->has_shard ? host_list_find_peer(&shards->peers[options->shard], id) : NULL;
-    directory->has_shard = options->has_shard;
-    directory->shard = options->shard;
-    const bool is_found = find_address(revocation, peer, id, ret_address);
-    directory->has_shard = true;
-    return is_found;
+    enum exit_status exit_status = EXIT_DONE;
+    if (machine.host_count > 1) {
+        exit_status = refuse(revocation, "refused",
+                             "%.100s is ambiguous, so nothing was revoked: %.*s. Name the host: "
+                             "'%srevoke server HOST'",
+                             word, SLICE_ARGS(buf_slice(&machine.meanings)), program);
+    } else if (machine.files.size == 0) {
+        exit_status = refuse(revocation, "not_found",
+                             "there is no file of `kvapp init` for %s%.100s here; '%srevoke file "
+                             "CERTIFICATE' revokes any certificate",
+                             revocation->server.id != 0 ? "node " : "", word, program);
+    }
+    for (struct reader numbers = reader_of(buf_slice(&machine.files));
+         exit_status == EXIT_DONE && numbers.left > 0;) {
+        char path[CLUSTER_FILE_SIZE];
+        (void)cluster_directory_server_path(&revocation->directory, reader_u64(&numbers), path);
+        (void)add_keys_of_file(revocation, path);
+    }
+    memcpy(ret_address, machine.address, ADDRESS_SIZE_MAX);
+    named_machine_done(&machine);
+    return exit_status;
 }
 
 static enum exit_status revoke_host(struct revocation *revocation,
-                                    const struct shard_members *shards, uint64_t id)
+                                    const struct shard_members *shards, const char *word)
 {
     struct cli *cli = revocation->cli;
     char address[ADDRESS_SIZE_MAX];
-    char host[ADDRESS_SIZE_MAX];
+    char *host = revocation->host;
     char name[SIGNER_NAME_SIZE];
-    if (!find_host(revocation, shards, id, address)) {
-        return refuse(revocation, "not_found",
-                      "there is no file of `kvapp init` for node %" PRIu64
-                      " here; '%srevoke file CERTIFICATE' revokes any certificate",
-                      id, output_program(&cli->output));
+    enum exit_status exit_status = find_host(revocation, shards, word, address);
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
     }
     address_host(address, host);
     signer_name_server(host, name);
     (void)add_key_of_pair(revocation, name);
-    enum exit_status exit_status = record(revocation);
+    exit_status = record(revocation);
     exit_status = exit_status != EXIT_DONE ? exit_status : remove_pair(revocation, name);
     bool has_quorums = true;
     for (uint32_t i = 0; i < shards->count && exit_status == EXIT_DONE; i++) {
@@ -444,11 +436,11 @@ static enum exit_status revoke_host(struct revocation *revocation,
                   host, output_program(&cli->output));
 }
 
-static enum exit_status revoke_server(struct revocation *revocation, uint64_t id)
+static enum exit_status revoke_server(struct revocation *revocation, const char *word)
 {
     struct shard_members *shards = memory_new(1, sizeof *shards);
     enum exit_status exit_status = read_members(revocation, shards);
-    exit_status = exit_status != EXIT_DONE ? exit_status : revoke_host(revocation, shards, id);
+    exit_status = exit_status != EXIT_DONE ? exit_status : revoke_host(revocation, shards, word);
     free(shards);
     return exit_status;
 }
@@ -485,11 +477,12 @@ static enum exit_status reapply(struct revocation *revocation)
             buf_append_slice(&revocation->keys, key);
         }
     }
-    const enum exit_status exit_status = record(revocation);
-    return exit_status != EXIT_DONE ? exit_status : tell_cluster(revocation);
+    enum exit_status exit_status = record(revocation);
+    exit_status = exit_status != EXIT_DONE ? exit_status : tell_cluster(revocation);
+    return exit_status != EXIT_DONE ? exit_status : withdrawals_reapply(revocation->cli);
 }
 
-static enum exit_status run(struct revocation *revocation, const struct cli_call *call, uint64_t id)
+static enum exit_status run(struct revocation *revocation, const struct cli_call *call)
 {
     const struct slice word = call->arguments[0];
     const char *subject = (const char *)call->arguments[call->count - 1].data;
@@ -500,9 +493,42 @@ static enum exit_status run(struct revocation *revocation, const struct cli_call
                       : trust_calls_read(revocation->cli, NULL, &revocation->revoked, NULL);
     return exit_status != EXIT_DONE        ? exit_status
            : slice_is_word(word, "user")   ? revoke_user(revocation, subject)
-           : slice_is_word(word, "server") ? revoke_server(revocation, id)
+           : slice_is_word(word, "server") ? revoke_server(revocation, subject)
            : slice_is_word(word, "file")   ? revoke_file(revocation, subject)
                                            : reapply(revocation);
+}
+
+/* `hosts` gets the address to which the name points. */
+static bool parse_server(struct cli *cli, struct slice word, struct address_list *hosts,
+                         struct server_name *name)
+{
+    char error[OPTIONS_ERROR_SIZE] = "name one server, by its id or its host";
+    if (strspn((const char *)word.data, "0123456789") == word.size) {
+        return commands_member_parse_id(cli, word, &name->id);
+    }
+    if (strchr((const char *)word.data, '=') != NULL ||
+        host_list_parse(&word, 1, hosts, error, sizeof error) != 0 || hosts->count != 1) {
+        (void)output_usage(&cli->output, "Error: %s", error);
+        return false;
+    }
+    name->host = hosts->at[0].address;
+    return true;
+}
+
+/* Only shard 0 takes revocations, so --shard only says which server is meant. */
+static enum exit_status run_on_all_shards(struct revocation *revocation,
+                                          const struct cli_call *call)
+{
+    struct cli *cli = revocation->cli;
+    struct kvapp_client_options *options = &cli->connection->options;
+    revocation->server.has_shard = true;
+    revocation->server.shard = options->shard;
+    options->has_shard = false;
+    enum exit_status exit_status = cli_reconnect(cli);
+    exit_status = exit_status != EXIT_DONE ? exit_status : run(revocation, call);
+    options->has_shard = true;
+    const enum exit_status reconnecting = cli_reconnect(cli);
+    return exit_status != EXIT_DONE ? exit_status : reconnecting;
 }
 
 enum exit_status commands_revoke_run(struct cli *cli, const struct cli_call *call)
@@ -510,15 +536,19 @@ enum exit_status commands_revoke_run(struct cli *cli, const struct cli_call *cal
     const struct slice word = call->arguments[0];
     const bool has_subject =
         slice_is_word(word, "user") || slice_is_word(word, "server") || slice_is_word(word, "file");
-    uint64_t id = 0;
     if (has_subject ? call->count != 2 : !slice_is_word(word, "reapply") || call->count != 1) {
         return cli_show_usage_with(cli, call->command, call->command->details);
     }
-    if (slice_is_word(word, "server") && !commands_member_parse_id(cli, call->arguments[1], &id)) {
+    struct revocation revocation = {.cli = cli};
+    struct address_list hosts;
+    if (slice_is_word(word, "server") &&
+        !parse_server(cli, call->arguments[1], &hosts, &revocation.server)) {
         return EXIT_USAGE;
     }
-    struct revocation revocation = {.cli = cli};
-    const enum exit_status exit_status = run(&revocation, call, id);
+    const enum exit_status exit_status =
+        cli->connection != NULL && cli->connection->options.has_shard
+            ? run_on_all_shards(&revocation, call)
+            : run(&revocation, call);
     if (exit_status == EXIT_DONE) {
         print_result(&revocation);
     }

@@ -343,8 +343,10 @@ static void print_cleanup(const struct cli *cli, const struct move *move, const 
     }
     print_deletion(out, move);
     if (section->is_last) {
-        (void)fprintf(out, "To revoke its certificate, run '%srevoke server %" PRIu64 "'.\n",
-                      output_program(&cli->output), section->number);
+        char host[ADDRESS_SIZE_MAX];
+        address_host(move->from.address, host);
+        (void)fprintf(out, "To revoke its certificate, run '%srevoke server %s'.\n",
+                      output_program(&cli->output), host);
     }
     if (!move->new.is_witness) {
         (void)fputs("A machine divides its memory among its shards when kvapp starts, so restart "
