@@ -6,6 +6,7 @@
  */
 #include "node/node.h"
 
+#include "base/rules_lease.h"
 #include "command/command_iterator.h"
 #include "node/memory/ceiling.h"
 #include "node/scripts/script_results.h"
@@ -163,7 +164,8 @@ static const struct caller *reply_to_writer(struct kvapp_node *node, const struc
     }
     node->core.applied_term = entry->term;
     if (is_client && changes_users) {
-        held_replies_hold(user_changes_held(&node->user_changes), entry->index, &request, reply);
+        held_replies_hold(user_changes_held(&node->user_changes), entry->index, &request, reply,
+                          rules_lease_ms(node->config.timing.heartbeat_ms));
     } else if (is_client && !held_replies_add(node, served_for, &request, reply)) {
         request_finish(&request, &(struct result){.reply = *reply});
     }

@@ -1,6 +1,7 @@
 #include "node/propose/user_changes.h"
 
 #include "base/mutation.h"
+#include "base/rules_lease.h"
 #include "node/node.h"
 #include "state/commands/admin/trust.h"
 #include "state/commands/admin/users.h"
@@ -41,35 +42,63 @@ int user_changes_received(struct kvapp_node *node, uint64_t from, struct slice p
     for (size_t i = 0; err == 0 && i < membership->count; i++) {
         if (membership->members[i].id == from) {
             node->user_changes.followers[i].id = from;
+            node->user_changes.followers[i].absent_ms = 0;
             node->user_changes.followers[i].index = index;
         }
     }
     return err;
 }
 
-/* Whether the server will soon tell that it has applied a change. */
-static bool answers(const struct kvapp_node *node, uint64_t id)
+/* Notes which followers this leader does not hear. An earlier leader may have heard them, so the
+ * time counts only within one term. */
+static void watch_followers(struct kvapp_node *node)
 {
-    struct peer_view peer;
-    return node->shared.callbacks->find_peer(node->peers, id, &peer) && peer.is_connected &&
-           !peer.is_witness && level_is_spoken_by(&node->shared, id, LEVEL_RIGHTS) &&
-           io_now_us(node->io) - peer.heard_us <
-               1000 * (uint64_t)node->config.timing.election_max_ms;
+    struct user_changes *changes = &node->user_changes;
+    const struct raft_membership *membership = newest_members(node);
+    const uint64_t term = raft_term(node->core.raft);
+    for (size_t i = 0; i < membership->count; i++) {
+        const uint64_t id = membership->members[i].id;
+        struct peer_view peer;
+        const bool is_heard = shared_find_peer(&node->shared, id, &peer) && peer.is_connected &&
+                              io_now_us(node->io) - peer.heard_us <
+                                  1000 * (uint64_t)node->config.timing.election_max_ms;
+        if (changes->followers[i].id != id) {
+            changes->followers[i].id = id;
+            changes->followers[i].index = changes->followers[i].absent_ms = 0;
+        }
+        if (is_heard) {
+            changes->followers[i].absent_ms = 0;
+        } else if (changes->followers[i].absent_ms == 0 || changes->term != term) {
+            changes->followers[i].absent_ms = shared_now_ms(&node->shared);
+        }
+    }
+    changes->term = term;
+}
+
+/* Whether the member at this place may serve clients by the rules that it has. */
+static bool may_have_lease(const struct kvapp_node *node, size_t place)
+{
+    const uint64_t id = node->user_changes.followers[place].id;
+    const uint64_t absent_ms = node->user_changes.followers[place].absent_ms;
+    return id != node->config.id && !member_is_witness(node, id) &&
+           (absent_ms == 0 || shared_now_ms(&node->shared) <
+                                  absent_ms + rules_lease_ms(node->config.timing.heartbeat_ms));
 }
 
 void user_changes_step(struct kvapp_node *node)
 {
     struct user_changes *changes = &node->user_changes;
-    if (list_empty(&changes->held.all)) {
+    const bool holds = !list_empty(&changes->held.all);
+    if (holds || (node_leads(node) && (changes->digest != 0 || changes->other_digest != 0))) {
+        watch_followers(node);
+    }
+    if (!holds) {
         return;
     }
-    const struct raft_membership *membership = newest_members(node);
     uint64_t oldest = UINT64_MAX; /* the first entry that a follower may lack */
-    for (size_t i = 0; i < membership->count; i++) {
-        const uint64_t id = membership->members[i].id;
-        const uint64_t index = changes->followers[i].id == id ? changes->followers[i].index : 0;
-        if (index < oldest && answers(node, id)) {
-            oldest = index + 1;
+    for (size_t i = 0; i < newest_members(node)->count; i++) {
+        if (changes->followers[i].index < oldest && may_have_lease(node, i)) {
+            oldest = changes->followers[i].index + 1;
         }
     }
     held_replies_release(&changes->held, oldest);

@@ -6,10 +6,10 @@
  *     leader     applies ACL SETUSER ──commit index──►  follower: applies it
  *     OK ◄────── all have it ◄──────── UsersApplied ──────┘
  *
- * The leader waits for a second at most, and does not wait for unreachable servers. Such a server
- * still has the old users, but cannot use them for keys: its reads wait for the change, and the
- * leader refuses its writes (user_changes_are_known). Changes of etcd's users and revocations are
- * held in the same way.
+ * The leader waits for a follower only until that server's lease on the rules has certainly expired
+ * (base/rules_lease.h). Such a server still has the old users, but cannot use them: its
+ * reads wait for the change, the leader refuses its writes (user_changes_are_known), and it holds
+ * all other commands. Changes of etcd's users and revocations are held in the same way.
  */
 #ifndef NODE_PROPOSE_USER_CHANGES_H
 #define NODE_PROPOSE_USER_CHANGES_H
@@ -23,10 +23,11 @@ struct user_changes {
     bool has_initial_admin; /* This server has --initial-admin; set by src/server. */
     bool lacks_admin;       /* No user can manage users; set by src/server. */
     struct held_replies held;
-    /* Leader: the newest change that each follower has applied. */
+    uint64_t term; /* in which `followers` was last updated */
     struct {
         uint64_t id;
-        uint64_t index;
+        uint64_t index;     /* the newest change that it has applied */
+        uint64_t absent_ms; /* since when it cannot have renewed its lease; 0: it can */
     } followers[MEMBERS_MAX];
 };
 

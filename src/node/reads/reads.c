@@ -19,6 +19,8 @@
 
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "base/rules_lease.h"
+#include "state/commands/admin/users.h"
 
 #include <stdlib.h>
 
@@ -187,6 +189,13 @@ static uint64_t newest_waiting(const struct reads *reads)
     return 0;
 }
 
+/* Whether this server has users, and so must keep renewing its lease on their rules. */
+static bool needs_rules_lease(const struct kvapp_node *node)
+{
+    const struct map *map = node_kv(node) == NULL ? NULL : kv_map(node_kv(node));
+    return map != NULL && (users_digest(map) != 0 || kv_etcd_users_digest(map) != 0);
+}
+
 /* Whether to begin an empty batch now, which finds out how new the state is. */
 static bool refresh_is_due(struct kvapp_node *node)
 {
@@ -199,7 +208,9 @@ static bool refresh_is_due(struct kvapp_node *node)
     uint64_t heartbeat_ms = node->config.timing.heartbeat_ms;
     uint64_t due_ms = reads->stale_served ? reads->refresh_ms
                                           : reads->refresh_ms + REFRESH_HEARTBEATS * heartbeat_ms;
-    if (now_ms < due_ms) {
+    const uint64_t renewal_ms =
+        reads->refresh_ms - heartbeat_ms + rules_lease_ms(heartbeat_ms) / RULES_LEASE_RENEWALS;
+    if (now_ms < due_ms && (now_ms < renewal_ms || !needs_rules_lease(node))) {
         return false;
     }
     reads->stale_served = false;

@@ -19,12 +19,12 @@ struct held_reply {
 };
 
 void held_replies_hold(struct held_replies *replies, uint64_t cause, const struct request *request,
-                       const struct reply *reply)
+                       const struct reply *reply, uint64_t duration_ms)
 {
     struct shared *shared = &request->caller->node->shared;
     struct held_reply *held = memory_new(1, sizeof *held);
     held->cause = cause;
-    held->until_ms = shared_now_ms(shared) + HELD_MS_MAX;
+    held->until_ms = shared_now_ms(shared) + duration_ms;
     held->request = *request;
     if (request->timeline != NULL) {
         const uint64_t now_us = io_clock_us(shared->io);
@@ -84,7 +84,7 @@ bool held_replies_add(struct kvapp_node *node, uint64_t cause, const struct requ
     const bool is_held =
         cause != 0 && node->shared.state == NODE_SERVING && !node->waits.queue.is_local;
     if (is_held) {
-        held_replies_hold(&node->waits.queue.held, cause, request, reply);
+        held_replies_hold(&node->waits.queue.held, cause, request, reply, HELD_MS_MAX);
     }
     return is_held;
 }

@@ -19,10 +19,10 @@ struct held_replies {
     struct list all; /* struct held_reply */
 };
 
-/* Holds the reply to a write on account of the entry `cause`. Also used by
- * node/propose/user_changes.h. */
+/* Holds the reply to a write on account of the entry `cause`, for at most `duration_ms`. Also used
+ * by node/propose/user_changes.h. */
 void held_replies_hold(struct held_replies *replies, uint64_t cause, const struct request *request,
-                       const struct reply *reply);
+                       const struct reply *reply, uint64_t duration_ms);
 
 /* Sends the replies whose cause is before the entry `oldest`, and those whose time is up. */
 void held_replies_release(struct held_replies *replies, uint64_t oldest);
