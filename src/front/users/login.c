@@ -7,6 +7,7 @@
 #include "peers/messages.h"
 #include "state/commands/admin/users.h"
 #include "state/commands/call.h"
+#include "state/etcd/auth.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -406,6 +407,7 @@ void login_init(struct front *front, const struct redis_index *index)
     users->discovery.caller.is_maintenance = true;
     caller_init(&users->discovery.leader_caller, front->node, on_leader_users);
     certificates_init(front);
+    current_rules_init(front);
 }
 
 void login_done(struct front *front)
@@ -413,6 +415,7 @@ void login_done(struct front *front)
     caller_done(&front->users->discovery.caller);
     caller_done(&front->users->discovery.leader_caller);
     certificates_done(front);
+    current_rules_done(front);
     accounts_done(&front->users->accounts);
     acl_log_clear(&front->users->acl_log);
     free(front->users);
@@ -421,6 +424,7 @@ void login_done(struct front *front)
 void login_update(struct front *front)
 {
     if (kv_is_suspended(view_keys(front->node))) {
+        current_rules_update(front);
         return; /* The users that are known are those before the present entry. */
     }
     struct users *users = front->users;
@@ -448,7 +452,11 @@ void login_update(struct front *front)
         users->was_protected = front->options->protected_mode;
         renew_protection(front);
     }
-    if (view_freshness(front->node).fresh_ms != UINT64_MAX) {
+    if (map != NULL) {
+        users->has_etcd_auth = auth_digest(map) != 0 && auth_facts(auth_items(map)).enabled != 0;
+    }
+    current_rules_update(front);
+    if (view_freshness(front->node).fresh_ms != UINT64_MAX && rules_are_current(front)) {
         users->discovery.confirmed_ms = view_freshness(front->node).fresh_ms;
     }
 }
@@ -475,7 +483,7 @@ void login_record(const struct client_connection *connection, struct slice name,
 static bool may_have_old_users(const struct front *front)
 {
     const uint64_t fresh_ms = view_freshness(front->node).fresh_ms;
-    return view_leader(front->node) == 0 || fresh_ms == UINT64_MAX ||
+    return view_leader(front->node) == 0 || fresh_ms == UINT64_MAX || !rules_are_current(front) ||
            front_now_ms(front) >
                fresh_ms + LAG_HEARTBEATS * (uint64_t)front->config->timing.heartbeat_ms;
 }

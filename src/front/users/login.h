@@ -12,6 +12,7 @@
 #include "base/protected_mode.h"
 #include "front/connections.h"
 #include "front/users/certificates.h"
+#include "front/users/current_rules.h"
 #include "state/access/login_throttle.h"
 #include "state/redis/accounts.h"
 #include "state/redis/acl_log.h"
@@ -36,6 +37,8 @@ struct users {
     const struct redis_index *index; /* the commands that rules name */
     struct accounts accounts;
     struct user_discovery discovery;
+    struct current_rules current;
+    bool has_etcd_auth; /* `etcdctl auth enable` is in effect. */
     struct acl_log acl_log;
     struct guesses guesses;
     struct client_certificates certificates;
