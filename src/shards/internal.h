@@ -193,6 +193,8 @@ void overview_step(struct shard_server *server);
 /* ---- user_copy.c ---- */
 
 void user_copy_init(struct shard_server *server);
+/* Whether shard 0 has newer users than this server, or may have. */
+bool user_copy_is_due(const struct shard_server *server);
 void user_copy_step(struct shard_server *server);
 int user_copy_take_request(struct link *link, struct slice payload);
 int user_copy_take_page(struct link *link, struct slice payload);

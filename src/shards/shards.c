@@ -71,6 +71,7 @@ void shards_refresh(struct shards *shards)
                         map_items_digest(map, SHARDS_DATABASE) != server->records_digest)) {
         directory_read(server, map);
     }
+    shards->lacks_users = shards->is_sharded && user_copy_is_due(server);
 }
 
 void shards_step(struct shards *shards)

@@ -39,6 +39,7 @@ struct shards {
     bool is_obstacle_brief;
     /* NULL unless this cluster was assembled. It may be newer than the replicated one. */
     struct shard_directory *directory;
+    bool lacks_users;     /* Another shard has newer users, or may have: user_copy.c */
     uint64_t slot_losses; /* how often a split has taken slots from this shard since the start */
 };
 

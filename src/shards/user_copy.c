@@ -105,6 +105,20 @@ static struct link *find_source(const struct shard_server *server)
     return source;
 }
 
+/* A server that has just started first tries to reach shard 0. If that fails, it serves with the
+ * users that it has, because an outage of shard 0 must not spread. */
+bool user_copy_is_due(const struct shard_server *server)
+{
+    const struct dialer *first = &server->dialers[0];
+    if (server->shared.number == 0) {
+        return false;
+    }
+    return server->shared.obstacle != NULL
+               ? !view_freshness(server->host.node).is_replayed
+               : find_source(server) != NULL ||
+                     (first->last_status.from == 0 && first->failures == 0);
+}
+
 void user_copy_step(struct shard_server *server)
 {
     struct user_copy *copy = &server->copy;

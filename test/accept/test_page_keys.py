@@ -148,9 +148,11 @@ def a_proxy_shows_no_keys_and_a_restart_needs_no_reload(env: Environment):
 @case(timeout=90)
 def a_login_shows_the_keys_of_its_user(env: Environment):
     server = etcd.cluster(env, size=1).servers[0]
+    resp.ask(server.client_address, "ACL", "SETUSER", "admin", "on", ">pw", "~*", "+@all")
     for words in "put /config v", "user add root:key", "user grant-role root root", "auth enable":
         etcd.ctl(server, *words.split())
     with resp.Connection(server.client_address) as client:
+        client.ask("AUTH", "admin", "pw")
         client.ask("MSET", "mine", "v", "secret", "v")
         client.ask("ACL", "SETUSER", "alice", "on", ">pw", "~mine", "+@read")
         client.ask("ACL", "SETUSER", "default", ">chief")

@@ -96,9 +96,10 @@ def one_login_serves_all_pages_until_a_logout_or_a_new_password(env: Environment
 @case(timeout=120)
 def an_etcd_user_lands_on_its_keys(env: Environment) -> None:
     server = etcd.cluster(env, size=1).servers[0]
+    send(server, "ACL SETUSER admin on >pw +@all")
     for words in "put /config v", "user add root:key", "user grant-role root root", "auth enable":
         etcd.ctl(server, *words.split())
-    send(server, "ACL SETUSER default >chief")
+    send(server, "AUTH admin pw", "ACL SETUSER default >chief")
     with opened(env, "http://%s/" % server.http_address, may_fail=True) as browser:
         log_in(browser, "root", "key")
         browser.wait(HAS_TEXT, "#list", "/config")

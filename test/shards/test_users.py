@@ -63,6 +63,32 @@ def a_shard_that_was_down_is_named_and_catches_up(env: Environment) -> None:
     expect_equal(shards.ask(1, "SET", shards.key_of(1), "v"), b"OK")
 
 
+@case(timeout=60)
+def a_shard_that_returns_serves_nothing_by_its_old_users(env: Environment) -> None:
+    shards = Shards(env, 2).start()
+    key = shards.key_of(1)
+    expect_equal(shards.ask(0, "ACL", "SETUSER", "gone", "on", ">old", "~*", "&*", "+@all"), b"OK")
+    shards.ask(1, "SET", key, "private")
+    shards.clusters[1].stop()
+    expect(shards.ask(0, "ACL", "DELUSER", "gone").startswith(b"UNKNOWN"), "the reply")
+    server = shards.clusters[1].servers[0]
+    server.start()
+
+    def is_refused() -> bool:
+        try:
+            with resp.Connection(server.client_address) as gone:
+                login, value = gone.pipeline([("AUTH", "gone", "old"), ("GET", key)])
+        except (OSError, resp.Closed):
+            return False
+        expect((login, value) != (b"OK", b"private"), "the deleted user reads")
+        return bool(login.startswith(b"WRONGPASS"))
+    wait_until(is_refused, 20, "the user is unknown")
+    shards.clusters[0].stop()
+    shards.clusters[1].stop()
+    shards.clusters[1].start()
+    expect_equal(shards.ask(1, "GET", key), b"private", "a start while shard 0 is down")
+
+
 @case()
 def a_first_shard_that_lost_its_data_does_not_erase_the_users(env: Environment) -> None:
     digest = hashlib.sha256(b"first").hexdigest()

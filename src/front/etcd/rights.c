@@ -191,7 +191,7 @@ enum etcd_error etcd_rights_to_list_members(struct etcd_call *call)
 
 enum etcd_error etcd_rights_of_root(struct etcd_call *call)
 {
-    if (!login_present_accounts(call->front)->is_certain) {
+    if (!login_present_accounts(call->front)->is_certain || rules_are_overdue(call->front)) {
         return ETCD_ERR_NO_LEADER;
     }
     struct etcd_client client;
@@ -216,5 +216,6 @@ enum etcd_error etcd_rights_since(struct front *front, uint64_t version)
 
 bool etcd_rights_allow_stale(struct front *front)
 {
-    return view_leader(front->node) == 0 || login_present_accounts(front)->is_certain;
+    const bool is_certain = login_present_accounts(front)->is_certain;
+    return (is_certain || view_leader(front->node) == 0) && rules_are_current(front);
 }

@@ -65,7 +65,7 @@ uint64_t etcd_rights_version(struct front *front);
 enum etcd_error etcd_rights_since(struct front *front, uint64_t version);
 
 /* Whether a serializable read may use this server's state. A server that has just started must
- * first learn the current users, unless there is no leader. */
+ * first learn the current users, unless there is no leader. Any server needs current rules. */
 bool etcd_rights_allow_stale(struct front *front);
 
 #endif

@@ -14,6 +14,7 @@
 #include "front/native/shard_check.h"
 #include "front/users/index_access.h"
 #include "front/users/login_native.h"
+#include "front/users/whole_state.h"
 #include "peers/messages.h"
 #include "protocol/native/frame_reader.h"
 #include "protocol/native/native.h"
@@ -450,7 +451,8 @@ static int take_frame(void *context, const struct frame *frame)
     if (connection_is_full(connection) || !view_is_serving(connection->front->node)) {
         return FRAME_READER_RETRY;
     }
-    if (connection->limits != NULL) {
+    if (connection->limits != NULL || !rules_are_current(connection->front) ||
+        whole_state_needs_login(connection)) {
         struct login_refusal refusal;
         const int err = login_check_frame(connection, frame, &refusal);
         if (err == FRAME_READER_RETRY) {

@@ -6,6 +6,7 @@
 
 #include "front/front.h"
 #include "front/redis/execute.h"
+#include "front/users/whole_state.h"
 #include "state/redis/key_rules.h"
 
 #include <stdio.h>
@@ -155,19 +156,89 @@ static bool is_allowed(struct client_connection *connection, const struct comman
     return false;
 }
 
-/* Checks a request of a connection with limits. */
+/* Whether the command only describes the server or the connection, or ends something. */
+static bool is_diagnostic(const struct command_row *row)
+{
+    static const char *const names[] = {
+        "acl|whoami",    "auth",           "client|getname", "client|id", "client|info",
+        "client|reply",  "client|setinfo", "client|setname", "discard",   "echo",
+        "function|kill", "hello",          "info",           "multi",     "ping",
+        "punsubscribe",  "quit",           "replconf",       "reset",     "role",
+        "script|kill",   "select",         "sunsubscribe",   "time",      "unsubscribe",
+        "unwatch",       "wait",           "waitaof"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (strcmp(row->name, names[i]) == 0) {
+            return true;
+        }
+    }
+    const struct slice name = slice_of_string(row->name);
+    return slice_has_prefix(name, slice_of_string("command")) ||
+           slice_has_prefix(name, slice_of_string("sentinel|")) ||
+           (strcmp(row->group, "cluster") == 0 && !redis_needs_store(row));
+}
+
+/* Whether only this server's rules decide on the command. */
+static bool is_decided_here(const struct front *front, const struct command_row *row)
+{
+    return redis_needs_store(row) ? rules_are_of_older_shard(front) : !is_diagnostic(row);
+}
+
+/* Whether the request must not run while the rules are not current. An administrator may log in, in
+ * order to diagnose the server. That login is checked again later. */
+static bool needs_current_rules(const struct handler_call *call)
+{
+    struct slice name;
+    struct slice password;
+    if (is_login(call->row, call->request)) {
+        (void)find_credentials(call->row, call->request, &name, &password);
+        const struct account *account = accounts_find(login_accounts(call->connection), name);
+        return account == NULL || account->admin_kind == ADMIN_KIND_NONE;
+    }
+    if (redis_id(call->row) != REDIS_EXEC) {
+        return is_decided_here(call->front, call->row);
+    }
+    const struct pipeline_batch *queued = &call->redis->transaction.queued;
+    for (size_t i = 0; i < pipeline_batch_count(queued); i++) {
+        if (is_decided_here(call->front, pipeline_batch_requests(queued)[i].form.row)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum redis_taken refuse_old_rules(const struct handler_call *call)
+{
+    call->redis->is_ending |= is_about_messages(call->row); /* as in is_allowed */
+    return WITH_ERROR(
+        REDIS_REJECTED, call->writer, "%sCLUSTERDOWN %s",
+        redis_id(call->row) == REDIS_EXEC ? "EXECABORT Transaction discarded because of: " : "",
+        old_rules_sentence);
+}
+
 static enum redis_taken check(struct handler_call *call)
 {
     static const struct redis_wait one_turn = {.is_over = redis_wait_is_due,
                                                .end = redis_mark_ready};
-    if (call->connection->limits == NULL) {
-        return REDIS_NOT_HANDLED;
+    struct client_connection *connection = call->connection;
+    const bool lacks_rules = !rules_are_current(call->front) && needs_current_rules(call);
+    if ((lacks_rules && !rules_are_overdue(call->front)) ||
+        (connection->limits != NULL && waits_for_users(connection, call->row, call->request))) {
+        return redis_delay(connection, &one_turn, front_now_ms(call->front) + 1);
     }
-    if (waits_for_users(call->connection, call->row, call->request)) {
-        return redis_delay(call->connection, &one_turn, front_now_ms(call->front) + 1);
+    if (connection->limits != NULL &&
+        !is_allowed(connection, call->row, call->request, call->writer)) {
+        return REDIS_REJECTED;
     }
-    return is_allowed(call->connection, call->row, call->request, call->writer) ? REDIS_NOT_HANDLED
-                                                                                : REDIS_REJECTED;
+    if (lacks_rules) {
+        return refuse_old_rules(call);
+    }
+    if (whole_state_needs_login(connection) &&
+        whole_state_is_exposed_by(call->front, call->row, call->request->arguments,
+                                  call->request->count)) {
+        login_note_denial(connection, "command", slice_of_string(call->row->name));
+        return WITH_ERROR(REDIS_REJECTED, call->writer, "NOPERM %s", whole_state_login_sentence);
+    }
+    return REDIS_NOT_HANDLED;
 }
 
 /* ---- rights that change while a request is on its way ---- */
@@ -286,9 +357,11 @@ void login_redis_renew(struct client_connection *connection, bool has_new_rules,
     }
 }
 
-static bool has_limits(const struct redis_connection *redis)
+static bool needs_checks(const struct redis_connection *redis)
 {
-    return redis->connection->limits != NULL;
+    const struct client_connection *connection = redis->connection;
+    return connection->limits != NULL || rules_are_of_older_shard(connection->front) ||
+           whole_state_needs_login(connection);
 }
 
 const struct redis_feature rights_feature = {
@@ -296,7 +369,7 @@ const struct redis_feature rights_feature = {
     .opened = login_reset,
     .reset = login_reset,
     .closed = login_close,
-    .watches = has_limits,
+    .watches = needs_checks,
     .before = check,
     .may_use_batch = may_use_batch,
 };

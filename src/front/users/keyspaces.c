@@ -2,6 +2,7 @@
 
 #include "front/front.h"
 #include "front/users/login_etcd.h"
+#include "front/users/whole_state.h"
 #include "state/access/check.h"
 #include "state/etcd/auth.h"
 #include "state/machine/memory_scan.h"
@@ -42,7 +43,8 @@ uint32_t keyspaces_of(const struct client_connection *connection)
     const struct acl_rights rights =
         acl_rights_of_account(login_accounts(connection), connection->account);
     /* A backup has all etcd keys, but a visitor of the HTTP port may not reach the client port. */
-    const bool ignores_roles = rights.may_back_up && !connection->port->is_http;
+    const bool ignores_roles =
+        rights.may_back_up && !connection->port->is_http && !whole_state_needs_login(connection);
     const bool may_use_etcd =
         rights.may_use_etcd && (ignores_roles || !may_have_etcd_users(connection->front->node));
     uint32_t keyspaces = (uint32_t)may_use_etcd << KEYSPACE_ETCD;

@@ -2,21 +2,19 @@
 #include "base/hash.h"
 #include "front/front.h"
 #include "front/users/login.h"
+#include "front/users/whole_state.h"
 #include "state/etcd/auth.h"
 
 #include <stdio.h>
 
-/* Whether the user may run the command with this row, and with `keys` read all keys by it. */
 static bool may_run(const struct accounts *accounts, const struct account *account,
-                    const struct command_row *row, bool keys)
+                    const struct command_row *row)
 {
     const struct slice word = slice_of_string(row->name);
     const struct access_request request = {.row = row, .arguments = &word, .count = 1};
     size_t place;
     return account->is_unlimited ||
-           (user_check(account->user, &accounts->commands, &request, &place) == USER_MAY &&
-            (!keys || user_check_prefix(account->user, &accounts->commands, &request,
-                                        slice_of(NULL, 0), KEY_READ)));
+           user_check(account->user, &accounts->commands, &request, &place) == USER_MAY;
 }
 
 static const struct command_row etcd_row = {.name = "kv.etcd"};
@@ -39,22 +37,21 @@ struct acl_rights acl_rights_of(struct front *front, struct slice name)
 struct acl_rights acl_rights_of_account(const struct accounts *accounts,
                                         const struct account *account)
 {
-    static const struct command_row sync = {.name = "sync"};
     static const struct command_row config = {.name = "config|set"};
     static const struct command_row info = {.name = "info"};
     if (account == NULL || (account->user->flags & USER_ON) == 0) {
         return (struct acl_rights){0};
     }
     const struct buf *passwords = &account->user->passwords;
-    const bool may_back_up = may_run(accounts, account, &sync, true);
+    const bool may_back_up = whole_state_is_permitted(accounts, account);
     return (struct acl_rights){
         .is_on = true,
         .is_open = user_is_open(account->user),
         .may_use_etcd = may_use_etcd_keys(accounts, account),
-        .may_manage_etcd = may_run(accounts, account, &etcd_row, false),
+        .may_manage_etcd = may_run(accounts, account, &etcd_row),
         .may_back_up = may_back_up,
-        .may_administer = may_back_up && may_run(accounts, account, &config, false),
-        .may_monitor = may_run(accounts, account, &info, false),
+        .may_administer = may_back_up && may_run(accounts, account, &config),
+        .may_monitor = may_run(accounts, account, &info),
         .stamp = hash_bytes_seeded(passwords->data, passwords->size,
                                    2 * account->create + user_is_open(account->user)),
     };
@@ -70,7 +67,7 @@ void acl_explain_takeover(const struct front *front, char *text, size_t size)
     for (size_t i = 0; i < accounts->count && uses_acl; i++) {
         const struct account *account = accounts->all[i];
         if ((account->user->flags & USER_ON) != 0 && account->admin_kind == ADMIN_KIND_NONE &&
-            may_run(accounts, account, &etcd_row, false) &&
+            may_run(accounts, account, &etcd_row) &&
             !acl_rights_of_account(accounts, account).may_administer && count++ < NAMES_MAX) {
             buf_print(&names, "%s%.64s", count == 1 ? "" : ", ", account->name);
         }

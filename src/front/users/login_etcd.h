@@ -10,7 +10,7 @@ struct acl_rights {
     bool is_open;         /* Any password is accepted. */
     bool may_use_etcd;    /* +kv.etcd|keys */
     bool may_manage_etcd; /* +kv.etcd, which adds etcd's users, and `auth enable` */
-    bool may_back_up;     /* +sync %R~* */
+    bool may_back_up;     /* whole_state_is_permitted */
     bool may_administer;  /* what backups and changes of members need */
     bool may_monitor;     /* +info */
     uint64_t stamp;       /* changes with the passwords */

@@ -8,6 +8,7 @@
 #include "front/front.h"
 #include "front/users/login.h"
 #include "front/users/login_etcd.h"
+#include "front/users/whole_state.h"
 #include "protocol/native/admin.h"
 #include "protocol/native/config.h"
 #include "protocol/native/frame_reader.h"
@@ -95,8 +96,17 @@ static bool may_use_prefix(const struct tried *tried, struct slice prefix, unsig
     return knows_prefix(tried, prefix, use) || refuse(tried, "key", "keys that begin with", prefix);
 }
 
-/* A backup is what a replica gets, so it needs the right to SYNC, which only Redis has. */
-static const struct command_row sync_row = {.name = "sync"};
+/* Refuses a client that has no login while etcd's authentication is on. */
+static bool has_login(const struct tried *tried, const char *name)
+{
+    if (!whole_state_needs_login(tried->connection)) {
+        return true;
+    }
+    (void)refuse(tried, "command", "command", slice_of_string(name));
+    (void)snprintf(tried->refusal->sentence, sizeof tried->refusal->sentence, "%s",
+                   whole_state_login_sentence);
+    return false;
+}
 
 /* Whether the user may run a command without arguments. */
 static bool may_run(struct tried *tried, const struct command_row *row)
@@ -108,7 +118,11 @@ static bool may_run(struct tried *tried, const struct command_row *row)
 
 static bool may_back_up(struct tried *tried)
 {
-    return may_run(tried, &sync_row) && may_use_prefix(tried, slice_of(NULL, 0), KEY_READ);
+    static const struct command_row sync_row = {.name = "sync"}; /* Only Redis has it. */
+    const struct client_connection *connection = tried->connection;
+    return may_run(tried, &sync_row) && may_use_prefix(tried, slice_of(NULL, 0), KEY_READ) &&
+           (whole_state_is_permitted(login_accounts(connection), connection->account) ||
+            refuse(tried, "command", "command", slice_of_string("kv.backup")));
 }
 
 static bool may_call(struct tried *tried, const struct command *command)
@@ -130,7 +144,10 @@ static bool may_call(struct tried *tried, const struct command *command)
         .count = request.count,
         .keys = redis_key_places(row, &request),
     };
-    const bool is_allowed = may(tried);
+    const bool is_allowed =
+        may(tried) && (!whole_state_is_exposed_by(tried->connection->front, row, request.arguments,
+                                                  request.count) ||
+                       has_login(tried, row->name));
     buf_done(&words);
     return is_allowed;
 }
@@ -208,6 +225,18 @@ bool login_accepts_rules(struct client_connection *connection, const struct comm
 
 /* ---- requests of operators ---- */
 
+static bool may_administer(struct tried *tried, const struct admin_request *admin)
+{
+    bool gives_state = false; /* to another address */
+    for (size_t i = 0; admin->verb == ADMIN_CHANGE && i < admin->edit_count; i++) {
+        const enum edit_operation operation = admin->edits[i].operation;
+        gives_state = gives_state || (operation != EDIT_PROMOTE && operation != EDIT_REMOVE);
+    }
+    return admin->verb == ADMIN_LIST || admin->verb == ADMIN_HEALTH ||
+           (may_run(tried, find_row(tried, "config|set")) &&
+            (!gives_state || has_login(tried, "config|set")));
+}
+
 static bool may_send(struct tried *tried, const struct frame *frame)
 {
     struct client_request request;
@@ -223,8 +252,7 @@ static bool may_send(struct tried *tried, const struct frame *frame)
         return read_request_decode(frame->payload, &read) != 0 ||
                may_execute_all(tried, read.command);
     case FRAME_ADMIN_REQUEST:
-        return admin_request_decode(frame->payload, &admin) != 0 || admin.verb == ADMIN_LIST ||
-               admin.verb == ADMIN_HEALTH || may_run(tried, find_row(tried, "config|set"));
+        return admin_request_decode(frame->payload, &admin) != 0 || may_administer(tried, &admin);
     case FRAME_CONFIG_REQUEST:
         return config_request_decode(frame->payload, &config) != 0 ||
                may_run(tried,
@@ -233,7 +261,7 @@ static bool may_send(struct tried *tried, const struct frame *frame)
                                            : "config|set"));
     case FRAME_BACKUP_REQUEST:
     case FRAME_LOG_REQUEST:
-        return may_back_up(tried);
+        return may_back_up(tried) && has_login(tried, "kv.backup");
     case FRAME_ACTIVITY_REQUEST:
         return may_run(tried, find_row(tried, "info")) &&
                may_use_prefix(tried, slice_of(NULL, 0), KEY_READ);
@@ -290,6 +318,43 @@ static bool needs_newer_users(const struct client_connection *connection, const 
            !is_harmless(front, frame);
 }
 
+/* Whether only this server's rules decide on a command. */
+static bool is_decided_here(const struct front *front, struct slice bytes, enum kvapp_reads reads)
+{
+    struct command command;
+    if (command_decode(bytes, &command) != 0 ||
+        (command_is_call(command.operation) && command.number == SHARDS_NUMBER)) {
+        return false;
+    }
+    reads = reads == KVAPP_READS_DEFAULT ? front->options->reads : reads;
+    return rules_are_of_older_shard(front) ||
+           (operation_is_write(command.operation) ? view_is_leader(front->node)
+                                                  : reads == KVAPP_READS_STALE);
+}
+
+static bool needs_current_rules(const struct front *front, const struct frame *frame)
+{
+    struct client_request request;
+    struct read_request read;
+    struct config_request config;
+    switch (frame->type) {
+    case FRAME_CLIENT_REQUEST:
+        return client_request_decode(frame->payload, &request) == 0 &&
+               is_decided_here(front, request.command, KVAPP_READS_DEFAULT);
+    case FRAME_READ_REQUEST:
+    case FRAME_TRACE_REQUEST:
+        return read_request_decode(frame->payload, &read) == 0 &&
+               is_decided_here(front, read.command, read.reads);
+    case FRAME_CONFIG_REQUEST: /* The options may explain why there is no quorum. */
+        return config_request_decode(frame->payload, &config) == 0 && config.verb != CONFIG_LIST &&
+               config.verb != CONFIG_LIST_ALL;
+    case FRAME_BACKUP_REQUEST: /* It begins with a linearizable read. */
+        return rules_are_of_older_shard(front);
+    default:
+        return !is_harmless(front, frame);
+    }
+}
+
 /* The leader checks the permissions itself, and the client may know no other server. */
 static bool may_redirect(const struct front *front, const struct frame *frame)
 {
@@ -318,16 +383,19 @@ int login_check_frame(struct client_connection *connection, const struct frame *
     }
     connection->login_due_ms = 0;
     const bool is_uncertain = needs_newer_users(connection, frame);
-    if (view_freshness(front->node).delays_status || (is_uncertain && login_awaits_users(front))) {
+    const bool lacks_rules = !is_uncertain && !rules_are_current(front) &&
+                             !login_is_missing(connection) && needs_current_rules(front, frame);
+    if (view_freshness(front->node).delays_status || (is_uncertain && login_awaits_users(front)) ||
+        (lacks_rules && view_leader(front->node) != 0 && !rules_are_overdue(front))) {
         retry_soon(connection);
         return FRAME_READER_RETRY;
     }
-    if (is_uncertain && may_redirect(front, frame)) {
+    if ((is_uncertain || lacks_rules) && may_redirect(front, frame)) {
         ret_refusal->status = KV_ERR_NOT_LEADER;
-    } else if (is_uncertain) {
+    } else if (is_uncertain || lacks_rules) {
         ret_refusal->status = KV_ERR_NO_LEADER; /* The client asks another server. */
         (void)snprintf(ret_refusal->sentence, sizeof ret_refusal->sentence, "%s",
-                       login_why_not_ready(front));
+                       is_uncertain ? login_why_not_ready(front) : old_rules_sentence);
     } else if (is_allowed_diagnosis(connection, frame)) {
         ret_refusal->status = 0;
     } else if (login_is_denied(connection)) {
@@ -472,7 +540,7 @@ int login_may_watch(struct client_connection *connection, struct account *accoun
         retry_soon(connection);
         return FRAME_READER_RETRY;
     }
-    if (is_early) {
+    if (is_early || (keys && !rules_are_current(connection->front))) {
         return KV_ERR_NO_LEADER;
     }
     login_reset(connection);

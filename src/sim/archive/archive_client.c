@@ -15,6 +15,7 @@
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/cluster.h"
+#include "sim/etcd/lock_clients.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -43,6 +44,7 @@ struct archive_client {
     struct sim_host *host;
     struct io *io;
     struct kvapp_client *client; /* NULL after an error: the next one gets the present members */
+    const char *user;            /* of `client`; NULL: it has no login */
     uint32_t timeout_ms;
     struct sim_event next_round;
     struct fiber *fiber;
@@ -212,12 +214,19 @@ static void after_turn(struct archive_client *archiver, bool has_round_ended)
 
 static void begin_round(struct archive_client *archiver)
 {
+    const char *user = lock_clients_administrator(archiver->simulation);
+    if (user != archiver->user) {
+        archiver->user = user;
+        drop_client(archiver);
+    }
     if (archiver->client == NULL) {
         char members[QUORUMS_LIST_SIZE];
         const struct kvapp_client_options options = {
             .cluster = quorums_member_list(archiver->simulation->cluster, members),
             .timeout_ms = archiver->timeout_ms,
             .no_session = true,
+            .user = user,
+            .password = user,
         };
         CHECK(client_new_on(archiver->io, &options, &archiver->client) == 0);
         kvapp_client_interrupt_when(archiver->client, await_turn, archiver);

@@ -1,7 +1,8 @@
 /*
  * Clients that test etcd authentication and locks, and replace those of clients.c in some runs. One
  * client, the stranger, enables authentication at some point and reads without a token both before
- * and afterwards. Two contenders compete for a lock, and log in when a server requires it.
+ * and afterwards. Two contenders compete for a lock, and log in when a server requires it. Backups
+ * and new members then need a login, so a Redis client first creates an administrator.
  *
  *   - Once a server has rejected the stranger, it never serves the stranger again, even after a
  *     restart. None of the stranger's linearizable reads succeeds after AuthEnable is acknowledged.
@@ -9,9 +10,11 @@
  *   - The holder's key stays the oldest one until the holder unlocks or its lease ends.
  *   - After the last fault, each contender's Lock call gets a response.
  */
-#include "sim/clients/client_kinds.h"
+#include "sim/etcd/lock_clients.h"
 
 #include "base/assert.h"
+#include "sim/clients/client_kinds.h"
+#include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
 #include "sim/etcd/api.h"
 #include "sim/etcd/grpc_link.h"
@@ -31,6 +34,7 @@ enum {
 enum { AUTH_NAME = 1, AUTH_ARGUMENT, AUTH_TOKEN = 2 };
 enum { LOCK_NAME = 1, LOCK_LEASE, LOCKED_KEY = 2, UNLOCK_KEY = 1 };
 
+static const char administrator[] = "operator";
 static const char no_user[] = "etcdserver: user name is empty";
 
 enum action {
@@ -87,6 +91,8 @@ struct lock_client {
 struct lock_clients {
     struct simulation *simulation;
     struct lock_client all[CLIENTS];
+    struct redis_link creator;
+    bool has_administrator;
     enum action setup;  /* the stranger's next change; PEEK: auth is enabled */
     uint32_t closed_at; /* a bit for each server that has refused the stranger */
     int64_t lease_count;
@@ -192,7 +198,51 @@ static void end_stranger_call(struct lock_client *client)
                strcmp(error, no_user) == 0) { /* An earlier attempt has succeeded. */
         clients->setup++;
     }
-    client->action = simulation_chance(clients->simulation, 20) ? clients->setup : PEEK;
+    const bool may_change = clients->setup != ENABLE || clients->has_administrator;
+    client->action =
+        simulation_chance(clients->simulation, 20) && may_change ? clients->setup : PEEK;
+}
+
+/* ---- the administrator ---- */
+
+static void create_administrator(struct redis_link *link)
+{
+    if (link->simulation->workload->quiet) {
+        return;
+    }
+    if (redis_link_may_use(link, LEVEL_RIGHTS)) {
+        redis_link_ask_line(link, PATIENCE_US, "ACL SETUSER %s on >%s ~* &* +@all", administrator,
+                            administrator);
+    } else {
+        redis_link_pause(link);
+    }
+}
+
+static size_t on_created(struct redis_link *link, struct slice bytes)
+{
+    struct lock_clients *clients = link->clients;
+    struct redis_reply reply;
+    const size_t size = redis_replies_decode(bytes, &reply, 1);
+    if (size > 0 && link->is_asking) {
+        clients->has_administrator = reply.kind == '+';
+        redis_link_end_round(link);
+        redis_link_close(link);
+    }
+    return size;
+}
+
+static void on_creator_lost(struct redis_link *link)
+{
+    const struct lock_clients *clients = link->clients;
+    if (!clients->has_administrator) {
+        redis_link_rest(link);
+    }
+}
+
+const char *lock_clients_administrator(const struct simulation *simulation)
+{
+    const struct lock_clients *clients = clients_find(simulation, &lock_kind);
+    return clients != NULL && clients->has_administrator ? administrator : NULL;
 }
 
 /* ---- contenders ---- */
@@ -386,6 +436,7 @@ static void init(struct client_group *group)
         client->call = (struct grpc_call){.on_message = on_response, .on_end = on_end};
         grpc_link_init(&client->link, group, next);
     }
+    redis_link_init(&clients->creator, group, create_administrator, on_created, on_creator_lost);
 }
 
 static void done(void *state)

@@ -2,7 +2,7 @@
 foreach file : [
     'test_auth.py', 'test_carriers.py', 'test_cluster.py', 'test_gateway.py', 'test_grpc.py',
     'test_leases.py', 'test_limits.py', 'test_outage.py', 'test_restart.py', 'test_services.py',
-    'test_trouble.py',
+    'test_old_rules.py', 'test_trouble.py', 'test_whole_state.py',
 ]
     test(
         'etcd-' + fs.stem(file).substring(5),

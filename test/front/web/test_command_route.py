@@ -142,11 +142,11 @@ def without_tls_only_loopback_can_write(env: Environment) -> None:
 @case()
 def etcd_roles_apply_after_auth_enable(env: Environment) -> None:
     server = etcd.cluster(env, size=1, arguments=EDIT).servers[0]
+    send(server, "ACL SETUSER root on >other ~* +@all")
     for words in ("user add root:key", "user grant-role root root", "user add app:pw",
                   "role add app", "role grant-permission app --prefix readwrite /app/",
                   "user grant-role app app", "auth enable"):
         etcd.ctl(server, *words.split())
-    send(server, "ACL SETUSER root on >other ~* +@all")
     viewer = Viewer(server, "app:pw")
     expect_equal([viewer.post("etcd=kv/txn", etcd_put(key))[0] for key in ("/app/a", "/b")],
                  [200, 403], "the role's keys and others")
@@ -264,9 +264,9 @@ def a_write_can_follow_a_read_that_has_timed_out(env: Environment) -> None:
 @case()
 def tunnels_neither_displace_monitoring_nor_confirm_passwords(env: Environment) -> None:
     server = etcd.cluster(env, size=1).servers[0]
+    send(server, "ACL SETUSER alice on >pw ~* +@all")
     for words in "user add root:key", "user grant-role root root", "auth enable":
         etcd.ctl(server, *words.split())
-    send(server, "ACL SETUSER alice on >pw ~* +@all")
     expect_equal(len({through_tunnel(server, tunneled_get("/browse/keys?db=etcd", login))
                       .partition(b"\r\n\r\n")[2] for login in ("alice:pw", "alice:guess")}), 1,
                  "different responses to an ACL user's password and a guess")

@@ -185,6 +185,7 @@ def top_omits_the_keyspaces_that_a_user_may_not_enter(env: Environment):
     expect_equal([after[name] for name in SIZES], [before[name] for name in SIZES])
     expect_equal({row["prefix"] for row in top(env, cluster, "wider")["memory_by_prefix"]},
                  {"app:", "secret:", "/secret/"})
+    send(server, "ACL SETUSER chief on >pw +@all")
     for words in "user add root:pw", "user grant-role root root", "auth enable":
         etcd.ctl(server, *words.split())
     report = top(env, cluster, "wider")
@@ -192,7 +193,7 @@ def top_omits_the_keyspaces_that_a_user_may_not_enter(env: Environment):
     expect_equal([one["omitted"] for one in (before, after, report)],
                  [{"databases": False, "etcd": False}, {"databases": True, "etcd": True},
                   {"databases": False, "etcd": True}])
-    send(server, "ACL SETUSER wider +sync")
+    send(server, "AUTH chief pw", "ACL SETUSER wider +sync")
     report = top(env, cluster, "wider")
     expect("/secret/" in {row["prefix"] for row in report["memory_by_prefix"]} and
            not report["omitted"]["etcd"], "a user who can read them from a backup", report)

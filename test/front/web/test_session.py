@@ -115,12 +115,13 @@ def a_logout_or_a_change_of_the_user_ends_a_session(env: Environment) -> None:
 @case()
 def a_session_holds_an_acl_user_and_an_etcd_user(env: Environment) -> None:
     server = etcd.cluster(env, size=1).servers[0]
+    send(server, "ACL SETUSER admin on >pw +@all")
     for words in "user add root:key", "user grant-role root root", "auth enable":
         etcd.ctl(server, *words.split())
     console = Console(server)
     expect_equal(console.log_in("root", "key"), 401, "while the client port is out of reach")
     listen_everywhere(server)
-    send(server, "ACL SETUSER default >chief")
+    send(server, "AUTH admin pw", "ACL SETUSER default >chief")
     expect_equal([console.log_in("root", "no"), console.log_in("root", "key")], [401, 200])
     expect_equal((console.users(), console.statuses()), ([None, "root"], [403, 403, 401, 200]))
     expect_equal([console.log_in("default", "chief"), *console.statuses()], [200] * 5)

@@ -5,6 +5,7 @@
 #include "front/etcd/rights.h"
 #include "front/etcd/submit.h"
 #include "front/front.h"
+#include "front/users/current_rules.h"
 #include "state/etcd/keyspace.h"
 #include "state/etcd/range.h"
 
@@ -172,7 +173,11 @@ static void on_hash_kv(struct etcd_call *call, struct slice request)
     struct hash_call *state = call->state;
     if (!etcd_fail(call, etcd_rights_of_root(call))) {
         state->hash = etcd_hash_new((int64_t)protobuf_number(request, HASH_REVISION));
-        etcd_await_turn(call, 0, continue_hash);
+        if (rules_are_current(call->front)) {
+            etcd_await_turn(call, 0, continue_hash);
+        } else {
+            etcd_await_present_users(call, continue_hash);
+        }
     }
 }
 

@@ -117,6 +117,7 @@ static void show(struct front *front, struct slice line, const struct redis_conn
         if (own != NULL && to == from) {
             buf_append_slice(own, buf_slice(&monitors->text));
         } else {
+            pubsub_check_rules(pubsub_client_of(to));
             pubsub_send(pubsub_client_of(to), buf_slice(&monitors->text));
         }
     }

@@ -171,6 +171,7 @@ void pubsub_init(struct front *front)
     struct pubsub *pubsub = pubsub_of(front);
     subscriptions_init(&pubsub->subscriptions);
     list_init(&pubsub->unsent);
+    list_init(&pubsub->awaiting_rules);
     list_init(&pubsub->behind);
     pubsub_peers_init(front);
 }

@@ -25,6 +25,7 @@ struct pubsub_client {
     size_t large_size;        /* upper bound for the bytes of its unread large messages, */
     size_t largest_size;      /* and of the largest one */
     bool is_cut;              /* The connection is about to be closed. */
+    bool awaits_rules;        /* `unsent` is in pubsub.awaiting_rules instead. */
     struct buf held; /* confirmations and messages that cannot be sent yet, since the client waits
                         for a confirmation or gets the reply to an EXEC */
     struct buf held_inserts; /* struct send_buffer_insert: shared bytes between those in `held`, */
@@ -63,8 +64,9 @@ struct pubsub_remote {
 
 struct pubsub {
     struct subscriptions subscriptions;
-    struct list unsent; /* struct pubsub_client */
-    struct list behind; /* struct pubsub_client */
+    struct list unsent;         /* struct pubsub_client */
+    struct list awaiting_rules; /* struct pubsub_client: see pubsub_check_rules */
+    struct list behind;         /* struct pubsub_client */
     size_t behind_count;
     uint64_t check_ms;          /* when to look at `behind` next */
     uint64_t work;              /* handing messages to clients in this turn: WORK_MAX in pubsub.c */
@@ -131,6 +133,11 @@ void pubsub_confirm(struct pubsub_client *client);
 
 /* Moves the client's held confirmations and messages to its send buffer. */
 void pubsub_send_held(struct pubsub_client *client);
+
+/* Call it before the client gets what other clients have sent. While this server's rules are not
+ * current, the client's permission may have been withdrawn, so its messages are held. If the rules
+ * become overdue, it is disconnected. */
+void pubsub_check_rules(struct pubsub_client *client);
 
 /* Sends bytes to a client, with the same ordering and output limits as subscription messages. */
 void pubsub_send(struct pubsub_client *client, struct slice bytes);

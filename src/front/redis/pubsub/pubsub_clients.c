@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
+#include "front/users/current_rules.h"
 
 #include <stdlib.h>
 
@@ -59,6 +60,9 @@ static void drop_held(struct pubsub_client *client)
 
 void pubsub_send_held(struct pubsub_client *client)
 {
+    if (client->awaits_rules) {
+        return;
+    }
     struct send_buffer *out = &client->redis->connection->out;
     size_t count;
     const struct send_buffer_insert *inserts = held_inserts(client, &count);
@@ -307,7 +311,7 @@ static void hold_message(struct pubsub_client *client, const struct encoded_mess
 /* Whether messages would now stand before a confirmation or within the reply to an EXEC. */
 static bool must_hold(const struct pubsub_client *client)
 {
-    return client->held.size > 0 || client->redis->is_executing_local;
+    return client->held.size > 0 || client->redis->is_executing_local || client->awaits_rules;
 }
 
 static bool is_gone(const struct pubsub_client *client)
@@ -339,6 +343,17 @@ static bool overflows(struct pubsub_client *client, size_t size)
     return true;
 }
 
+void pubsub_check_rules(struct pubsub_client *client)
+{
+    struct front *front = client->redis->connection->front;
+    if (!rules_are_current(front) && !client->awaits_rules) {
+        client->awaits_rules = true;
+        list_remove(&client->unsent);
+        list_push(&pubsub_of(front)->awaiting_rules, &client->unsent);
+        connection_mark_dirty(client->redis->connection); /* for its earlier messages */
+    }
+}
+
 void pubsub_send(struct pubsub_client *client, struct slice bytes)
 {
     struct front *front = client->redis->connection->front;
@@ -362,6 +377,7 @@ static void deliver(struct front *front, struct pubsub_client *client,
 {
     const struct redis_connection *redis = client->redis;
     struct send_buffer *out = &redis->connection->out;
+    pubsub_check_rules(client);
     const bool is_held = must_hold(client);
     const size_t copied_size = out->is_holding ? message->size : is_held ? message->bytes.size : 0;
     if (is_gone(client) || overflows(client, copied_size)) {
@@ -468,8 +484,26 @@ static void send_messages(struct front *front)
     }
 }
 
+static void end_waits_for_rules(struct front *front)
+{
+    struct pubsub *pubsub = pubsub_of(front);
+    while (!list_empty(&pubsub->awaiting_rules) &&
+           (rules_are_current(front) || rules_are_overdue(front))) {
+        struct pubsub_client *client =
+            CONTAINER_OF(list_pop(&pubsub->awaiting_rules), struct pubsub_client, unsent);
+        client->awaits_rules = false;
+        if (rules_are_current(front)) {
+            list_push(&pubsub->unsent, &client->unsent);
+        } else {
+            drop_held(client);
+            connection_abort(client->redis->connection);
+        }
+    }
+}
+
 void pubsub_clients_step(struct front *front)
 {
+    end_waits_for_rules(front);
     send_messages(front);
     check_behind(front);
 }

@@ -283,7 +283,9 @@ static const struct map *readable_map(struct front *front)
         return NULL;
     }
     const struct accounts *accounts = login_present_accounts(front);
-    return accounts->is_certain && !accounts->is_waiting ? view_map(front->node) : NULL;
+    return accounts->is_certain && !accounts->is_waiting && rules_are_current(front)
+               ? view_map(front->node)
+               : NULL;
 }
 
 /* Whether the user may enter the keyspace. If not, fails the query. */
