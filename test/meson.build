@@ -51,7 +51,8 @@ server_cluster = static_library(
 )
 fake_client = static_library(
     'fake_client',
-    'tools/shell/fake_client.c', 'tools/shell/fake_links.c', '../src/client/values.c',
+    'tools/shell/fake_client.c', 'tools/shell/fake_links.c', '../src/client/access.c',
+    '../src/client/values.c',
     dependencies: [base, kv],
 )
 

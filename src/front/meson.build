@@ -21,6 +21,7 @@ front_lib = static_library(
     'native/native.c',
     'native/native_stats.c',
     'native/shard_check.c',
+    'native/status.c',
     'users/certificates.c',
     'users/current_rules.c',
     'users/index_access.c',

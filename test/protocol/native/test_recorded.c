@@ -410,7 +410,7 @@ static void record_activity(struct buf *out)
     record(out, "activity_request", "what do your clients do?", &message);
     message =
         (struct message){.kind = MESSAGE_FOUND_REQUEST,
-                         .found = {1, 0, slice_of_string("admin"), slice_of_string("secret")}};
+                         .found = {1, 0, 1, slice_of_string("admin"), slice_of_string("secret")}};
     record(out, "found_request", "you may create the directory of a new cluster", &message);
     message = (struct message){.kind = MESSAGE_FOUND_RESPONSE,
                                .found_answer = {1, FOUND_PREPARED, 0x1122334455667788}};
