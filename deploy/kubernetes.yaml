@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: f5d82c339a712b1fc288260e08b3fac872047ba82c43e1f13b729c3daffe0f44
+# Checksum of the chart: fccc120e5ec16192d02aecc21b655b6120869010353cce65592f3b46384af6b3
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml

@@ -114,7 +114,8 @@ def a_password_is_generated_unless_one_is_given(env: Environment) -> None:
     with open(os.path.join(copy, "templates", "notes.yaml"), "w", encoding="ascii") as file:
         file.write('notes: {{ include (print .Template.BasePath "/NOTES.txt") . | quote }}')
     expect("kvapp config password" in template({}, chart=copy), "the notes say how to read it")
-    expect(find(objects({}), "Secret")["data"] != find(objects({}), "Secret")["data"], "it is random")
+    first, second = (find(objects({}), "Secret")["data"] for _ in range(2))
+    expect(first != second, "it is random")
     for values in ({"users": {"secret": "users"}}, {"options": {"requirepass-file": "/a"}},
                    {"options": {"protected-mode": False}}):
         found = template(values, chart=copy)
@@ -156,9 +157,13 @@ def wrong_values_are_refused_by_their_names(_env):
 def any_group_of_values_may_be_missing(_env):
     with open(os.path.join(CHART, "values.yaml"), encoding="utf-8") as file:
         defaults = yaml.safe_load(file)
-    usual = template({})
+
+    def rendered(values):
+        return re.sub(r'password: ".*"', "password: random", template(values))
+
+    usual = rendered({})
     for name in defaults.keys() - {"replicas", "resources"}:
-        expect_equal(template({name: None}), usual, "the objects without " + name)
+        expect_equal(rendered({name: None}), usual, "the objects without " + name)
 
 
 @case()

@@ -27,7 +27,7 @@ import chart
 from pod_network import container_of, write_secret
 
 
-def on_hosts(env: Environment, owner: dict[str, Any], name: str) -> tuple[list[str], dict[str, str]]:
+def on_hosts(env: Environment, owner: Any, name: str) -> tuple[list[str], dict[str, str]]:
     words, variables = container_of(env, chart.pod_of(owner), name)
     return words, {variable: re.sub(r"kvapp-(\d)\.kvapp-members\.default\.svc",
                                     lambda pod: f"db{int(pod[1]) + 1}", value)
@@ -47,8 +47,6 @@ def check(env: Environment, found: list[dict[str, Any]]) -> None:
         for number, (words, variables) in enumerate(pods, 1):
             os.makedirs(variables["KVAPP_DATA_DIR"], exist_ok=True)
             servers.append(doors.start(env, f"db{number}", *words[1:], **ALL_PORTS | variables))
-        password = wait_until(lambda: doors.run_on(servers[0], "config", "password",
-                                                   **pods[0][1]).stdout.strip(), WAIT_S, "a password")
 
         def complete(client: dict[str, Any]) -> None:
             words, variables = on_hosts(env, client, client["metadata"]["name"])
@@ -57,7 +55,9 @@ def check(env: Environment, found: list[dict[str, Any]]) -> None:
 
         for job in (one for one in found if "-found-" in one["metadata"]["name"]):
             complete(job)
-        wait_until(lambda: all("ready to accept" in one.log() for one in servers), WAIT_S, "readiness")
+        wait_until(lambda: all("ready to accept" in one.log() for one in servers), WAIT_S,
+                   "the servers are ready")
+        password = doors.run_on(servers[0], "config", "password", **pods[0][1]).stdout.strip()
         doors.check(env, Target(Login("default", password)))
         for client in (one for one in found if one["kind"] in ("Job", "Pod", "CronJob")):
             complete(client)
@@ -70,7 +70,7 @@ def no_stranger_gets_in_with_the_default_values(env: Environment) -> None:
 
 @case(timeout=120)
 def no_stranger_gets_in_with_a_users_secret(env: Environment) -> None:
-    write_secret(env, "kvapp-users", {"password": "a-long-password\n", "commands": "acl setuser a\n"})
+    write_secret(env, "kvapp-users", {"password": "a-password\n", "commands": "acl setuser a\n"})
     check(env, chart.objects({"users": {"secret": "kvapp-users"}}))
 
 

@@ -12,6 +12,7 @@ import json
 import os
 import platform
 import re
+import shlex
 import ssl
 import subprocess
 import sys
@@ -126,10 +127,14 @@ def the_image_runs_the_quick_start(env: Environment) -> None:
     expect_equal(kvapp[:3], ["docker", "exec", start[start.index("--name") + 1]], "the container")
     with Container(env, image()) as server:
         server.start().wait_for("kvapp", "server", "--probe", "ready")
-        password = server.run("kvapp", "config", "password")[1].strip()
+        exports = program_of("DEPLOYING.md", "Starting a single server").replace(
+            shlex.join(kvapp), shlex.join(server.exec_command(*kvapp[3:])))
+        redis, etcd = subprocess.run(
+            ["bash", "-ec", exports + "\necho $REDISCLI_AUTH $ETCDCTL_USER"], capture_output=True,
+            text=True, check=True).stdout.split()
         with in_network(server.first_process()):
-            run_quick_start(env, server.exec_command(*kvapp[3:]), data, REDISCLI_AUTH=password,
-                            ETCDCTL_USER="default:" + password)
+            run_quick_start(env, server.exec_command(*kvapp[3:]), data, REDISCLI_AUTH=redis,
+                            ETCDCTL_USER=etcd)
         expect_equal(server.stop(), 0, "exit status")
 
 

@@ -92,6 +92,21 @@ def server_side_apply_takes_a_release_through_its_life(env):
 
 
 @case(timeout=200)
+def the_generated_password_survives_an_upgrade_and_a_new_installation(env):
+    space = Namespace("generated")
+
+    def deploy(path):
+        space.helm("upgrade", "--install", "kvapp", path,
+                   values={"resources": {"limits": {"cpu": 1}}})
+        return space.kubectl("get", "secret", "kvapp-password", "--output", "jsonpath={.data}")
+
+    first = deploy(CHART)
+    expect_equal(deploy(next_chart(env)), first, "the password after an upgrade")
+    space.helm("uninstall", "kvapp")
+    expect_equal(deploy(CHART), first, "the password for the volumes that were kept")
+
+
+@case(timeout=200)
 def new_passwords_replace_the_pods_that_use_them(_env):
     space = Namespace("passwords")
 

@@ -34,7 +34,7 @@ def start_old(env: Environment, release: str, host: str, lines: str) -> Server:
     except released.NoHistory as error:
         raise Skip(str(error)) from error
     file_of(env, host).write_text(f"bind = {host}:8080\nhttp-host = 0.0.0.0\n"
-                                  f"data-dir = {env.folder}/{host}/data\n{lines}\n")
+                                  f"data-dir = {env.folder}/{host}/data\n{lines}\n", "utf-8")
     return start(env, host, "--config", str(file_of(env, host)), binary=old)
 
 
@@ -81,15 +81,14 @@ def systemd(env: Environment) -> Iterator[tuple[dict[str, str], list[str]]]:
 
 
 @contextlib.contextmanager
-def new_clients(env: Environment, binary: str) -> Iterator[None]:
+def new_clients(binary: str) -> Iterator[None]:
     """Meanwhile, clients keep connecting to the first server that they reach. None may fail."""
     is_over = threading.Event()
 
     def write() -> None:
         while not is_over.is_set():
-            subprocess.run([binary, "client", "--cluster", CLUSTER, "--timeout", "30s", "incr", "n"],
-                           stdout=subprocess.DEVNULL, env=environment_of(), check=True,
-                           cwd=env.folder)
+            subprocess.run([binary, "client", "--cluster", CLUSTER, "incr", "n"], check=True,
+                           stdout=subprocess.DEVNULL, env=environment_of(KVAPP_TIMEOUT="30s"))
 
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         writer = pool.submit(write)
@@ -108,7 +107,7 @@ def is_ready(path: str) -> bool:
 
 
 @released.case_with_binary(RELEASE, timeout=120)
-def the_upgrade_of_an_open_cluster_stops_at_its_first_server(env: Environment, release: str) -> None:
+def an_open_cluster_stops_its_upgrade_at_the_first_server(env: Environment, release: str) -> None:
     with network(Path(env.folder)):
         servers = start_cluster(env, release)
         first = servers[0]
@@ -123,7 +122,7 @@ def the_upgrade_of_an_open_cluster_stops_at_its_first_server(env: Environment, r
         # The image's password would lock the clients out of the other servers, too.
         Path(env.folder, "password").write_text(PASSWORD, encoding="ascii")
         first.terminate()
-        with systemd(env) as (variables, heard), new_clients(env, released.build(release)):
+        with systemd(env) as (variables, heard), new_clients(released.build(release)):
             first.start("--initial-password-file", f"{env.folder}/password", environment=variables)
             first.expected_end = True
             wait_until(has_stopped, WAIT_S, "the upgraded server stops")
@@ -173,8 +172,8 @@ def a_cluster_with_a_password_but_without_tls_is_upgraded(env: Environment, rele
 @released.case_with_binary(RELEASE, timeout=120)
 def shards_of_both_versions_link_without_tls(env: Environment, release: str) -> None:
     with network(Path(env.folder)):
-        servers = [start_old(env, release, HOSTS[shard], f"shard = {shard}\nrequirepass = {PASSWORD}")
-                   for shard in (0, 1)]
+        servers = [start_old(env, release, host, f"shard = {shard}\nrequirepass = {PASSWORD}")
+                   for shard, host in enumerate(HOSTS[:2])]
         login = {"cluster": "db1:8080/db2:8080", "KVAPP_PASSWORD": PASSWORD}
         kvapp(env, "shard", "assemble", **login)
         await_ready(*servers)

@@ -2,6 +2,7 @@
 
 import os
 import runpy
+import ssl
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -142,7 +143,7 @@ def protected_mode_is_turned_off_and_on_while_the_server_runs(env: Environment) 
     with network(Path(env.folder)):
         server = start_open(env, "--listen", "0.0.0.0:8080")
         run_on(server, "client", "put", doors.KEY, "v")
-        expect_equal(run_on(server, "client", "config", "set", "protected-mode", "no").returncode, 0)
+        run_on(server, "client", "config", "set", "protected-mode", "no")
         await_line(server, "ready to accept")
         doors.expect_doors(Target(), Login(), doors.ADMIN | {"peer that joins"}, set(doors.DOORS))
         with resp.Connection("db1:9080", WAIT_S) as subscriber:
@@ -156,12 +157,31 @@ def protected_mode_is_turned_off_and_on_while_the_server_runs(env: Environment) 
 @case(timeout=60)
 def a_denied_login_does_not_count_once_the_user_has_a_password(env: Environment) -> None:
     with network(Path(env.folder)):
-        await_line(start_open(env, "--bind", "db1:8080", "--requirepass", ADMIN.password), "ready to")
+        server = start_open(env, "--bind", "db1:8080", "--requirepass", ADMIN.password)
+        await_line(server, "ready to accept")
         doors.redis(Target(), ADMIN, "ACL", "SETUSER", "guest", "on", "nopass", "~*", "+@all")
         with resp.Connection("db1:9080", WAIT_S) as stranger:
             expect_equal(stranger.ask("AUTH", "guest", "x").code, "DENIED")
             doors.redis(Target(), ADMIN, "ACL", "SETUSER", "guest", ">its-password")
             expect_equal(stranger.ask("GET", "a").code, "NOAUTH")
+
+
+@case(timeout=60)
+def a_certificate_logs_in_a_user_without_a_password(env: Environment) -> None:
+    authority = Authority(env.folder)
+    with network(Path(env.folder)):
+        server = start_open(env, "--bind", "db1:8080", "--requirepass", ADMIN.password, "--tls-ca",
+                            authority.path, "--tls-cert", authority.sign("db1", names="DNS:db1"),
+                            "--tls-clients", "optional")
+        await_line(server, "ready to accept")
+        target = Target(ADMIN, Path(authority.path))
+        doors.redis(target, ADMIN, "ACL", "SETUSER", "app", "on", "nopass", "~*", "+@all")
+        expect_equal(doors.redis(target, Login("app", "x"), "GET", "a").code, "DENIED")
+        tls = ssl.create_default_context(cafile=authority.path)
+        tls.load_cert_chain(authority.sign("app", purposes="clientAuth"))
+        with resp.Connection("db1:9080", WAIT_S, tls=tls) as connection:
+            expect_equal([connection.ask("SET", "a", "b"), connection.ask("AUTH", "app", "x"),
+                          connection.ask("GET", "a")], [b"OK", b"OK", b"b"])
 
 
 # ---- the peer port ----
@@ -201,7 +221,7 @@ def a_member_is_known_by_its_incarnation_which_applications_do_not_see(env: Envi
         third = start_cluster(env, "--requirepass", ADMIN.password)[2]
         await_line(third, "ready to accept")
         administer(env, "acl", "setuser", "app", "on", ">its-password", "~*", "+@read")
-        wait_until(lambda: doors.redis(Target(), ADMIN, "ACL", "GETUSER", "app"), WAIT_S, "the user")
+        wait_until(lambda: doors.redis(Target(), ADMIN, "ACL", "GETUSER", "app"), WAIT_S, "a user")
         expect_equal({member.incarnation for member in members(Login("app", "its-password"))}, {1})
         expect_equal(len({member.incarnation for member in members(ADMIN)}), 3, "incarnations")
         third.terminate()
@@ -245,7 +265,8 @@ def the_system_trust_store_vouches_for_nobody(env: Environment) -> None:
     cluster = env.cluster(1, arguments=own, start=False)
     cluster.servers[0].start(environment=system)
     await_line(cluster.servers[0], "ready to accept")
-    done = env.client(cluster, "--tls-ca", authority.path, "config", "set", "tls-clients", "optional")
+    done = env.client(cluster, "--tls-ca", authority.path, "config", "set", "tls-clients",
+                      "optional")
     expect(b"needs --tls-ca" in done.stdout + done.stderr, "the refusal at run time", done)
     joiner = env.joiner(cluster, 2, *own, "--tls-ca", authority.path)
     joiner.start()

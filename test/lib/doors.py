@@ -39,7 +39,7 @@ class Login(NamedTuple):
 @dataclasses.dataclass
 class Target:
     admin: Login | None = None  # None: the cluster has no password.
-    ca: Path | None = None
+    ca_file: Path | None = None
     is_reachable: bool = True
     cluster_id: int = 1
 
@@ -66,14 +66,14 @@ def run_on(server: Server, *words: str, **variables: str) -> subprocess.Complete
 
 def connect(target: Target, port: int) -> socket.socket:
     plain = socket.create_connection((HOST, port), WAIT_S)
-    if target.ca is None:
+    if target.ca_file is None:
         return plain
-    return ssl.create_default_context(cafile=target.ca).wrap_socket(plain, server_hostname=HOST)
+    return ssl.create_default_context(cafile=target.ca_file).wrap_socket(plain, server_hostname=HOST)
 
 
 def redis(target: Target, login: Login, *words: str) -> object:
     """Sends the command even if the login fails."""
-    tls = target.ca and ssl.create_default_context(cafile=target.ca)
+    tls = target.ca_file and ssl.create_default_context(cafile=target.ca_file)
     with resp.Connection(f"{HOST}:9080", WAIT_S, tls=tls) as connection:
         if login.user:
             connection.ask("AUTH", *login)
@@ -137,7 +137,8 @@ def http_door(port: int, path: str, body: str | None = None) -> Callable[[Target
         if body is not None:
             headers["Origin"] = f"http://localhost:{port}"
         if login.user:
-            headers["Authorization"] = "Basic " + base64.b64encode(":".join(login).encode()).decode()
+            basic = base64.b64encode(":".join(login).encode()).decode()
+            headers["Authorization"] = "Basic " + basic
         if login.user and port != 9080:
             headers["Kvapp-Login"] = f"user={login.user}&password={login.password}"
         status, text = fetch(target, port, path, headers, body)
@@ -159,9 +160,9 @@ def grpc_door(port: int) -> Callable[[Target, Login], str]:
     def attempt(target: Target, login: Login) -> str:
         connect(target, port).close()  # etcdctl would retry a closed port.
         words = ["--user", ":".join(login)] if login.user else []
-        words += ["--cacert", str(target.ca)] if target.ca else []
+        words += ["--cacert", str(target.ca_file)] if target.ca_file else []
         done = subprocess.run(
-            ["etcdctl", "--endpoints", f"http{'s' if target.ca else ''}://{HOST}:{port}",
+            ["etcdctl", "--endpoints", f"http{'s' if target.ca_file else ''}://{HOST}:{port}",
              "--dial-timeout", "30s", "--command-timeout", "30s", *words, "get", "k"],
             capture_output=True, text=True, check=False)
         return "" if done.returncode == 0 else done.stderr
@@ -295,7 +296,7 @@ def check(env: Environment, target: Target) -> None:
     expect_doors(target, Login("guest", "anything"), PROBES, set())
     for name, kind in USERS.items():
         done = env.run("client", "--cluster", f"{HOST}:8080", "--user", admin.user, "--json",
-                       *(["--tls-ca", str(target.ca)] if target.ca else []),
+                       *(["--tls-ca", str(target.ca_file)] if target.ca_file else []),
                        "user", "add", name, *kind.rules.split(),
                        environment={"KVAPP_PASSWORD": admin.password})
         expect(done.returncode == 0, "user add", done)

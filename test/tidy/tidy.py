@@ -115,8 +115,9 @@ ARROWS = {
     "server/configuration": ["config", "server", "kvapp/node.h", "state/commands/admin/settings.h"],
     "program": ["config", "storage/identity.h"],
     "server/process": [
-        "config", "node", "program", "server", "server/configuration", "state/commands",
-        "io/background_thread.h", "io/io.h", "io/share.h"],
+        "config", "node", "program", "server/configuration", "state/commands",
+        "io/background_thread.h", "io/io.h", "io/share.h", "server/options.h",
+        "server/protected_mode.h", "server/shard_health.h"],
     "history": [
         "state/machine", "node/decisions.h", "protocol/native/log.h",
         "state/etcd/keyspace.h", "storage/entry.h", "storage/snapshot_format.h"],

@@ -146,7 +146,8 @@ resources:
 from its first server; or "", if the options decide. */ -}}
 {{- define "kvapp.generatedPassword" -}}
 {{- $options := include "kvapp.options" . | fromYaml }}
-{{- $isSet := pick $options "requirepass" "requirepass-file" "initial-admin" "initial-password-file" }}
+{{- $isSet := pick $options "requirepass" "requirepass-file" "initial-admin"
+      "initial-password-file" }}
 {{- if not (or (.Values.users).secret $isSet (eq (get $options "protected-mode") "no")) }}
 {{- eq (toString (.Values.users).generateSecret) "false" | ternary "volume" "secret" }}
 {{- end }}

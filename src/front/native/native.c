@@ -5,7 +5,6 @@
 #include "front/native/native.h"
 
 #include "base/memory.h"
-#include "base/version.h"
 #include "command/command_iterator.h"
 #include "front/activity.h"
 #include "front/front.h"
