@@ -508,11 +508,8 @@ SHARED_OPTION(TLS_KEY, "tls-key", OPTION_PATH, "FILE", GROUP_SECURITY, OWNERS_CO
 
 SHARED_OPTION(TLS_CA, "tls-ca", OPTION_PATH, "FILE", GROUP_SECURITY, OWNERS_CONNECTED,
     .at_run_time = true,
-    .help = "The CA certificates for verifying other members and clients. Required in a cluster, "
-            "and with --tls-clients. A server never accepts a CA of the system trust store.",
-    .other_owners = OWNERS_CONNECTED,
-    .other_help = "The CA certificates for verifying the servers. Defaults to the system trust "
-                  "store.")
+    .help = "The CA certificates for verifying servers and clients. A server needs this option in "
+            "a cluster, and with --tls-clients. A client defaults to the system trust store.")
 
 SERVER_OPTION(TLS_CLIENTS, "tls-clients", OPTION_ENUM, "RULE", GROUP_SECURITY,
     .initial = "ignored", .choices = "ignored|optional|required", .at_run_time = true,
