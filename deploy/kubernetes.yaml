@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: fccc120e5ec16192d02aecc21b655b6120869010353cce65592f3b46384af6b3
+# Checksum of the chart: 00178b9c66eb58e3cd719280322a911ff8894b70c2f8d5c08586e8b4f30938b7
 # To read the generated password: kubectl exec kvapp-0 -- kvapp config password
 ---
 # Source: kvapp/templates/servers.yaml

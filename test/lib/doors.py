@@ -68,7 +68,8 @@ def connect(target: Target, port: int) -> socket.socket:
     plain = socket.create_connection((HOST, port), WAIT_S)
     if target.ca_file is None:
         return plain
-    return ssl.create_default_context(cafile=target.ca_file).wrap_socket(plain, server_hostname=HOST)
+    context = ssl.create_default_context(cafile=target.ca_file)
+    return context.wrap_socket(plain, server_hostname=HOST)
 
 
 def redis(target: Target, login: Login, *words: str) -> object:

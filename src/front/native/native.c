@@ -430,7 +430,7 @@ static int take_frame(void *context, const struct frame *frame)
     case FRAME_TRACE_REQUEST:
         return take_read(connection, frame);
     case FRAME_STATUS_REQUEST:
-        return status_take(connection, frame->payload);
+        return status_request_take(connection, frame->payload);
     case FRAME_ADMIN_REQUEST:
         return take_admin(connection, frame->payload);
     case FRAME_LOGIN_REQUEST:

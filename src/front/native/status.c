@@ -34,7 +34,7 @@ static void reply_status(struct client_connection *connection, uint64_t request_
     connection_reply_end(connection);
 }
 
-int status_take(struct client_connection *connection, struct slice payload)
+int status_request_take(struct client_connection *connection, struct slice payload)
 {
     uint64_t request_id = 0;
     int err = status_request_decode(payload, &request_id);

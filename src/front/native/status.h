@@ -5,6 +5,6 @@
 #include "front/connections.h"
 
 /* Handles the payload of a StatusRequest. Returns 0 or KV_ERR_MALFORMED. */
-int status_take(struct client_connection *connection, struct slice payload);
+int status_request_take(struct client_connection *connection, struct slice payload);
 
 #endif
