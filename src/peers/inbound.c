@@ -76,8 +76,8 @@ static void sent(struct send_buffer *out, int64_t error)
     const bool is_refused = inbound->from == 0 && inbound->is_answered && !inbound->may_ask;
     if (error != 0 || (is_refused && send_buffer_size(out) == 0)) {
         start_close(inbound);
-    } else if (is_refused) {
-        send_buffer_flush(out);
+    } else {
+        send_buffer_flush(out); /* A request may have overtaken the end of this send. */
     }
 }
 
