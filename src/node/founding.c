@@ -29,16 +29,13 @@ bool founding_abstains(const struct kvapp_node *node)
            !MUTATION(reuse_ticket);
 }
 
-/* A server that joins becomes a voter only after it has caught up. So if it is asked for its vote
- * while its log is empty, it has lost its data directory. */
+/* A candidate with entries needs no permission. It knows this server's incarnation, and so refuses
+ * its vote after a loss of data, unless an operator has forced a new server into the voters. */
 bool founding_ignores(const struct kvapp_node *node, const struct raft_message *message)
 {
-    if (message->type != RAFT_VOTE_REQUEST || raft_last_index(node->core.raft) != 0 ||
-        raft_is_repairing(node->core.raft)) {
-        return false;
-    }
-    return !founding_is_prepared(node) ||
-           (message->vote_request.last_index == 0 && founding_abstains(node));
+    return message->type == RAFT_VOTE_REQUEST && message->vote_request.last_index == 0 &&
+           raft_last_index(node->core.raft) == 0 && !raft_is_repairing(node->core.raft) &&
+           (!founding_is_prepared(node) || founding_abstains(node));
 }
 
 /* ---- the first entries ---- */

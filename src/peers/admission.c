@@ -145,8 +145,8 @@ static const char *awaited_event(const struct kvapp_node *node)
     }
     return founding_may_prepare(node)
                ? "It waits for every other server, because a new cluster needs all of them"
-               : "If its disk is not mounted, stop it, mount the disk and restart it. Otherwise it "
-                 "waits for the first command after `kvapp init`, or for `kvapp client found`";
+               : "If its disk is not mounted, stop it and mount the disk. For a new cluster, run "
+                 "`kvapp client found`";
 }
 
 static void describe(struct kvapp_node *node)
