@@ -34,7 +34,7 @@ void copied_directory_start(struct kvapp_node *node, struct storage_recovered *r
 
 void copied_directory_note_read(struct kvapp_node *node, uint64_t from)
 {
-    if (repair_awaits_term(node->core.raft) && from == node->core.leader) {
+    if (from == node->core.leader && repair_awaits_term(node->core.raft)) {
         repair_confirm_term(node->core.raft);
         TRACE(&node->trace, TRACE_INFO,
               "a majority has confirmed node %" PRIu64

@@ -60,7 +60,7 @@ void replay_start(struct kvapp_node *node)
         !replay_mark_is_valid(mark, node->cluster_id, node->incarnation)) {
         return;
     }
-    if ((record->doubts & DOUBT_OWN) == 0 && !storage_is_copy(node->core.storage)) {
+    if ((record->doubts & DOUBT_OWN) == 0) {
         replay->goal_index = record->finished_index;
     }
     if (log_has_mark(node, mark) && !MUTATION(serve_before_replay)) {

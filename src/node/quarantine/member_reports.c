@@ -4,6 +4,7 @@
  * restart or join learn them. A healthy cluster sends nothing.
  */
 #include "node/node.h"
+#include "raft/repair.h"
 
 enum {
     HELD_PERIOD_MS = 100,
@@ -123,6 +124,10 @@ void quarantine_send_reports(struct kvapp_node *node)
     if (is_urgent ? since_ms < HELD_PERIOD_MS
                   : since_ms < SUSPECTS_PERIOD_MS ||
                         quarantine->record->suspects.count + quarantine->cleared.count == 0) {
+        return;
+    }
+    /* A copy gets no entries while the leader is held, so the leader must not wait for it. */
+    if (repair_awaits_term(node->core.raft)) {
         return;
     }
     quarantine->reported_ms = now_ms;

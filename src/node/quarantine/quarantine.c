@@ -75,7 +75,8 @@ int quarantine_start(struct kvapp_node *node, const struct storage_recovered *re
         .wall_ms = io_wall_ms(node->io),
     };
     struct crash_record *record = quarantine->record;
-    record->doubts |= quarantine->mapping.is_outdated ? DOUBTS_ALL : 0;
+    const bool is_old = quarantine->mapping.is_outdated || storage_is_copy(node->core.storage);
+    record->doubts |= is_old ? DOUBTS_ALL : 0;
     crash_record_open(record, &start);
     if (node->config.is_witness) {
         /* A witness applies no memberships, so it notices no removal. And if it becomes a data
