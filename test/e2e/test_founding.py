@@ -155,6 +155,26 @@ def expect_wait(env: Environment, server: Server) -> None:
 
 
 @case(timeout=60)
+def a_replaced_first_server_keeps_no_password_that_its_cluster_lacks(env: Environment) -> None:
+    cluster = env.cluster(start=False, arguments=["--replace-lost"])
+    first = cluster.servers[0]
+    file = Path(first.data, "password")
+    first.arguments += ["--initial-password-file", str(file)]
+    os.mkdir(first.data)
+    cluster.start(wait=False)
+    wait_until(lambda: all("ready to accept" in one.log() for one in cluster.servers), WAIT_S,
+               "the founding")
+    password = file.read_text("ascii").strip()
+    first.kill()
+    shutil.rmtree(first.data)
+    os.mkdir(first.data)
+    first.start()
+    wait_until(lambda: first.log().count("ready to accept") == 2, WAIT_S, "the replacement")
+    expect(not file.exists(), "the second password is deleted")
+    expect_equal(resp.ask(first.client_address, "AUTH", password), b"OK", "the first password")
+
+
+@case(timeout=60)
 def a_deleted_directory_starts_another_cluster_but_an_unmounted_one_none(env: Environment) -> None:
     need_namespaces()
     server = env.cluster(size=1, start=False).servers[0]

@@ -2,7 +2,10 @@
 
 #include "node/node.h"
 #include "server/options.h"
+#include "server/process/initial_password.h"
 #include "server/shard_health.h"
+
+#include <unistd.h>
 
 void founding_guard_init(struct founding_guard *guard, const struct options *options,
                          struct kvapp_node_options *node_options)
@@ -11,6 +14,7 @@ void founding_guard_init(struct founding_guard *guard, const struct options *opt
     struct node_config config = {0};
     (void)node_config_init(node_options, &config, ignored, sizeof ignored);
     *guard = (struct founding_guard){0};
+    guard->generated_password = initial_password_generated_path(options);
     founding_record_init(&guard->record, options, config.list_hash);
     struct buf warning = {0};
     if (!options_given(options, OPTION_FOUNDING) && node_options->join == NULL &&
@@ -25,6 +29,11 @@ void founding_guard_init(struct founding_guard *guard, const struct options *opt
 
 void founding_guard_step(struct founding_guard *guard, const struct kvapp_node *node)
 {
+    /* A server that replaces a lost member has generated a password that its cluster never gets. */
+    if (guard->generated_password != NULL && node->config.join[0] != '\0') {
+        (void)unlink(guard->generated_password);
+        guard->generated_password = NULL;
+    }
     if (guard->has_recorded_split || node->shared.state != NODE_SERVING ||
         raft_last_index(node->core.raft) == 0) {
         return;

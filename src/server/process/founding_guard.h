@@ -8,6 +8,7 @@
 
 struct founding_guard {
     struct founding_record record;
+    const char *generated_password; /* its path; NULL: there is none */
     bool has_recorded;
     bool has_recorded_split;
 };

@@ -80,3 +80,15 @@ bool initial_password_fill(const struct options *options, struct initial_passwor
     node_options->initial_password = room->password;
     return true;
 }
+
+const char *initial_password_generated_path(const struct options *options)
+{
+    const char *path = options_string(options, OPTION_INITIAL_PASSWORD_FILE);
+    const char *directory = options_string(options, OPTION_DATA_DIR);
+    const size_t size = strlen(directory);
+    const bool is_inside = path != NULL && strncmp(path, directory, size) == 0 && path[size] == '/';
+    return is_inside && !options_given(options, OPTION_JOIN) &&
+                   !founding_record_finds_data(directory)
+               ? path
+               : NULL;
+}

@@ -18,4 +18,8 @@ struct initial_password {
 bool initial_password_fill(const struct options *options, struct initial_password *room,
                            struct kvapp_node_options *node_options, char *error, size_t error_size);
 
+/* Returns the file's path if it can only have been generated for a founding that is still to come:
+ * it is in the data directory of a server that has no data and no --join. Otherwise NULL. */
+const char *initial_password_generated_path(const struct options *options);
+
 #endif
