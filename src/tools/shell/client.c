@@ -30,47 +30,6 @@
 
 enum { READ_SIZE = 65536 }; /* bytes to read from standard input at once */
 
-static const char program[] = "kvapp client ";
-
-void cli_print_help(FILE *out, const struct subcommand *subcommand)
-{
-    if (subcommand->owner != OWNER_CLIENT) {
-        options_print_help(out, subcommand);
-        return;
-    }
-    options_print_about(out, subcommand);
-    (void)fputc('\n', out);
-    command_help_print_list(out, program);
-    (void)fputs("\nOptions:\n", out);
-    options_print_list(out, OWNER_CLIENT);
-}
-
-bool cli_print_command_help(FILE *out, struct slice name)
-{
-    struct cli_row_command scratch;
-    const struct cli_command *command = cli_command_find(name, &scratch);
-    if (command != NULL) {
-        command_help_print(out, command, program);
-        (void)fputs("\n`kvapp client --help` lists the options that all commands have.\n", out);
-    }
-    return command != NULL;
-}
-
-void cli_print_help_for(const struct options *options)
-{
-    bool has_command = options->subcommand->owner == OWNER_CLIENT && options->argument_count > 0;
-    if (has_command && cli_print_command_help(stdout, options->arguments[0])) {
-        return;
-    }
-    cli_print_help(stdout, options->subcommand);
-    if (has_command) { /* `kvapp client -h 127.0.0.1 get k`, as for redis-cli */
-        (void)fflush(stdout);
-        (void)fputs(
-            "kvapp client: -h prints this help; --cluster HOST:PORT specifies the servers\n",
-            stderr);
-    }
-}
-
 /* A configuration file is that of a server, whose certificate does not concern a client. But it
  * shows that the server speaks TLS. */
 static bool uses_tls(const struct options *options)
@@ -517,16 +476,20 @@ static bool needs_no_session(const struct options *options)
     return command != NULL && command->needs_no_session;
 }
 
-/* Regular backups wait for the names of the servers: containers have none until they run. */
+/* Regular backups and `found` wait for the servers' names: containers have none until they run. */
 static int make_client(struct cli *cli, const struct options *options)
 {
     enum { FIRST_PAUSE_S = 1, PAUSE_S_MAX = 32, NS_PER_S = 1000000000 };
     struct cli_connection *connection = cli->connection;
-    const bool waits = options->argument_count == 2 &&
-                       slice_is_word(options->arguments[0], "backup") &&
-                       options_number(options, OPTION_EVERY) != 0;
+    const struct slice name =
+        options->argument_count > 0 ? options->arguments[0] : (struct slice){0};
+    const bool is_regular =
+        slice_is_word(name, "backup") && options_number(options, OPTION_EVERY) != 0;
+    const uint64_t patience_s = is_regular                     ? PAUSE_S_MAX
+                                : slice_is_word(name, "found") ? cli->timeout_ms / 2000
+                                                               : 0;
     int err = kvapp_client_new(&connection->options, &cli->client);
-    for (uint64_t pause_s = FIRST_PAUSE_S; waits && err == KV_ERR_ADDRESS;) {
+    for (uint64_t pause_s = FIRST_PAUSE_S; pause_s <= patience_s && err == KV_ERR_ADDRESS;) {
         interrupt_hold_all();
         (void)output_error(&cli->output, err, connection->reason);
         (void)fflush(cli->output.out);
@@ -544,7 +507,7 @@ int cli_client_main(const struct options *options, const struct backup_functions
     bool one_shot = options->argument_count > 0;
     struct cli cli = {
         .output = {.out = stdout,
-                   .program = one_shot ? program : NULL,
+                   .program = one_shot ? CLIENT_PROGRAM : NULL,
                    .complaints = one_shot ? stderr : stdout,
                    .json = options_number(options, OPTION_JSON) != 0,
                    .raw = options_number(options, OPTION_RAW) != 0,

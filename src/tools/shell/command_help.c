@@ -220,3 +220,44 @@ enum exit_status command_help_reject(struct cli *cli, struct slice name)
     buf_done(&sentence);
     return EXIT_USAGE;
 }
+
+/* ---- `kvapp client --help` ---- */
+
+void cli_print_help(FILE *out, const struct subcommand *subcommand)
+{
+    if (subcommand->owner != OWNER_CLIENT) {
+        options_print_help(out, subcommand);
+        return;
+    }
+    options_print_about(out, subcommand);
+    (void)fputc('\n', out);
+    command_help_print_list(out, CLIENT_PROGRAM);
+    (void)fputs("\nOptions:\n", out);
+    options_print_list(out, OWNER_CLIENT);
+}
+
+bool cli_print_command_help(FILE *out, struct slice name)
+{
+    struct cli_row_command scratch;
+    const struct cli_command *command = cli_command_find(name, &scratch);
+    if (command != NULL) {
+        command_help_print(out, command, CLIENT_PROGRAM);
+        (void)fputs("\n`kvapp client --help` lists the options that all commands have.\n", out);
+    }
+    return command != NULL;
+}
+
+void cli_print_help_for(const struct options *options)
+{
+    bool has_command = options->subcommand->owner == OWNER_CLIENT && options->argument_count > 0;
+    if (has_command && cli_print_command_help(stdout, options->arguments[0])) {
+        return;
+    }
+    cli_print_help(stdout, options->subcommand);
+    if (has_command) { /* `kvapp client -h 127.0.0.1 get k`, as for redis-cli */
+        (void)fflush(stdout);
+        (void)fputs(
+            "kvapp client: -h prints this help; --cluster HOST:PORT specifies the servers\n",
+            stderr);
+    }
+}

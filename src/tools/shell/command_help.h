@@ -4,6 +4,9 @@
 
 #include "tools/shell/commands.h"
 
+/* What precedes a command on the command line. */
+#define CLIENT_PROGRAM "kvapp client "
+
 /* Prints the list of all commands. `program` goes before the command in an example: "kvapp client "
  * or "". */
 void command_help_print_list(FILE *out, const char *program);
