@@ -155,8 +155,10 @@ static bool must_be_gone(const struct cluster *cluster, const struct server *ser
 {
     const struct reference_log *log = cluster->simulation->reference_log;
     const struct record *newest = quorums_newest_membership(log, server);
-    /* If its newest membership was never committed, the server still waits to become a member. */
-    if (newest == NULL || newest->index >= log->membership->index ||
+    /* An empty server does not know that it was a member. If its newest membership was never
+     * committed, it still waits to become one. */
+    if (server->node->peers->admission.is_asking || newest == NULL ||
+        newest->index >= log->membership->index ||
         raft_find_member(newest->membership, server->number + 1) == NULL) {
         return false;
     }

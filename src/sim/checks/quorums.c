@@ -88,8 +88,10 @@ bool quorums_is_minority(const struct cluster *cluster, uint32_t servers)
 
 bool quorums_may_damage(const struct cluster *cluster, const struct server *victim)
 {
-    return cluster->simulation->options->beyond ||
-           quorums_is_minority(cluster, quorums_broken_disks(cluster) | 1u << victim->number);
+    const struct simulation *simulation = cluster->simulation;
+    return simulation->options->beyond ||
+           (simulation->reference_log->membership->index > 0 &&
+            quorums_is_minority(cluster, quorums_broken_disks(cluster) | 1u << victim->number));
 }
 
 static bool knows(const struct reference_log *log, const struct server *server, uint64_t id)

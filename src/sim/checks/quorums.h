@@ -36,7 +36,7 @@ uint32_t quorums_broken_disks(const struct cluster *cluster);
 /* Whether these servers are a minority in every membership that is in force, or may soon be. */
 bool quorums_is_minority(const struct cluster *cluster, uint32_t servers);
 
-/* Whether the fault budget allows this server's disk to be damaged. */
+/* Whether the fault budget allows this server's disk to be damaged. A founding needs every disk. */
 bool quorums_may_damage(const struct cluster *cluster, const struct server *victim);
 
 /*

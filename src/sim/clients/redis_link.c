@@ -45,11 +45,11 @@ static void close_now(struct redis_link *link)
     }
 }
 
-/* Whether the bytes begin with the error with which a witness refuses a client. Any other reply of
- * a witness must pass the owner's checks. */
-static bool is_refusal(struct slice bytes)
+/* Whether the bytes begin with the error with which a witness or an empty server refuses a client.
+ * Any other reply of such a server must pass the owner's checks. */
+static bool is_refusal(struct slice bytes, const char *reason)
 {
-    return bytes.data[0] == '-' && slice_contains(bytes, "witness");
+    return bytes.data[0] == '-' && slice_contains(bytes, reason);
 }
 
 static void on_bytes(struct io_receive *receive, struct slice bytes, int64_t result)
@@ -64,8 +64,11 @@ static void on_bytes(struct io_receive *receive, struct slice bytes, int64_t res
         return;
     }
     buf_append_slice(&link->in, bytes);
-    if (is_refusal(buf_slice(&link->in))) {
+    const bool is_of_witness = is_refusal(buf_slice(&link->in), "witness");
+    if (is_of_witness) {
         simulation_reached(link->simulation, REACHED_WITNESS_REFUSED);
+    }
+    if (is_of_witness || is_refusal(buf_slice(&link->in), "has an empty data directory")) {
         link->moved[0] = '\0';
         close_now(link);
         lose(link);
