@@ -247,8 +247,8 @@ def no_port_is_open_because_the_certificate_was_forgotten(env):
            done.stderr)
     cluster = env.cluster(size=1, arguments=trust + ("--tls", "off"))
     expect(serves(cluster.servers[0]), "it may be off")
-    server = env.cluster(size=1, arguments=("--tls", "allow")).servers[0]
-    expect("nothing is encrypted" in server.log(), "plain connections may be allowed")
+    done = env.run("server", "--tls", "allow", "--data-dir", os.path.join(env.folder, "new"))
+    expect(done.returncode == 2 and b"nothing is encrypted" in done.stderr, "--tls allow", done)
 
 
 @case()
@@ -478,7 +478,8 @@ def a_running_cluster_goes_to_tls_and_back_without_a_failed_write(env):
     files = "tls-cert = %s\ntls-ca = %s\n" % (authority.sign("server"), authority.path)
     cluster = env.cluster(start=False)
     for server in cluster.servers:
-        open(server.data + ".conf", "w", encoding="utf-8").close()
+        with open(server.data + ".conf", "w", encoding="utf-8") as file:
+            file.write("# no TLS yet\n")
         server.arguments += ["--config", server.data + ".conf"]
     cluster.start()
     plain = RedisWriters(cluster, "plain")
