@@ -219,7 +219,7 @@ def values_of_the_released_chart_give_the_same_names_and_immutable_fields(env):
         servers = find(found, "StatefulSet")["spec"]
         claim = servers["volumeClaimTemplates"][0]
         return (sorted((one["kind"], one["metadata"]["name"]) for one in found
-                       if one["kind"] not in ("Job", "Pod", "Secret")),
+                       if one["kind"] not in ("Job", "Pod", "Secret", "ConfigMap")),
                 [servers[name] for name in ("selector", "serviceName", "podManagementPolicy")],
                 claim["metadata"], claim["spec"], find(found, "CronJob")["spec"]["schedule"])
 
@@ -240,7 +240,8 @@ def every_pod_can_be_kept_out_of_a_service_mesh(_env):
     found = pods({"users": {"secret": "users", **out}, "backup": {"enabled": True, **out}, **out})
     expect_equal({name: pod["metadata"]["annotations"].get("linkerd.io/inject")
                   for name, pod in found.items()},
-                 dict.fromkeys(("server", "users", "backup", "backup-job", "test"), "disabled"))
+                 dict.fromkeys(("server", "users", "found", "backup", "backup-job", "test"),
+                               "disabled"))
 
 
 @case()
@@ -305,7 +306,7 @@ def an_alert_fires_if_prometheus_never_finds_the_release(env):
 def all_pods_keep_to_the_chosen_nodes_and_servers_still_avoid_each_other(_env):
     nodes = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1, "preference": {}}]}
     found = pods({**EVERYTHING, "affinity": {"nodeAffinity": nodes}})
-    expect_equal([pod["spec"]["affinity"]["nodeAffinity"] for pod in found.values()], [nodes] * 5)
+    expect_equal([pod["spec"]["affinity"]["nodeAffinity"] for pod in found.values()], [nodes] * 6)
     expect("podAntiAffinity" in found["server"]["spec"]["affinity"], "the servers' own affinity")
 
 

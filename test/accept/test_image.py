@@ -183,8 +183,9 @@ def a_server_runs_and_renews_with_the_file_of_init(env):
     with Container(env, image(), shares_network=True, KVAPP_CONFIG=configuration, KVAPP_LISTEN="",
                    KVAPP_HTTP_HOST=HOST) as server:
         server.install_configuration(own)
-        server.start().wait_for(*image().config["Healthcheck"]["Test"][1:])
-        kvapp("client", "put", "planet", "earth")
+        server.start()
+        kvapp("client", "--timeout", "30s", "put", "planet", "earth")
+        server.wait_for(*image().config["Healthcheck"]["Test"][1:])
         kvapp("cert", "--renew")
         with open(own, "rb") as file:
             status, output = server.run("kvapp", "cert", "--install", configuration,

@@ -168,7 +168,8 @@ def long_names_stay_distinct_and_wrong_values_are_refused(_env: Environment) -> 
 
 @case(timeout=60)
 def the_assemble_job_can_be_skipped(_env: Environment) -> None:
-    usual, skipped = (chart.objects({"shards": 2, **more}) for more in ({}, {"skipAssemble": True}))
+    usual, skipped = (chart.objects({**SECURE, "shards": 2, **more})
+                      for more in ({}, {"skipAssemble": True}))
     job, = [one for name, one in of_kind(usual, "Job").items() if "assemble" in name]
     expect_equal(skipped, [one for one in usual if one is not job])
 

@@ -21,7 +21,7 @@ foreach name, suites : {
     'init_upgrade': ['releases'], 'links': [],
     'mixed_disputes': ['releases'],
     'mixed_json': ['releases'], 'mixed_leases': ['releases'], 'mixed_origins': ['releases'],
-    'mixed_protections': ['releases'], 'module_types': [],
+    'mixed_protections': ['releases'], 'module_types': [], 'old_level': ['releases'],
     'open_upgrade': ['releases'],
     'program': [], 'redis_version': ['releases'], 'roles': ['releases'], 'samples': [],
     'search_level': [], 'surface': [], 'upgrade': ['releases'], 'witness_status': ['releases'],

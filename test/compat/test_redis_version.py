@@ -52,29 +52,14 @@ def an_upgraded_cluster_keeps_7_0_until_the_operator_changes_it(env: Environment
     expect_redis(cluster, b"8.4.0")
 
 
-@released.case_with_binary("e2670409", timeout=60)
-def a_new_cluster_with_a_released_member_has_7_0(env: Environment, release: str) -> None:
+@released.case_with_binary("834378b9", timeout=60)
+def no_cluster_is_founded_with_a_released_member(env: Environment, release: str) -> None:
     cluster = env.cluster(start=False)
-    cluster.servers[2].binary = binary_of(release)
-    expect_redis(cluster.start(), b"7.0.15")
-
-
-@released.case_with_binary("e2670409", timeout=60)
-def a_new_cluster_presumes_no_level_if_it_has_seen_a_released_member(env: Environment,
-                                                                     release: str) -> None:
-    cluster = env.cluster(start=False)
-    first, old, last = cluster.servers
+    first, _, old = cluster.servers
     old.binary = binary_of(release)
-    for server in first, old:
-        server.start()
-    wait_until(lambda: "membership" in first.log(), 15, "two members are recorded")
-    for server in old, first:
-        server.terminate()
-    for server in first, last:
-        server.start()
-    wait_until(lambda: last.log().count("membership") > 1, 15, "the last member is recorded")
-    old.start()
-    expect_redis(cluster, b"7.0.15")
+    cluster.start(wait=False)
+    wait_until(lambda: "runs an older version" in first.log(), 15, "the reason")
+    expect_equal(first.status(), None, "the status of a server that waits")
 
 
 @released.case_for_each(timeout=60)

@@ -324,7 +324,8 @@ def unused_files_of_init_start_a_cluster(env: Environment, release: str) -> None
     machines, _ = unpack_init(env, release)
     for number in init_sample.IDS:
         shutil.rmtree(machines.host(number) / "data")
-    machines.launch_all()
+        machines.launch(number)
+    machines.run("client", "found")
     expect_equal(machines.run("client", "incr", "planet"), "1\n", "the administrator's write")
 
 
@@ -337,8 +338,8 @@ def files_of_init_start_no_empty_cluster_elsewhere(env: Environment, release: st
         expect_equal(machines.run("client", "get", "planet"), "earth\n", "the key")
         return
     for server in servers:
-        expect_equal(server.wait(30), 1, "the exit status")
-        expect(f"keeps its data in {server.data}," in server.log(), "the reason", server.log())
+        wait_until(lambda log=server.log: "has an empty data directory" in log(), 30, "the reason")
+        expect("founding the new cluster" not in server.log(), "the server waits", server.log())
 
 
 def check_shards(shards: Shards, expected: dict[str, Any], moment: str) -> None:

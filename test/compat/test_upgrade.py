@@ -506,11 +506,14 @@ def a_message_that_an_old_server_cannot_receive_is_refused(env, release):
 # ---- each version with the other ----
 
 def mixed(env, leading, following, **how):
-    """A cluster in which a server of one version leads two of the other."""
-    cluster = env.cluster(binary=following, start=False, **how)
+    """A cluster of the older version, in which a server of one version leads two of the other."""
+    cluster = env.cluster(binary=following if leading == env.binary else leading, **how)
     first = cluster.servers[0]
-    first.binary = leading
-    cluster.start()
+    for server in [first] if leading == env.binary else cluster.servers[1:]:
+        server.terminate()
+        server.binary = env.binary
+        server.start()
+        cluster.wait_settled()
     wait_until(lambda: lead(env, cluster, first), 20, "server 1 leads")
     cluster.wait_settled()
     return cluster

@@ -247,14 +247,16 @@ def data_directory_of_another_node_or_cluster_is_refused(env):
 
 @case()
 def a_changed_member_list_is_rejected_and_shown(env):
+    """Once the log has the members, the list no longer matters. So no election may take place."""
     cluster = env.cluster(start=False)
-    one = cluster.servers[0]
-    mistyped = cluster.text.replace(cluster.servers[2].address, "127.0.0.9:8080")
-    one.start("--cluster", mistyped)
+    one, _, third = cluster.servers
+    for server in cluster.servers:
+        server.start("--election-timeout-min", "30s", "--election-timeout-max", "60s")
     wait_until(one.status, 10, "it is up")
     one.terminate()
-    expect_refusal(env, ("server", *one.arguments), 1, one.data, "3=127.0.0.9:8080",
-                   "empty data directory")
+    mistyped = cluster.text.replace(third.address, "127.0.0.9:8080")
+    expect_refusal(env, ("server", *one.arguments, "--cluster", mistyped), 1, one.data,
+                   "3=" + third.address, "empty data directory")
 
 
 @case()

@@ -268,16 +268,19 @@ def clients_leave_the_server_the_files_that_it_needs(env):
 
 @case(timeout=60)
 def member_of_another_cluster_is_not_listened_to(env):
-    cluster = env.cluster()
-    leader = cluster.wait_leader()
-    term = leader.status().term
+    cluster = env.cluster(start=False)
     victim = cluster.servers[0]
-    # A stranger that believes to be in a cluster with our first member.
-    stranger = env.lone_server([])
-    stranger.arguments = ["--node-id", "2", "--bind", stranger.address, "--cluster",
-                          "%s,%s" % (victim.address, stranger.address),
-                          "--data-dir", stranger.data, "--io", env.io]
-    stranger.start()
+    # The stranger's cluster had a member at the address of our first member.
+    former, stranger = env.lone_server([]), env.lone_server([])
+    for server, address in (former, victim.address), (stranger, stranger.address):
+        server.start("--bind", address, "--cluster", f"{victim.address},{stranger.address}",
+                     "--data-dir", server.data, "--io", env.io)
+    wait_until(lambda: "ready to accept" in stranger.log(), 20, "the other cluster")
+    former.terminate()
+    stranger.terminate()
+    term = cluster.start().wait_leader().status().term
+    stranger.start("--bind", stranger.address, "--cluster", f"{victim.address},{stranger.address}",
+                   "--data-dir", stranger.data, "--io", env.io)
     wait_until(lambda: stranger.status() is not None, 10, "the stranger is up")
     time.sleep(1.5)
     expect_equal(stranger.status().leader, 0, "the stranger finds no majority")

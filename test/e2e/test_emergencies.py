@@ -53,9 +53,9 @@ class Site:
         self.password = re.findall(r"password = (\w+)", admin)[0]
         for number, command in enumerate(re.findall(r"(?m)^    (kvapp server .*)", output), 1):
             self.launch(number, command)
+        self.paste(f"kvapp client --timeout 30s acl setuser app on '>{LEAKED}' '~*' '&*' +@all")
         for server in self.servers.values():
             self.wait_ready(server)
-        self.paste(f"kvapp client --timeout 30s acl setuser app on '>{LEAKED}' '~*' '&*' +@all")
         status, = self.procedure("TROUBLESHOOTING.md", "Emergencies")
         self.poll(status, 0, lambda output: output.count(" yes ") == 3)
         self.variables["KVAPP_TIMEOUT"] = "30s"  # for a busy machine

@@ -70,7 +70,7 @@ def a_member_that_stores_nothing_is_behind(env):
 
 
 @case(timeout=60)
-def a_server_with_an_emptied_disk_says_why_it_is_refused(env):
+def a_server_with_an_emptied_disk_says_why_it_waits(env):
     cluster = env.cluster()
     wiped = cluster.followers()[0]
     wiped.kill()
@@ -85,7 +85,7 @@ def a_server_with_an_emptied_disk_says_why_it_is_refused(env):
             return error.read().decode()
         except OSError:
             return ""  # The server does not listen yet.
-    wait_until(lambda: "node %d has a different data directory" % wiped.id in reason(), 20,
+    wait_until(lambda: "node %d has an empty data directory" % wiped.id in reason(), 20,
                "the reason")
 
 

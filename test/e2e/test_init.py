@@ -274,9 +274,8 @@ def users_wait_for_the_last_server_of_a_new_cluster(env: Environment) -> None:
     output = terminal.run("init", *(terminal.address() for _ in range(3)), *ELECTIONS,
                           *SMALL_SEGMENTS)
     terminal.start_printed(output.replace("server-3.conf", ""))
-    terminal.run("client", "put", "planet", "earth")
-    expect("start node 3" in terminal.run("client", "--timeout", "2s", "user", "add", "app",
-                                          status=1), "the remedy")
+    said = terminal.run("client", "--timeout", "2s", "user", "add", "app", status=3)
+    expect("a new cluster needs all its servers" in said, "the cause", said)
     terminal.start(3, "--config", str(terminal.directory / "server-3.conf"))
     terminal.run("client", "user", "add", "app")
 

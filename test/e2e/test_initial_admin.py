@@ -7,7 +7,6 @@ import os
 import shutil
 import subprocess
 import sys
-import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
@@ -92,21 +91,20 @@ def a_new_cluster_requires_a_login_from_its_start(env: Environment) -> None:
     first, second, third = cluster.servers
     add_etcd_port(env, first, second, third)
     first.start()
-    wait_for_log(first, "serving clients")
-    expect_equal(served_anonymously(first), [], "before the first election")
-    expect(first.address.encode() in client(env, first, "status").stdout, "the status")
-    second.start()  # Without the third member, the feature level has no users yet.
-    succeed(env, first, "put", "key", "value")
-    expect_equal(served_anonymously(first) + served_anonymously(second), [], "with a quorum")
-    expect(client(env, first, "acl", "setuser", "early").returncode != 0, "users cannot change yet")
+    second.start()
+    for server in first, second:
+        wait_for_log(server, "has an empty data directory")
+        answer = resp.ask(server.client_address, "SET", "key", "early")
+        expect(answer.startswith(b"LOADING"), "before the founding", answer)
+    third.start()
+    wait_until(lambda: can_log_in(first, "admin", PASSWORD), WAIT_S, "the login")
+    expect_equal(served_anonymously(first), [], "during the founding")
     with resp.Connection(first.client_address) as admin:
         expect_equal(admin.ask("AUTH", "admin", PASSWORD), b"OK", "the login")
-        third.start()
         # A user that overtook the option would leave the cluster open.
-        deadline = time.monotonic() + WAIT_S
-        while admin.ask("ACL", "SETUSER", "app") != b"OK":
-            expect(time.monotonic() < deadline, "a user is created")
+        wait_until(lambda: admin.ask("ACL", "SETUSER", "app") == b"OK", WAIT_S, "a new user")
         users = b"\n".join(admin.ask("ACL", "LIST"))
+    succeed(env, first, "put", "key", "value")
     expect(b"user default off" in users and b"user admin on" in users, "the users", users)
     wait_for_log(third, "ready to accept")
     for server in cluster.servers:

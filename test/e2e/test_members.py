@@ -347,11 +347,8 @@ def wipe(cluster, server):
     server.kill()
     shutil.rmtree(server.data)
     server.start()
-    others = [other for other in cluster.servers if other is not server]
-    told = "node %d has a different data directory than before" % server.id
-    wait_until(lambda: all(told in one.log() for one in others), 20, "the others say so")
-    wait_until(lambda: "refused this server: node %d has a different data directory" % server.id
-               in server.log(), 20, "it says so itself")
+    wait_until(lambda: f"`kvapp client member replace {server.id} HOST`" in server.log(), 20,
+               "it names the remedy")
 
 
 @case(timeout=90)
@@ -367,7 +364,7 @@ def a_wiped_server_is_refused_until_it_is_replaced(env):
     expect(not members(env, cluster)[wiped.id]["connected"], "it is not there")
     for words in ("PING",), ("CONFIG", "GET", "maxmemory"), ("GET", "k"):
         answer = resp.ask(wiped.client_address, *words)
-        expect(answer == b"PONG" or answer.code == "CLUSTERDOWN", "an answer to", words, answer)
+        expect_equal(answer.code, "LOADING", words)
     other = next(server for server in cluster.servers if server is not wiped)
     text = change(env, cluster, "replace", str(other.id), "%d=%s" % (wiped.id, wiped.address),
                   status=2)
@@ -375,7 +372,8 @@ def a_wiped_server_is_refused_until_it_is_replaced(env):
     new = env.joiner(cluster, 4)
     new.start()
     change(env, cluster, "replace", str(wiped.id), "4=" + new.address, timeout=40)
-    leave(cluster, wiped)
+    wiped.terminate()
+    cluster.servers.remove(wiped)
     cluster.servers.append(new)
     written.update(load.stop())
     cluster.wait_equal()
@@ -478,8 +476,7 @@ def with_one_of_three_up(env):
 
 def wait_disowned(servers):
     for server in servers:
-        wait_until(lambda server=server: "has a different data directory" in server.log(), 10,
-                   "told")
+        wait_until(lambda server=server: "another server has data" in server.log(), 20, "told")
 
 
 @case(timeout=60)
@@ -501,7 +498,7 @@ def a_majority_whose_disks_are_not_mounted_begins_no_new_cluster(env):
 
 
 @case(timeout=60)
-def a_wiped_server_says_why_it_is_refused_though_it_started_first(env):
+def a_wiped_server_says_why_it_waits_though_it_started_first(env):
     cluster = env.cluster()
     cluster.stop()
     wiped, *others = cluster.servers
@@ -510,8 +507,8 @@ def a_wiped_server_says_why_it_is_refused_though_it_started_first(env):
     wait_until(lambda: wiped.log().count("Connection refused") >= 2, 10, "nobody is there")
     for server in others:
         server.start()
-    told = "refused this server: node %d has a different data directory" % wiped.id
-    wait_until(lambda: told in wiped.log(), 10, "it says so")
+    wait_until(lambda: b"another server has data" in resp.ask(wiped.client_address, "PING"), 10,
+               "it says so")
 
 
 @case(timeout=60)
@@ -525,20 +522,20 @@ def a_majority_without_disks_waits_for_what_the_other_one_says_when_it_has_start
     whole.resume()
     wait_disowned(others)
     for server in others:
-        expect("follows leader" not in server.log()[server.log().rindex("recovered 0"):],
-               "no new cluster", server.log()[-1500:])
+        expect_equal(server.log().count("founding the new cluster"), 1, "foundings")
 
 
 @case(timeout=90)
-def a_wiped_server_that_is_added_anew_catches_up_though_one_that_refused_it_is_gone(env):
+def a_wiped_server_that_is_added_anew_catches_up_though_another_member_is_gone(env):
     cluster = env.cluster(size=5)
     wiped, gone = cluster.followers()[:2]
     wipe(cluster, wiped)
-    wiped.pause()
+    wiped.terminate()
     gone.kill()
     change(env, cluster, "remove", str(wiped.id))
     change(env, cluster, "add", "%d=%s" % (wiped.id, wiped.address))
-    wiped.resume()
+    wiped.arguments = env.joining(wiped, cluster.wait_leader())
+    wiped.start()
     cluster.wait_equal()
 
 

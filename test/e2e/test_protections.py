@@ -192,8 +192,11 @@ def a_failing_health_check_does_not_show_differences(env: Environment) -> None:
 
 @case(timeout=60)
 def a_server_that_does_not_know_the_users_yet_shows_no_differences(env: Environment) -> None:
-    cluster = env.cluster(size=5, start=False)
+    cluster = env.cluster(size=5)
+    cluster.stop()
     first, second = cluster.servers[:2]
+    for server in first, second:  # as after a reboot
+        os.remove(os.path.join(server.data, "CRASHES"))
     first.start()
     second.start("--enable-debug-command", "yes")
     wait_until(lambda: PREFIX in second.log(), 20, "the warning")

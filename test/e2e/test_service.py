@@ -65,7 +65,7 @@ def a_witness_is_ready_and_says_what_it_is(env) -> None:
 def a_server_without_its_cluster_is_ready_too(env):
     with service_manager(os.path.join(env.folder, "notify")) as hear:
         env.cluster(size=3, start=False).servers[0].start()
-        hear("READY=1\nSTATUS=no leader is known")
+        hear("READY=1\nSTATUS=node 1 has an empty data directory")
 
 
 @case()

@@ -36,8 +36,9 @@ def start_open(env: Environment, *words: str, host: str = "db1") -> Server:
 
 
 def start_cluster(env: Environment, *words: str) -> list[Server]:
-    return [start_open(env, "--bind", f"{host}:8080", "--cluster", CLUSTER, *words, host=host)
-            for host in HOSTS]
+    servers = [start(env, host, "--bind", f"{host}:8080", "--cluster", CLUSTER, *words, **ALL_PORTS)
+               for host in HOSTS]
+    return [await_line(server, "serving clients") for server in servers]
 
 
 # ---- the ways to start ----

@@ -1,5 +1,7 @@
 #include "server_cluster.h"
 
+#include "peers/peers.h"
+
 static void switch_to(struct cluster *cluster, const struct kvapp_node *node)
 {
     if (cluster->on_switch != NULL) {
@@ -85,6 +87,25 @@ void cluster_init(struct cluster *cluster)
         assert_int_equal(
             node_new_on(cluster->ios[i], &options, text, sizeof text, &cluster->nodes[i]), 0);
     }
+}
+
+static bool all_have_directories(struct cluster *cluster)
+{
+    bool all = true;
+    for (size_t i = 0; i < SERVERS; i++) {
+        struct kvapp_node *node = cluster->nodes[i];
+        if (node->peers->admission.is_asking) {
+            admission_finish(node, node->config.list_hash);
+            sim_host_wake(cluster->hosts[i]);
+        }
+        all = all && node->core.raft != NULL;
+    }
+    return all;
+}
+
+void cluster_found_as_old_release(struct cluster *cluster)
+{
+    run_until(cluster, all_have_directories);
 }
 
 void cluster_done(struct cluster *cluster)

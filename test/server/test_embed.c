@@ -147,13 +147,17 @@ static void world_done(struct world *world)
     remove_directory(world->directory);
 }
 
+/* Until it has applied these, a new cluster needs all its servers. */
+enum { FOUNDING_ENTRIES = 3 };
+
 static struct kvapp_node *wait_for_leader(struct world *world)
 {
     uint64_t end_ms = clock_ms() + WAIT_MS;
     while (clock_ms() < end_ms) {
         step_all(world);
         for (size_t i = 0; i < world->count; i++) {
-            if (world->nodes[i] != NULL && kvapp_node_role(world->nodes[i]) == RAFT_LEADER) {
+            if (world->nodes[i] != NULL && kvapp_node_role(world->nodes[i]) == RAFT_LEADER &&
+                kvapp_node_applied_index(world->nodes[i]) >= FOUNDING_ENTRIES) {
                 return world->nodes[i];
             }
         }

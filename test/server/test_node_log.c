@@ -293,7 +293,7 @@ static void a_wiped_member_floods_no_log(void **state)
     assert_int_equal(sim_disk_make_path(scene.servers[wiped].host, "/data"), 0);
     boot(&scene, wiped, members);
     assert_calm(&scene, "a member was wiped");
-    assert_non_null(strstr(scene.servers[leader_of(&scene)].said, "its disk was wiped"));
+    assert_non_null(strstr(scene.servers[wiped].said, "kvapp client member replace"));
     scene_done(&scene);
 }
 
@@ -323,7 +323,7 @@ static void a_name_that_does_not_resolve_floods_no_log(void **state)
     boot(&scene, 0, "10.0.0.1:7000,10.0.0.2:7000,nowhere.invalid:7000");
     boot(&scene, 1, "10.0.0.1:7000,10.0.0.2:7000,nowhere.invalid:7000");
     assert_calm(&scene, "an unknown name");
-    assert_non_null(strstr(scene.servers[leader_of(&scene)].said, "node 3 at nowhere.invalid"));
+    assert_non_null(strstr(scene.servers[0].said, "nowhere.invalid:7000 does not respond"));
     scene_done(&scene);
 }
 

@@ -59,6 +59,7 @@ static void boot(struct scene *scene, size_t number)
     options.node_id = number + 1;
     options.cluster = "10.0.0.1:7000,10.0.0.2:7000,10.0.0.3:7000";
     options.data_dir = "/data";
+    options.protected_mode = false; /* Otherwise health reports the missing password. */
     options.cache_size = 1; /* All but the newest entry must be read before it can be applied. */
     if (scene->slow_elections) {
         options.timing.election_min_ms = 3000;

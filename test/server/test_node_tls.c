@@ -182,7 +182,7 @@ static void a_plain_server_is_told_that_tls_is_required(void **state)
     run_for(scene, 5);
     assert_non_null(strstr(scene->servers[0].said, sentence));
     assert_non_null(strstr(scene->servers[1].said, sentence));
-    assert_int_not_equal(kvapp_node_leader(scene->servers[1].node), 0);
+    assert_int_equal(kvapp_node_leader(scene->servers[1].node), 0); /* A new cluster needs all. */
     assert_int_equal(kvapp_node_leader(scene->servers[0].node), 0);
     (void)end(scene);
     free(scene);

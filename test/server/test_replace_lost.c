@@ -199,6 +199,7 @@ static void a_new_cluster_needs_all_servers(void **state)
     const uint64_t begun_us = sim_world_now(cluster.world);
     run_until(&cluster, leads);
     assert_true(sim_world_now(cluster.world) - begun_us < 2 * (uint64_t)SECOND_US);
+    run_until(&cluster, all_are_known);
     assert_string_equal(voters(&cluster), "1 2 3");
     end(&cluster);
 }

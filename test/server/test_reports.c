@@ -90,6 +90,7 @@ static void a_member_of_an_older_version_is_not_asked(void **state)
     (void)state;
     cluster_init(&cluster);
     cluster.nodes[1]->level.understood = LEVEL_REPORTS - 1;
+    cluster_found_as_old_release(&cluster);
     run_until(&cluster, all_are_connected);
     assert_true(collect(&cluster) < SECOND_US);
     assert_true(page_has(&cluster, "},{\"id\":2,\"address\":\"10.0.0.2:7000\",\"reachable\":true,"
@@ -152,6 +153,7 @@ static void only_members_that_keep_a_history_are_asked_for_it(void **state)
     (void)state;
     cluster_init(&cluster);
     cluster.nodes[1]->level.understood = 7;
+    cluster_found_as_old_release(&cluster);
     run_until(&cluster, all_are_connected);
     struct reports *histories = &cluster.nodes[0]->peers->histories;
     assert_false(reports_collect(histories));

@@ -286,20 +286,6 @@ def the_setting_survives_a_failover_and_a_restart(env: Environment) -> None:
 
 
 @case()
-def an_older_feature_level_refuses_the_setting(env: Environment) -> None:
-    cluster = env.cluster(3, start=False)
-    for server in cluster.servers[:2]:
-        server.start()  # Without the third member, the feature level stays low.
-    leader = cluster.wait_leader()
-    refusal = ask(leader, "CONFIG", "SET", "check-slots", "count")
-    expect(isinstance(refusal, resp.Error), "accepted", refusal)
-    expect_equal(refusal, ask(leader, "CONFIG", "SET", "json-empty-documents", "keep"))
-    expect_equal(ask(leader, "CONFIG", "SET", "check-slots", "off"), b"OK")
-    cluster.servers[2].start()
-    wait_until(lambda: ask(leader, "CONFIG", "SET", "check-slots", "count") == b"OK", 15, "is set")
-
-
-@case()
 def shards_ignore_the_setting(env: Environment) -> None:
     shards = Shards(env, 2).start()
     shards.succeed("config", "set", "check-slots", "count")

@@ -328,18 +328,6 @@ def bench_spreads_its_keys(env: Environment) -> None:
     expect(b"omit --shard" in env.run(*words, "--shard", "1").stdout, "no refusal")
 
 
-@case(timeout=60)
-def a_cluster_at_an_old_feature_level_is_not_taken_for_a_shard(env: Environment) -> None:
-    cluster = env.cluster(3, start=False)
-    for server in cluster.servers[:2]:  # The level rises only when all members have connected.
-        server.start()
-    cluster.wait_leader()
-    client = Client(env, cluster.text, "--timeout", "20s")
-    out, error = client.run("upgrade")
-    expect(error == "" and re.search(r"feature level [12]\n", out), "wrong level", out, error)
-    expect_equal(client.run("leader", "transfer")[1], "")
-
-
 @contextmanager
 def silence(server: Server) -> Iterator[None]:
     """The server is silent for longer than the first discovery waits."""

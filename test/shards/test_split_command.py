@@ -397,7 +397,7 @@ def a_cluster_of_init_becomes_shard_0_and_keeps_its_files(env: Environment) -> N
 
 
 @case(timeout=120)
-def with_the_advised_option_an_emptied_shard_0_accepts_no_key(env: Environment) -> None:
+def an_emptied_shard_0_from_init_accepts_no_key(env: Environment) -> None:
     machines = Machines(env, 2)
     machines.run("init", machines.host(1), "--io", env.io, *env.threads, *ELECTIONS,
                  *SMALL_SEGMENTS)
@@ -409,23 +409,23 @@ def with_the_advised_option_an_emptied_shard_0_accepts_no_key(env: Environment) 
         said = pool.submit(machines.run, "client", "shard", "split", "0", machines.host(2), "--yes")
         wait_until(machines.file(2).exists, WAIT_S, "the new server has a file")
         machines.boot(machines.machine(2))
-        line, = re.findall("add `(.*)` to their configuration", said.result())
-    with machines.file(1).open("a", encoding="utf-8") as file:
-        print(line, file=file)
-    first.terminate()
-    start_and_wait(first, environment=machines.variables)
-    machines.expect_all("kept")
-    expect("has no file" not in machines.run("cert", "--renew"), "the edited file was not found")
-
+        said.result()
     machines.run("client", "put", "a", "of shard 1")
     first.terminate()
     shutil.rmtree(machines.directory / "data-server-1")
     start_and_wait(first, environment=machines.variables)
-    expect_in("shard assemble", machines.run("client", "--cluster", machines.host(1) + ":8080",
-                                             "put", "a", "misplaced", status=1))
+    expect_in("empty data directory", machines.run(
+        "client", "--cluster", machines.host(1) + ":8080", "--timeout", "2s", "put", "a",
+        "misplaced", status=3))
+    expect_in("`shard = 0`", machines.run("client", "shard", "assemble", "--force", status=1))
+    with machines.file(1).open("a", encoding="utf-8") as file:
+        print("shard = 0", file=file)
+    first.terminate()
+    start_and_wait(first, environment=machines.variables)
     expect_in("shard 0: emptied", machines.run("client", "shard", "assemble", "--force"))
     expect_equal(machines.run("client", "get", "a"), "of shard 1\n")
     machines.write_all("later")
+    expect("has no file" not in machines.run("cert", "--renew"), "the edited file was not found")
 
 
 def certificate_of(path: Path) -> bytes:

@@ -82,10 +82,11 @@ def a_server_that_cannot_start_waits_for_a_reload(env: Environment) -> None:
     with socket.create_server((machines.host(1), 8081)):
         machine.start(environment=machines.variables)
         machines.await_line(machine, "shard 1: the server exited with status 1")
-        machines.await_line(machine, "shard 0: .*serving clients")
+        machines.await_line(machine, "shard 0: .*asking the other servers")
     machines.run(*probe, status=1)
     machines.run(*probe, "--shard", "0")
     machines.run("config", "reload", str(machine.process.pid))
+    machines.run("client", "found")
     machines.await_line(machine, "shard 1: .*serving clients")
     machines.run(*probe)
 
@@ -111,7 +112,9 @@ def systemd_hears_of_all_servers_and_a_hung_one_is_restarted(env: Environment) -
         machine.start(environment=machines.variables | {
             "NOTIFY_SOCKET": systemd.getsockname(), "WATCHDOG_USEC": "4000000"})
         ready = hear("READY=1")
-        expect(len(re.findall("shard .: (node 1 is the leader|no leader)", ready)) == 2, ready)
+        expect(len(re.findall("shard .: node 1 has an empty data directory", ready)) == 2, ready)
+        machines.run("client", "found")
+        hear("shard 1: node 1 is the leader")
         machine.process.send_signal(signal.SIGHUP)
         hear("RELOADING=1")
         hear("READY=1")
@@ -131,6 +134,7 @@ def systemd_hears_of_all_servers_and_a_hung_one_is_restarted(env: Environment) -
 def a_reload_applies_each_section_and_reports_a_mistake(env: Environment) -> None:
     machines, machine = one_machine(env, "--log-format", "json")
     machine.start(environment=machines.variables)
+    machines.run("client", "found")
     wait_until(lambda: machine.log().count("serving clients") == 2, WAIT_S, "both serve")
     reload = ("config", "reload", str(machine.process.pid))
     edit(machines.file(1), "[shard 1]\n", "[shard 1]\nclients-max = 77\n")

@@ -240,10 +240,9 @@ def a_restarted_server_publishes_nothing_that_is_older_than_its_subscribers(env)
 
 @case(timeout=60)
 def messages_of_scripts_keep_their_order_after_a_pause_of_the_server(env):
-    cluster = env.cluster(start=False)
-    *others, server = cluster.servers
-    for other in others:
-        other.start()
+    cluster = env.cluster()
+    server = cluster.followers()[0]
+    server.terminate()
     leader = cluster.wait_leader()
     # It applies 1 MiB in 100 ms, so new messages arrive while the log brings the dropped ones.
     server.start("--debug-mode", "--heartbeat-interval", "50", "--client-delay", "0")

@@ -83,40 +83,15 @@ def a_new_server_reports_its_version_from_the_first_reply(env: Environment) -> N
 
 
 @case(timeout=60)
-def a_new_cluster_reports_8_4_before_its_last_member_starts(env: Environment) -> None:
+def a_new_cluster_reports_8_4_before_it_has_a_leader(env: Environment) -> None:
     cluster = env.cluster(start=False)
     for server in cluster.servers[:2]:
-        expect_equal(first_version(server), b"8.4.0", "the first version")
-    leader = cluster.wait_leader()
-    expect_equal(ask(leader, "SET", "early", 1), b"OK", "a write at the first feature level")
-    expect_equal(ask(leader, "EVAL", "return redis.REDIS_VERSION", 0), b"8.4.0", "a script")
+        server.start()
+    expect_equal(first_version(cluster.servers[2]), b"8.4.0", "the first version")
+    leader = cluster.wait_settled()
     leader.kill()
     expect_equal(first_version(leader), b"8.4.0", "the version after a restart")
-    expect_equal(first_version(cluster.servers[2]), b"8.4.0", "the last member's version")
     expect_everywhere(cluster, "8.4")
-
-
-@case(timeout=90)
-def a_new_cluster_gets_its_level_although_a_member_is_down_by_then(env: Environment) -> None:
-    for has_snapshot in False, True:
-        cluster = env.cluster(start=False)
-        early = cluster.servers[:2]
-        for server in early:
-            server.start()
-        first = cluster.wait_leader()
-        wait_until(lambda one=first: "membership" in one.log(), 15, "two members are recorded")
-        expect_equal(ask(first, "SET", "early", 1), b"OK", "a write at the first feature level")
-        if has_snapshot:
-            ask(first, "BGSAVE")
-            wait_until(first.snapshots, 15, "the snapshot")
-        for server in early:
-            server.terminate()
-        first.start()
-        cluster.servers[2].start()
-        wait_until(lambda one=first: "is at feature level" in one.log(), 15, "the newest level")
-        expect_equal(ask(first, "JSON.SET", "document", "$", "1"), b"OK", "a newer command")
-        early[early[0] is first].start()
-        expect_everywhere(cluster, "8.4")
 
 
 @case(timeout=90)

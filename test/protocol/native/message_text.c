@@ -713,9 +713,11 @@ static void founding_text(const struct message *message, struct buf *out)
 static void admission_text(const struct message *message, struct buf *out)
 {
     if (message->kind == MESSAGE_ADMISSION_REQUEST) {
-        NUMBER(&message->admission, list_hash);
+        text_put_number(out, "cluster_id", message->admission.list_hash);
         BYTES(&message->admission, address);
-        NUMBER(&message->admission, only_asks);
+        if (message->admission.only_asks) {
+            NUMBER(&message->admission, only_asks);
+        }
     } else {
         NUMBER(&message->admission_answer, state);
         NUMBER(&message->admission_answer, cluster_id);

@@ -348,7 +348,6 @@ def servers_that_restart_empty_keep_the_backups_of_their_lost_data(env: Environm
     new = back_up(5)
     expect_equal({os.path.join(folder, name) for name in os.listdir(folder)},
                  {text.split(": OK")[0] for text in old + new[-2:]}, "files")
-    expect("has 2 backups with this cluster's id" in new[-1], "the note", new)
 
 
 @case(timeout=60)

@@ -208,16 +208,15 @@ def a_cluster_follows_neither_itself_nor_its_standby(env: Environment) -> None:
 
 
 @case()
-def a_standby_may_have_the_same_cluster_id_as_its_source(env: Environment) -> None:
-    """The id depends on the members' addresses, which two Kubernetes clusters can share."""
+def a_standby_may_have_the_same_address_as_its_source(env: Environment) -> None:
+    """The pods of two Kubernetes clusters can have the same names."""
     site, standby = env.cluster(size=1), env.cluster(size=1, start=False)
     first, twin = site.servers[0], standby.servers[0]
     twin.arguments = [word.replace(twin.address, first.address) for word in twin.arguments]
     twin.start("--listen", twin.address)
-    wait_until(lambda: "feature level" in twin.log(), 30, "the standby's start")
+    wait_until(lambda: "ready to accept" in twin.log(), 30, "the standby's start")
     resp.ask(first.client_address, "SET", "a", 1)
     Migrate(env, standby, f"redis://{first.client_address}").wait_for("caught up")
-    expect_equal(info(twin.client_address, "run_id"), info(first.client_address, "run_id"))
     expect_equal(resp.ask(twin.client_address, "GET", "a"), b"1", "the copied key")
 
 

@@ -140,17 +140,4 @@ def a_large_message_is_delivered_over_tls(env: Environment) -> None:
         expect(subscriber.messages(1) == [text], "the message")
 
 
-@case()
-def a_new_cluster_takes_a_large_message_before_it_has_a_feature_level(env: Environment) -> None:
-    """It gets the level when all members have been seen, and the third one never starts."""
-    cluster = env.cluster(start=False)
-    for server in cluster.servers[:2]:
-        server.start()
-    leader = cluster.wait_leader()
-    text = text_of(5 * MIB)
-    with Subscriber(leader, "c") as subscriber:
-        expect_equal(resp.ask(leader.client_address, "PUBLISH", "c", text), 1, "receivers")
-        expect(subscriber.messages(1) == [text], "the message")
-
-
 run()
