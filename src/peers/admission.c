@@ -3,7 +3,7 @@
  * the other servers in turn, until one of these happens:
  *
  *     all others are empty, and it is the first   ─► it draws a cluster id, and makes its directory
- *     all others are empty or have never voted    ─► it makes its directory with their cluster id
+ *     the first has an id, and nobody has voted   ─► it makes its directory with that id
  *     the leader admits it (--replace-lost)       ─► it makes one that joins, with a new node id
  *
  * It also listens for a moment before it founds, because members that are not in its list may call
@@ -70,32 +70,44 @@ static bool has_other_list(const struct kvapp_node *node, size_t place)
            answer->cluster_id != node->config.list_hash;
 }
 
-/* Whether every other server is ready to found the same cluster. Then `ret_id` is its id, or 0 if
- * it has not been drawn yet. */
-static bool all_are_new(const struct kvapp_node *node, uint64_t *ret_id)
+/* Returns the place of the server with the lowest id, which draws the cluster id. */
+static size_t first_place(const struct kvapp_node *node)
 {
-    uint64_t id = 0;
+    const struct address_list *members = &node->config.members;
+    size_t first = 0;
+    for (size_t i = 1; i < members->count; i++) {
+        first = members->at[i].id < members->at[first].id ? i : first;
+    }
+    return first;
+}
+
+/* Returns the id that the first server has drawn, or 0. Only that server proves that the id has
+ * never had a leader: any other one may have voted with a second directory while its disk was away.
+ */
+static uint64_t drawn_id(const struct kvapp_node *node)
+{
+    const struct admission_answer *first = &node->peers->admission.answers[first_place(node)];
+    return first->state == ADMISSION_NEW ? first->cluster_id : 0;
+}
+
+static bool has_other_id(const struct kvapp_node *node, size_t place)
+{
+    const struct admission_answer *answer = &node->peers->admission.answers[place];
+    return answer->state == ADMISSION_NEW && answer->cluster_id != drawn_id(node);
+}
+
+/* Whether every other server is ready to found the same cluster. */
+static bool all_are_new(const struct kvapp_node *node)
+{
     for (size_t i = 0; i < node->config.members.count; i++) {
         const struct admission_answer *answer = &node->peers->admission.answers[i];
         if (is_self(node, i) || (MUTATION(found_by_majority) && !is_fresh(node, answer) && i > 1)) {
             continue;
         }
-        const bool is_new = answer->state == ADMISSION_NEW && (id == 0 || id == answer->cluster_id);
+        const bool is_new = answer->state == ADMISSION_NEW && !has_other_id(node, i);
         const bool is_empty =
             answer->state == ADMISSION_EMPTY && answer->text[0] == '\0' && !has_other_list(node, i);
         if (!is_fresh(node, answer) || !(is_new || is_empty)) {
-            return false;
-        }
-        id = is_new ? answer->cluster_id : id;
-    }
-    *ret_id = id;
-    return true;
-}
-
-static bool is_first(const struct kvapp_node *node)
-{
-    for (size_t i = 0; i < node->config.members.count; i++) {
-        if (node->config.members.at[i].id < node->config.id) {
             return false;
         }
     }
@@ -114,6 +126,8 @@ static void put_answer(const struct kvapp_node *node, size_t place, struct buf *
         state = "has data";
     } else if (has_other_list(node, place)) {
         state = "has a different --cluster list";
+    } else if (has_other_id(node, place)) {
+        state = "has the directory of an abandoned founding: empty it";
     }
     buf_print(out, "%s %s%s%s%s", address_at(node, place), state,
               answer->text[0] == '\0' ? "" : " (", answer->text,
@@ -203,10 +217,10 @@ void admission_finish(struct kvapp_node *node, uint64_t cluster_id)
 static bool try_founding(struct kvapp_node *node)
 {
     const struct admission *admission = &node->peers->admission;
-    uint64_t id = 0;
+    uint64_t id = drawn_id(node);
     if (node->options.await_split || !founding_may_prepare(node) || admission->caller[0] != '\0' ||
-        io_now_us(node->io) < admission->found_us || !all_are_new(node, &id) ||
-        (id == 0 && !is_first(node))) {
+        io_now_us(node->io) < admission->found_us || !all_are_new(node) ||
+        (id == 0 && !is_self(node, first_place(node)))) {
         return false;
     }
     while (id == 0) {

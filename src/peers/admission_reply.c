@@ -78,6 +78,9 @@ static void explain_refusal(struct kvapp_node *node, const struct raft_member *m
         }
     } else if (node->core.leader == 0) {
         (void)snprintf(ret_text, REFUSAL_TEXT_SIZE, "but currently no leader");
+    } else if (only_asks && member != NULL && member->incarnation == 0) {
+        (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
+                       "start this new member with --join instead of --cluster");
     } else if (only_asks && member != NULL) {
         (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
                        "if the disk of node %" PRIu64 " is lost, run `kvapp client member replace "
@@ -160,7 +163,8 @@ int admission_receive(struct inbound *inbound, const struct frame *frame)
         return FRAME_READER_RETRY; /* This server is opening its data directory. */
     }
     if (!inbound_is_at(inbound, address)) {
-        respond(inbound, ADMISSION_REFUSED, 0, "the certificate is not valid for that address");
+        respond(inbound, node->core.raft == NULL ? ADMISSION_EMPTY : ADMISSION_REFUSED, 0,
+                "the certificate is not valid for that address");
     } else if (node->core.raft == NULL) {
         respond(inbound, ADMISSION_EMPTY, 0, explain_empty(node));
     } else if (inbound->shard != own_shard_option(node)) {

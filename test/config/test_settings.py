@@ -112,13 +112,12 @@ def the_newer_change_wins(env: Any) -> None:
 def a_configured_password_protects_the_first_connection(env: Any) -> None:
     path = write(env, "password", "first secret\n")
     cluster = env.cluster(arguments=["--requirepass-file", path], start=False)
-    first, second, third = cluster.servers
-    first.start()
-    second.start()  # Without the third member, the feature level has no users yet.
+    first = cluster.start(wait=False).servers[0]
     wait_for_log(first, "serving clients")
+    early = resp.ask(first.client_address, "SET", "key", "early")
+    expect(isinstance(early, resp.Error), "a stranger is refused before the first election", early)
     wait_until(lambda: can_log_in(first, "first secret"), 15, "a login")
     expect(b"NOAUTH" in resp.ask(first.client_address, "GET", "key"), "a stranger is refused")
-    third.start()
     wait_until(lambda: any("now applies" in server.log() for server in cluster.servers), 15,
                "the cluster has the password")
     done = env.run("client", "--cluster", cluster.text, "--password-file", path, "config", "set",

@@ -297,8 +297,7 @@ def a_new_server_with_a_list_of_members_is_told_to_join(env):
     at = new.arguments.index("--join")
     new.arguments[at:at + 2] = ["--cluster", "%s,%s" % (cluster.text, new.address)]
     new.start()
-    wait_until(lambda: "refused this server" in new.log(), 20, "it is refused")
-    expect("with --join and an empty data directory" in new.log(), "what to do", new.log())
+    wait_until(lambda: "with --join instead of --cluster" in new.log(), 20, "what to do")
 
 
 # ---- all of it under load ----
@@ -822,8 +821,10 @@ def a_founder_knows_the_first_members_from_its_directory(env):
     """Started with --join from its second start on, before any log says who the members are."""
     cluster = env.cluster(start=False)
     for server in cluster.servers:
-        server.start()
+        server.start("--election-timeout-min", "30s", "--election-timeout-max", "60s")
+    for server in cluster.servers:
         wait_until(server.status, 10, "it serves")
+    for server in cluster.servers:
         expect_equal(server.terminate(), 0, "exit status")
         found = json.loads(env.run("inspect", "--json", server.data).stdout)
         founders = found["identity"]["founders"]["members"]

@@ -196,7 +196,16 @@ static void a_certificate_of_another_host_does_not_make_a_member(void **state)
     static const char sentence[] =
         "the certificate of node 1 (web server) does not match the host of any member";
     struct scene *scene = calloc(1, sizeof *scene);
-    begin(scene, 5, on, other_certificate);
+    begin(scene, 5, on, certificate);
+    run_for(scene, 5);
+    struct server *first = &scene->servers[0];
+    char error[512];
+    sim_host_crash(first->host, SIM_CRASH_KILL);
+    kvapp_node_free(first->node);
+    io_free(first->io);
+    sim_host_boot(first->host, &first->io);
+    first->options.tls_certificate = other_certificate;
+    assert_int_equal(node_new_on(first->io, &first->options, error, sizeof error, &first->node), 0);
     run_for(scene, 5);
     assert_non_null(strstr(scene->servers[0].said, sentence));
     assert_non_null(strstr(scene->servers[1].said, sentence));
