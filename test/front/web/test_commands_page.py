@@ -67,9 +67,6 @@ def the_command_table_has_help_only_for_what_the_user_may_run(env: Environment) 
     send(server, "ACL SETUSER reader on >pw ~app:* &news +@read +publish +client|list",
          "ACL SETUSER default >chief")
     expect_equal(Viewer(server).status("commands"), 401)
-    for follower in followers:
-        follower.kill()
-    expect_equal(Viewer(server, "reader:pw").status("keys"), 503, "keys need a leader")
     table = Viewer(server, "reader:pw").get("commands")
     allowed, denied = ({one["name"]: one for one in table[part]} for part in ("commands", "denied"))
     expect({"get", "publish", "client|list", "ft.aggregate"} <= allowed.keys(), list(allowed))
@@ -78,6 +75,10 @@ def the_command_table_has_help_only_for_what_the_user_may_run(env: Environment) 
     expect_equal(denied["client|kill"], {"name": "client|kill", "is_dangerous": True})
     names = {one["name"] for one in Viewer(server, "default:chief").get("commands")["commands"]}
     expect({"set", "client|kill"} <= names and "replicaof" not in names, names)
+    for follower in followers:
+        follower.kill()
+    expect_equal(Viewer(server, "reader:pw").status("keys"), 503, "keys need a leader")
+    expect_equal(Viewer(server, "reader:pw").status("commands"), 503, "the rules may be old")
 
 
 @case(timeout=300)

@@ -336,7 +336,10 @@ static enum route_step step(struct browse *browse, const struct http_request *re
         (browse->route->reads_indexes && !view_indexes_are_current(front->node))) {
         return now_us < browse->deadline_us
                    ? wait_until(browse, now_us + SCAN_PAUSE_US)
-                   : reply_fail(query, 503, "this server is busy with a long command; try again");
+                   : reply_fail(query, 503,
+                                rules_are_current(front)
+                                    ? "this server is busy with a long command; try again"
+                                    : old_rules_sentence);
     }
     struct http_refusal refusal;
     if (browse->phase == PHASE_LOGIN &&
