@@ -65,8 +65,9 @@ def a_server_that_missed_a_change_can_only_be_diagnosed(env: Environment) -> Non
     expect_equal(resp.ask(leader.client_address, "ACL", "DELUSER", "bob", "app"), 2)
     stop_others(cluster, missing)
     missing.start("--http-port", str(port))
-    wait_until(lambda: str(missing.id) in as_user(env, missing, "admin", "status")
-               and "recovered" in missing.log(), 20, "the status")
+    wait_until(lambda: missing.log().count("serving clients") == 2, 20, "the restart")
+    wait_until(lambda: "follower" in (said := as_user(env, missing, "admin", "status"))
+               or "candidate" in said, 20, "the status")
     wait_until(lambda: OLD_RULES.encode() in resp.ask(missing.client_address, "AUTH", "app",
                                                       "secret"), 20, "an application's login")
     for line in ("PUBLISH news 1", "SUBSCRIBE news", "MONITOR", "CLIENT LIST", "CLIENT PAUSE 1",
