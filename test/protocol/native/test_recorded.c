@@ -413,7 +413,9 @@ static void record_activity(struct buf *out)
                          .found = {1, 0, 1, slice_of_string("admin"), slice_of_string("secret")}};
     record(out, "found_request", "you may create the directory of a new cluster", &message);
     message = (struct message){.kind = MESSAGE_FOUND_RESPONSE,
-                               .found_answer = {1, FOUND_PREPARED, 0x1122334455667788}};
+                               .found_answer = {.request_id = 1,
+                                                .state = FOUND_PREPARED,
+                                                .cluster_id = 0x1122334455667788}};
     record(out, "found_response", "that cluster has this id", &message);
     activity_entry_encode(&(struct activity_entry){.kind = ACTIVITY_KEY,
                                                    .numbers = {48, 2},
