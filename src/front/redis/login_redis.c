@@ -6,6 +6,7 @@
 
 #include "front/front.h"
 #include "front/redis/execute.h"
+#include "front/redis/pubsub/pubsub.h"
 #include "front/users/whole_state.h"
 #include "state/redis/key_rules.h"
 
@@ -221,7 +222,10 @@ static enum redis_taken check(struct handler_call *call)
                                                .end = redis_mark_ready};
     struct client_connection *connection = call->connection;
     const bool lacks_rules = !rules_are_current(call->front) && needs_current_rules(call);
+    const struct pubsub_client *subscriber = call->redis->pubsub;
+    /* A reply, even to PING, must not overtake the messages that wait for the rules. */
     if ((lacks_rules && !rules_are_overdue(call->front)) ||
+        (subscriber != NULL && subscriber->awaits_rules) ||
         (connection->limits != NULL && waits_for_users(connection, call->row, call->request))) {
         return redis_delay(connection, &one_turn, front_now_ms(call->front) + 1);
     }
