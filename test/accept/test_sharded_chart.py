@@ -401,7 +401,7 @@ def a_split_that_goes_wrong_is_explained_and_can_be_repeated(env: Environment) -
         os.remove(third.log_path)
         third.lose_volume()
         third.start()
-        wait_for_log([third], "is waiting until")
+        wait_for_log([third], "has an empty data directory")
         expect(not third.is_ready(), "a shard without its data does not start again")
         third.stop()
         third.environment = container_of(env, chart.pod_of(of_kind(chart.objects(
