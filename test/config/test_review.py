@@ -139,6 +139,13 @@ class Setup:
         return resp.ask(self.server.client_address, *words)
 
 
+@case()
+def options_without_a_file_get_the_note_about_protected_mode(env: Environment) -> None:
+    done = env.run("config", "check", "--", "--bind", "0.0.0.0:8080", "--data-dir",
+                   env.folder + "/missing")
+    expect(done.returncode == 0 and b"protected mode will deny" in done.stderr, "the note", done)
+
+
 @case(timeout=120)
 def a_mistake_stops_the_check_and_a_new_server(env: Environment) -> None:
     setup = Setup(env)

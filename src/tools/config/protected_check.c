@@ -47,7 +47,7 @@ size_t protected_check(struct io *io, const struct options *options,
     }
     const bool is_open = found == PROBE_ACCESS_OPEN;
     (void)fprintf(stderr, "%s: %s, so protected mode will deny %s. " PROTECTED_MODE_REMEDY "\n",
-                  options->file->path,
+                  options->file != NULL ? options->file->path : "the options",
                   is_open ? "the running server's default user has no password"
                           : "note: the default user may have no password",
                   serves_clients ? "clients on other machines, and the server will not become ready"
