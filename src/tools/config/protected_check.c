@@ -7,6 +7,7 @@
 
 #include "base/protected_mode.h"
 #include "config/config_file.h"
+#include "config/review.h"
 #include "io/address.h"
 #include "server/options.h"
 #include "tools/probe/probe.h"
@@ -14,20 +15,12 @@
 #include <stdio.h>
 #include <unistd.h>
 
-static bool sets_password(const struct options *options)
-{
-    const char *password = options_string(options, OPTION_REQUIREPASS);
-    return (password != NULL && password[0] != '\0') ||
-           options_given(options, OPTION_REQUIREPASS_FILE) ||
-           options_given(options, OPTION_INITIAL_ADMIN);
-}
-
 size_t protected_check(struct io *io, const struct options *options,
                        const struct kvapp_node_options *node)
 {
     struct node_config config;
     char error[OPTIONS_ERROR_SIZE];
-    if (!node->protected_mode || node->witness || sets_password(options) ||
+    if (!node->protected_mode || node->witness || review_has_password(options) ||
         node_config_init(node, &config, error, sizeof error) != 0) {
         return 0;
     }
