@@ -26,6 +26,8 @@ RELEASES = ("d64cdcb", "bd824df", "4b95f18", "732657f8", "e33d4c93", "6c11fd36",
 ROOT = os.path.dirname(os.path.dirname(HERE))
 OUTPUT_TAIL_LINES = 30
 CACHE = os.path.join(ROOT, "build-released")
+# Optimizing would take longer than all tests that use the binary.
+UNOPTIMIZED = ("-Dbuildtype=plain", "-Db_ndebug=true")
 
 
 class NoHistory(Exception):
@@ -87,31 +89,30 @@ def library(release):
     return "libkvapp.so." + re.search("version: '(.*?)'", text).group(1)
 
 
-def compile_release(release: str, binary: str) -> None:
-    check_history(release)
-    with tempfile.TemporaryDirectory(dir=CACHE) as source:
-        archive = run("git", "archive", "--format=tar", release, what="git archive")
+def compile_commit(commit: str, binary: str, options: tuple[str, ...]) -> None:
+    check_history(commit)
+    with tempfile.TemporaryDirectory(dir=os.path.dirname(binary)) as source:
+        archive = run("git", "archive", "--format=tar", commit, what="git archive")
         with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
             tar.extractall(source)
         folder = os.path.join(source, "build")
-        # Optimizing would take longer than all tests that use the binary.
-        run("meson", "setup", folder, source, "-Dbuildtype=plain", "-Db_ndebug=true",
-            "-Dwarning_level=0", "-Dc_args=-pipe -w", what="configuring the released version")
+        run("meson", "setup", folder, source, *options, "-Dwarning_level=0", "-Dc_args=-pipe -w",
+            what="configuring commit " + commit)
         # The binary is kept, so ccache would only add the cost of its misses.
         run("env", "CCACHE_DISABLE=1", "ninja", "-C", folder, "kvapp",
-            what="building the released version")
+            what="building commit " + commit)
         os.rename(os.path.join(folder, "kvapp"), binary)
 
 
-def build(release: str) -> str:
-    """The path of the release's binary. If concurrent tests need it, only one builds it."""
-    folder = os.path.join(CACHE, release)
+def build(commit: str, cache: str = CACHE, options: tuple[str, ...] = UNOPTIMIZED) -> str:
+    """The path of the commit's binary. If concurrent tests need it, only one builds it."""
+    folder = os.path.join(cache, commit)
     os.makedirs(folder, exist_ok=True)
     binary = os.path.join(folder, "kvapp")
     with open(os.path.join(folder, "lock"), "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not os.path.exists(binary):
-            compile_release(release, binary)
+            compile_commit(commit, binary, options)
     return binary
 
 

@@ -1,12 +1,8 @@
 """`./dev nightly` and `./dev status`, in a small repository whose ./dev is a mock."""
 
-import pathlib
-import shutil
-import subprocess
 import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "test" / "lib"))
+from mock_repository import MockRepository
 
 from cluster import Environment
 from tap import case, expect, expect_equal, run
@@ -16,42 +12,16 @@ MOCK_DEV = """#!/bin/sh
 echo "$2" >>build-nightly/calls
 . "test/accept/$2"
 """
-# The environment of a git hook would redirect git to the real repository.
-ENVIRONMENT = {"PATH": "/usr/bin:/bin", "GIT_CONFIG_NOSYSTEM": "1"} | {
-    f"GIT_{role}_{field}": "test"
-    for role in ("AUTHOR", "COMMITTER") for field in ("NAME", "EMAIL")}
 
 
-class Repository:
+class Repository(MockRepository):
     """Has the steps accept_a, accept_b and accept_c, which pass unless `scripts` says otherwise."""
 
     def __init__(self, env: Environment, **scripts: str) -> None:
-        self.path = pathlib.Path(env.folder) / "checkout"
-        shutil.copytree(ROOT / "test" / "runner", self.path / "test" / "runner")
-        for name in (".ci/run", "src/main.c", "README.md", "test/soak/soak.py", "test/lib/help.py",
-                     "test/scale/at_scale.py", "test/accept/test_threads.py"):
-            self.write(name, "")
-        for name in "abc":
-            self.write(f"test/accept/test_{name}.py", scripts.get(name, "true"))
-        self.write(".gitignore", "build*/\n__pycache__/\n")
-        self.write("dev", MOCK_DEV)
-        self.shell("chmod +x dev && git init --initial-branch main")
-        self.commit()
-
-    def write(self, name: str, text: str) -> None:
-        (self.path / name).parent.mkdir(parents=True, exist_ok=True)
-        (self.path / name).write_text(text, encoding="utf-8")
-
-    def shell(self, script: str, status: int = 0) -> str:
-        done = subprocess.run(["sh", "-c", script], cwd=self.path, env=ENVIRONMENT, text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
-        expect_equal(done.returncode, status, f"the status of {script}: {done.stdout}")
-        return done.stdout
-
-    def commit(self, *changed: str) -> None:
-        for name in changed:
-            self.shell(f"echo >>{name}")
-        self.shell("git add . && git commit --message change")
+        empty = (".ci/run", "src/main.c", "README.md", "test/soak/soak.py", "test/lib/help.py",
+                 "test/scale/at_scale.py", "test/accept/test_threads.py")
+        tests = {f"test/accept/test_{name}.py": scripts.get(name, "true") for name in "abc"}
+        super().__init__(env, dict.fromkeys(empty, "") | tests | {"dev": MOCK_DEV})
 
     def nightly(self, arguments: str = "1h", names: str = "abc", status: int = 0) -> str:
         steps = " ".join("accept_" + name for name in names)
