@@ -42,7 +42,7 @@ liburing = dependency('liburing')
 # Debian calls the static library libuv_a.a.
 libuv = is_static ? cc.find_library('uv_a') : dependency('libuv')
 openssl = dependency('openssl', version: '>=3.0')
-# Programs contain Lua: see src/state/scripts/lua_strings.c. Debian's static Lua cannot be part of a shared library.
+# Programs contain Lua: see src/scripts/state/lua_strings.c. Debian's static Lua cannot be part of a shared library.
 lua = []
 lua_shared = []
 foreach name : ['lua5.1-cjson', 'lua5.1-bitop', 'lua5.1']
@@ -57,33 +57,38 @@ utf8proc = cc.find_library('utf8proc', static: is_static)
 math = cc.find_library('m')
 threads = dependency('threads')
 
-subdir('src/base')
-subdir('src/raft')
-subdir('src/command')
-subdir('src/state')
-subdir('src/io')
-subdir('src/storage')
-subdir('src/protocol')
-subdir('src/state/redis')
-subdir('src/state/scripts')
-subdir('src/config')
-subdir('src/node')
-subdir('src/peers')
-subdir('src/shards')
-subdir('src/front/web/pages')
-subdir('src/front')
-subdir('src/server')
-subdir('src/client')
+# The arguments of every library in src. Without the second, <assert.h> would be the one in base.
+part = {'include_directories': inc, 'implicit_include_directories': false}
+# Lets the linker drop what the client library does not use.
+sections = ['-ffunction-sections', '-fdata-sections']
+
+foreach name : [
+    'base', 'io', 'raft', 'log', 'store', 'wire', 'config', 'cluster', 'server', 'native',
+    'types', 'redis', 'etcd', 'shards', 'search', 'scripts', 'console',
+    'client',
+]
+    subdir('src' / name)
+endforeach
+
+server_libs = [
+    base_lib, io_lib, raft_lib, log_lib, store_lib, wire_lib, option_table_lib, cluster_lib, server_lib,
+    native_lib, types_lib, redis_state_lib, redis_lib, etcd_state_lib, etcd_lib, shards_lib,
+    search_state_lib, search_lib, scripts_state_lib, console_lib,
+]
+base = declare_dependency(link_with: base_lib, include_directories: inc)
+io = declare_dependency(link_with: io_lib, dependencies: [base, libuv, liburing, openssl, threads])
+raft = declare_dependency(link_with: raft_lib, dependencies: base)
+log = declare_dependency(link_with: log_lib, dependencies: io)
+server = declare_dependency(link_with: [server_libs, scripts_lib], dependencies: [io, math, nghttp2, zlib])
+# The state machine with the deterministic code of all features.
+state = server
+wire = server
+client = declare_dependency(link_with: client_lib, dependencies: [state, wire, io])
 
 # Objects, unlike link_whole, do not bring the dependencies of their libraries.
 library_objects = [scripts_lib.extract_objects(scripts_sources)]
-foreach part : [
-    base_lib, raft_lib, command_lib, tree_lib, store_lib, kv_lib, io_lib,
-    storage_lib, protocol_lib, redis_lib, node_lib, peers_lib, shards_lib, pages_lib, front_lib,
-    front_browse_lib, front_http_lib, front_redis_lib, front_etcd_lib, front_statistics_lib,
-    option_table_lib, server_lib, client_lib,
-]
-    library_objects += part.extract_all_objects(recursive: false)
+foreach each : server_libs + client_lib
+    library_objects += each.extract_all_objects(recursive: false)
 endforeach
 
 # What other programs link: what the public headers mark as KVAPP_PUBLIC, and nothing else. Until 1.0 the
@@ -101,10 +106,10 @@ kvapp_library = library(
 # The rows without their implementations, for the client library: see base/server_function.h.
 client_rows_lib = static_library(
     'client_rows',
-    types_sources, commands_row_sources, etcd_row_sources, search_row_sources,
-    include_directories: inc,
+    store_row_sources, types_row_sources, etcd_state_row_sources, search_state_row_sources,
+    scripts_state_row_sources,
     c_args: sections + ['-DKVAPP_CLIENT_LIBRARY', '-Wno-unused-function'],
-    dependencies: base,
+    kwargs: part,
 )
 # Only client.h and err.h. The linker takes from the archives what the client uses, and no more.
 client_library = library(
@@ -115,7 +120,7 @@ client_library = library(
         client_rows_lib.extract_all_objects(recursive: false),
         base_lib.extract_objects('err.c'),
     ],
-    dependencies: [base, store, protocol, io],
+    dependencies: [state, wire, io],
     link_args: cc.get_supported_link_arguments('-Wl,-z,nodelete', '-Wl,--gc-sections'),
     version: meson.project_version(),
     soversion: meson.project_version(),
@@ -167,19 +172,24 @@ libedit = dependency('libedit')
 jansson = dependency('jansson')
 lz4 = dependency('liblz4')
 
-subdir('src/history')
-subdir('src/sim')
-subdir('src/sim/viewer')
-subdir('src/server/configuration')
-subdir('src/program')
-subdir('src/tools')
-subdir('src/server/process')
-subdir('src/tools/config')
-subdir('src/tools/console')
-subdir('src/sim/command')
+foreach name : ['server/process', 'console/proxy', 'tools', 'sim']
+    subdir('src' / name)
+endforeach
+
+config = declare_dependency(link_with: [config_lib, option_table_lib], dependencies: [state, log])
+tools = declare_dependency(
+    link_with: [tools_lib, links_lib, history_lib, process_lib],
+    dependencies: [config, client, server, jansson, libedit, lz4],
+)
+sim_world = declare_dependency(link_with: sim_world_lib, dependencies: io)
+sim = declare_dependency(
+    link_with: [sim_lib, history_lib],
+    link_args: '-Wl,--wrap=free', # sim/memory/heap.c
+    dependencies: [sim_world, config, client, server],
+)
 subdir('src/tools/manual')
 
-kvapp_dependencies = [process, tools, tools_config, tools_console, sim_command]
+kvapp_dependencies = [tools, sim, declare_dependency(link_with: console_proxy_lib)]
 kvapp_link_args = is_static ? ['-static-pie', '-Wl,--gc-sections'] + editor_static_args : []
 # Tests start thousands of processes, and relocating the sanitizers' tables would slow each start.
 if get_option('b_sanitize') == 'address,undefined'

@@ -17,17 +17,9 @@ fs = import('fs')
 # The arguments of every program that uses lib/tap.py.
 binaries = ['--kvapp', kvapp, '--release', meson.project_source_root() / 'build' / 'kvapp']
 
-# A program for each library of src, with all of it and with the libraries that it may use. It does not
-# link if any function of the library calls something above.
-foreach name, room : {
-    'base': base, 'raft': raft, 'command': command, 'tree': tree, 'store': store,
-    'kv': kv, 'io': io, 'io_sim': io_sim, 'storage': storage, 'protocol': protocol,
-    'redis': redis, 'scripts': scripts, 'node': node, 'peers': peers, 'shards': shards, 'pages': pages,
-    'front': front, 'front_redis': front_redis, 'server': server, 'client': client, 'config': config,
-    'front_etcd': front_etcd, 'front_statistics': front_statistics,
-    'front_browse': front_browse, 'front_http': front_http, 'server_configuration': server_configuration,
-    'history': history, 'sim': sim, 'viewer': viewer,
-}
+# A program for each library, with all of it and with the libraries that it may use. It does not link
+# if any function of the library calls something above.
+foreach name, room : {'base': base, 'io': io, 'raft': raft, 'log': log}
     executable('room_' + name, 'room.c', dependencies: room.as_link_whole())
 endforeach
 
@@ -36,24 +28,24 @@ endforeach
 client_world = static_library(
     'client_world',
     'client/client_world.c',
-    dependencies: [client, kv, io, cmocka],
+    dependencies: [client, state, io, cmocka],
 )
 io_scenes = static_library(
     'io_scenes',
     'io/io_end.c', 'io/io_world.c', 'io/sim_cluster.c',
-    dependencies: [io, io_sim, cmocka],
+    dependencies: [io, sim_world, cmocka],
 )
 certificates = static_library('certificates', 'io/certificates.c', dependencies: [openssl, cmocka])
 server_cluster = static_library(
     'server_cluster',
     'server/server_cluster.c',
-    dependencies: [server, io_sim, cmocka],
+    dependencies: [server, sim_world, cmocka],
 )
 fake_client = static_library(
     'fake_client',
     'tools/shell/fake_client.c', 'tools/shell/fake_links.c', '../src/client/access.c',
     '../src/client/values.c',
-    dependencies: [base, kv],
+    dependencies: [base, state],
 )
 
 # For lib/table_requests.py. The generator has tiny limits, or it would draw values of hundreds of MiB.
@@ -62,7 +54,7 @@ executable(
     'lib/draw_requests.c', '../src/sim/generated/arguments.c', '../src/sim/generated/documents.c',
     '../src/sim/generated/requests.c',
     c_args: '-DKVAPP_TINY=1',
-    dependencies: [kv, redis, front_redis],
+    dependencies: [server],
 )
 
 # For each directory: its cmocka programs, and what they are linked with.
@@ -72,9 +64,9 @@ unit_tests = {
             'base', 'decimal', 'extended', 'heavy_hitters', 'histogram', 'log_terms', 'number',
             'portable_math', 'regex', 'slabs',
         ],
-        'dependencies': [base, math],
+        'dependencies': [base, state, math],
     },
-    'command': {'tests': ['losses'], 'dependencies': command},
+    'command': {'tests': ['losses'], 'dependencies': state},
     'client': {
         'tests': [
             'client', 'client_admin', 'client_backup', 'client_failures', 'client_login',
@@ -95,13 +87,13 @@ unit_tests = {
         'tests': [
             'framing', 'gateway_json', 'message_queue', 'metrics_text',
         ],
-        'dependencies': [front, front_etcd, front_redis],
+        'dependencies': [server],
     },
     'front/web': {
         'tests': [
             'pages',
         ],
-        'dependencies': pages,
+        'dependencies': server,
     },
     'io': {
         'tests': [
@@ -109,7 +101,7 @@ unit_tests = {
             'io_sim_disk', 'io_sim_network', 'io_sim_world', 'io_stream', 'io_stress', 'io_threads',
             'io_tls', 'io_turn', 'io_worker', 'task', 'uring_direct',
         ],
-        'dependencies': [io, io_sim, openssl, threads],
+        'dependencies': [io, sim_world, openssl, threads],
         'helpers': [io_scenes, certificates],
     },
     'node': {
@@ -117,7 +109,7 @@ unit_tests = {
             'node_cache', 'node_clock', 'node_delays', 'node_memory', 'node_plan',
             'node_quarantine', 'node_waits',
         ],
-        'dependencies': node,
+        'dependencies': server,
     },
     'server': {
         'tests': [
@@ -126,33 +118,33 @@ unit_tests = {
             'replace_lost', 'replace_plan', 'reports', 'request_clock', 'small_disk',
             'snapshot_pace', 'tls_members', 'write_phases',
         ],
-        'dependencies': [client, server, raft, io_sim, openssl],
+        'dependencies': [client, server, raft, sim_world, openssl],
         'helpers': [certificates, server_cluster],
     },
     'sim': {
         'tests': [
             'watch',
         ],
-        'dependencies': viewer,
+        'dependencies': sim,
     },
     'state/access': {
         'tests': [
             'login_throttle',
         ],
-        'dependencies': store,
+        'dependencies': state,
     },
     'state/commands': {
         'tests': [
             'command_iterator', 'executor', 'geo', 'kv_command', 'kv_pure', 'kv_reply',
             'large_elements',
         ],
-        'dependencies': kv,
+        'dependencies': state,
     },
     'state/etcd': {
         'tests': [
             'etcd_keyspace', 'etcd_model', 'etcd_range_changes', 'etcd_sizes',
         ],
-        'dependencies': kv,
+        'dependencies': state,
     },
     'state/machine': {
         'tests': [
@@ -164,55 +156,55 @@ unit_tests = {
             'kv_shards', 'kv_sharing', 'kv_snapshot', 'kv_snapshot_load', 'kv_split', 'kv_uploads',
             'kv_users', 'kv_work', 'scan_cursor', 'sorted_set_algebra',
         ],
-        'dependencies': kv,
+        'dependencies': state,
     },
     'state/rdb': {
         'tests': [
             'crc64', 'rdb_values',
         ],
-        'dependencies': store,
+        'dependencies': state,
     },
     'state/redis': {
         'tests': [
             'access',
         ],
-        'dependencies': [redis, front_redis],
+        'dependencies': [server],
     },
     'state/scripts': {
         'tests': [
             'library', 'script', 'script_libraries', 'script_patterns',
         ],
-        'dependencies': [scripts, front_redis, lua],
+        'dependencies': [server, lua],
     },
     'state/search': {
         'tests': [
             'postings', 'query', 'words',
         ],
-        'dependencies': store,
+        'dependencies': state,
     },
     'state/tree': {
         'tests': [
             'elements', 'elements_diff', 'items',
         ],
-        'dependencies': tree,
+        'dependencies': state,
     },
     'state/types/json': {
         'tests': [
             'cbor',
         ],
-        'dependencies': store,
+        'dependencies': state,
     },
     'state/types': {
         'tests': [
             'bloom', 'hyperloglog',
         ],
-        'dependencies': kv,
+        'dependencies': state,
     },
     'state/values': {
         'tests': [
             'sorted_set', 'string_value',
         ],
-        'dependencies': store,
+        'dependencies': state,
     },
     'tools/backup': {
         'tests': [
@@ -259,7 +251,7 @@ endforeach
 # Every operation at random against a model.
 test(
     'kv_model',
-    executable('test_kv_model', 'state/machine/test_kv_model.c', 'state/machine/kv_model.c', dependencies: [kv, cmocka]),
+    executable('test_kv_model', 'state/machine/test_kv_model.c', 'state/machine/kv_model.c', dependencies: [state, cmocka]),
     protocol: 'tap', env: tap, timeout: 120,
 )
 
@@ -268,7 +260,7 @@ test(
     'kv_memory',
     executable(
         'test_kv_memory', 'state/machine/test_kv_memory.c',
-        dependencies: [kv, cmocka],
+        dependencies: [state, cmocka],
         link_args: '-Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free',
     ),
     protocol: 'tap', env: tap, timeout: 120,
@@ -290,8 +282,8 @@ test(
     executable(
         'test_cli_server',
         'server/test_cli_server.c',
-        link_with: [process_lib, server_configuration_lib, tools_lib, config_lib],
-        dependencies: [base, jansson, cmocka],
+        link_with: [process_lib, tools_lib, config_lib],
+        dependencies: [server, jansson, cmocka],
     ),
     protocol: 'tap', env: tap,
 )
@@ -316,7 +308,7 @@ test(
     protocol: 'tap', env: tap,
 )
 
-benchmark('kv', executable('bench_kv', 'state/machine/bench_kv.c', dependencies: [kv]))
+benchmark('kv', executable('bench_kv', 'state/machine/bench_kv.c', dependencies: [state]))
 
 subdir('raft')
 subdir('storage')

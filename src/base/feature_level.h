@@ -1,7 +1,7 @@
 /*
  * The feature level of each message, format and command. A cluster uses a feature only when all its
- * servers know that level; node/level.h explains how it rises. A released level never changes, so a
- * new feature gets LEVEL_NEWEST. Command rows may also name a level by its number.
+ * servers know that level; cluster/level.h explains how it rises. A released level never changes,
+ * so a new feature gets LEVEL_NEWEST. Command rows may also name a level by its number.
  */
 #ifndef BASE_FEATURE_LEVEL_H
 #define BASE_FEATURE_LEVEL_H
@@ -43,7 +43,7 @@ enum feature_level {
     LEVEL_SMALL_DISKS = 8,    /* A member reports that its disk limits a cache. */
     LEVEL_QUARANTINE = 8,     /* The log has decisions of the quarantine. */
     LEVEL_LARGE_ELEMENTS = 8, /* Elements may be stored in blocks: element_value.h. */
-    LEVEL_MIGRATION = 8,      /* Servers follow sources: admin/follow.h. */
+    LEVEL_MIGRATION = 8,      /* Servers follow sources: store/records/follow.h. */
     LEVEL_BUDGETS = 8,        /* Entries have a memory budget. */
     LEVEL_TOKEN_TIMES = 8,    /* etcd's tokens have the time of their issue. */
     LEVEL_HISTORY = 8,        /* Servers exchange their history for the web page. */
@@ -62,7 +62,7 @@ enum feature_level {
 
     LEVEL_RENEWALS = 10,        /* Keepalives of etcd's leases need not wait for the log. */
     LEVEL_PROTECTIONS = 10,     /* Servers compare their security options. */
-    LEVEL_WITNESS = 10,         /* A member may be a witness: node/witness/witness.h. */
+    LEVEL_WITNESS = 10,         /* A member may be a witness: cluster/witness/witness.h. */
     LEVEL_HELD = 10,            /* An entry's budget may have `limits_held`. */
     LEVEL_CLOCK_VERSION = 10,   /* An archive has format 2, with the clock of sessions. */
     LEVEL_CLAIMS = 10,          /* The notes of backups also have KEEP and DAMAGE. */
@@ -80,24 +80,25 @@ enum feature_level {
     LEVEL_ROLES = 11,       /* The membership says which members are witnesses. */
     LEVEL_HYBRID = 11,      /* Servers know FT.HYBRID and FT.PROFILE. */
     LEVEL_REBUILDS = 11,    /* A member reports that it is rebuilding its search indexes. */
-    LEVEL_TRUST = 11,       /* Servers know certificates and protections: admin/trust.h. */
+    LEVEL_TRUST = 11,       /* Servers know certificates and protections: store/records/trust.h. */
     LEVEL_SYNONYMS = 11,    /* Servers know the synonyms of search indexes. */
     LEVEL_CHINESE = 11,     /* FT.CREATE accepts LANGUAGE chinese. */
     LEVEL_SUGGESTIONS = 11, /* Servers know suggestion dictionaries: FT.SUGADD. */
     LEVEL_REDIS_8 = 11,     /* Servers know the setting redis-compatibility. */
     LEVEL_LAST_ARRAY = 11,  /* A legacy JSON path gets the result of Redis's last array. */
     LEVEL_EMPTY_JSON = 11,  /* Servers know the setting json-empty-documents. */
-    LEVEL_ORIGINS = 11,     /* The log names users and scripts: command/origin.h. */
+    LEVEL_ORIGINS = 11,     /* The log names users and scripts: store/encoding/origin.h. */
     LEVEL_SHARDS = 11,      /* A cluster may be a shard: src/shards. */
 
-    LEVEL_SESSION_IDS = 12,      /* The log has the ids of sessions: command/session_id.h. */
-    LEVEL_DAILY_ENTRY = 12,      /* The log has an entry for each day: node/cluster_clock.h. */
-    LEVEL_DISPUTES = 12,         /* A follower never discards its state without being outvoted. */
-    LEVEL_PROTECTED_MODE = 12,   /* Older servers serve the whole network without a password. */
-    LEVEL_FOUNDING = 12,         /* An empty server may ask its peers without replacing a member. */
-    LEVEL_PRODUCER_IDS = 12,     /* Streams store the ids of XADD IDMP, and KV.LOAD accepts them. */
-    LEVEL_SCRIPT_READS = 12,     /* The log says which written keys were read: command/origin.h. */
-    LEVEL_TOMBSTONES = 12,       /* A guard can detect deletes: state/values/tombstones.h. */
+    LEVEL_SESSION_IDS = 12,    /* The log has the ids of sessions: store/encoding/session_id.h. */
+    LEVEL_DAILY_ENTRY = 12,    /* The log has an entry for each day: cluster/cluster_clock.h. */
+    LEVEL_DISPUTES = 12,       /* A follower never discards its state without being outvoted. */
+    LEVEL_PROTECTED_MODE = 12, /* Older servers serve the whole network without a password. */
+    LEVEL_FOUNDING = 12,       /* An empty server may ask its peers without replacing a member. */
+    LEVEL_PRODUCER_IDS = 12,   /* Streams store the ids of XADD IDMP, and KV.LOAD accepts them. */
+    LEVEL_SCRIPT_READS =
+        12,                /* The log says which written keys were read: store/encoding/origin.h. */
+    LEVEL_TOMBSTONES = 12, /* A guard can detect deletes: store/values/tombstones.h. */
     LEVEL_LOGGED_REPLIES = 12,   /* A follower reads a script's large reply from the log. */
     LEVEL_REPORTED_READS = 12,   /* A script's reply may list its reads: script_tracking.h. */
     LEVEL_EXACT_JSON = 12,       /* Invalid patterns and rounded integers are errors in JSON. */

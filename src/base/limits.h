@@ -28,7 +28,7 @@ enum {
     MEMBER_SIZE_MAX = LIMIT(32 * 1024 * 1024, 12 * 1024),
     /* bytes of an element, or of a string that is not split into blocks; may be 0 */
     VALUE_SIZE_MAX = LIMIT(1024 * 1024, 5 * 1024),
-    /* bytes of a string in blocks: state/values/string_value.h */
+    /* bytes of a string in blocks: store/values/string_value.h */
     STRING_SIZE_MAX = LIMIT(512 * 1024 * 1024, 64 * 1024),
     /* bytes of one encoded command, which is the payload of a log entry */
     COMMAND_SIZE_MAX = LIMIT(1280 * 1024, 8 * 1024),
@@ -65,11 +65,11 @@ enum {
     /* writes of one session, from the oldest pending one to the newest; servers keep this many
      * replies */
     SESSION_WINDOW_MAX = LIMIT(4096, 64),
-    /* bytes of a script's reply in the log: storage/entry.h */
+    /* bytes of a script's reply in the log: log/entry.h */
     ANSWER_SIZE_MAX = LIMIT(64 * 1024, 512),
     /* bytes of a script's messages in the log */
     LOGGED_MESSAGES_SIZE_MAX = LIMIT(512 * 1024, 2048),
-    /* bytes that name the user and the scripts of an entry: command/origin.h */
+    /* bytes that name the user and the scripts of an entry: store/encoding/origin.h */
     ORIGIN_SIZE_MAX = LIMIT(32 * 1024, 1024),
     /* servers in one cluster */
     MEMBERS_MAX = 9,

@@ -17,13 +17,13 @@ base_sources = files(
     'extended.c',
     'glob.c',
     'hash.c',
-    'key_hash.c',
     'hash_avx2.c',
     'hash_table.c',
     'heap.c',
     'heavy_hitters.c',
     'histogram.c',
     'json.c',
+    'key_hash.c',
     'last_words.c',
     'log_terms.c',
     'lru_cache.c',
@@ -35,10 +35,6 @@ base_sources = files(
     'portable_math.c',
     'prng.c',
     'protobuf.c',
-    'regex.c',
-    'regex_characters.c',
-    'regex_compile.c',
-    'regex_unicode.c',
     'secret.c',
     'slabs.c',
     'slots.c',
@@ -51,8 +47,6 @@ base_sources = files(
 base_lib = static_library(
     'base',
     base_sources,
-    include_directories: inc,
-    implicit_include_directories: false, # else <assert.h> of xxhash.h would be ours
     dependencies: [xxhash, openssl],
+    kwargs: part,
 )
-base = declare_dependency(link_with: base_lib, include_directories: inc)

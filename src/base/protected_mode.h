@@ -1,4 +1,4 @@
-/* What every protocol tells a client that protected mode denies: front/users/login.h. */
+/* What every protocol tells a client that protected mode denies: server/logins/login.h. */
 #ifndef BASE_PROTECTED_MODE_H
 #define BASE_PROTECTED_MODE_H
 

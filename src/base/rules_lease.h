@@ -1,8 +1,8 @@
 /*
  * For how long a server may rely on its users and their rules after the leader has last confirmed
  * its state. The leader waits that long for a server that does not report a change
- * (node/propose/user_changes.h), and the server holds its clients' commands from then on
- * (front/users/current_rules.h).
+ * (cluster/propose/user_changes.h), and the server holds its clients' commands from then on
+ * (server/logins/current_rules.h).
  */
 #ifndef BASE_RULES_LEASE_H
 #define BASE_RULES_LEASE_H

@@ -8,7 +8,7 @@
 #include "client/client.h"
 
 #include "base/limits.h"
-#include "state/commands/check.h"
+#include "store/commands/check.h"
 
 /* The bytes of a batch besides its commands: operation and flags, session, size of the commands. */
 enum { BATCH_OVERHEAD = 4 + 24 + 4 };

@@ -5,7 +5,7 @@
 #include "client/client.h"
 
 #include "base/memory.h"
-#include "command/command_row.h"
+#include "store/encoding/command_row.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
 
 #include "base/list.h"
 #include "io/io.h"
-#include "protocol/native/frame_reader.h"
+#include "wire/native_frames/frame_reader.h"
 
 enum connection_state {
     CONNECTION_IDLE, /* not connected */

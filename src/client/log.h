@@ -10,7 +10,7 @@
 #define CLIENT_LOG_H
 
 #include "kvapp/client.h"
-#include "protocol/native/log.h"
+#include "wire/native_frames/log.h"
 
 /* The caller zeroes this struct, sets the first three fields, and keeps it between calls. */
 struct log_fetch {

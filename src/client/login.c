@@ -5,7 +5,7 @@
  */
 #include "client/client.h"
 
-#include "protocol/native/native.h"
+#include "wire/native_frames/native.h"
 
 #include <stdio.h>
 

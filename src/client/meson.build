@@ -1,5 +1,4 @@
-client_lib = static_library(
-    'client',
+client_sources = files(
     'access.c',
     'activity.c',
     'admin.c',
@@ -24,11 +23,9 @@ client_lib = static_library(
     'upload.c',
     'values.c',
     'words.c',
-    include_directories: inc,
-    dependencies: [base, store, protocol, io],
 )
-client = declare_dependency(
-    link_with: client_lib,
-    include_directories: inc,
-    dependencies: [base, store, protocol, io],
+client_lib = static_library(
+    'client',
+    client_sources,
+    kwargs: part,
 )

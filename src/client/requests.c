@@ -1,7 +1,7 @@
 #include "client/requests.h"
 
 #include "base/memory.h"
-#include "command/command_row.h"
+#include "store/encoding/command_row.h"
 
 #include <stdlib.h>
 

@@ -17,12 +17,12 @@
 #include "base/list.h"
 #include "client/session.h"
 #include "kvapp/client.h"
-#include "protocol/native/activity.h"
-#include "protocol/native/admin.h"
-#include "protocol/native/backup.h"
-#include "protocol/native/config.h"
-#include "protocol/native/log.h"
-#include "protocol/native/native.h"
+#include "wire/native_frames/activity.h"
+#include "wire/native_frames/admin.h"
+#include "wire/native_frames/backup.h"
+#include "wire/native_frames/config.h"
+#include "wire/native_frames/log.h"
+#include "wire/native_frames/native.h"
 
 enum { IN_FLIGHT_MAX = 4096 };
 

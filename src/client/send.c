@@ -3,8 +3,8 @@
  * before the first write, and puts all requests of a turn into one send for each connection.
  */
 #include "client/client.h"
-#include "command/command_row.h"
-#include "state/commands/check.h"
+#include "store/commands/check.h"
+#include "store/encoding/command_row.h"
 
 enum { IDLE_US_MAX = 60 * 1000 * 1000 };
 

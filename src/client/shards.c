@@ -3,10 +3,10 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "client/client.h"
-#include "command/reply_value.h"
-#include "state/commands/check.h"
-#include "state/commands/shards/records.h"
-#include "state/commands/shards/scope.h"
+#include "store/commands/check.h"
+#include "store/encoding/reply_value.h"
+#include "store/slots/records.h"
+#include "store/slots/scope.h"
 
 #include <stdlib.h>
 

@@ -13,7 +13,7 @@
 #define CLIENT_SHARDS_H
 
 #include "client/requests.h"
-#include "command/shard_assembly.h"
+#include "store/encoding/shard_assembly.h"
 
 struct client_shards {
     char *lists; /* the option `cluster` if it lists several shards; else NULL */

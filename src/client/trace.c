@@ -1,11 +1,11 @@
 /*
- * Request tracing: the server reports the steps of each request (protocol/native/timeline.h). An
+ * Request tracing: the server reports the steps of each request (wire/native_frames/timeline.h). An
  * older server would close the connection on a traced request, so the client first asks for the
  * server's version.
  */
 #include "client/client.h"
 
-#include "protocol/native/timeline.h"
+#include "wire/native_frames/timeline.h"
 
 #include <stdio.h>
 

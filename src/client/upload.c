@@ -1,12 +1,12 @@
-/* Writes values that do not fit one log entry: in parts, as state/commands/large/uploads.h
+/* Writes values that do not fit one log entry: in parts, as store/large_values/uploads.h
  * describes.
  */
 #include "client/client.h"
 
-#include "state/commands/call.h"
-#include "state/commands/check.h"
-#include "state/commands/large/large_elements.h"
-#include "state/commands/large/uploads.h"
+#include "store/commands/call.h"
+#include "store/commands/check.h"
+#include "store/large_values/large_elements.h"
+#include "store/large_values/uploads.h"
 
 /* Of a call that is too large for a log entry, elements above this size are uploaded. */
 enum { UPLOADED_SIZE_MIN = VALUE_SIZE_MAX / 8 };

@@ -1,6 +1,6 @@
 /* Reads the results of kvapp_call. */
-#include "command/reply_value.h"
 #include "kvapp/client.h"
+#include "store/encoding/reply_value.h"
 
 bool kvapp_reply_value(const struct kvapp_reply *reply, size_t *cursor,
                        struct kvapp_value *ret_value)

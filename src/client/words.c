@@ -7,11 +7,11 @@
 #include "client/client.h"
 
 #include "base/memory.h"
-#include "command/command_iterator.h"
-#include "state/access/user.h"
-#include "state/commands/admin/settings.h"
-#include "state/commands/call.h"
-#include "state/commands/rendering.h"
+#include "store/commands/call.h"
+#include "store/commands/rendering.h"
+#include "store/encoding/command_iterator.h"
+#include "store/records/settings.h"
+#include "store/users/user.h"
 
 #include <stdlib.h>
 

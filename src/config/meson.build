@@ -1,15 +1,14 @@
 # The table is part of libkvapp. Only the program has the parser.
+option_table_sources = files(
+    'option_table.c',
+)
 option_table_lib = static_library(
     'option_table',
-    'option_table.c',
-    include_directories: inc,
-    implicit_include_directories: false,
-    dependencies: [base],
+    option_table_sources,
+    kwargs: part,
 )
-option_table = declare_dependency(link_with: option_table_lib, include_directories: inc)
 
-config_lib = static_library(
-    'config',
+config_sources = files(
     'config_edit.c',
     'config_example.c',
     'config_file.c',
@@ -31,14 +30,17 @@ config_lib = static_library(
     'review_variables.c',
     'subcommand_table.c',
     'wrap.c',
-    include_directories: inc,
-    implicit_include_directories: false,
-    build_by_default: false,
-    dependencies: [base, store, option_table],
-    override_options: cold_options,
+    'program/config_save.c',
+    'program/destination.c',
+    'program/founding_record.c',
+    'program/interrupt.c',
+    'program/line_input.c',
+    'program/password.c',
 )
-config = declare_dependency(
-    link_with: config_lib,
-    include_directories: inc,
-    dependencies: [base, store, option_table],
+config_lib = static_library(
+    'config',
+    config_sources,
+    build_by_default: false,
+    override_options: cold_options,
+    kwargs: part,
 )

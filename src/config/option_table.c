@@ -2,8 +2,8 @@
 
 #include "base/fixed_text.h"
 #include "base/number.h"
+#include "etcd/state/request.h"
 #include "kvapp/node.h"
-#include "state/etcd/request.h"
 
 #include <inttypes.h>
 #include <strings.h>

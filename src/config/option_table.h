@@ -60,7 +60,7 @@ enum option_owner {
     /* The subcommands that connect to a cluster. */
     OWNERS_CONNECTED = OWNER_CLIENT | OWNER_BENCH | OWNER_IMPORT | OWNER_EXPORT | OWNER_MIGRATE |
                        OWNER_UNDO | OWNER_CONSOLE,
-    /* The subcommands that copy data, and have a list of losses (command/losses.h). */
+    /* The subcommands that copy data, and have a list of losses (store/encoding/losses.h). */
     OWNERS_OF_COPIES = OWNER_MIGRATE | OWNER_IMPORT | OWNER_EXPORT,
     /* All commands of `kvapp client` that have their own options. */
     OWNERS_OF_COMMANDS = OWNER_CLIENT_CONFIG | OWNER_RANGE | OWNER_LIST | OWNER_MEMBER |
@@ -115,7 +115,7 @@ struct option {
     char letter;          /* such as v for -v; 0: none */
     bool is_list;         /* each use on the command line adds to a comma-separated list */
     bool at_run_time;     /* the option may change while a server runs */
-    bool is_cluster_wide; /* a setting of state/commands/admin/settings.h, which checks the value,
+    bool is_cluster_wide; /* a setting of store/records/settings.h, which checks the value,
                              too */
     bool tells_default;   /* The help text states the default, which varies by command. */
     const char *alone;    /* the value if none follows the option; NULL: it needs one */

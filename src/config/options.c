@@ -19,8 +19,8 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/secret.h"
-#include "command/losses.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
+#include "store/encoding/losses.h"
 
 #include <stdio.h>
 

@@ -4,8 +4,8 @@
 #include "base/address_list.h"
 #include "base/assert.h"
 #include "base/fixed_text.h"
-#include "state/commands/admin/settings.h"
-#include "state/commands/admin/users.h"
+#include "store/records/settings.h"
+#include "store/records/users.h"
 
 #include <stdio.h>
 

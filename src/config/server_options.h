@@ -14,7 +14,7 @@
  *     RANGE(min, max)  The valid numbers.
  *     .at_run_time     CONFIG SET and SIGHUP change the option. The running node gets the new
  *                      number, choice or flag in its field.
- *     CLUSTER_WIDE     The value is replicated. Its row in state/values/settings.c decides what the
+ *     CLUSTER_WIDE     The value is replicated. Its row in store/values/settings.c decides what the
  *                      log may contain.
  *     .is_new          Required in each new row, unless it is cluster-wide.
  *

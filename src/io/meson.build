@@ -1,10 +1,8 @@
-io_lib = static_library(
-    'io',
+io_sources = files(
     'address.c',
     'background_thread.c',
     'dial.c',
     'fiber.c',
-    'task.c',
     'io.c',
     'libuv.c',
     'libuv_listen.c',
@@ -16,11 +14,12 @@ io_lib = static_library(
     'posix_file.c',
     'posix_groups.c',
     'posix_memory.c',
-    'share.c',
     'posix_process.c',
     'request_file.c',
     'resolver.c',
     'send_buffer.c',
+    'share.c',
+    'task.c',
     'tls.c',
     'tls_check.c',
     'tls_describe.c',
@@ -45,29 +44,10 @@ io_lib = static_library(
     'threads/thread_stream.c',
     'threads/threads.c',
     'threads/threads_default.c',
-    include_directories: inc,
-    dependencies: [base, libuv, liburing, openssl, threads],
 )
-io = declare_dependency(link_with: io_lib, include_directories: inc, dependencies: [base, libuv, liburing, openssl, threads])
-
-# The simulated world: for tests and the simulator only, so a library of its own.
-io_sim_lib = static_library(
-    'io_sim',
-    'sim/sim_directory.c',
-    'sim/sim_disk.c',
-    'sim/sim_disk_damage.c',
-    'sim/sim_file.c',
-    'sim/sim_host.c',
-    'sim/sim_network.c',
-    'sim/sim_page_cache.c',
-    'sim/sim_pipe.c',
-    'sim/sim_resolver.c',
-    'sim/sim_stream.c',
-    'sim/sim_threads.c',
-    'sim/sim_tls.c',
-    'sim/sim_world.c',
-    include_directories: inc,
-    dependencies: io,
-    override_options: cold_options,
+io_lib = static_library(
+    'io',
+    io_sources,
+    dependencies: [libuv, liburing, openssl, threads],
+    kwargs: part,
 )
-io_sim = declare_dependency(link_with: io_sim_lib, include_directories: inc, dependencies: io)

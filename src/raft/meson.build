@@ -1,5 +1,4 @@
-raft_lib = static_library(
-    'raft',
+raft_sources = files(
     'append_terms.c',
     'check_quorum.c',
     'create.c',
@@ -20,7 +19,9 @@ raft_lib = static_library(
     'snapshot.c',
     'split.c',
     'transfer.c',
-    include_directories: inc,
-    dependencies: base,
 )
-raft = declare_dependency(link_with: raft_lib, include_directories: inc, dependencies: base)
+raft_lib = static_library(
+    'raft',
+    raft_sources,
+    kwargs: part,
+)

@@ -8,7 +8,7 @@
  *
  * No leader creates that entry, but all new servers create the same one, in a term that has no
  * leader. Only a server with the entry is a voter, so every leader of the child has it. That is why
- * a server may append it whatever it has voted for. src/node/split/README.md has the driver's
+ * a server may append it whatever it has voted for. src/shards/split/README.md has the driver's
  * rules.
  */
 #include "raft/internal.h"

@@ -1,13 +1,13 @@
 #include "server/admin_reset.h"
 
-#include "command/reply_value.h"
-#include "front/front.h"
+#include "cluster/node.h"
 #include "io/request_file.h"
-#include "node/node.h"
+#include "server/connections/front.h"
 #include "server/server.h"
 #include "shards/shards.h"
-#include "state/commands/admin/trust.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
+#include "store/encoding/reply_value.h"
+#include "store/records/trust.h"
 
 #include <stdio.h>
 

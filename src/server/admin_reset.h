@@ -8,8 +8,8 @@
 #ifndef SERVER_ADMIN_RESET_H
 #define SERVER_ADMIN_RESET_H
 
-#include "node/requests/request.h"
-#include "state/access/administrator.h"
+#include "cluster/requests/request.h"
+#include "store/users/administrator.h"
 
 #define ADMIN_RESET_FILE "reset-admin" /* in the data directory */
 #define ADMIN_RESET_DONE "OK"          /* Every other reply describes an error. */

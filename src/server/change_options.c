@@ -3,11 +3,11 @@
  *
  * The caller passes complete options, as at startup, so the same validation applies.
  */
+#include "cluster/node.h"
+#include "cluster/peers/peers.h"
 #include "config/option_table.h"
-#include "front/front.h"
-#include "node/node.h"
-#include "peers/peers.h"
 #include "server/configured_settings.h"
+#include "server/connections/front.h"
 #include "server/options.h"
 
 #include <inttypes.h>

@@ -1,15 +1,15 @@
 #include "server/configured_settings.h"
 
 #include "base/fixed_text.h"
-#include "command/reply_value.h"
-#include "front/front.h"
-#include "front/users/login.h"
-#include "node/node.h"
+#include "cluster/node.h"
+#include "server/connections/front.h"
+#include "server/logins/login.h"
 #include "server/server.h"
 #include "shards/shards.h"
-#include "state/commands/admin/settings.h"
-#include "state/commands/admin/users.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
+#include "store/encoding/reply_value.h"
+#include "store/records/settings.h"
+#include "store/records/users.h"
 
 enum {
     RETRY_MS = 250,

@@ -11,20 +11,20 @@
  * this, and the server sends what a client would send. It never raises the feature level.
  *
  * The option `initial-admin` is submitted in the same way, as KV.INITADMIN, until the cluster has
- * users. The leader accepts no other change of users before it (node/propose/user_changes.h).
+ * users. The leader accepts no other change of users before it (cluster/propose/user_changes.h).
  *
  * The option `initial_password` is submitted as `requirepass`, but only if the `default` user was
  * never changed. A cluster of an older release does not get it, because its clients would be locked
  * out of all servers at once.
  *
  * Until the password or the administrator is applied, this server enforces it locally
- * (state/redis/accounts.h).
+ * (store/users/accounts.h).
  */
 #ifndef SERVER_CONFIGURED_SETTINGS_H
 #define SERVER_CONFIGURED_SETTINGS_H
 
-#include "node/requests/request.h"
-#include "state/commands/admin/settings.h"
+#include "cluster/requests/request.h"
+#include "store/records/settings.h"
 
 struct kvapp_node_options;
 

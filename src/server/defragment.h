@@ -12,8 +12,8 @@
 #ifndef SERVER_DEFRAGMENT_H
 #define SERVER_DEFRAGMENT_H
 
-#include "node/node.h"
-#include "state/machine/compaction.h"
+#include "cluster/node.h"
+#include "store/kv/compaction.h"
 
 enum defragment_phase {
     DEFRAGMENT_IDLE,

@@ -3,9 +3,9 @@
  * change itself succeeds, as in Redis. Every server logs and audits it, also after a restart, and
  * the leader reports the problem `no_admin`.
  */
-#include "front/front.h"
-#include "front/users/login.h"
-#include "node/node.h"
+#include "cluster/node.h"
+#include "server/connections/front.h"
+#include "server/logins/login.h"
 #include "server/server.h"
 
 void last_admin_step(struct kvapp_node *node)

@@ -1,5 +1,5 @@
-/* The observers of applied entries (node/interface/observe.h), in the order of their calls. */
-#include "node/interface/observe.h"
+/* The observers of applied entries (cluster/interface/observe.h), in the order of their calls. */
+#include "cluster/interface/observe.h"
 #include "server/server.h"
 
 #define OBSERVERS(OBSERVER)                                                                        \

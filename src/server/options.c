@@ -3,10 +3,10 @@
 #include "base/assert.h"
 #include "base/fixed_text.h"
 #include "config/option_table.h"
-#include "front/web/http_host.h"
 #include "io/address.h"
-#include "protocol/peer/membership.h"
 #include "server/configured_settings.h"
+#include "server/http_port/http_host.h"
+#include "wire/peer_frames/membership.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 #ifndef SERVER_OPTIONS_H
 #define SERVER_OPTIONS_H
 
-#include "node/config.h"
+#include "cluster/config.h"
 
 /* Checks `options` and fills in *ret_config. Returns 0, or KV_ERR_INVALID or KV_ERR_ADDRESS with a
  * sentence for the user in `error`. */

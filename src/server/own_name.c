@@ -6,8 +6,8 @@
  * That is impossible if another member on this machine uses the same port at another address. Then
  * the log names the cause and the remedy.
  */
+#include "cluster/node.h"
 #include "io/address.h"
-#include "node/node.h"
 #include "server/server.h"
 
 static bool has_same_port(const char *one, const char *other)

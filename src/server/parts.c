@@ -11,15 +11,15 @@
  *     resume     clients and servers that waited
  */
 #include "base/amounts.h"
-#include "front/activity.h"
-#include "front/etcd/etcd_front.h"
-#include "front/redis/connection.h"
-#include "front/web/history.h"
-#include "node/node.h"
-#include "node/search/indexer.h"
-#include "node/search/linker.h"
-#include "peers/peers.h"
-#include "peers/replace_lost.h"
+#include "cluster/node.h"
+#include "cluster/peers/peers.h"
+#include "cluster/peers/replace_lost.h"
+#include "console/dashboard/history.h"
+#include "etcd/etcd_front.h"
+#include "redis/connection.h"
+#include "search/indexer/indexer.h"
+#include "search/indexer/linker.h"
+#include "server/connections/activity.h"
 #include "server/protected_mode.h"
 #include "server/server.h"
 #include "shards/shards.h"
@@ -211,7 +211,8 @@ static const struct part parts[] = {
     {.step = peers_update},
 };
 
-/* A witness has no state (node/witness/witness.h). Its own table keeps new parts off by default. */
+/* A witness has no state (cluster/witness/witness.h). Its own table keeps new parts off by default.
+ */
 static const struct part witness_parts[] = {
     /* receive */
     {.step = inputs_stored},

@@ -6,14 +6,14 @@
  * server becomes a member. If browsers block the HTTP port, as they do the default 10080, a second
  * port serves the same pages.
  */
-#include "front/front.h"
-#include "front/web/port/http.h"
+#include "cluster/node.h"
+#include "cluster/peers/peers.h"
 #include "io/address.h"
 #include "io/process.h"
-#include "node/node.h"
-#include "peers/peers.h"
-#include "protocol/http/browser_ports.h"
+#include "server/connections/front.h"
+#include "server/http_port/http.h"
 #include "server/server.h"
+#include "wire/http/browser_ports.h"
 
 #include <errno.h>
 #include <inttypes.h>

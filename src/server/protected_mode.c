@@ -1,9 +1,9 @@
 #include "server/protected_mode.h"
 
-#include "front/front.h"
-#include "front/users/login.h"
-#include "node/health/health.h"
-#include "node/node.h"
+#include "cluster/health/health.h"
+#include "cluster/node.h"
+#include "server/connections/front.h"
+#include "server/logins/login.h"
 #include "server/server.h"
 
 #include <stdio.h>

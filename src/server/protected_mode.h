@@ -1,6 +1,6 @@
 /*
  * Keeps a server from becoming ready if it listens on a network, but protected mode would deny its
- * clients (front/users/login.h). So a rolling restart halts at the first server.
+ * clients (server/logins/login.h). So a rolling restart halts at the first server.
  *
  * Beside members of an older release, which still serve those clients, the server stops instead.
  * Otherwise it could become the leader, and the other members would redirect their clients to it.
@@ -17,7 +17,7 @@ struct kvapp_node;
 /* Returns why the server must not become ready, with the remedy: a static sentence, or NULL. */
 const char *protected_mode_obstacle(const struct kvapp_node *node);
 
-/* The callback `check_protected_mode` of node/callbacks.h. */
+/* The callback `check_protected_mode` of cluster/callbacks.h. */
 bool protected_mode_check(const struct kvapp_node *node, struct health *health);
 
 void protected_mode_step(struct kvapp_node *node);

@@ -13,7 +13,7 @@ enum readiness_state {
     READINESS_STARTING,
     READINESS_NO_MEMBER,
     READINESS_NO_LEADER,
-    READINESS_FOUNDING, /* The cluster has not taken all steps of node/founding.h. */
+    READINESS_FOUNDING, /* The cluster has not taken all steps of cluster/founding.h. */
     READINESS_CATCHING_UP,
     READINESS_NO_SHARD,  /* The server's shard serves no keys yet. */
     READINESS_PROTECTED, /* Protected mode denies the server's clients. */

@@ -5,11 +5,11 @@
  *     storage_open ──► empty ──► admission_start or join_start ──► the id ──► storage_open
  *          └─► on_opened ──► FACTS ──► the role ──► snapshot_load_begin ──► on_loaded
  */
-#include "front/front.h"
-#include "front/redis/connection.h"
-#include "node/copied_directory.h"
-#include "node/node.h"
-#include "peers/peers.h"
+#include "cluster/copied_directory.h"
+#include "cluster/node.h"
+#include "cluster/peers/peers.h"
+#include "redis/connection.h"
+#include "server/connections/front.h"
 #include "server/server.h"
 #include "shards/shards.h"
 

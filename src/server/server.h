@@ -4,14 +4,14 @@
 #ifndef SERVER_SERVER_H
 #define SERVER_SERVER_H
 
+#include "cluster/requests/request.h"
 #include "io/io.h"
-#include "node/requests/request.h"
 #include "server/admin_reset.h"
 #include "server/configured_settings.h"
-#include "server/cpu_contention.h"
 #include "server/defragment.h"
 #include "server/readiness.h"
 #include "server/trust.h"
+#include "shards/cpu_contention.h"
 
 struct kvapp_node_options;
 

@@ -1,16 +1,16 @@
 #include "server/trust.h"
 
 #include "base/key_hash.h"
-#include "front/front.h"
-#include "front/users/login_etcd.h"
-#include "node/node.h"
-#include "node/protections/differences.h"
-#include "node/protections/recorded.h"
-#include "peers/peers.h"
+#include "cluster/node.h"
+#include "cluster/peers/peers.h"
+#include "cluster/protections/differences.h"
+#include "cluster/protections/recorded.h"
+#include "etcd/auth/login_etcd.h"
+#include "server/connections/front.h"
 #include "server/server.h"
 #include "shards/shards.h"
-#include "state/commands/admin/trust.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
+#include "store/records/trust.h"
 
 #include <inttypes.h>
 #include <stdio.h>

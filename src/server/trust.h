@@ -1,5 +1,5 @@
 /*
- * Keeps the cluster's record of whom it trusts (state/commands/admin/trust.h) and this server in
+ * Keeps the cluster's record of whom it trusts (store/records/trust.h) and this server in
  * step, in both directions:
  *
  *     the state ──► revoked keys, users to disconnect ──► connections are closed
@@ -10,7 +10,7 @@
 #ifndef SERVER_TRUST_H
 #define SERVER_TRUST_H
 
-#include "node/requests/request.h"
+#include "cluster/requests/request.h"
 
 struct trust {
     uint64_t digest;          /* trust_digest of the state that was last read */

@@ -5,11 +5,11 @@
  *         └───────────────────┴──── failure ────┴──────────────────►┘
  */
 #include "base/amounts.h"
-#include "front/front.h"
-#include "node/node.h"
-#include "node/search/indexer.h"
-#include "node/search/linker.h"
-#include "peers/peers.h"
+#include "cluster/node.h"
+#include "cluster/peers/peers.h"
+#include "search/indexer/indexer.h"
+#include "search/indexer/linker.h"
+#include "server/connections/front.h"
 #include "server/server.h"
 #include "shards/shards.h"
 

@@ -6,7 +6,7 @@
  */
 #include "shards/internal.h"
 
-#include "state/commands/shards/scope.h"
+#include "store/slots/scope.h"
 
 #include <stdio.h>
 

@@ -14,9 +14,9 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/mutation.h"
-#include "command/shard_assembly.h"
-#include "state/commands/check.h"
-#include "state/commands/shards/scope.h"
+#include "store/commands/check.h"
+#include "store/encoding/shard_assembly.h"
+#include "store/slots/scope.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,8 +7,8 @@
 
 #include "base/fixed_text.h"
 #include "base/mutation.h"
-#include "state/commands/admin/settings.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
+#include "store/records/settings.h"
 
 #include <inttypes.h>
 #include <stdio.h>

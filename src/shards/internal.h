@@ -3,12 +3,12 @@
 #define SHARDS_INTERNAL_H
 
 #include "base/list.h"
+#include "cluster/interface/view.h"
 #include "io/send_buffer.h"
-#include "node/interface/view.h"
-#include "protocol/native/frame_reader.h"
-#include "shards/search.h"
+#include "search/fan_out/search.h"
 #include "shards/shards.h"
-#include "state/commands/shards/records.h"
+#include "store/slots/records.h"
+#include "wire/native_frames/frame_reader.h"
 
 /* See the diagram in link.c. */
 enum link_state { LINK_DIALING, LINK_GREETING, LINK_UP, LINK_REFUSING, LINK_CLOSING };

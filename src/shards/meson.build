@@ -1,18 +1,28 @@
-shards_lib = static_library(
-    'shards',
+shards_sources = files(
     'admission.c',
     'changes.c',
+    'cpu_contention.c',
     'directory.c',
-    'drops.c',
     'link.c',
     'links.c',
     'overview.c',
-    'queries.c',
-    'query_parts.c',
+    'shard_health.c',
+    'shard_rows.c',
     'shards.c',
+    'slot_check.c',
     'status.c',
     'user_copy.c',
-    include_directories: inc,
-    dependencies: [base, node, store, kv, protocol, io],
+    'redis_cluster/cmd_cluster.c',
+    'redis_cluster/moved.c',
+    'redis_cluster/routing.c',
+    'redis_cluster/slot_report.c',
+    'redis_cluster/topology.c',
+    'split/child.c',
+    'split/parent.c',
+    'split/split.c',
 )
-shards = declare_dependency(link_with: shards_lib, include_directories: inc)
+shards_lib = static_library(
+    'shards',
+    shards_sources,
+    kwargs: part,
+)

@@ -1,7 +1,7 @@
 #include "shards/overview.h"
 
 #include "base/amounts.h"
-#include "node/interface/health.h"
+#include "cluster/interface/health.h"
 #include "shards/internal.h"
 
 enum { USERS_LAG_MS = 3000 }; /* A copy usually takes milliseconds. */

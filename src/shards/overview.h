@@ -2,8 +2,8 @@
 #ifndef SHARDS_OVERVIEW_H
 #define SHARDS_OVERVIEW_H
 
-#include "protocol/native/health_problem.h"
 #include "shards/shards.h"
+#include "wire/native_frames/health_problem.h"
 
 /* From worst to best. */
 enum shard_condition {

@@ -6,11 +6,11 @@
 #define SHARDS_SHARDS_H
 
 #include "base/trace.h"
-#include "command/shard_directory.h"
-#include "node/config.h"
-#include "node/interface/submit.h"
-#include "node/tls.h"
-#include "protocol/peer/shards.h"
+#include "cluster/config.h"
+#include "cluster/interface/submit.h"
+#include "cluster/tls.h"
+#include "store/encoding/shard_directory.h"
+#include "wire/peer_frames/shards.h"
 
 struct send_buffer;
 

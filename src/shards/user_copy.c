@@ -1,6 +1,6 @@
 /*
  * A leader copies the users and settings from any shard that has a newer version, a page at a time
- * (state/commands/shards/shared_items.h). The position is replicated, so the next leader continues.
+ * (store/slots/shared_items.h). The position is replicated, so the next leader continues.
  * The state rejects a page that is late or repeated.
  *
  * Usually the source is shard 0. But a restored shard 0 first copies from the others, so that a
@@ -10,8 +10,8 @@
 #include "shards/internal.h"
 
 #include "base/number.h"
-#include "command/reply_value.h"
-#include "state/commands/shards/shared_items.h"
+#include "store/encoding/reply_value.h"
+#include "store/slots/shared_items.h"
 
 #include <inttypes.h>
 #include <stdio.h>

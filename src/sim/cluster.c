@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
+#include "log/layout.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/checks/server_checks.h"
@@ -12,7 +13,6 @@
 #include "sim/memory/ceiling.h"
 #include "sim/scenarios/crash_faults.h"
 #include "sim/shape.h"
-#include "storage/layout.h"
 
 #include <inttypes.h>
 #include <stdio.h>

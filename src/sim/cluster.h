@@ -14,9 +14,9 @@
 #ifndef SIM_CLUSTER_H
 #define SIM_CLUSTER_H
 
-#include "front/front.h"
-#include "node/node.h"
-#include "peers/peers.h"
+#include "cluster/node.h"
+#include "cluster/peers/peers.h"
+#include "server/connections/front.h"
 #include "server/server.h"
 #include "sim/checks/server_checks.h"
 #include "sim/run.h"

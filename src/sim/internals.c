@@ -1,9 +1,9 @@
 #include "sim/internals.h"
 
-#include "peers/peers.h"
+#include "cluster/peers/peers.h"
+#include "log/recovery.h"
+#include "log/storage_internal.h"
 #include "raft/internal.h"
-#include "storage/recovery.h"
-#include "storage/storage_internal.h"
 
 bool internals_term_is_durable(const struct raft *raft)
 {

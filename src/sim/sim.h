@@ -8,7 +8,7 @@
 #define SIM_SIM_H
 
 #include "base/trace.h"
-#include "io/sim.h"
+#include "sim/world/sim.h"
 
 /* ---- kinds of faults: X(NAME, "name in --faults") ---- */
 

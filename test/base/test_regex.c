@@ -1,7 +1,7 @@
-/* Tests of base/regex.h, with known answers and against a model that works on relations. */
+/* Tests of types/regex/regex.h, with known answers and against a model that works on relations. */
 #include "base/pause.h"
 #include "base/prng.h"
-#include "base/regex.h"
+#include "types/regex/regex.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

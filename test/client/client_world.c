@@ -2,8 +2,8 @@
 
 #include "base/memory.h"
 #include "client/client.h"
-#include "command/command_row.h"
-#include "state/commands/check.h"
+#include "store/commands/check.h"
+#include "store/encoding/command_row.h"
 
 #include <stdio.h>
 #include <stdlib.h>

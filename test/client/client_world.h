@@ -12,11 +12,11 @@
 #include "base/prng.h"
 #include "io/io.h"
 #include "kvapp/client.h"
-#include "protocol/native/admin.h"
-#include "protocol/native/backup.h"
-#include "protocol/native/native.h"
-#include "protocol/native/timeline.h"
-#include "state/machine/kv.h"
+#include "store/kv/kv.h"
+#include "wire/native_frames/admin.h"
+#include "wire/native_frames/backup.h"
+#include "wire/native_frames/native.h"
+#include "wire/native_frames/timeline.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
-/* The list of losses, and how an operator accepts them: command/losses.c. */
+/* The list of losses, and how an operator accepts them: store/encoding/losses.c. */
 #include "base/prng.h"
-#include "command/losses.h"
+#include "store/encoding/losses.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 # What the released versions promised: their data, programs, commands and servers go on working.
-compat_replay = executable('replay', 'replay.c', dependencies: [storage, kv])
+compat_replay = executable('replay', 'replay.c', dependencies: [log, state])
 compat_program = executable(
     'program',
     'program.c',

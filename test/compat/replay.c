@@ -9,11 +9,11 @@
  * A log means the same to every version: members of different versions apply it side by side.
  */
 #include "base/assert.h"
-#include "command/command_iterator.h"
-#include "state/commands/call.h"
-#include "state/etcd/calls.h"
-#include "state/machine/kv.h"
-#include "storage/storage.h"
+#include "etcd/state/calls.h"
+#include "log/storage.h"
+#include "store/commands/call.h"
+#include "store/encoding/command_iterator.h"
+#include "store/kv/kv.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -19,7 +19,7 @@ from tap import case, expect, expect_equal, run
 
 ROUNDS = 200
 REPLY_SIZE_MAX = 4 * 1024 * 1024 - 64 * 1024  # base/limits.h
-EMPTY_REPLY_SIZE = 32  # state/commands/executor/batch.c
+EMPTY_REPLY_SIZE = 32  # store/executor/batch.c
 VALUE_SIZE_MAX = 1024 * 1024
 ROOM_MAX = 100
 LARGE = 3

@@ -4,9 +4,9 @@
 #include "base/prng.h"
 #include "config/config_file.h"
 #include "config/review.h"
-#include "protocol/native/config.h"
-#include "state/commands/admin/settings.h"
-#include "state/values/map.h"
+#include "store/records/settings.h"
+#include "store/values/map.h"
+#include "wire/native_frames/config.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

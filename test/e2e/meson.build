@@ -1,5 +1,5 @@
 # The whole program, as real processes.
-storage_tool = executable('storage_tool', 'storage_tool.c', dependencies: [storage, kv])
+storage_tool = executable('storage_tool', 'storage_tool.c', dependencies: [log, state])
 foreach file : [
     'test_abuse.py', 'test_audit.py', 'test_backup.py', 'test_basic.py', 'test_catch_up.py',
     'test_cert.py', 'test_client_tls.py', 'test_commands.py', 'test_completion.py',

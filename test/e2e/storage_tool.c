@@ -1,5 +1,5 @@
 /*
- * A data directory written and judged by src/storage alone, without a server, so that a test can
+ * A data directory written and judged by src/log alone, without a server, so that a test can
  * make logs that are trimmed or began anew, in segments of 64 KiB.
  *
  *     storage_tool DIR [of CLUSTER NODE]
@@ -13,8 +13,8 @@
  * Exit status: 0 opened, 1 refused, 2 anything else.
  */
 #include "base/assert.h"
-#include "state/machine/kv.h"
-#include "storage/snapshot.h"
+#include "log/snapshot.h"
+#include "store/kv/kv.h"
 
 #include <inttypes.h>
 #include <stdio.h>

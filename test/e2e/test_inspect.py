@@ -111,7 +111,7 @@ def hashed(data, seed=0):
 
 
 def snapshot_file(cluster, index, term, chunks):
-    """The bytes of src/storage/snapshot_format.h, made a second time."""
+    """The bytes of src/log/snapshot_format.h, made a second time."""
     salt = 0x1234567890abcdef
     header = struct.pack("<4sI5Q", b"KVsn", LAYOUT_VERSION, salt, cluster, index, term, 7)
     file = hashed(header + bytes(504 - len(header)))
@@ -144,7 +144,7 @@ def log_tail(env, data):
 
 
 def membership(joint, *members):
-    """Encodes like src/protocol/peer/membership.h; (id, incarnation, flags, address)."""
+    """Encodes like src/wire/peer_frames/membership.h; (id, incarnation, flags, address)."""
     encoded = struct.pack("<BBH", 1, joint, len(members))
     for member, incarnation, flags, address in members:
         encoded += struct.pack("<QQII", member, incarnation, flags, len(address)) + address.encode()

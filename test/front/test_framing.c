@@ -1,6 +1,6 @@
-/* Where messages end in gRPC (protocol/grpc/grpc.h) and in HTTP/1.1 (http/http_server.h). */
-#include "protocol/grpc/grpc.h"
-#include "protocol/http/http_server.h"
+/* Where messages end in gRPC (etcd/grpc/grpc.h) and in HTTP/1.1 (http/http_server.h). */
+#include "etcd/grpc/grpc.h"
+#include "wire/http/http_server.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

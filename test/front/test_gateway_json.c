@@ -1,6 +1,6 @@
-/* JSON to Protocol Buffers and back, for etcd's gateway: front/etcd/gateway/json.h. */
-#include "front/etcd/gateway/json.h"
-#include "front/etcd/services.h"
+/* JSON to Protocol Buffers and back, for etcd's gateway: etcd/gateway/json.h. */
+#include "etcd/gateway/json.h"
+#include "etcd/services.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

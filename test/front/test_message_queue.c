@@ -1,4 +1,4 @@
-#include "front/redis/pubsub/message_queue.h"
+#include "redis/pubsub/message_queue.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -4,9 +4,9 @@
  * of the header and the first chunk.
  */
 #include "base/hash.h"
-#include "history/archive_object.h"
 #include "kvapp/err.h"
-#include "storage/snapshot_format.h"
+#include "log/snapshot_format.h"
+#include "tools/history/archive_object.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

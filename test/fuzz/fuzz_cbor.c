@@ -1,8 +1,8 @@
 /* Reads any bytes as a document in CBOR. What is accepted becomes valid JSON, and respects the
  * limit on its size. */
 #include "base/assert.h"
-#include "state/types/json/cbor.h"
-#include "state/types/json/parser.h"
+#include "types/json/cbor.h"
+#include "types/json/parser.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

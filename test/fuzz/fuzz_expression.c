@@ -1,6 +1,6 @@
 /* Parses the first line as an expression of FT.AGGREGATE, and evaluates it on a row that has each
  * kind of value. The property @s is the rest of the input. */
-#include "state/search/aggregate/formula.h"
+#include "search/state/aggregate/formula.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

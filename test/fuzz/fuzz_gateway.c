@@ -4,8 +4,8 @@
  * must be a message, and whatever is written must be JSON that the gateway reads.
  */
 #include "base/protobuf.h"
-#include "front/etcd/gateway/json.h"
-#include "protocol/http/http_body.h"
+#include "etcd/gateway/json.h"
+#include "wire/http/http_body.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

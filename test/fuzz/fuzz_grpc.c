@@ -4,8 +4,8 @@
  * also what a server sends to the gRPC client.
  */
 #include "base/protobuf.h"
-#include "protocol/grpc/grpc.h"
-#include "protocol/grpc/grpc_client.h"
+#include "etcd/grpc/grpc.h"
+#include "etcd/grpc/grpc_client.h"
 
 enum { MESSAGE_SIZE_MAX = 1024 };
 

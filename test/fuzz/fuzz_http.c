@@ -5,10 +5,10 @@
  */
 #include "base/assert.h"
 #include "base/hash.h"
+#include "console/command_list.h"
 #include "kvapp/err.h"
-#include "protocol/http/command_list.h"
-#include "protocol/http/http_request.h"
-#include "protocol/resp/resp_client.h"
+#include "redis/state/resp/resp_client.h"
+#include "wire/http/http_request.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
  * then gives the same packed bytes again. Both layouts print the same text. */
 #include "base/assert.h"
 #include "base/utf8.h"
-#include "state/types/json/parser.h"
-#include "state/types/json/printer.h"
+#include "types/json/parser.h"
+#include "types/json/printer.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

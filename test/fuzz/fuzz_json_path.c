@@ -6,11 +6,11 @@
 #include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
-#include "base/regex.h"
-#include "state/types/json/document_write.h"
-#include "state/types/json/matcher.h"
-#include "state/types/json/parser.h"
-#include "state/types/json/printer.h"
+#include "types/json/document_write.h"
+#include "types/json/matcher.h"
+#include "types/json/parser.h"
+#include "types/json/printer.h"
+#include "types/regex/regex.h"
 
 #include <stdlib.h>
 

@@ -10,8 +10,8 @@
 #include "messages.h"
 
 #include "base/assert.h"
-#include "command/command_iterator.h"
-#include "state/commands/check.h"
+#include "store/commands/check.h"
+#include "store/encoding/command_iterator.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

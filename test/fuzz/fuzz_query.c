@@ -1,8 +1,8 @@
 /* Reads three lines: a query, its options, and the arguments of FT.CREATE, which have a default.
  * Whatever the parsers accept must have the form that the executor relies on. */
-#include "state/search/definitions/definition.h"
-#include "state/search/query/explain.h"
-#include "state/search/query/request.h"
+#include "search/state/definitions/definition.h"
+#include "search/state/query/explain.h"
+#include "search/state/query/request.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,13 +4,13 @@
  */
 #include "base/assert.h"
 #include "base/prng.h"
-#include "state/commands/call.h"
-#include "state/commands/check.h"
-#include "state/commands/dump/load.h"
-#include "state/machine/kv.h"
-#include "state/rdb/crc64.h"
-#include "state/rdb/file.h"
+#include "store/commands/call.h"
+#include "store/commands/check.h"
+#include "store/kv/kv.h"
 #include "tools/transfer/import_lz4.h"
+#include "types/dump/load.h"
+#include "types/rdb/crc64.h"
+#include "types/rdb/file.h"
 
 #include <stdlib.h>
 

@@ -7,8 +7,8 @@
 #include "base/hash.h"
 #include "base/prng.h"
 #include "base/slots.h"
-#include "front/redis/connection.h"
-#include "state/redis/command_table.h"
+#include "redis/connection.h"
+#include "store/commands/command_table.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* Decodes any bytes as the replies of a Redis server: whole, and converted as they arrive. */
-#include "command/reply_value.h"
-#include "protocol/resp/resp_client.h"
+#include "redis/state/resp/resp_client.h"
+#include "store/encoding/reply_value.h"
 #include "tools/connection/redis_result.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,11 +1,11 @@
 /* Reads any bytes as a response of S3 or STS, as its XML, as a config file, as a credential_process
  * and its output, and as the values of HTTPS_PROXY and NO_PROXY. */
 #include "base/assert.h"
-#include "protocol/http/http_response.h"
 #include "tools/backup/s3/config_file.h"
 #include "tools/backup/s3/keys.h"
 #include "tools/backup/s3/xml.h"
 #include "tools/connection/proxy.h"
+#include "wire/http/http_response.h"
 
 #include <stdlib.h>
 

@@ -1,10 +1,10 @@
 /* Reads any bytes as a directory of shards, a page of shared items, and a shard's part of a search.
  * A directory that is accepted means the same after it was encoded again. */
 #include "base/assert.h"
-#include "command/shard_directory.h"
-#include "state/commands/shards/shared_items.h"
-#include "state/search/aggregate/datum.h"
-#include "state/search/shards/part.h"
+#include "search/state/aggregate/datum.h"
+#include "search/state/merge/part.h"
+#include "store/encoding/shard_directory.h"
+#include "store/slots/shared_items.h"
 
 #include <stdlib.h>
 

@@ -3,8 +3,8 @@
  * result whether they arrive at once or byte by byte. Decompression must respect its limit, and
  * undo compression.
  */
-#include "protocol/grpc/gzip.h"
-#include "protocol/http/websocket_frames.h"
+#include "etcd/grpc/gzip.h"
+#include "wire/http/websocket_frames.h"
 
 enum { MESSAGE_SIZE_MAX = 40 * 1000 };
 

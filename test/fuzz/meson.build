@@ -4,12 +4,12 @@ fuzz_targets = []
 # The libraries that a whole server needs would take long to build for these few files.
 decoders = {
     'fuzz_archive': files(
-        '../../src/history/archive_object.c', '../../src/node/decisions.c',
-        '../../src/storage/entry.c', '../../src/storage/snapshot_format.c',
+        '../../src/tools/history/archive_object.c', '../../src/cluster/decisions.c',
+        '../../src/log/entry.c', '../../src/log/snapshot_format.c',
     ),
     'fuzz_gateway': files(
-        '../../src/front/etcd/gateway/from_json.c', '../../src/front/etcd/gateway/schema.c',
-        '../../src/front/etcd/gateway/to_json.c',
+        '../../src/etcd/gateway/from_json.c', '../../src/etcd/gateway/schema.c',
+        '../../src/etcd/gateway/to_json.c',
     ),
     'fuzz_resp_reply': files('../../src/tools/connection/redis_result.c'),
 }
@@ -26,7 +26,7 @@ foreach name : [
         include_directories: include_directories('../protocol/native'),
         link_with: name == 'fuzz_resp' ? [] : [wire_messages, tools_lib, config_lib],
         link_args: get_option('fuzz') ? ['-fsanitize=fuzzer'] : [],
-        dependencies: [protocol, redis, kv, lz4, nghttp2, zlib, zstd] + (name == 'fuzz_resp' ? [front_redis] : []),
+        dependencies: [server, lz4, nghttp2, zlib, zstd],
     )
 endforeach
 
@@ -36,9 +36,9 @@ state_fuzz_args = ['-fno-sanitize=pointer-overflow', '-fno-sanitize-coverage=tra
 # The state machine, compiled again with tiny limits: see state/README.md.
 tiny_state = static_library(
     'tiny_state',
-    base_sources, access_sources, tree_sources, values_sources, rdb_sources, etcd_sources,
-    command_sources, commands_sources, types_sources, search_sources, kv_sources,
-    '../../src/protocol/resp/resp_write.c', '../../src/state/redis/syntax.c', '../../src/state/redis/translate.c',
+    base_sources, store_sources, types_sources, etcd_state_sources, search_state_sources,
+    scripts_state_sources,
+    '../../src/redis/state/resp/resp_write.c', '../../src/redis/state/syntax.c', '../../src/redis/state/translate.c',
     '../../src/sim/generated/arguments.c', '../../src/sim/generated/documents.c',
     '../../src/sim/generated/requests.c',
     'state/batches.c', 'state/etcd.c', 'state/replicas.c', 'state/replies.c', 'state/scripts.c',

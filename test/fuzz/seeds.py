@@ -100,7 +100,7 @@ def grpc():
 
 
 def gateway():
-    """The place of a path in src/front/etcd/gateway/schema.c, then a request or a response."""
+    """The place of a path in src/etcd/gateway/schema.c, then a request or a response."""
     yield b'\0{"key":"YQ==","rangeEnd":"-_8","limit":"-5","sort_order":"DESCEND","x":[{},null]}'
     yield (b'\3{"compare":[{"target":2,"mod_revision":1e3}],"failure":[{"request_txn":'
            b'{"success":[{"request_put":{"key":"YQ","prev_kv":true}}]}}]}')

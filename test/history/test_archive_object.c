@@ -1,8 +1,8 @@
 /* The objects of a log archive: what a reader gets from them, and what it refuses. */
-#include "history/archive_object.h"
+#include "tools/history/archive_object.h"
 
 #include "kvapp/err.h"
-#include "protocol/peer/quarantine.h"
+#include "wire/peer_frames/quarantine.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /* The state of a moment, from a history in memory. Entry N is logged at second N. */
-#include "history/moment.h"
-#include "state/machine/kv.h"
+#include "store/kv/kv.h"
+#include "tools/history/moment.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

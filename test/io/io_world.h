@@ -6,7 +6,7 @@
 #define TEST_IO_WORLD_H
 
 #include "io/io.h"
-#include "io/sim.h"
+#include "sim/world/sim.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -7,7 +7,7 @@
  *     its output     the words of a request
  */
 #include "base/assert.h"
-#include "front/redis/connection.h"
+#include "redis/connection.h"
 #include "sim/generated/requests.h"
 
 #include <stdio.h>

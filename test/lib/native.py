@@ -1,6 +1,6 @@
 """
 The native protocol of docs/reference/native-protocol.md, implemented independently of
-src/protocol, so that a bug which the encoder and the decoder share is found.
+src/wire, so that a bug which the encoder and the decoder share is found.
 
     Connection   one socket: frames out, frames in, any number in flight
     Client       follows the leader, retries with its session until the deadline: exactly-once

@@ -72,7 +72,7 @@ class Table:
              key_number: int | None = None) -> list[bytes]:
         """
         Returns the words of a request. `syntax` replaces that of the row, in the notation of
-        src/state/redis/syntax.h. With `key_number`, all keys have that number.
+        src/redis/state/syntax.h. With `key_number`, all keys have that number.
         """
         row = self.rows[name]
         key = 0 if key_number is None else key_number + 1

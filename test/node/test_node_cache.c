@@ -3,9 +3,9 @@
 #include "../state/machine/kv_snapshots.h"
 #include "../state/machine/kv_words.h"
 
-#include "command/reply_value.h"
-#include "state/tree/tree_memory.h"
-#include "state/values/victims.h"
+#include "store/encoding/reply_value.h"
+#include "store/tree/tree_memory.h"
+#include "store/values/victims.h"
 
 enum { SECOND = 1000, MINUTE = 60 * SECOND, START = 1000 * MINUTE, KEYS = 4000, VALUE_SIZE = 500 };
 

@@ -1,5 +1,5 @@
 /* The cluster time that follows from the wall clocks of the voters. */
-#include "node/cluster_clock.h"
+#include "cluster/cluster_clock.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

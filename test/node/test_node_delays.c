@@ -1,8 +1,8 @@
 /* When batches of writes and heartbeat rounds for reads begin: step by step, and under simulated
  * load. */
 #include "base/prng.h"
-#include "node/reads/read_delay.h"
-#include "node/writes/write_delay.h"
+#include "cluster/reads/read_delay.h"
+#include "cluster/writes/write_delay.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

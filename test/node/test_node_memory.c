@@ -1,6 +1,6 @@
 /* How large the state may become: the limit that a server finds on its machine, and the member
  * whose limit counts. */
-#include "node/memory/account.h"
+#include "cluster/memory/account.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

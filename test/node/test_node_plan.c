@@ -1,5 +1,5 @@
 /* Plans for changes of the membership: a table of clusters, edits and results. */
-#include "node/members/membership_plan.h"
+#include "cluster/members/membership_plan.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

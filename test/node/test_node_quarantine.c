@@ -1,6 +1,6 @@
 /* The parts of the quarantine that need no server: blame, fingerprints and decisions. */
-#include "node/decisions.h"
-#include "node/quarantine/held_entry.h"
+#include "cluster/decisions.h"
+#include "cluster/quarantine/held_entry.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,8 @@
-/* The leader's queue of waits (node/waits/wait_queue.h): what it offers to whom, and what it does
- * with messages that arrive late. */
-#include "command/reply_value.h"
-#include "node/node.h"
-#include "state/commands/call.h"
+/* The leader's queue of waits (cluster/waits/wait_queue.h): what it offers to whom, and what it
+ * does with messages that arrive late. */
+#include "cluster/node.h"
+#include "store/commands/call.h"
+#include "store/encoding/reply_value.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -15,7 +15,7 @@ from certificates import Authority
 from cluster import HOST, Cluster, Environment, Server
 from sharded_cluster import Shards
 
-TABLES = pathlib.Path(__file__).resolve().parents[2] / "src/front/statistics"
+TABLES = pathlib.Path(__file__).resolve().parents[2] / "src/server/metrics"
 # The page lists the values of these labels. Those of other labels depend on the cluster.
 ENUMERATED_LABELS = ("event", "of", "phase", "problem", "protocol", "result")
 

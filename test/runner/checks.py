@@ -16,7 +16,7 @@ BUILD = os.path.join(ROOT, "build")
 # At idle priority, a job may have to wait for the end of the tests.
 TIMEOUT_S = 2 * 3600
 SHELL_SCRIPTS = ["dev", ".ci/run", "deploy/*.sh", "debian/kvapp.p*",
-                 "src/front/web/pages/embed.sh", "debian/folders/kvapp-folders"]
+                 "src/console/pages/embed.sh", "debian/folders/kvapp-folders"]
 # A change to one of these can produce findings in any file.
 CONFIGURATION = re.compile(r"\.clang-.*|test/tidy/.*\.(cfg|json|txt)|test/runner/checks\.py")
 CPPCHECK = ["cppcheck", "-q", "--std=c11", "-D_GNU_SOURCE", '-DKVAPP_VERSION="0"', "-I", "include",
@@ -136,7 +136,7 @@ def plan(scope: str, part: Part) -> list[Job]:
         ("eslint", ESLINT + ["test/tidy/eslint.json"],
          chosen(files("test/**/*.js", "test/**/*.[cm]js"))),
         ("eslint", ESLINT + ["test/tidy/eslint-pages.json"],
-         chosen(files("src/front/web/pages/**/*.js"))),
+         chosen(files("src/console/pages/**/*.js"))),
     ] if paths]
     jobs += [job("cppcheck", CPPCHECK + [path], path) for path in sources]
     # clang's warnings come from its front end, so no code needs to be generated. For the product,

@@ -31,7 +31,7 @@ def a_test_file_selects_the_programs_that_use_it(env: Environment) -> None:
 def a_source_file_selects_the_tests_of_its_directory_and_its_name(env: Environment) -> None:
     found = selected(env, "src/storage/log.c")
     expect("storage_crash" in found and "raft_random" not in found, "only storage:", found)
-    expect("e2e-health" in selected(env, "src/node/health/health.c"), "selected by its name")
+    expect("e2e-health" in selected(env, "src/cluster/health/health.c"), "selected by its name")
 
 
 @case(only="portable")

@@ -1,6 +1,6 @@
 #include "server_cluster.h"
 
-#include "peers/peers.h"
+#include "cluster/peers/peers.h"
 
 static void switch_to(struct cluster *cluster, const struct kvapp_node *node)
 {

@@ -2,9 +2,9 @@
 #ifndef TEST_SERVER_CLUSTER_H
 #define TEST_SERVER_CLUSTER_H
 
-#include "io/sim.h"
-#include "node/node.h"
+#include "cluster/node.h"
 #include "server/server.h"
+#include "sim/world/sim.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* The options of the server, its timeouts and its log. */
-#include "server/configuration/server_options.h"
+#include "server/option_checks/server_options.h"
 #include "server/process/log.h"
 
 #include <setjmp.h>

@@ -3,11 +3,11 @@
  * connection breaks meanwhile.
  */
 #include "client/client.h"
-#include "front/front.h"
-#include "io/sim.h"
-#include "node/node.h"
-#include "peers/peers.h"
+#include "cluster/node.h"
+#include "cluster/peers/peers.h"
+#include "server/connections/front.h"
 #include "server/server.h"
+#include "sim/world/sim.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* When a server considers itself short of CPU. */
-#include "server/cpu_contention.h"
+#include "shards/cpu_contention.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

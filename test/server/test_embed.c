@@ -3,8 +3,8 @@
  * a program that embeds kvapp sees. Real sockets on loopback, real files in a temporary directory.
  */
 #include "base/bytes.h"
-#include "command/command.h"
 #include "kvapp/node.h"
+#include "store/encoding/command.h"
 
 #include <arpa/inet.h>
 #include <ftw.h>

@@ -1,9 +1,9 @@
 /* A cache on three simulated servers: when it evicts keys, and how it copes with a slow disk. */
 #include "server_cluster.h"
 
-#include "node/memory/ceiling.h"
+#include "cluster/memory/ceiling.h"
 #include "server/defragment.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
 
 enum { VALUE_SIZE = 60 * 1000, KEYS = 180 /* more than fit */ };
 

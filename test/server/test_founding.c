@@ -1,5 +1,5 @@
-/* The steps of node/founding.h, while servers restart or are cut off. `kvapp sim --accidents` adds
- * lost disks. */
+/* The steps of cluster/founding.h, while servers restart or are cut off. `kvapp sim --accidents`
+ * adds lost disks. */
 #include "server_cluster.h"
 
 static void restart(struct cluster *cluster, size_t server, enum kvapp_founding founding)

@@ -1,11 +1,11 @@
 /* A simulated leader whose allocations are counted, and must stay within its memory limit. */
 #include "server_cluster.h"
 
-#include "front/front.h"
-#include "node/scripts/script_runner.h"
+#include "cluster/script_queue/script_runner.h"
+#include "scripts/state/script_state.h"
+#include "server/connections/front.h"
 #include "sim/memory/heap.h"
-#include "state/commands/large/uploads.h"
-#include "state/scripts/script_state.h"
+#include "store/large_values/uploads.h"
 
 enum { KIB = 1024, MIB = 1024 * KIB, CHUNK_SIZE = 64 * KIB, LIMIT_SIZE = 160 * MIB };
 

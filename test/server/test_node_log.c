@@ -1,10 +1,10 @@
 /* The log of a server: no line is repeated again and again, and each warning says what to do. */
 #include "base/milestones.h"
-#include "front/front.h"
-#include "io/sim.h"
-#include "node/node.h"
-#include "peers/peers.h"
+#include "cluster/node.h"
+#include "cluster/peers/peers.h"
+#include "server/connections/front.h"
 #include "server/server.h"
+#include "sim/world/sim.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

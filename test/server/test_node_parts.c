@@ -1,8 +1,8 @@
 /* Parts of the node that need no simulated world: pending writes, options, the tags of reads. */
 #include "base/memory.h"
+#include "cluster/node.h"
+#include "cluster/writes/pending_writes.h"
 #include "config/option_table.h"
-#include "node/node.h"
-#include "node/writes/pending_writes.h"
 #include "server/options.h"
 
 #include <setjmp.h>

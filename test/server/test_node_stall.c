@@ -1,11 +1,11 @@
 /* Three whole servers in the simulated world: leaders that apply nothing, are new, transfer
  * leadership, cannot read their log, execute a long command, or have no memory. */
-#include "front/front.h"
-#include "io/sim.h"
-#include "node/health/health.h"
-#include "node/node.h"
-#include "peers/peers.h"
+#include "cluster/health/health.h"
+#include "cluster/node.h"
+#include "cluster/peers/peers.h"
+#include "server/connections/front.h"
 #include "server/server.h"
+#include "sim/world/sim.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

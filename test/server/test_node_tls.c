@@ -1,10 +1,10 @@
 /* TLS between servers, in a simulated world: clusters that change over, and servers without it. */
 #include "../io/certificates.h"
 
-#include "io/sim.h"
-#include "node/node.h"
-#include "peers/peers.h"
+#include "cluster/node.h"
+#include "cluster/peers/peers.h"
 #include "server/server.h"
+#include "sim/world/sim.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

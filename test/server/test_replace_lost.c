@@ -1,10 +1,11 @@
 /*
  * Servers that may lose their data directories (--replace-lost), in the simulated world: how they
- * begin a cluster, and who replaces whom. src/peers/admission.c, src/peers/replace_lost.c.
+ * begin a cluster, and who replaces whom. src/cluster/peers/admission.c,
+ * src/cluster/peers/replace_lost.c.
  */
 #include "base/prng.h"
-#include "node/health/health.h"
-#include "peers/peers.h"
+#include "cluster/health/health.h"
+#include "cluster/peers/peers.h"
 #include "server_cluster.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* Who may replace a member that lost its data: a table of clusters and decisions. */
-#include "peers/replace_lost.h"
+#include "cluster/peers/replace_lost.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,10 +1,10 @@
-/* How servers learn for the web page how the others are: peers/reports.c,
- * front/web/http_cluster.c.
+/* How servers learn for the web page how the others are: cluster/peers/reports.c,
+ * console/dashboard/http_cluster.c.
  */
-#include "front/web/history.h"
-#include "front/web/http_cluster.h"
-#include "node/health/health.h"
-#include "peers/peers.h"
+#include "cluster/health/health.h"
+#include "cluster/peers/peers.h"
+#include "console/dashboard/history.h"
+#include "console/dashboard/http_cluster.h"
 #include "server_cluster.h"
 
 static bool all_are_connected(struct cluster *cluster)

@@ -1,7 +1,7 @@
 /* How a server reads its free disk space while a snapshot is unfinished. */
 #include "server_cluster.h"
 
-#include "state/commands/call.h"
+#include "store/commands/call.h"
 
 enum { MIB = 1024 * 1024 };
 

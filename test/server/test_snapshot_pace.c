@@ -1,6 +1,6 @@
 /* The pace of a snapshot transfer, on a model of a link with an unbounded queue. */
 #include "base/amounts.h"
-#include "peers/snapshot_pace.h"
+#include "cluster/peers/snapshot_pace.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

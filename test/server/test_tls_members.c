@@ -1,9 +1,9 @@
 /* Which hosts a server accepts while the members change. Each host has its own certificate. */
 #include "../io/certificates.h"
 
-#include "io/sim.h"
-#include "node/node.h"
+#include "cluster/node.h"
 #include "server/server.h"
+#include "sim/world/sim.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* How long write batches take, across changes of the leader, and what a caller learns of its own
- * write: node/writes/write_phases.c. Three whole servers in the simulated world. */
+ * write: cluster/writes/write_phases.c. Three whole servers in the simulated world. */
 #include "server_cluster.h"
 
 #include <setjmp.h>

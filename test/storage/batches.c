@@ -1,7 +1,7 @@
 #include "batches.h"
 
 #include "base/assert.h"
-#include "storage/vote.h"
+#include "log/vote.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -6,8 +6,8 @@
 #define TEST_STORAGE_BATCHES_H
 
 #include "disk.h"
-#include "storage/batch.h"
-#include "storage/segment.h"
+#include "log/batch.h"
+#include "log/segment.h"
 
 enum { BATCHES_MAX = 64, TERMS_MAX = 256, SEGMENTS_MAX = 16 };
 

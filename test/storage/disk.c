@@ -2,7 +2,7 @@
 
 #include "base/list.h"
 #include "base/memory.h"
-#include "storage/layout.h"
+#include "log/layout.h"
 
 #include <errno.h>
 #include <stdio.h>

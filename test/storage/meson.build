@@ -1,7 +1,7 @@
 storage_scene = static_library(
     'storage_scene',
     'scene.c', 'disk.c', 'batches.c', 'model.c', 'shots.c', 'run.c', 'bench.c',
-    dependencies: [storage, cmocka],
+    dependencies: [log, cmocka],
 )
 storage_tests = {}
 foreach name, source : {
@@ -29,7 +29,7 @@ foreach name, source : {
 }
     storage_tests += {
         name: executable(
-            'test_' + name, source, link_with: storage_scene, dependencies: [storage, cmocka, zstd],
+            'test_' + name, source, link_with: storage_scene, dependencies: [log, cmocka, zstd],
         ),
     }
     test(

@@ -5,7 +5,7 @@
 #ifndef TEST_STORAGE_SCENE_H
 #define TEST_STORAGE_SCENE_H
 
-#include "storage/storage.h"
+#include "log/storage.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

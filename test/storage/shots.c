@@ -1,7 +1,7 @@
 #include "shots.h"
 
 #include "base/assert.h"
-#include "storage/data_dir.h"
+#include "log/data_dir.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -6,8 +6,8 @@
 #define TEST_STORAGE_SHOTS_H
 
 #include "disk.h"
+#include "log/snapshot.h"
 #include "scene.h"
-#include "storage/snapshot.h"
 
 struct shots {
     struct scene *scene;

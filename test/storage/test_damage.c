@@ -4,8 +4,8 @@
  * with exactly the entries before it, or damage, and then nothing is changed.
  */
 #include "batches.h"
+#include "log/vote.h"
 #include "scene.h"
-#include "storage/vote.h"
 
 #include "base/hash.h"
 #include "base/memory.h"

@@ -1,7 +1,7 @@
 /* The file FACTS: what its decoder accepts, and what it refuses. */
 #include "base/hash.h"
 #include "kvapp/err.h"
-#include "storage/facts.h"
+#include "log/facts.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

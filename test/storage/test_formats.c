@@ -2,14 +2,14 @@
 #include "base/hash.h"
 #include "base/prng.h"
 #include "kvapp/err.h"
-#include "storage/batch.h"
-#include "storage/data_dir.h"
-#include "storage/entry.h"
-#include "storage/extent.h"
-#include "storage/layout.h"
-#include "storage/segment.h"
-#include "storage/snapshot_format.h"
-#include "storage/vote.h"
+#include "log/batch.h"
+#include "log/data_dir.h"
+#include "log/entry.h"
+#include "log/extent.h"
+#include "log/layout.h"
+#include "log/segment.h"
+#include "log/snapshot_format.h"
+#include "log/vote.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -7,8 +7,8 @@
 
 #include "base/memory.h"
 #include "kvapp/err.h"
-#include "storage/batch.h"
-#include "storage/layout.h"
+#include "log/batch.h"
+#include "log/layout.h"
 
 #include <stdlib.h>
 #include <string.h>

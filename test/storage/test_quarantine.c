@@ -5,7 +5,7 @@
 #include "bench.h"
 
 #include "kvapp/err.h"
-#include "storage/layout.h"
+#include "log/layout.h"
 
 #include <errno.h>
 

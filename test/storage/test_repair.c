@@ -7,7 +7,7 @@
 #include "shots.h"
 
 #include "kvapp/err.h"
-#include "storage/layout.h"
+#include "log/layout.h"
 
 #include <errno.h>
 #include <inttypes.h>

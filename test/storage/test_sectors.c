@@ -5,8 +5,8 @@
 #include "run.h"
 
 #include "base/memory.h"
-#include "storage/segment.h"
-#include "storage/vote.h"
+#include "log/segment.h"
+#include "log/vote.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "kvapp/err.h"
-#include "storage/snapshot_walk.h"
+#include "log/snapshot_walk.h"
 
 #include <string.h>
 #include <zstd.h>

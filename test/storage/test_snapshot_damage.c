@@ -9,7 +9,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "kvapp/err.h"
-#include "storage/snapshot_format.h"
+#include "log/snapshot_format.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -4,7 +4,7 @@
  */
 #include "bench.h"
 
-#include "storage/data_dir.h"
+#include "log/data_dir.h"
 
 #include <errno.h>
 

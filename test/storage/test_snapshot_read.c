@@ -6,7 +6,7 @@
 
 #include "base/hash.h"
 #include "kvapp/err.h"
-#include "storage/snapshot_format.h"
+#include "log/snapshot_format.h"
 
 #include <errno.h>
 #include <string.h>

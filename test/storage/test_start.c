@@ -5,9 +5,9 @@
 #include "bench.h"
 
 #include "kvapp/err.h"
-#include "storage/batch.h"
-#include "storage/segment.h"
-#include "storage/vote.h"
+#include "log/batch.h"
+#include "log/segment.h"
+#include "log/vote.h"
 
 #include <errno.h>
 #include <string.h>

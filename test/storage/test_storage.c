@@ -4,7 +4,7 @@
 
 #include "base/memory.h"
 #include "kvapp/err.h"
-#include "storage/storage_internal.h"
+#include "log/storage_internal.h"
 
 #include <dirent.h>
 #include <errno.h>

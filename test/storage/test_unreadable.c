@@ -2,7 +2,7 @@
 #include "bench.h"
 
 #include "kvapp/err.h"
-#include "storage/read_retry.h"
+#include "log/read_retry.h"
 
 #include <errno.h>
 #include <string.h>

@@ -4,9 +4,9 @@
 
 #include "base/memory.h"
 #include "kvapp/err.h"
-#include "storage/cache.h"
-#include "storage/layout.h"
-#include "storage/snapshot.h"
+#include "log/cache.h"
+#include "log/layout.h"
+#include "log/snapshot.h"
 
 #include <errno.h>
 #include <stdlib.h>

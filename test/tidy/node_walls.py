@@ -1,6 +1,6 @@
 """
-The walls inside src/node, as two rules of tidy.py. All its directories see `struct kvapp_node`, so
-the include lines say little. The rules look at calls and fields instead.
+The walls inside src/cluster, as two rules of tidy.py. All its directories see the same
+`struct kvapp_node`, so the include lines say little. The rules look at calls and fields instead.
 """
 
 import os
@@ -8,39 +8,38 @@ import re
 
 from c_text import code_of, functions, line_of, sources
 
-# From the bottom to the top. "" is src/node itself, whose fields every layer may use. The
+# From the bottom to the top. "" is src/cluster itself, whose fields every layer may use. The
 # directories of one layer may call each other.
 LAYERS = [
     [""],
     ["members"],
     ["protections"],
-    ["requests", "memory", "disk", "machine", "snapshots", "quarantine", "witness"],
+    ["requests", "memory", "disk", "state_machine", "snapshots", "quarantine", "witness"],
     ["reads"],
-    ["search"],
     ["writes"],
     ["waits"],
     ["staging"],
-    ["scripts"],
+    ["script_queue"],
     ["propose"],
     ["apply"],
     ["inputs"],
-    ["split"],
     ["interface"],
     ["health"],
     ["admin"],
 ]
 HEIGHTS = {name: height for height, layer in enumerate(LAYERS) for name in layer}
-NODE = "src/node/node.h"
+NODE = "src/cluster/node.h"
 
 Tree = dict[str, str]
 
 
 def directory_of(path: str) -> str:
-    return os.path.dirname(path.removeprefix("src/node/"))
+    return os.path.dirname(path.removeprefix("src/cluster/"))
 
 
 def node_files(tree: Tree) -> dict[str, str]:
-    return {path: code_of(tree[path]) for path in sources(tree, "src/node/*.[ch]")}
+    return {path: code_of(tree[path]) for path in sources(tree, "src/cluster/*.[ch]")
+            if directory_of(path) != "peers"}
 
 
 def owners_of_functions(files: dict[str, str]) -> dict[str, str]:

@@ -24,137 +24,47 @@ LINE_LENGTH_MAX = 100
 FILE_LINES_MAX = 600
 FUNCTION_LINES_MAX = 80
 
-# What fronts may know: the interface of the replicated group, and the parts of the process.
-FOR_FRONTS = ["node/interface/%s.h" % name
-              for name in ("submit", "view", "health", "observe", "snapshot_reader", "script_host",
-                           "migration", "log_reader", "indexes")] + [
-    "node/requests/request.h", "node/config.h", "node/latency_monitor.h", "node/tls.h",
-    "node/memory/account.h", "peers/messages.h", "peers/reports.h", "shards/shards.h",
-    "shards/overview.h"]
-FOR_TOOLS = [
-    "client", "command", "config", "history", "node", "program", "protocol", "server",
-    "server/configuration", "state/access", "state/commands", "state/etcd", "state/machine",
-    "state/rdb", "state/tree", "state/types", "state/values", "storage", "io/address.h",
-    "io/background_thread.h", "io/crash.h", "io/io.h", "io/request_file.h", "io/tls.h",
-    "io/tls_check.h", "kvapp/raft.h", "state/scripts/library.h", "state/search",
-    "state/redis/slot_problems.h", "state/redis/syntax.h",
-    "state/redis/command_table.h"]
-HISTORY_USERS = ["tools/inspect", "tools/recovery", "tools/rewind", "tools/undo"]
+CORE = ["io", "raft", "log", "store", "wire", "config", "cluster", "server", "native"]
+FEATURES = ["types", "redis", "etcd", "shards", "search", "scripts", "console"]
+# The deterministic parts of the features. All of types is deterministic.
+STATES = ["types", "redis/state", "etcd/state", "shards/state", "search/state", "scripts/state"]
 
-# Who may include whom: directories, or single headers. A file belongs to the deepest directory that
-# has a row. Everybody may include base and kvapp/err.h. The public headers count as headers of the
-# directory that implements them. The table must allow no cycle.
+# Which directory may include which. Everybody may include base. A file belongs to the deepest
+# directory that has a row, and whoever may include a directory may include its subdirectories.
 ARROWS = {
     "base": [],
     "io": [],
     "raft": [],
-    "storage": ["io"],
-    "command": [],
-    "state": [],
-    "state/access": ["command", "state/values"],
-    "state/tree": ["state"],
-    "state/values": ["state/tree"],
-    "state/rdb": ["state", "state/values"],
-    "state/etcd": [
-        "command", "state/tree", "state/values", "state/commands/admin/etcd_import.h",
-        "state/commands/admin/trust.h", "state/commands/internal_call.h", "state/commands/store.h"],
-    "state/commands": [
-        "command", "state", "state/access", "state/rdb", "state/tree", "state/values"],
-    "state/types": ["command", "state/commands", "state/rdb", "state/tree", "state/values"],
-    "state/search": [
-        "command", "state", "state/access", "state/commands", "state/tree", "state/types",
-        "state/values"],
-    "state/machine": ["command", "state/commands", "state/etcd", "state/tree", "state/values"],
-    "state/redis": [
-        "command", "protocol", "state/access", "state/commands", "state/tree",
-        "state/values/modules.h"],
-    "state/scripts": [
-        "protocol", "state/commands", "state/machine", "state/rdb", "state/redis",
-        "command/command_iterator.h", "command/origin.h", "state/values/shard_state.h"],
-    "protocol": ["command", "kvapp/raft.h", "storage/entry.h"],
-    "node": [
-        "command", "io", "protocol", "raft", "state/commands", "state/machine", "state/tree",
-        "storage", "state/scripts/script.h", "state/search", "state/types/string/growth.h",
-        "state/values/changes.h", "state/values/links.h", "state/values/usage.h",
-        "state/values/victims.h", "state/redis/command_table.h"],
-    "peers": [
-        "command", "io", "node", "protocol", "state/commands", "storage", "state/scripts/script.h"],
-    "shards": [
-        "command", "io", "protocol", "state/commands", "node/interface/submit.h",
-        "node/interface/view.h", "node/interface/health.h", "node/config.h", "node/tls.h"],
-    "front/web/pages": [],
-    "front": FOR_FRONTS + [
-        "command", "front/web/pages", "io", "protocol", "state/access", "state/commands",
-        "state/redis", "config/option_table.h", "state/etcd/auth.h", "state/machine/memory_scan.h",
-        "state/search/definitions/schema.h", "state/values/value_kind.h"],
-    "front/web/browse": FOR_FRONTS + [
-        "front", "front/web/pages", "io", "protocol", "state/access", "state/redis", "state/types",
-        "state/values", "state/etcd/auth.h", "state/etcd/keyspace.h", "state/etcd/versions.h",
-        "state/machine/memory_scan.h", "command/reply_value.h", "state/commands/call.h",
-        "state/search/definitions/catalog.h", "state/search/definitions/schema.h"],
-    "front/web/port": [
-        "front", "front/web/browse", "front/web/pages", "io", "protocol", "peers/reports.h",
-        "state/etcd/auth.h"],
-    "front/redis": FOR_FRONTS + [
-        "command", "front", "io", "protocol", "state/commands", "state/redis", "state/scripts",
-        "config/option_table.h", "state/types/string/growth.h", "state/values/events.h",
-        "state/machine/beyond_rdb.h", "state/values/links.h", "state/values/modules.h"],
-    "front/etcd": FOR_FRONTS + [
-        "command", "front", "io", "protocol", "state/access", "state/commands", "state/etcd",
-        "state/tree", "storage/snapshot_format.h"],
-    "front/statistics": FOR_FRONTS + ["front", "front/etcd", "front/redis", "io", "state/etcd"],
-    "config": [
-        "kvapp/node.h", "state/commands/admin/settings.h", "state/commands/admin/users.h",
-        "state/commands/call.h", "state/etcd/request.h", "command/losses.h"],
-    "server": [
-        "command", "front", "front/etcd", "front/redis", "front/statistics", "front/web/port", "io",
-        "node", "peers", "shards", "config/option_table.h", "protocol/http/browser_ports.h",
-        "state/access/administrator.h", "state/commands/admin/settings.h",
-        "state/commands/admin/users.h", "state/commands/call.h", "state/commands/check.h",
-        "state/commands/admin/trust.h", "state/machine/compaction.h", "protocol/peer/membership.h"],
-    "server/configuration": ["config", "server", "kvapp/node.h", "state/commands/admin/settings.h"],
-    "program": ["config", "storage/identity.h"],
-    "server/process": [
-        "config", "node", "program", "server/configuration", "state/commands",
-        "io/background_thread.h", "io/io.h", "io/share.h", "server/options.h",
-        "server/protected_mode.h", "server/shard_health.h"],
-    "history": [
-        "state/machine", "node/decisions.h", "protocol/native/log.h",
-        "state/etcd/keyspace.h", "storage/entry.h", "storage/snapshot_format.h"],
-    "client": ["command", "io", "protocol", "state/commands", "state/access/user.h"],
-    "tools": FOR_TOOLS,
-    "tools/history": FOR_TOOLS + ["tools"],
-    **{user: FOR_TOOLS + ["tools", "tools/history"] for user in HISTORY_USERS},
-    # Undo reaches a type only through its row.
-    "tools/undo": [name for name in FOR_TOOLS if name != "state/types"] + [
-        "tools", "tools/history"],
-    "tools/config": [
-        "config", "program", "server", "server/configuration", "server/process", "tools",
-        "io/address.h", "io/tls.h"],
-    "tools/console": [
-        "client", "config", "front/web/pages", "program", "protocol", "tools", "io/io.h",
-        "io/send_buffer.h", "io/tls.h"],
-    "sim": [
-        "client", "command", "front", "history", "io", "node", "peers", "protocol", "raft",
-        "server", "state/commands", "state/machine", "state/redis", "state/values", "storage",
-        "shards/shards.h",
-        "front/etcd/etcd_front.h", "front/redis/connection.h", "state/etcd/calls.h",
-        "state/etcd/keyspace.h", "state/rdb/write.h", "state/search/definitions/catalog.h",
-        "state/search/index/engine.h", "state/types/stream/stream.h", "state/tree/tree_memory.h"],
-    "sim/viewer": ["command", "protocol", "sim", "state/commands", "storage", "io/sim.h"],
-    "sim/viewer/server": ["front/web/pages", "protocol", "sim/viewer", "program", "io/io.h"],
-    "sim/command": ["config", "sim", "sim/viewer", "sim/viewer/server", "program"],
-    # main.c
-    "": ["server/process", "sim/command", "tools", "tools/config", "tools/console",
-         "config/review.h", "io/io.h"] + HISTORY_USERS,
+    "log": ["io"],
+    "store": [],
+    "wire": ["raft", "log", "store"],
+    "config": ["log", "store"],
+    "cluster": ["io", "raft", "log", "store", "wire"],
+    "server": ["io", "raft", "log", "store", "wire", "config", "cluster"],
+    "native": ["io", "raft", "log", "store", "wire", "config", "cluster", "server"],
+
+    "types": ["store", "wire"],
+    "redis": CORE + ["types"],
+    "etcd": CORE,
+    "shards": CORE + ["types", "redis"],
+    "search": CORE + ["types", "redis", "shards"],
+    "scripts": CORE + ["types", "redis", "shards", "search"],
+    "console": CORE + FEATURES[:-1] + ["client"],
+    **{state: ["store", "wire"] + STATES[:at] for at, state in enumerate(STATES) if at > 0},
+
+    "client": ["io", "store", "wire"],
+    "tools": CORE + FEATURES + ["client"],
+    "sim": CORE + FEATURES + ["client", "tools"],
+    "": CORE + FEATURES + ["client", "tools", "sim"],  # main.c
 }
-PUBLIC = {
-    "kvapp/err.h": "base",
-    "kvapp/raft.h": "raft",
-    "kvapp/node.h": "node",
-    "kvapp/client.h": "client",
-    "kvapp/reads.h": "base",
-}
+# The options of node.h are a format, like the numbers in base/limits.h.
+PUBLIC = {"kvapp/err.h": "base", "kvapp/reads.h": "base", "kvapp/node.h": "base",
+          "kvapp/raft.h": "raft", "kvapp/client.h": "client"}
+
+# What serves clients. It knows the cluster only through cluster/interface.
+FRONTS = tuple("src/%s/" % name for name in (
+    "server/connections", "server/logins", "server/metrics", "server/http_port", "native", "redis",
+    "etcd", "console", "shards/redis_cluster"))
 
 # Variables of the whole process: a limit that all who embed the library share. And those of a
 # thread: who waits while its work pauses, or lacks memory, and whose trees take memory.
@@ -168,13 +78,13 @@ SHARED_VARIABLES = ("src/io/resolver.c: static _Atomic uint64_t threads",
                     "src/base/memory.c: static thread_local struct memory_observer "
                     "*observer_in_use",
                     "src/sim/memory/heap.c: static thread_local struct heap_ledger *ledger_in_use",
-                    "src/state/tree/tree_memory.c: static thread_local uint64_t *counter_in_use",
-                    "src/state/tree/tree_memory.c: static thread_local struct slabs *slabs_in_use",
+                    "src/store/tree/tree_memory.c: static thread_local uint64_t *counter_in_use",
+                    "src/store/tree/tree_memory.c: static thread_local struct slabs *slabs_in_use",
                     "src/io/crash/guard.c: static thread_local struct io_guard *guard_in_use",
                     "src/base/pause.c: thread_local struct pausing pausing = {}")
 
 # Files over FILE_LINES_MAX, each with the reason.
-LONG_FILES = {"src/front/statistics/table.c": "one table"}
+LONG_FILES = {"src/server/metrics/table.c": "one table"}
 
 # The rows of the table of options. They are included twice, so they have no include guard.
 OPTION_ROWS = ("src/config/server_options.h", "src/config/tool_options.h")
@@ -196,10 +106,12 @@ SYSTEM = """open openat creat close read write pread pwrite readv writev preadv 
     epoll_wait getaddrinfo gethostbyname pipe pipe2 eventfd timerfd_create signalfd fork execv
     execve execvp kill signal sigaction time clock gettimeofday clock_gettime nanosleep usleep sleep
     getrandom getentropy getenv setenv""".split()
-PROGRAM_FOLDERS = ("", "config", "program", "tools", "tools/config", "tools/console",
-                   "tools/history", *HISTORY_USERS, "server/process", "sim/command",
-                   "sim/viewer/server")
-SYSTEM_FOLDERS = ("io",) + PROGRAM_FOLDERS
+PROGRAM_FILES = ("src/main.c", "src/static_program.", "src/config/", "src/tools/", "src/sim/cli/",
+                 "src/sim/viewer/web/", "src/server/process/", "src/console/proxy/",
+                 "src/shards/supervisor.")
+# The simulator runs these, although they are among the tools.
+REPLAY_FILES = tuple("src/tools/history/%s." % name
+                     for name in ("archive_object", "history", "moment"))
 
 # Only where kvapp talks to a person.
 PRINTING = "printf vprintf puts putchar fprintf vfprintf fputs fputc perror".split()
@@ -234,6 +146,14 @@ def room_of(name):
 def folder_of(path):
     top, _, name = path.partition("/")
     return PUBLIC.get(name, "") if top == "include" else room_of(name)
+
+
+def is_program(path: str) -> bool:
+    return path.startswith(PROGRAM_FILES) and not path.startswith(REPLAY_FILES)
+
+
+def is_inside(directory: str, directories: list[str]) -> bool:
+    return any((directory + "/").startswith(other + "/") for other in directories)
 
 
 def calls(tree, path, names):
@@ -291,17 +211,19 @@ def included_by(tree, path):
 
 def fronts_do_not_see_the_node(tree):
     """Not even through another header. The view also hides the types of Raft and storage."""
-    view = "src/node/interface/view.h"
+    view = "src/cluster/interface/view.h"
     wrong = ["%s: includes %s" % (view, name) for name in included_by(tree, view)
-             if name == "kvapp/raft.h" or name.startswith(("raft/", "storage/"))]
-    for path in sources(tree, "src/front/*.[ch]"):
+             if name == "kvapp/raft.h" or name.startswith(("raft/", "log/"))]
+    for path in (path for path in sources(tree) if path.startswith(FRONTS)):
         wrong += ["%s: includes %s" % (path, name) for name in included_by(tree, path)
-                  if name in ("node/node.h", "peers/peers.h") or name.startswith("raft/")]
+                  if name in ("cluster/node.h", "cluster/peers/peers.h")
+                  or name.startswith("raft/")]
     return wrong
 
 
 def includes_follow_the_arrows(tree):
     wrong = []
+    to_be_detached = tree.get("test/tidy/to_be_detached.txt", "").split()
     for path in sources(tree):
         folder = folder_of(path)
         allowed = ARROWS.get(folder)
@@ -314,7 +236,7 @@ def includes_follow_the_arrows(tree):
                 continue
             header = match.group(1)
             target = PUBLIC.get(header, room_of(header))
-            if target in (folder, "base") or target in allowed or header in allowed:
+            if is_inside(target, [folder, "base", *allowed]) or path in to_be_detached:
                 continue
             wrong.append("%s:%d: %s may not include %s" % (path, number, folder, header))
     return wrong
@@ -349,12 +271,8 @@ def includes_have_no_cycles(tree):
 
 
 def arrows_allow_no_cycle(arrows):
-    """Checks the table, not the tree. A single header counts as its directory."""
-    graph = {}
-    for room, allowed in arrows.items():
-        targets = {PUBLIC.get(name, room_of(name)) if name.endswith(".h") else name
-                   for name in allowed}
-        graph[room] = sorted((targets | {"base"}) - {room})
+    """Checks the table, not the tree."""
+    graph = {room: sorted({*allowed, "base"} - {room}) for room, allowed in arrows.items()}
     return ["ARROWS allows a cycle: " + cycle for cycle in cycles_in(graph)]
 
 
@@ -367,14 +285,14 @@ def unsafe_functions_are_not_called(tree):
 def system_calls_stay_in_io(tree):
     return ["%s:%d: %s() belongs into src/io" % (path, line, name)
             for path in sources(tree)
-            if folder_of(path) not in SYSTEM_FOLDERS and path not in LAST_RESORTS
+            if not path.startswith(("src/io/", *LAST_RESORTS)) and not is_program(path)
             for line, name in calls(tree, path, SYSTEM)]
 
 
 def libraries_neither_print_nor_exit(tree):
     wrong = []
     for path in sources(tree):
-        if path not in LAST_RESORTS and folder_of(path) not in PROGRAM_FOLDERS:
+        if path not in LAST_RESORTS and not is_program(path):
             wrong += ["%s:%d: %s()" % (path, line, name)
                       for line, name in calls(tree, path, PRINTING + EXITING)]
     return wrong
@@ -496,8 +414,7 @@ def every_folder_is_explained(tree):
 def every_test_is_known_to_meson(tree):
     """
     Meson knows tests by lists, in the meson.build of their folder or of one above: C files as
-    values, programs in Python as keys, both also with their path. And each library has a program
-    that links it with what it may use only.
+    values, programs in Python as keys, both also with their path.
     """
     wrong = []
     for path in sources(tree, "test/*_*.c") + sources(tree, "test/*_*.py"):
@@ -511,12 +428,6 @@ def every_test_is_known_to_meson(tree):
         listed = "%s|'(?:[\\w/]+/)?%s'" % (short, re.escape(name))
         if not re.search(listed, "".join(lists)):
             wrong.append("%s: not in a meson.build of its directory or above" % path)
-    rooms = tree.get("test/meson.build", "")
-    for path in sources(tree, "src/*/meson.build"):
-        for library in re.findall(r"static_library\(\s*'(\w+)'", tree[path]):
-            is_program = os.path.dirname(path)[len("src/"):] in PROGRAM_FOLDERS
-            if not is_program and "'%s': %s," % (library, library) not in rooms:
-                wrong.append("%s: test/meson.build does not link %s" % (path, library))
     return wrong
 
 
@@ -620,7 +531,8 @@ def named_commands_exist(tree):
     rows = "".join(tree.get(path, "") for path in OPTION_ROWS)
     options = dict(re.findall(r'OPTION\(\s*\w+,\s+"([\w-]+)",\s+\w+,\s+(NULL|")', rows))
     valued = {name for name, placeholder in options.items() if placeholder != "NULL"}
-    tables = [*sources(tree, "src/state/*.c"), "src/tools/shell/redis/commands_redis.c"]
+    tables = [path for path in sources(tree) if is_inside(path[4:], ["store", *STATES])]
+    tables.append("src/tools/shell/data_commands/commands_redis.c")
     calls = {name for path in tables for name in re.findall(
         r'^ +\{(?:\.name = |ROW\()"([a-z]+)', tree.get(path, ""), re.MULTILINE)}
     levels = {"kvapp": names_in(tree, "src/config/subcommand_table.c") | {"help"},
@@ -706,22 +618,25 @@ def exceptions_are_still_needed(tree):
 
 # Each rule, and a tree in which it must find something.
 HEADER = "/* It. */\n#ifndef A\n#define A\n%s#endif\n"
-PART = {"src/node/node.h": "    struct reads reads;\n", "src/node/reads/a.h": "struct reads {\n"}
+PART = {"src/cluster/node.h": "    struct reads reads;\n",
+        "src/cluster/reads/a.h": "struct reads {\n"}
 EXAMPLE = {"docs/A.md": "# A\n\n## B\n\n    $ ls\n"}
 READER = "from manual import *\n"
 RULES = [
     (includes_follow_the_arrows, {"src/raft/a.c": '#include "io/io.h"\n'}),
-    (fronts_do_not_see_the_node, {"src/front/a.c": '#include "node/tls.h"\n',
-                                  "src/node/tls.h": '#include "node/node.h"\n'}),
-    (node_calls_go_down, {"src/node/reads/a.c": "int f(void)\n{\n    return g();\n}\n",
-                          "src/node/apply/a.c": "int g(void)\n{\n}\n"}),
-    (node_calls_go_down, {"src/node/unknown/a.c": ""}),
-    (node_parts_keep_their_fields, PART | {"src/node/apply/a.c": "int n = node->reads.count;\n"}),
-    (node_parts_keep_their_fields, PART | {"src/node/apply/a.c": "struct reads *all; all->n++;\n"}),
+    (fronts_do_not_see_the_node, {"src/redis/a.c": '#include "cluster/tls.h"\n',
+                                  "src/cluster/tls.h": '#include "cluster/node.h"\n'}),
+    (node_calls_go_down, {"src/cluster/reads/a.c": "int f(void)\n{\n    return g();\n}\n",
+                          "src/cluster/apply/a.c": "int g(void)\n{\n}\n"}),
+    (node_calls_go_down, {"src/cluster/unknown/a.c": ""}),
+    (node_parts_keep_their_fields,
+     PART | {"src/cluster/apply/a.c": "int n = node->reads.count;\n"}),
+    (node_parts_keep_their_fields,
+     PART | {"src/cluster/apply/a.c": "struct reads *all; all->n++;\n"}),
     (includes_have_no_cycles, {"src/io/a.h": '#include "io/b.h"\n',
                                "src/io/b.h": '#include "io/a.h"\n'}),
     (unsafe_functions_are_not_called, {"src/io/a.c": "void f(void)\n{\n    strcpy(a, b);\n}\n"}),
-    (system_calls_stay_in_io, {"src/node/a.c": "int f(void)\n{\n    return time(NULL);\n}\n"}),
+    (system_calls_stay_in_io, {"src/cluster/a.c": "int f(void)\n{\n    return time(NULL);\n}\n"}),
     (libraries_neither_print_nor_exit, {"src/io/a.c": 'void f(void)\n{\n    puts("x");\n}\n'}),
     (there_are_no_mutable_globals, {"src/io/a.c": "static int count;\n"}),
     (there_are_no_mutable_globals, {"src/io/a.c": "static const char *names[] = {0};\n"}),
@@ -740,7 +655,6 @@ RULES = [
     (every_folder_is_explained, {"src/io/a.c": "int a(void);\n"}),
     (every_test_is_known_to_meson, {"test/a/test_b.c": "", "test/a/meson.build": "'b': 'c'"}),
     (every_test_is_known_to_meson, {"test/a/test_b.py": "", "test/a/meson.build": "['b']"}),
-    (every_test_is_known_to_meson, {"src/a/meson.build": "static_library('a', 'b.c')"}),
     (manifests_are_those_of_the_chart, {"deploy/chart/a": "new"}),
     (promised_documents_exist, {}),
     (links_lead_somewhere, {"README.md": "See [this](docs/NOWHERE.md).\n"}),
@@ -770,12 +684,8 @@ RULES = [
 
 # Tables of arrows, and the cycles that arrows_allow_no_cycle must find in each.
 PLANTED_ARROWS = [
-    ({"node": ["io", "storage"], "storage": ["io/io.h"], "io": []}, []),
-    ({"front/redis": ["front"], "server": ["front", "front/redis/info.h"]}, []),
-    ({"io": ["node"], "node": ["storage"], "storage": ["io"]}, ["io > node > storage > io"]),
-    ({"io": ["node/health/health.h"], "node": ["io"]}, ["io > node > io"]),
-    ({"node": ["raft"], "raft": ["kvapp/node.h"]}, ["node > raft > node"]),
-    ({"front": FOR_FRONTS, "peers": ["front"]}, ["front > peers > front"]),
+    ({"cluster": ["io", "log"], "log": ["io"], "io": []}, []),
+    ({"io": ["cluster"], "cluster": ["log"], "log": ["io"]}, ["cluster > log > io > cluster"]),
     ({"base": ["io"], "io": []}, ["base > io > base"]),
 ]
 

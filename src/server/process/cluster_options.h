@@ -2,9 +2,9 @@
 #ifndef SERVER_PROCESS_CLUSTER_OPTIONS_H
 #define SERVER_PROCESS_CLUSTER_OPTIONS_H
 
+#include "config/program/password.h"
 #include "kvapp/node.h"
-#include "program/password.h"
-#include "state/commands/admin/settings.h"
+#include "store/records/settings.h"
 
 struct cluster_options {
     struct kvapp_setting settings[CLUSTER_SETTINGS];

@@ -1,6 +1,6 @@
 #include "server/process/config_reload.h"
 
-#include "program/clock.h"
+#include "config/program/clock.h"
 
 #include <errno.h>
 #include <poll.h>

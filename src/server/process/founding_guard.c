@@ -1,9 +1,9 @@
 #include "server/process/founding_guard.h"
 
-#include "node/node.h"
+#include "cluster/node.h"
 #include "server/options.h"
 #include "server/process/initial_password.h"
-#include "server/shard_health.h"
+#include "shards/shard_health.h"
 
 #include <unistd.h>
 

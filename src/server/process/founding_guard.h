@@ -1,10 +1,10 @@
-/* Applies a server's founding record (program/founding_record.h) to its node, and keeps the record
- * up to date. */
+/* Applies a server's founding record (config/program/founding_record.h) to its node, and keeps the
+ * record up to date. */
 #ifndef SERVER_PROCESS_FOUNDING_GUARD_H
 #define SERVER_PROCESS_FOUNDING_GUARD_H
 
+#include "config/program/founding_record.h"
 #include "kvapp/node.h"
-#include "program/founding_record.h"
 
 struct founding_guard {
     struct founding_record record;

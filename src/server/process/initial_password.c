@@ -1,7 +1,7 @@
 #include "server/process/initial_password.h"
 
 #include "base/fixed_text.h"
-#include "program/founding_record.h"
+#include "config/program/founding_record.h"
 #include "server/options.h"
 
 #include <errno.h>

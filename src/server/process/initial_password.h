@@ -5,8 +5,8 @@
 #ifndef SERVER_PROCESS_INITIAL_PASSWORD_H
 #define SERVER_PROCESS_INITIAL_PASSWORD_H
 
+#include "config/program/password.h"
 #include "kvapp/node.h"
-#include "program/password.h"
 
 struct initial_password {
     char password[PASSWORD_SIZE];

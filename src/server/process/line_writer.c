@@ -1,8 +1,8 @@
 #include "server/process/line_writer.h"
 
 #include "base/memory.h"
+#include "config/program/clock.h"
 #include "io/background_thread.h"
-#include "program/clock.h"
 
 #include <errno.h>
 #include <poll.h>

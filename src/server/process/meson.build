@@ -1,5 +1,8 @@
-process_lib = static_library(
-    'process',
+# `kvapp server`, which is not part of libkvapp.
+process_sources = files(
+    '../option_checks/server_check.c',
+    '../option_checks/server_options.c',
+    '../option_checks/shard_check.c',
     'audit.c',
     'cluster_options.c',
     'config_reload.c',
@@ -11,13 +14,11 @@ process_lib = static_library(
     'server_review.c',
     'service_manager.c',
     'settings.c',
-    'supervisor.c',
-    include_directories: inc,
-    implicit_include_directories: false,
-    dependencies: [base, config, program, server, server_configuration, storage, io, jansson, openssl],
+    '../../shards/supervisor.c',
 )
-process = declare_dependency(
-    link_with: process_lib,
-    include_directories: inc,
-    dependencies: [base, config, program, server, server_configuration, storage, io, jansson, openssl],
+process_lib = static_library(
+    'process',
+    process_sources,
+    dependencies: [jansson, openssl],
+    kwargs: part,
 )

@@ -2,12 +2,12 @@
 
 #include "base/last_words.h"
 #include "base/memory.h"
+#include "cluster/node.h"
 #include "config/config_file.h"
 #include "io/io.h"
-#include "node/node.h"
-#include "server/configuration/server_check.h"
-#include "server/configuration/server_options.h"
-#include "server/configuration/shard_check.h"
+#include "server/option_checks/server_check.h"
+#include "server/option_checks/server_options.h"
+#include "server/option_checks/shard_check.h"
 #include "server/process/audit.h"
 #include "server/process/cluster_options.h"
 #include "server/process/founding_guard.h"
@@ -16,7 +16,7 @@
 #include "server/process/server_review.h"
 #include "server/process/service_manager.h"
 #include "server/process/settings.h"
-#include "server/process/supervisor.h"
+#include "shards/supervisor.h"
 
 #include <inttypes.h>
 #include <signal.h>

@@ -1,8 +1,8 @@
 #include "server/process/server_review.h"
 
 #include "base/fixed_text.h"
-#include "program/founding_record.h"
-#include "program/password.h"
+#include "config/program/founding_record.h"
+#include "config/program/password.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>

@@ -1,7 +1,7 @@
 #include "server/process/service_manager.h"
 
-#include "node/node.h"
-#include "program/clock.h"
+#include "cluster/node.h"
+#include "config/program/clock.h"
 #include "server/protected_mode.h"
 
 #include <inttypes.h>

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "kvapp/err.h"
-#include "state/machine/kv.h"
+#include "store/kv/kv.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #ifndef SIM_ARCHIVE_MEMORY_ARCHIVE_H
 #define SIM_ARCHIVE_MEMORY_ARCHIVE_H
 
-#include "history/archive_object.h"
+#include "tools/history/archive_object.h"
 
 struct memory_archive;
 

@@ -1,9 +1,9 @@
 #include "sim/archive/rewind_check.h"
 
-#include "history/moment.h"
 #include "sim/checks/reference_log.h"
 #include "sim/scenarios/document_client.h"
-#include "state/machine/kv.h"
+#include "store/kv/kv.h"
+#include "tools/history/moment.h"
 
 #include <inttypes.h>
 

@@ -5,7 +5,7 @@
 #include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
 #include "sim/faults/memory_faults.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "sim/cache/model_cache.h"
 
-#include "command/reply_value.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
+#include "store/encoding/reply_value.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -23,13 +23,13 @@
 enum {
     ANSWER_ELECTIONS = 20,
     READING_US = 10 * 1000 * 1000,
-    REREADING_US = 6 * 1000 * 1000,  /* src/storage/recovery_retry.c */
+    REREADING_US = 6 * 1000 * 1000,  /* src/log/recovery_retry.c */
     SLOW_SYNC_US = 10 * 1000 * 1000, /* for which a sync may outlast the fault of its disk */
     QUIET_US_MAX = 20 * 1000 * 1000, /* longer than the timeout of any client */
     TERMS_MAX = 3,
     TRANSFERS_MAX = 6,               /* for each server; more do not excuse new terms */
     FULL_PAUSE_US = 5 * 1000 * 1000, /* the longest pause between two attempts to write to a full
-                                        disk: src/storage/segment_prealloc.h */
+                                        disk: src/log/segment_prealloc.h */
 };
 
 /* Runs the simulation until `done` returns true. Returns false after `limit_us`. */

@@ -86,7 +86,7 @@ bool quorums_is_minority(const struct cluster *cluster, uint32_t servers)
     return bears;
 }
 
-/* A new cluster needs every listed server until step 4 of node/founding.h has committed. */
+/* A new cluster needs every listed server until step 4 of cluster/founding.h has committed. */
 static bool is_founded(const struct cluster *cluster)
 {
     for (size_t i = 0; i < cluster->count; i++) {

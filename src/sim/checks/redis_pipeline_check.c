@@ -7,11 +7,11 @@
  * proven to be committed.
  */
 #include "base/number.h"
-#include "command/command_row.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/redis_pipeline.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/clients/redis_scripts.h"
+#include "store/encoding/command_row.h"
 
 #include <inttypes.h>
 

@@ -2,7 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "protocol/peer/membership.h"
+#include "log/entry.h"
 #include "sim/checks/server_checks.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/workload.h"
@@ -11,9 +11,9 @@
 #include "sim/scenarios/crash_faults.h"
 #include "sim/search/search_clients.h"
 #include "sim/uploads/model_uploads.h"
-#include "state/commands/admin/backups.h"
-#include "state/machine/kv.h"
-#include "storage/entry.h"
+#include "store/kv/kv.h"
+#include "store/records/backups.h"
+#include "wire/peer_frames/membership.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -6,11 +6,11 @@
 #ifndef SIM_CHECKS_REFERENCE_LOG_H
 #define SIM_CHECKS_REFERENCE_LOG_H
 
-#include "command/command.h"
 #include "kvapp/raft.h"
 #include "sim/faults/clocks.h"
 #include "sim/model/model.h"
 #include "sim/run.h"
+#include "store/encoding/command.h"
 
 struct server;
 

@@ -1,7 +1,7 @@
 #include "sim/checks/server_checks.h"
 
 #include "base/memory.h"
-#include "node/scripts/runner.h"
+#include "cluster/script_queue/runner.h"
 #include "raft/membership.h"
 #include "sim/catch_up.h"
 #include "sim/checks/quorums.h"

@@ -2,8 +2,8 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
-#include "node/interface/health.h"
-#include "node/interface/indexes.h"
+#include "cluster/interface/health.h"
+#include "search/indexer/index_status.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/checks/troubles.h"

@@ -14,9 +14,9 @@
 #include "sim/checks/reference_log.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
-#include "state/commands/call.h"
-#include "state/machine/kv.h"
-#include "state/types/stream/stream.h"
+#include "store/commands/call.h"
+#include "store/kv/kv.h"
+#include "types/stream/stream.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "sim/clients/redis_link.h"
 
 #include "base/assert.h"
-#include "front/redis/connection.h"
+#include "redis/connection.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_replies.h"

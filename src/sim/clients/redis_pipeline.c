@@ -2,12 +2,12 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "command/command_iterator.h"
-#include "command/command_row.h"
-#include "protocol/resp/resp_write.h"
+#include "redis/state/resp/resp_write.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/clients/redis_scripts.h"
+#include "store/encoding/command_iterator.h"
+#include "store/encoding/command_row.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,13 +2,13 @@
 
 #include "base/limits.h"
 #include "base/number.h"
-#include "command/command_iterator.h"
+#include "log/entry.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_pipeline.h"
-#include "state/commands/call.h"
-#include "state/commands/functions.h"
-#include "storage/entry.h"
+#include "store/commands/call.h"
+#include "store/commands/functions.h"
+#include "store/encoding/command_iterator.h"
 
 #include <inttypes.h>
 

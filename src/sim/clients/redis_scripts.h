@@ -7,7 +7,7 @@
 #ifndef SIM_CLIENTS_REDIS_SCRIPTS_H
 #define SIM_CLIENTS_REDIS_SCRIPTS_H
 
-#include "command/command.h"
+#include "store/encoding/command.h"
 
 struct redis_pipeline;
 struct workload;

@@ -15,7 +15,7 @@
 #include "sim/cluster.h"
 #include "sim/faults/faults.h"
 #include "sim/faults/network_faults.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
 
 #include <inttypes.h>
 

@@ -14,8 +14,8 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "front/front.h"
-#include "front/redis/connection.h"
+#include "redis/connection.h"
+#include "server/connections/front.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"

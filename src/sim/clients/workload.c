@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "command/command_row.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"
@@ -10,6 +9,7 @@
 #include "sim/clients/redis_link.h"
 #include "sim/clients/redis_pipeline.h"
 #include "sim/cluster.h"
+#include "store/encoding/command_row.h"
 
 #include <inttypes.h>
 #include <stdio.h>

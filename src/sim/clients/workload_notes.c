@@ -2,7 +2,7 @@
 #include "sim/clients/workload.h"
 
 #include "base/memory.h"
-#include "command/command_row.h"
+#include "store/encoding/command_row.h"
 
 #include <inttypes.h>
 

@@ -5,9 +5,9 @@
  */
 #include "sim/clients/client_kinds.h"
 
+#include "etcd/state/calls.h"
 #include "sim/cluster.h"
 #include "sim/etcd/watcher.h"
-#include "state/etcd/calls.h"
 
 #include <inttypes.h>
 

@@ -1,9 +1,9 @@
 #include "sim/etcd/history.h"
 
 #include "base/memory.h"
+#include "etcd/state/calls.h"
 #include "sim/checks/reference_log.h"
 #include "sim/etcd/grpc_link.h"
-#include "state/etcd/calls.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,12 +1,12 @@
 #include "sim/etcd/lease_faults.h"
 
 #include "base/protobuf.h"
-#include "front/etcd/etcd_front.h"
+#include "etcd/etcd_front.h"
+#include "etcd/state/keyspace.h"
 #include "sim/checks/service.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/cluster.h"
 #include "sim/faults/faults.h"
-#include "state/etcd/keyspace.h"
 
 enum { SECOND_US = 1000 * 1000, TICK_MS = 100, WATCH_US = 500, MOVE_TARGET = 1 };
 

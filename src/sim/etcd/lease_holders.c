@@ -10,15 +10,15 @@
 #include "sim/clients/client_kinds.h"
 
 #include "base/amounts.h"
-#include "front/etcd/etcd_front.h"
+#include "etcd/etcd_front.h"
+#include "etcd/state/calls.h"
+#include "etcd/state/keyspace.h"
 #include "sim/checks/reference_log.h"
 #include "sim/checks/troubles.h"
 #include "sim/cluster.h"
 #include "sim/etcd/api.h"
 #include "sim/etcd/lease_faults.h"
 #include "sim/faults/memory_faults.h"
-#include "state/etcd/calls.h"
-#include "state/etcd/keyspace.h"
 
 #include <inttypes.h>
 

@@ -1,6 +1,6 @@
 /*
  * A model of etcd's keyspace, written from etcd's description. It shares no code with
- * src/state/etcd. It keeps all keys at every revision, so that a response can be checked at any
+ * src/etcd/state. It keeps all keys at every revision, so that a response can be checked at any
  * moment. A moment is the state after a committed entry that contains an etcd call; moment 0 is the
  * empty keyspace.
  */

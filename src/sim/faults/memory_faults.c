@@ -11,11 +11,11 @@
 #include "sim/faults/memory_faults.h"
 
 #include "base/memory.h"
-#include "command/command_row.h"
 #include "sim/cache/cache_client.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
+#include "store/encoding/command_row.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

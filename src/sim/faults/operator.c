@@ -3,8 +3,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "client/client.h"
-#include "node/members/membership_plan.h"
-#include "protocol/native/admin.h"
+#include "cluster/members/membership_plan.h"
 #include "raft/membership.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
@@ -13,6 +12,7 @@
 #include "sim/etcd/lock_clients.h"
 #include "sim/internals.h"
 #include "sim/witness/roles.h"
+#include "wire/native_frames/admin.h"
 
 #include <inttypes.h>
 #include <stdio.h>

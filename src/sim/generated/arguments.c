@@ -5,10 +5,10 @@
 #include "sim/generated/requests.h"
 
 #include "base/limits.h"
-#include "state/commands/functions.h"
-#include "state/rdb/write.h"
-#include "state/values/settings.h"
-#include "state/values/string_value.h"
+#include "store/commands/functions.h"
+#include "store/values/settings.h"
+#include "store/values/string_value.h"
+#include "types/rdb/write.h"
 
 #include <inttypes.h>
 
@@ -211,7 +211,7 @@ static void put_library_name(struct generator *generator, struct buf *out)
     buf_print(out, "library%0*zu", (int)(number * number), number);
 }
 
-/* A library as the log has it: state/commands/functions.h. */
+/* A library as the log has it: store/commands/functions.h. */
 static void put_library(struct generator *generator, struct buf *out)
 {
     struct buf text = {0};

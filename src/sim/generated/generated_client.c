@@ -16,8 +16,8 @@
 #include "sim/clients/redis_replies.h"
 #include "sim/generated/requests.h"
 #include "sim/model/unmodelled.h"
-#include "state/commands/call.h"
-#include "state/machine/kv.h"
+#include "store/commands/call.h"
+#include "store/kv/kv.h"
 
 #include <inttypes.h>
 

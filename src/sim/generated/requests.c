@@ -1,8 +1,8 @@
 #include "sim/generated/requests.h"
 
 #include "base/limits.h"
-#include "state/commands/call.h"
-#include "state/redis/syntax.h"
+#include "redis/state/syntax.h"
+#include "store/commands/call.h"
 
 /* Beyond this size, a request gets no more repeated arguments. */
 enum { REQUEST_SIZE_MAX = 3 * COMMAND_SIZE_MAX };

@@ -1,6 +1,6 @@
 /*
  * Generates random requests from the rows of commands, so that a new command is tested without
- * further work. The structure of a request follows from the row's syntax (state/redis/syntax.h),
+ * further work. The structure of a request follows from the row's syntax (redis/state/syntax.h),
  * and each value from its name or type (arguments.c).
  *
  * Most requests are valid and use the same few keys and elements. Sizes and numbers are often close
@@ -10,7 +10,7 @@
 #define SIM_GENERATED_REQUESTS_H
 
 #include "base/prng.h"
-#include "command/command_row.h"
+#include "store/encoding/command_row.h"
 
 struct generator {
     struct prng *random;

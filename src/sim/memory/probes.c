@@ -9,9 +9,9 @@
 #include "sim/clients/client_kinds.h"
 #include "sim/cluster.h"
 #include "sim/memory/ceiling.h"
-#include "state/commands/large/uploads.h"
-#include "state/machine/kv.h"
-#include "state/values/victims.h"
+#include "store/kv/kv.h"
+#include "store/large_values/uploads.h"
+#include "store/values/victims.h"
 
 #include <inttypes.h>
 

@@ -2,11 +2,11 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "command/command_iterator.h"
 #include "sim/cache/model_cache.h"
-#include "sim/collections/model_collections.h"
 #include "sim/model/model_sessions.h"
+#include "sim/types/model_collections.h"
 #include "sim/uploads/model_uploads.h"
+#include "store/encoding/command_iterator.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,13 +1,13 @@
 /*
  * A model of the key-value store, written from the description of the commands. It shares no code
- * with src/state/machine, so that the two cannot share a bug. It keeps every version of every key,
+ * with src/store/kv, so that the two cannot share a bug. It keeps every version of every key,
  * so that a read can be checked at any index. Expiry also creates a version, at the first entry
  * whose time has reached the key's expiry time.
  */
 #ifndef SIM_MODEL_MODEL_H
 #define SIM_MODEL_MODEL_H
 
-#include "command/command.h"
+#include "store/encoding/command.h"
 
 struct model;
 struct model_uploads;

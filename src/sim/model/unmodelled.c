@@ -2,7 +2,7 @@
 
 #include "sim/clients/client_kinds.h"
 #include "sim/faults/memory_faults.h"
-#include "state/commands/operations.h"
+#include "store/commands/operations.h"
 
 bool unmodelled_client_exists(const struct simulation *simulation)
 {

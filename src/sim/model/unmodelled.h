@@ -2,8 +2,8 @@
 #ifndef SIM_MODEL_UNMODELLED_H
 #define SIM_MODEL_UNMODELLED_H
 
-#include "command/command.h"
 #include "sim/run.h"
+#include "store/encoding/command.h"
 
 /* Whether this run may have such a client. A run has at most one, and none if it checks memory
  * faults, uploads or the change stream, because those checks need a model of all keys. */

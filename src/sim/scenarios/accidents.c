@@ -1,8 +1,8 @@
 #include "sim/scenarios/accidents.h"
 
 #include "base/memory.h"
-#include "node/node.h"
-#include "peers/peers.h"
+#include "cluster/node.h"
+#include "cluster/peers/peers.h"
 #include "server/server.h"
 #include "sim/run.h"
 

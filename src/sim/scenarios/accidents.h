@@ -1,7 +1,7 @@
 /*
  * A run in which any subset of the disks is wiped, hidden, copied or returned at any time, above
- * all while the cluster is founded (node/founding.h). No fault budget applies, so the cluster may
- * have to stop. These properties still hold:
+ * all while the cluster is founded (cluster/founding.h). No fault budget applies, so the cluster
+ * may have to stop. These properties still hold:
  *
  *     one-founding   A ticket yields at most one cluster that acknowledges a write.
  *     all-empty      A server prepares a cluster only if it has found all others without data.

@@ -1,9 +1,9 @@
 #include "sim/scenarios/crash_faults.h"
 
 #include "base/memory.h"
+#include "cluster/quarantine/voiding.h"
+#include "cluster/script_queue/script_results.h"
 #include "io/task.h"
-#include "node/quarantine/voiding.h"
-#include "node/scripts/script_results.h"
 #include "sim/checks/liveness.h"
 #include "sim/checks/reference_log.h"
 #include "sim/cluster.h"

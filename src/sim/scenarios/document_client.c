@@ -3,13 +3,13 @@
 #include "base/amounts.h"
 #include "base/assert.h"
 #include "base/number.h"
-#include "command/command_iterator.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/faults/memory_faults.h"
-#include "state/machine/kv.h"
-#include "state/values/map.h"
-#include "state/values/value_kind.h"
+#include "store/encoding/command_iterator.h"
+#include "store/kv/kv.h"
+#include "store/values/map.h"
+#include "store/values/value_kind.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -8,7 +8,7 @@
 #include "sim/clients/client_kinds.h"
 
 #include "base/number.h"
-#include "front/redis/connection.h"
+#include "redis/connection.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
 

@@ -8,9 +8,9 @@
 #include "sim/cluster.h"
 #include "sim/faults/memory_faults.h"
 #include "sim/scenarios/crash_faults.h"
-#include "state/commands/call.h"
-#include "state/machine/kv.h"
-#include "state/values/links.h"
+#include "store/commands/call.h"
+#include "store/kv/kv.h"
+#include "store/values/links.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

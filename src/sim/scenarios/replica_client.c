@@ -12,9 +12,9 @@
 #include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
 #include "sim/scenarios/crash_faults.h"
-#include "state/commands/admin/source.h"
-#include "state/commands/dump/needs.h"
-#include "state/machine/kv.h"
+#include "store/kv/kv.h"
+#include "store/records/source.h"
+#include "types/dump/needs.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,15 +2,15 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
-#include "node/node.h"
+#include "cluster/node.h"
+#include "search/state/index/engine.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
 #include "sim/search/queries.h"
 #include "sim/search/writes.h"
-#include "state/machine/kv.h"
-#include "state/search/index/engine.h"
+#include "store/kv/kv.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

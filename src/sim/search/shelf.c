@@ -3,10 +3,10 @@
 
 #include "base/amounts.h"
 #include "base/number.h"
-#include "command/reply_value.h"
-#include "state/commands/call.h"
-#include "state/machine/kv.h"
-#include "state/search/definitions/catalog.h"
+#include "search/state/definitions/catalog.h"
+#include "store/commands/call.h"
+#include "store/encoding/reply_value.h"
+#include "store/kv/kv.h"
 
 #define KEY(name) SHELF_PREFIX name
 

@@ -7,8 +7,8 @@
 
 #include "base/memory.h"
 #include "client/client.h"
-#include "state/commands/call.h"
-#include "state/commands/shards/records.h"
+#include "store/commands/call.h"
+#include "store/slots/records.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,11 +1,11 @@
 /* Looks at each server after its turns, and at all of them after the faults. */
 #include "sim/shards/run.h"
 
-#include "front/front.h"
-#include "node/node.h"
+#include "cluster/node.h"
+#include "server/connections/front.h"
 #include "shards/shards.h"
-#include "state/commands/shards/records.h"
-#include "state/values/map.h"
+#include "store/slots/records.h"
+#include "store/values/map.h"
 
 #include <stdlib.h>
 

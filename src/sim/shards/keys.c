@@ -11,7 +11,7 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "state/values/map.h"
+#include "store/values/map.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
 
 #include "base/memory.h"
 #include "client/client.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
 
 #include <stdio.h>
 #include <stdlib.h>

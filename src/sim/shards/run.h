@@ -2,9 +2,9 @@
 #ifndef SIM_SHARDS_RUN_H
 #define SIM_SHARDS_RUN_H
 
-#include "command/shard_directory.h"
 #include "kvapp/node.h"
 #include "sim/run.h"
+#include "store/encoding/shard_directory.h"
 
 struct item;
 struct kvapp_client;

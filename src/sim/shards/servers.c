@@ -2,7 +2,7 @@
 #include "sim/shards/run.h"
 
 #include "base/fixed_text.h"
-#include "node/node.h"
+#include "cluster/node.h"
 #include "server/server.h"
 
 #include <stdio.h>

@@ -6,9 +6,9 @@
 #include "sim/shards/run.h"
 
 #include "base/amounts.h"
-#include "node/node.h"
-#include "peers/peers.h"
-#include "state/commands/shards/records.h"
+#include "cluster/node.h"
+#include "cluster/peers/peers.h"
+#include "store/slots/records.h"
 
 #include <stdlib.h>
 
@@ -124,7 +124,7 @@ void splits_observe(struct shard_node *server, const struct map *map)
     free(directory);
 }
 
-/* ---- the rules of src/node/split/README.md ---- */
+/* ---- the rules of src/shards/split/README.md ---- */
 
 static void check_parent(struct shard_node *server)
 {

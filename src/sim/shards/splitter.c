@@ -10,10 +10,10 @@
 
 #include "base/memory.h"
 #include "client/client.h"
-#include "command/reply_value.h"
-#include "command/shard_split.h"
-#include "state/commands/call.h"
-#include "state/commands/shards/records.h"
+#include "store/commands/call.h"
+#include "store/encoding/reply_value.h"
+#include "store/encoding/shard_split.h"
+#include "store/slots/records.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -6,7 +6,7 @@
 #include "sim/shards/run.h"
 
 #include "base/memory.h"
-#include "state/values/map.h"
+#include "store/values/map.h"
 
 #include <inttypes.h>
 #include <stdio.h>

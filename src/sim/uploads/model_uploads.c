@@ -1,7 +1,7 @@
 #include "sim/uploads/model_uploads.h"
 
 #include "base/memory.h"
-#include "command/command_iterator.h"
+#include "store/encoding/command_iterator.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* The part of the model that knows uploads, written from the description in
- * state/commands/large/uploads.h. */
+ * store/large_values/uploads.h. */
 #ifndef SIM_UPLOADS_MODEL_UPLOADS_H
 #define SIM_UPLOADS_MODEL_UPLOADS_H
 

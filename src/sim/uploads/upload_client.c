@@ -6,11 +6,11 @@
  */
 #include "sim/clients/client_kinds.h"
 
-#include "command/command_row.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/uploads/model_uploads.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
+#include "store/encoding/command_row.h"
 
 #include <inttypes.h>
 #include <stdio.h>

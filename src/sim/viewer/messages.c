@@ -6,11 +6,11 @@
 #include "sim/viewer/messages.h"
 
 #include "base/memory.h"
-#include "command/command_row.h"
-#include "protocol/native/frame_reader.h"
-#include "protocol/native/native.h"
-#include "protocol/peer/peer.h"
 #include "sim/cluster.h"
+#include "store/encoding/command_row.h"
+#include "wire/native_frames/frame_reader.h"
+#include "wire/native_frames/native.h"
+#include "wire/peer_frames/peer.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #ifndef SIM_VIEWER_MESSAGES_H
 #define SIM_VIEWER_MESSAGES_H
 
-#include "io/sim.h"
+#include "sim/world/sim.h"
 
 struct message_seen {
     const char *group; /* "vote", "append", "answer", "snapshot" or "client" */

@@ -19,13 +19,13 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/utf8.h"
-#include "command/command.h"
+#include "log/entry.h"
 #include "sim/checks/reference_log.h"
 #include "sim/cluster.h"
 #include "sim/viewer/lessons.h"
 #include "sim/viewer/messages.h"
-#include "state/commands/call.h"
-#include "storage/entry.h"
+#include "store/commands/call.h"
+#include "store/encoding/command.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
  *   - It applies nothing. The clients' checks would notice a reply from its empty state.
  *   - As leader it logs only no-ops and memberships. checks/liveness.c checks that it hands over.
  *   - A data member took each of its snapshots, and the newest one reaches up to its log.
- *   - Correct data members never open a dispute (node/machine/dispute.h).
+ *   - Correct data members never open a dispute (cluster/state_machine/dispute.h).
  *   - Its log is bounded once the faults have ended.
  */
 #ifndef SIM_WITNESS_CHECKS_H

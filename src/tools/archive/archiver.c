@@ -8,8 +8,8 @@
 #include "base/feature_level.h"
 #include "base/memory.h"
 #include "client/shards.h"
+#include "config/program/clock.h"
 #include "io/background_thread.h"
-#include "program/clock.h"
 #include "tools/archive/chain_writer.h"
 
 #include <errno.h>

@@ -5,8 +5,8 @@
 #ifndef TOOLS_ARCHIVE_ARCHIVER_H
 #define TOOLS_ARCHIVE_ARCHIVER_H
 
-#include "history/history.h"
 #include "tools/backup/schedule.h"
+#include "tools/history/history.h"
 
 struct archiver;
 

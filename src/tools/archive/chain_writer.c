@@ -8,7 +8,7 @@
 #include "tools/archive/chain_writer.h"
 
 #include "base/amounts.h"
-#include "program/clock.h"
+#include "config/program/clock.h"
 #include "tools/archive/catalog.h"
 #include "tools/backup/rotation.h"
 #include "tools/common/time_text.h"

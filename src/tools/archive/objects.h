@@ -9,9 +9,9 @@
 #ifndef TOOLS_ARCHIVE_OBJECTS_H
 #define TOOLS_ARCHIVE_OBJECTS_H
 
-#include "history/archive_object.h"
 #include "tools/backup/place.h"
 #include "tools/common/spool.h"
+#include "tools/history/archive_object.h"
 
 struct log_object {
     uint64_t chain;

@@ -1,7 +1,7 @@
 #include "tools/archive/scrub.h"
 
 #include "base/amounts.h"
-#include "program/clock.h"
+#include "config/program/clock.h"
 #include "tools/archive/checks.h"
 #include "tools/archive/ranges.h"
 

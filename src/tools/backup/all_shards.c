@@ -3,8 +3,8 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "client/client.h"
+#include "config/program/clock.h"
 #include "io/background_thread.h"
-#include "program/clock.h"
 #include "tools/backup/job.h"
 #include "tools/backup/publisher.h"
 

@@ -1,8 +1,8 @@
 #include "tools/backup/commands_backup.h"
 
 #include "base/amounts.h"
-#include "program/clock.h"
-#include "program/interrupt.h"
+#include "config/program/clock.h"
+#include "config/program/interrupt.h"
 #include "tools/backup/all_shards.h"
 #include "tools/backup/job.h"
 #include "tools/backup/notes.h"

@@ -8,7 +8,7 @@
 
 #include "base/fixed_text.h"
 #include "client/client.h"
-#include "program/clock.h"
+#include "config/program/clock.h"
 #include "tools/backup/publisher.h"
 #include "tools/common/shard_wait.h"
 #include "tools/common/spool.h"

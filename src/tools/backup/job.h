@@ -2,7 +2,7 @@
 #ifndef TOOLS_BACKUP_JOB_H
 #define TOOLS_BACKUP_JOB_H
 
-#include "program/destination.h"
+#include "config/program/destination.h"
 #include "tools/backup/notes.h"
 #include "tools/common/shard_facts.h"
 #include "tools/shell/commands.h"

@@ -8,8 +8,8 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
-#include "program/clock.h"
-#include "state/commands/admin/backups.h"
+#include "config/program/clock.h"
+#include "store/records/backups.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

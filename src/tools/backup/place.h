@@ -14,7 +14,7 @@
 #ifndef TOOLS_BACKUP_PLACE_H
 #define TOOLS_BACKUP_PLACE_H
 
-#include "program/destination.h"
+#include "config/program/destination.h"
 #include "tools/backup/s3/s3.h"
 
 #include <time.h>

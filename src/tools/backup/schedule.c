@@ -10,7 +10,7 @@
 
 #include "base/amounts.h"
 #include "base/number.h"
-#include "program/clock.h"
+#include "config/program/clock.h"
 #include "tools/backup/job.h"
 #include "tools/backup/notes.h"
 #include "tools/backup/publisher.h"

@@ -29,7 +29,7 @@ struct manifest_file {
 };
 
 struct manifest {
-    uint64_t origin; /* command/shard_directory.h */
+    uint64_t origin; /* store/encoding/shard_directory.h */
     size_t count;
     struct manifest_file files[SHARDS_MAX];
 };

@@ -15,8 +15,8 @@
  */
 #include "tools/bench/bench.h"
 
-#include "program/clock.h"
-#include "program/interrupt.h"
+#include "config/program/clock.h"
+#include "config/program/interrupt.h"
 #include "tools/common/cli.h"
 #include "tools/common/unnamed_cluster.h"
 #include "tools/connection/shard_discovery.h"

@@ -1,7 +1,7 @@
 #include "tools/cert/certificate_files.h"
 
+#include "config/program/destination.h"
 #include "kvapp/err.h"
-#include "program/destination.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -3,8 +3,8 @@
 #define TOOLS_COMMON_CLI_H
 
 #include "base/limits.h"
+#include "config/program/password.h"
 #include "kvapp/client.h"
-#include "program/password.h"
 #include "tools/common/shard_choice.h"
 
 struct backup_place;
@@ -31,7 +31,7 @@ struct backup_facts {
 };
 
 /* The operations on backup files that src/tools/shell needs. The shell must not depend on
- * src/storage, so src/server/process passes in these functions. */
+ * src/log, so src/server/process passes in these functions. */
 struct backup_functions {
     /* Checks every byte, and finds out which shard the file holds. Returns 0, or KV_ERR_DAMAGED,
      * KV_ERR_VERSION or KV_ERR_IO with a message that names the file. */

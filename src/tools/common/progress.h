@@ -2,7 +2,7 @@
 #ifndef TOOLS_COMMON_PROGRESS_H
 #define TOOLS_COMMON_PROGRESS_H
 
-#include "program/clock.h"
+#include "config/program/clock.h"
 
 #include <stdio.h>
 #include <unistd.h>

@@ -1,7 +1,7 @@
 #include "tools/common/question.h"
 
 #include "base/bytes.h"
-#include "program/interrupt.h"
+#include "config/program/interrupt.h"
 
 #include <stdarg.h>
 #include <stdio.h>

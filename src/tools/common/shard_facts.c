@@ -1,8 +1,8 @@
 #include "tools/common/shard_facts.h"
 
 #include "base/fixed_text.h"
-#include "state/commands/shards/records.h"
-#include "state/machine/state.h"
+#include "store/kv/state.h"
+#include "store/slots/records.h"
 #include "tools/common/storage_blocking.h"
 
 #include <stdlib.h>
@@ -20,7 +20,7 @@ struct shard_facts shard_facts_of(const struct map *map)
     return facts;
 }
 
-/* Copies the shard's records from a chunk, whose format is in state/machine/state.h. */
+/* Copies the shard's records from a chunk, whose format is in store/kv/state.h. */
 static void on_chunk(void *map, struct slice chunk)
 {
     enum { FACTS_SIZE = 4 * sizeof(uint64_t) };

@@ -13,7 +13,7 @@ struct shard_facts {
      * that of a shard. 1: the cluster's first split has not moved any slots yet. */
     size_t count;
     size_t number;
-    uint64_t origin; /* command/shard_directory.h */
+    uint64_t origin; /* store/encoding/shard_directory.h */
 };
 
 struct shard_facts shard_facts_of(const struct map *map);

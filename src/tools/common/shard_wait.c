@@ -1,7 +1,7 @@
 #include "tools/common/shard_wait.h"
 
 #include "client/client.h"
-#include "program/clock.h"
+#include "config/program/clock.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 #include "tools/common/spool.h"
 
 #include "base/memory.h"
-#include "program/destination.h"
+#include "config/program/destination.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -5,11 +5,11 @@
 #include "base/memory.h"
 #include "kvapp/err.h"
 #include "kvapp/node.h"
-#include "protocol/peer/membership.h"
-#include "state/machine/kv.h"
-#include "storage/data_dir.h"
-#include "storage/storage.h"
+#include "log/data_dir.h"
+#include "log/storage.h"
+#include "store/kv/kv.h"
 #include "tools/common/cli.h"
+#include "wire/peer_frames/membership.h"
 
 #include <errno.h>
 #include <inttypes.h>

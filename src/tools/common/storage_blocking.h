@@ -1,13 +1,13 @@
 /*
- * Blocking calls for src/storage: each runs an event loop until it has a result. kvapp restore and
+ * Blocking calls for src/log: each runs an event loop until it has a result. kvapp restore and
  * kvapp recover use them to make data directories; other subcommands read snapshots and backups.
  */
 #ifndef TOOLS_COMMON_STORAGE_BLOCKING_H
 #define TOOLS_COMMON_STORAGE_BLOCKING_H
 
-#include "storage/identity.h"
-#include "storage/snapshot.h"
-#include "storage/snapshot_walk.h"
+#include "log/identity.h"
+#include "log/snapshot.h"
+#include "log/snapshot_walk.h"
 #include "tools/common/progress.h"
 
 struct backup_facts;

@@ -1,7 +1,7 @@
 #include "tools/connection/channel.h"
 
-#include "program/interrupt.h"
-#include "protocol/resp/resp_client.h"
+#include "config/program/interrupt.h"
+#include "redis/state/resp/resp_client.h"
 
 #include <inttypes.h>
 #include <stdio.h>

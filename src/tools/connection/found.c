@@ -5,11 +5,11 @@
 #include "base/fixed_text.h"
 #include "client/access.h"
 #include "config/config_file.h"
-#include "program/clock.h"
-#include "program/config_save.h"
-#include "protocol/native/found.h"
-#include "protocol/native/native.h"
+#include "config/program/clock.h"
+#include "config/program/config_save.h"
 #include "tools/connection/channel.h"
+#include "wire/native_frames/found.h"
+#include "wire/native_frames/native.h"
 
 #include <inttypes.h>
 #include <limits.h>

@@ -1,5 +1,5 @@
 /*
- * Gives servers the permission to found their cluster (node/founding.h).
+ * Gives servers the permission to found their cluster (cluster/founding.h).
  *
  * `kvapp init` leaves a *ticket* next to admin.conf, and the first tool that uses that file founds
  * the cluster. The ticket is used up in steps, so that an interrupted tool can be run again, and a

@@ -2,7 +2,7 @@
 #ifndef TOOLS_CONNECTION_GRPC_CHANNEL_H
 #define TOOLS_CONNECTION_GRPC_CHANNEL_H
 
-#include "protocol/grpc/grpc_client.h"
+#include "etcd/grpc/grpc_client.h"
 #include "tools/connection/channel.h"
 
 enum grpc_outcome {

@@ -3,8 +3,8 @@
 #ifndef TOOLS_CONNECTION_HTTP_CHANNEL_H
 #define TOOLS_CONNECTION_HTTP_CHANNEL_H
 
-#include "protocol/http/http_response.h"
 #include "tools/connection/channel.h"
+#include "wire/http/http_response.h"
 
 /* Streams the bodies. A callback that returns false ends the exchange. */
 struct http_bodies {

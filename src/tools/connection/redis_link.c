@@ -1,6 +1,6 @@
 #include "base/memory.h"
-#include "command/reply_value.h"
-#include "protocol/resp/resp_client.h"
+#include "redis/state/resp/resp_client.h"
+#include "store/encoding/reply_value.h"
 #include "tools/connection/grpc_link.h"
 #include "tools/connection/link.h"
 #include "tools/connection/links.h"

@@ -1,8 +1,8 @@
 #include "tools/connection/redis_result.h"
 
 #include "base/number.h"
-#include "command/reply_value.h"
-#include "protocol/resp/resp_client.h"
+#include "redis/state/resp/resp_client.h"
+#include "store/encoding/reply_value.h"
 
 /* Text such as INFO's becomes an array of lines, because the shell escapes a newline in a value. */
 static void put_lines(struct slice text, struct buf *result)

@@ -1,4 +1,4 @@
-/* Converts a RESP3 reply, as it arrives, into a call's result (command/reply_value.h). Pure.
+/* Converts a RESP3 reply, as it arrives, into a call's result (store/encoding/reply_value.h). Pure.
  */
 #ifndef TOOLS_CONNECTION_REDIS_RESULT_H
 #define TOOLS_CONNECTION_REDIS_RESULT_H

@@ -2,7 +2,7 @@
 
 #include "base/local_keys.h"
 #include "base/number.h"
-#include "state/redis/command_table.h"
+#include "store/commands/command_table.h"
 
 enum { SCRIPT_KEYS_AT = 3 };
 

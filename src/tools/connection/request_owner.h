@@ -5,7 +5,7 @@
 #ifndef TOOLS_CONNECTION_REQUEST_OWNER_H
 #define TOOLS_CONNECTION_REQUEST_OWNER_H
 
-#include "state/commands/shards/scope.h"
+#include "store/slots/scope.h"
 #include "tools/connection/transaction.h"
 
 /* Both return a shard's number, SHARD_ANY, SHARD_SEVERAL, or SHARD_EACH for local keys and for a

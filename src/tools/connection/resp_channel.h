@@ -2,7 +2,7 @@
 #ifndef TOOLS_CONNECTION_RESP_CHANNEL_H
 #define TOOLS_CONNECTION_RESP_CHANNEL_H
 
-#include "protocol/resp/resp_client.h"
+#include "redis/state/resp/resp_client.h"
 #include "tools/connection/channel.h"
 
 struct decimal {

@@ -5,8 +5,8 @@
 #ifndef TOOLS_CONNECTION_SHARD_DISCOVERY_H
 #define TOOLS_CONNECTION_SHARD_DISCOVERY_H
 
-#include "command/shard_directory.h"
 #include "kvapp/client.h"
+#include "store/encoding/shard_directory.h"
 
 enum shard_presence {
     SHARDS_UNKNOWN, /* No server could tell. */

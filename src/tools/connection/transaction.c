@@ -8,9 +8,9 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "client/client.h"
-#include "command/command_iterator.h"
-#include "state/commands/call.h"
-#include "state/commands/rendering.h"
+#include "store/commands/call.h"
+#include "store/commands/rendering.h"
+#include "store/encoding/command_iterator.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 #ifndef TOOLS_HISTORY_ARCHIVE_HISTORY_H
 #define TOOLS_HISTORY_ARCHIVE_HISTORY_H
 
-#include "history/history.h"
+#include "tools/history/history.h"
 
 struct catalog;
 

@@ -1,7 +1,7 @@
 #include "tools/history/cluster_log.h"
 
 #include "client/log.h"
-#include "state/machine/kv.h"
+#include "store/kv/kv.h"
 
 struct fetching {
     struct log_fetch fetch;

@@ -2,7 +2,7 @@
 #ifndef TOOLS_HISTORY_CLUSTER_LOG_H
 #define TOOLS_HISTORY_CLUSTER_LOG_H
 
-#include "history/history.h"
+#include "tools/history/history.h"
 
 struct kvapp_client;
 

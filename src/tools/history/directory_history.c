@@ -2,9 +2,9 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
-#include "state/machine/kv.h"
+#include "store/kv/kv.h"
+#include "tools/data_reader/inspection.h"
 #include "tools/history/history_place.h"
-#include "tools/inspection/inspection.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #ifndef TOOLS_HISTORY_DIRECTORY_HISTORY_H
 #define TOOLS_HISTORY_DIRECTORY_HISTORY_H
 
-#include "history/history.h"
+#include "tools/history/history.h"
 
 struct inspection;
 

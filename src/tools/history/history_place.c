@@ -6,9 +6,9 @@
 #include "tools/common/exit_status.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/common/time_text.h"
+#include "tools/data_reader/inspection.h"
 #include "tools/history/directory_history.h"
 #include "tools/history/joined_history.h"
-#include "tools/inspection/inspection.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -3,8 +3,8 @@
 #define TOOLS_HISTORY_HISTORY_PLACE_H
 
 #include "config/options.h"
-#include "history/moment.h"
 #include "tools/history/archive_history.h"
+#include "tools/history/moment.h"
 
 /* Opens a data directory, or an archive in a directory or a bucket. `word` is borrowed. Returns
  * NULL with a message in `error` if there is nothing to restore. history_free frees the result. */

@@ -3,8 +3,8 @@
 #include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
-#include "command/command.h"
-#include "state/commands/shards/records.h"
+#include "store/encoding/command.h"
+#include "store/slots/records.h"
 #include "tools/archive/ranges.h"
 #include "tools/backup/set.h"
 

@@ -1,13 +1,13 @@
 #include "tools/history/later_log.h"
 
 #include "base/memory.h"
-#include "program/clock.h"
+#include "config/program/clock.h"
 #include "tools/backup/place.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
+#include "tools/data_reader/logged_writes.h"
 #include "tools/history/archive_history.h"
-#include "tools/inspection/logged_writes.h"
 
 #include <inttypes.h>
 #include <libgen.h>

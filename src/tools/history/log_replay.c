@@ -1,8 +1,8 @@
 #include "tools/history/log_replay.h"
 
-#include "node/quarantine/crash_record.h"
-#include "node/quarantine/explain.h"
-#include "state/machine/kv.h"
+#include "cluster/quarantine/crash_record.h"
+#include "cluster/quarantine/explain.h"
+#include "store/kv/kv.h"
 #include "tools/common/time_text.h"
 
 #include <inttypes.h>

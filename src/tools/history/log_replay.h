@@ -1,6 +1,6 @@
 /*
- * Replays a history (history/moment.h) for a user: shows progress, and obeys --skip. If an entry
- * crashes, does not finish or exhausts the memory, the program names the entry and exits with
+ * Replays a history (tools/history/moment.h) for a user: shows progress, and obeys --skip. If an
+ * entry crashes, does not finish or exhausts the memory, the program names the entry and exits with
  * status 1.
  */
 #ifndef TOOLS_HISTORY_LOG_REPLAY_H
@@ -8,10 +8,10 @@
 
 #include "base/pause.h"
 #include "config/options.h"
-#include "history/moment.h"
 #include "io/crash.h"
-#include "protocol/peer/quarantine.h"
 #include "tools/common/progress.h"
+#include "tools/history/moment.h"
+#include "wire/peer_frames/quarantine.h"
 
 enum { SKIPPED_RANGES_MAX = 64 };
 

@@ -1,8 +1,8 @@
 #include "tools/history/shard_places.h"
 
 #include "base/fixed_text.h"
+#include "tools/data_reader/inspection.h"
 #include "tools/history/history_place.h"
-#include "tools/inspection/inspection.h"
 
 #include <stdlib.h>
 

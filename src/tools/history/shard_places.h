@@ -6,8 +6,8 @@
 #define TOOLS_HISTORY_SHARD_PLACES_H
 
 #include "config/options.h"
-#include "history/history.h"
 #include "tools/backup/set.h"
+#include "tools/history/history.h"
 
 struct shard_places {
     size_t count; /* 0: the place has the history of one cluster or shard, if any */

@@ -1,9 +1,9 @@
 /* Compares parsed definitions, because Redis does not keep the words of FT.CREATE. */
 #include "tools/indexes/index_commands.h"
 
-#include "state/search/definitions/definition.h"
-#include "state/search/definitions/synonym_list.h"
-#include "state/search/words.h"
+#include "search/state/definitions/definition.h"
+#include "search/state/definitions/synonym_list.h"
+#include "search/state/words.h"
 
 bool index_command_is_supported(const struct index_command *command, struct search_error *error)
 {

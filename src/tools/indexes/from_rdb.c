@@ -13,8 +13,8 @@
 
 #include "base/decimal.h"
 #include "base/double_bits.h"
-#include "state/rdb/format.h"
-#include "state/search/definitions/synonym_list.h"
+#include "search/state/definitions/synonym_list.h"
+#include "types/rdb/format.h"
 
 #include <inttypes.h>
 #include <math.h>

@@ -1,8 +1,8 @@
 #include "tools/indexes/index_commands.h"
 
 #include "base/feature_level.h"
-#include "state/search/commands/newer_options.h"
-#include "state/search/definitions/synonym_list.h"
+#include "search/state/definitions/synonym_list.h"
+#include "search/state/ft_commands/newer_options.h"
 
 bool index_list_next(struct slice *list, struct index_command *ret_command)
 {

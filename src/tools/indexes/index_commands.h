@@ -7,9 +7,9 @@
 #ifndef TOOLS_INDEXES_INDEX_COMMANDS_H
 #define TOOLS_INDEXES_INDEX_COMMANDS_H
 
-#include "command/losses.h"
-#include "protocol/resp/resp_client.h"
-#include "state/search/definitions/catalog.h"
+#include "redis/state/resp/resp_client.h"
+#include "search/state/definitions/catalog.h"
+#include "store/encoding/losses.h"
 
 struct index_command {
     struct slice words; /* all of them */
@@ -33,7 +33,7 @@ void index_list_add_removal(struct buf *list, enum catalog_kind kind, struct sli
 /* Adds a command that is a RESP array. */
 void index_list_add_request(struct buf *list, struct response request);
 
-/* Adds the commands for a record (state/commands/dump/index_record.h), unless that is malformed.
+/* Adds the commands for a record (types/dump/index_record.h), unless that is malformed.
  * Keys get new revisions when they are copied, so only a stream may keep SKIPINITIALSCAN. */
 bool index_list_add_record(struct buf *list, struct slice record, bool is_streamed);
 
@@ -43,7 +43,7 @@ void index_record_find_loss(struct slice record, struct losses *losses);
 /* Adds the loss of an index whose SKIPINITIALSCAN is omitted. `losses` may be NULL. */
 void index_lose_coverage(struct slice name, struct losses *losses);
 
-/* from_rdb.c: adds RediSearch's definitions (state/rdb/file.h), without SKIPINITIALSCAN. Returns
+/* from_rdb.c: adds RediSearch's definitions (types/rdb/file.h), without SKIPINITIALSCAN. Returns
  * false, and adds no command, if the encoding is unknown. */
 bool index_list_add_rdb(struct buf *list, unsigned version, struct slice fields,
                         struct losses *losses);

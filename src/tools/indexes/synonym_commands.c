@@ -1,8 +1,8 @@
 /* Converts between the one FT._SYNREPLACE that a list has for an index, and the forms of Redis. */
 #include "tools/indexes/index_commands.h"
 
-#include "state/search/definitions/synonym_list.h"
-#include "state/search/words.h"
+#include "search/state/definitions/synonym_list.h"
+#include "search/state/words.h"
 
 void index_list_add_synonyms(struct buf *list, struct slice index, struct slice pairs)
 {

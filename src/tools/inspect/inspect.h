@@ -13,7 +13,7 @@
 
 #include "config/options.h"
 #include "tools/common/exit_status.h"
-#include "tools/inspection/inspection.h"
+#include "tools/data_reader/inspection.h"
 
 struct history;
 struct shard_places;

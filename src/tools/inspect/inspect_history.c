@@ -14,9 +14,9 @@
 #include "tools/common/progress.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
+#include "tools/data_reader/write_search.h"
 #include "tools/history/history_place.h"
 #include "tools/inspect/suggestion.h"
-#include "tools/inspection/write_search.h"
 #include "tools/shell/output.h"
 
 #include <inttypes.h>

@@ -9,12 +9,12 @@
 #include "tools/inspect/inspect.h"
 
 #include "base/escape.h"
-#include "command/command_iterator.h"
-#include "protocol/peer/membership.h"
-#include "state/commands/call.h"
-#include "state/commands/check.h"
+#include "store/commands/call.h"
+#include "store/commands/check.h"
+#include "store/encoding/command_iterator.h"
 #include "tools/history/directory_history.h"
 #include "tools/shell/output.h"
+#include "wire/peer_frames/membership.h"
 
 #include <stdio.h>
 

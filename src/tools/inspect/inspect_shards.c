@@ -9,9 +9,9 @@
 #include "tools/inspect/inspect.h"
 
 #include "tools/common/shell_quote.h"
+#include "tools/data_reader/write_search.h"
 #include "tools/history/history_place.h"
 #include "tools/history/shard_places.h"
-#include "tools/inspection/write_search.h"
 #include "tools/shell/output.h"
 
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 #include "tools/inspect/suggestion.h"
 
-#include "state/commands/internal_call.h"
+#include "store/commands/internal_call.h"
 #include "tools/common/shell_quote.h"
-#include "tools/inspection/write_search.h"
+#include "tools/data_reader/write_search.h"
 
 #include <inttypes.h>
 

@@ -6,8 +6,8 @@
 #define TOOLS_INSPECT_SUGGESTION_H
 
 #include "config/options.h"
-#include "history/history.h"
-#include "tools/inspection/logged_writes.h"
+#include "tools/data_reader/logged_writes.h"
+#include "tools/history/history.h"
 
 struct suspect_writes {
     uint64_t first; /* 0: there are none */

@@ -1,6 +1,6 @@
 /* kvapp verify: reads every byte of a data directory, a backup or an archive, and reports what is
  * wrong and what a server would do about it. */
-#include "state/machine/kv.h"
+#include "store/kv/kv.h"
 #include "tools/backup/backup_file.h"
 #include "tools/backup/place.h"
 #include "tools/common/exit_status.h"

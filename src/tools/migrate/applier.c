@@ -1,7 +1,7 @@
 #include "tools/migrate/applier.h"
 
 #include "base/escape.h"
-#include "program/interrupt.h"
+#include "config/program/interrupt.h"
 
 #include <inttypes.h>
 

@@ -9,7 +9,7 @@
  */
 #include "tools/migrate/follow.h"
 
-#include "program/destination.h"
+#include "config/program/destination.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 #include "tools/migrate/hand_over.h"
 
-#include "program/interrupt.h"
+#include "config/program/interrupt.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /*
- * Keeps the losses of a link (state/commands/admin/link_losses.h) up to date. There are two ways to
+ * Keeps the losses of a link (store/records/link_losses.h) up to date. There are two ways to
  * find a loss:
  *
  *     by comparing both sides    A loss_list replaces the stored losses of the compared kinds.
@@ -8,7 +8,7 @@
 #ifndef TOOLS_MIGRATE_LOSS_LIST_H
 #define TOOLS_MIGRATE_LOSS_LIST_H
 
-#include "state/commands/admin/link_losses.h"
+#include "store/records/link_losses.h"
 #include "tools/migrate/applier.h"
 
 /* The functions that return false leave the reason in the target's channel. */

@@ -1,11 +1,11 @@
 #include "tools/migrate/migrate.h"
 
 #include "base/memory.h"
-#include "program/interrupt.h"
+#include "config/program/interrupt.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/unnamed_cluster.h"
-#include "tools/migrate/etcd/etcd.h"
-#include "tools/migrate/redis/source.h"
+#include "tools/migrate/from_etcd/etcd.h"
+#include "tools/migrate/from_redis/source.h"
 
 #include <stdlib.h>
 

@@ -26,7 +26,7 @@ struct migration {
     struct target *other_shards; /* from shard 1, after migration_open_shards */
 };
 
-/* Returns the exit status. SIGINT, SIGTERM and SIGHUP are held: see program/interrupt.h. */
+/* Returns the exit status. SIGINT, SIGTERM and SIGHUP are held: see config/program/interrupt.h. */
 int migrate_main(const struct options *options);
 
 /* Creates the io, the target and the TLS context, which belong to one thread. Another thread opens

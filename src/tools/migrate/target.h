@@ -1,6 +1,6 @@
 /*
  * The cluster that receives the data: a channel to one of its servers, preferably the leader, and
- * the KV.FOLLOW commands (state/commands/admin/follow.h). Functions that return false leave the
+ * the KV.FOLLOW commands (store/records/follow.h). Functions that return false leave the
  * reason in `channel.error`.
  *
  * With shards, a target is one shard, at first shard 0. Every connection checks that it has reached
@@ -11,9 +11,9 @@
 
 #include "base/address_list.h"
 #include "base/fixed_text.h"
-#include "command/shard_directory.h"
-#include "state/commands/admin/follow.h"
-#include "state/values/links.h"
+#include "store/encoding/shard_directory.h"
+#include "store/records/follow.h"
+#include "store/values/links.h"
 #include "tools/common/cli.h"
 #include "tools/connection/resp_channel.h"
 

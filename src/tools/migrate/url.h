@@ -4,7 +4,7 @@
 #define TOOLS_MIGRATE_URL_H
 
 #include "base/address_list.h"
-#include "program/password.h"
+#include "config/program/password.h"
 #include "tools/connection/channel.h"
 
 struct source_url {

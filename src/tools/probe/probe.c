@@ -11,7 +11,7 @@
 
 #include "base/memory.h"
 #include "config/config_file.h"
-#include "server/configuration/server_options.h"
+#include "server/option_checks/server_options.h"
 #include "server/options.h"
 #include "server/server.h"
 #include "tools/connection/resp_channel.h"

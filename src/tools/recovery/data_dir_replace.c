@@ -4,7 +4,7 @@
 #include "base/memory.h"
 #include "io/io.h"
 #include "kvapp/err.h"
-#include "storage/data_dir.h"
+#include "log/data_dir.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -7,12 +7,12 @@
 #include "tools/recovery/new_revisions.h"
 
 #include "base/assert.h"
-#include "program/clock.h"
-#include "state/commands/admin/archives.h"
-#include "state/commands/admin/follow.h"
-#include "state/etcd/calls.h"
-#include "state/etcd/keyspace.h"
-#include "state/machine/kv.h"
+#include "config/program/clock.h"
+#include "etcd/state/calls.h"
+#include "etcd/state/keyspace.h"
+#include "store/kv/kv.h"
+#include "store/records/archives.h"
+#include "store/records/follow.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -11,8 +11,7 @@
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
-#include "protocol/peer/membership.h"
-#include "state/machine/kv.h"
+#include "store/kv/kv.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/shard_facts.h"
 #include "tools/common/shell_quote.h"
@@ -23,6 +22,7 @@
 #include "tools/recovery/new_revisions.h"
 #include "tools/recovery/recover_candidates.h"
 #include "tools/recovery/restore_users.h"
+#include "wire/peer_frames/membership.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "tools/recovery/recover_candidates.h"
 
-#include "protocol/peer/membership.h"
 #include "tools/history/directory_history.h"
+#include "wire/peer_frames/membership.h"
 
 #include <inttypes.h>
 #include <stdio.h>

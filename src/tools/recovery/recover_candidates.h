@@ -3,7 +3,7 @@
 #define TOOLS_RECOVERY_RECOVER_CANDIDATES_H
 
 #include "kvapp/raft.h"
-#include "tools/inspection/inspection.h"
+#include "tools/data_reader/inspection.h"
 
 struct recover_candidate {
     const char *path;    /* borrowed */

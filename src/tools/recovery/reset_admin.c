@@ -1,7 +1,7 @@
 #include "tools/recovery/reset_admin.h"
 
 #include "config/config_file.h"
-#include "program/password.h"
+#include "config/program/password.h"
 #include "tools/common/exit_status.h"
 #include "tools/recovery/recover_candidates.h"
 #include "tools/setup/handover.h"

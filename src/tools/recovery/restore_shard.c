@@ -13,10 +13,10 @@
 #include "base/feature_level.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
-#include "state/commands/shards/split.h"
-#include "state/commands/store.h"
-#include "state/machine/kv.h"
-#include "state/values/changes.h"
+#include "store/commands/store.h"
+#include "store/kv/kv.h"
+#include "store/slots/split.h"
+#include "store/values/changes.h"
 #include "tools/common/shard_facts.h"
 
 #include <stdlib.h>
@@ -30,8 +30,8 @@ static const char *obstacle(const struct map *map)
     return stream_name_suits_shards(changes_name(map)) ? NULL : LOCAL_STREAM_RULE;
 }
 
-/* The first split takes the cluster's id as the origin (command/shard_split.c), so the assembly can
- * tell whether the backup is of the right cluster. It replaces the row. */
+/* The first split takes the cluster's id as the origin (store/encoding/shard_split.c), so the
+ * assembly can tell whether the backup is of the right cluster. It replaces the row. */
 static void become_first_shard(const struct shard_restore *restore, struct map *map)
 {
     struct shard_directory *directory = memory_new(1, sizeof *directory);

@@ -7,7 +7,7 @@
 struct config_file;
 
 /* In both functions, `file` is the server's configuration file or NULL, and `recorded` is the
- * backup's text of node/protections/recorded.h. */
+ * backup's text of cluster/protections/recorded.h. */
 
 /* Stores the keys that were revoked after the backup in the data directory, or with `warns` says
  * that they are not known. Returns an exit status. */

@@ -2,11 +2,11 @@
 
 #include "base/hash.h"
 #include "config/config_file.h"
-#include "state/access/user.h"
-#include "state/commands/admin/trust.h"
-#include "state/commands/admin/users.h"
-#include "state/commands/store.h"
-#include "state/machine/kv.h"
+#include "store/commands/store.h"
+#include "store/kv/kv.h"
+#include "store/records/trust.h"
+#include "store/records/users.h"
+#include "store/users/user.h"
 
 #include <stdio.h>
 

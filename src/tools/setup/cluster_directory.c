@@ -3,8 +3,8 @@
 #include "base/assert.h"
 #include "base/fixed_text.h"
 #include "base/number.h"
-#include "program/config_save.h"
-#include "program/destination.h"
+#include "config/program/config_save.h"
+#include "config/program/destination.h"
 
 #include <dirent.h>
 #include <inttypes.h>

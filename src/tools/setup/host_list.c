@@ -2,10 +2,10 @@
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
-#include "command/shard_directory.h"
 #include "io/address.h"
 #include "kvapp/err.h"
 #include "server/server.h"
+#include "store/encoding/shard_directory.h"
 #include "tools/cert/signer.h"
 
 #include <inttypes.h>

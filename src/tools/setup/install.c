@@ -1,7 +1,7 @@
 #include "tools/setup/install.h"
 
 #include "config/config_file.h"
-#include "program/config_save.h"
+#include "config/program/config_save.h"
 #include "tools/common/exit_status.h"
 #include "tools/setup/cluster_directory.h"
 #include "tools/setup/host_list.h"

@@ -3,7 +3,7 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "config/config_text.h"
-#include "program/config_save.h"
+#include "config/program/config_save.h"
 #include "tools/setup/host_list.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "tools/setup/move.h"
 
 #include "base/assert.h"
-#include "program/config_save.h"
+#include "config/program/config_save.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/shell_quote.h"
 #include "tools/setup/host_list.h"

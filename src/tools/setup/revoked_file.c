@@ -1,6 +1,6 @@
 #include "tools/setup/revoked_file.h"
 
-#include "program/config_save.h"
+#include "config/program/config_save.h"
 #include "tools/cert/pem_keys.h"
 
 #include <ctype.h>

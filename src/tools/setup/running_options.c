@@ -1,10 +1,10 @@
 #include "tools/setup/running_options.h"
 
 #include "base/escape.h"
+#include "cluster/protections/protections.h"
 #include "config/config_file.h"
 #include "io/address.h"
 #include "kvapp/node.h"
-#include "node/protections/protections.h"
 #include "tools/setup/host_list.h"
 
 #include <inttypes.h>

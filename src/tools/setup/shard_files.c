@@ -1,6 +1,6 @@
 #include "tools/setup/shard_files.h"
 
-#include "server/configuration/shard_check.h"
+#include "server/option_checks/shard_check.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "program/config_save.h"
+#include "config/program/config_save.h"
 #include "tools/cert/pem_keys.h"
 
 #include <errno.h>

@@ -5,7 +5,7 @@
 #include "config/other_tools.h"
 #include "config/wrap.h"
 #include "tools/shell/commands_member.h"
-#include "tools/shell/redis/notes.h"
+#include "tools/shell/data_commands/notes.h"
 
 #include "base/assert.h"
 #include "base/edit_distance.h"

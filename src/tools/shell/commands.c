@@ -10,19 +10,19 @@
 #include "tools/shell/commands_member.h"
 #include "tools/shell/commands_revoke.h"
 #include "tools/shell/commands_users.h"
+#include "tools/shell/data_commands/commands_types.h"
+#include "tools/shell/data_commands/notes.h"
 #include "tools/shell/keyspace/elsewhere.h"
 #include "tools/shell/keyspace/keyspace.h"
 #include "tools/shell/range/commands_range.h"
 #include "tools/shell/range/commands_watch.h"
-#include "tools/shell/redis/commands_types.h"
-#include "tools/shell/redis/notes.h"
 #include "tools/shell/status/commands_health.h"
 #include "tools/shell/status/status.h"
 #include "tools/shell/top/top.h"
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "tools/shell/shards/commands_shard.h"
+#include "tools/shell/shard_admin/commands_shard.h"
 
 #include <stdio.h>
 #include <unistd.h>

@@ -12,7 +12,7 @@
 #include "tools/connection/transaction.h"
 #include "tools/shell/output.h"
 
-/* The transaction of the shell: redis/multi.h. */
+/* The transaction of the shell: tools/shell/data_commands/multi.h. */
 struct cli_multi {
     struct transaction transaction;
     struct buf lines;  /* a u64 for each queued command: its line in the file */
@@ -39,7 +39,7 @@ struct cli {
     unsigned keyspace;        /* the selected one: keyspace/keyspace.h */
     struct redis_link *redis; /* NULL until first use */
     struct grpc_link *etcd;   /* NULL until first use */
-    unsigned notes_used;      /* of the limit in redis/notes.c */
+    unsigned notes_used;      /* of the limit in tools/shell/data_commands/notes.c */
     unsigned warnings_used;   /* of the same limit */
     struct cli_multi multi;
     struct cli_shards shards;
@@ -123,7 +123,7 @@ struct cli_command {
     enum exit_status (*run)(struct cli *cli, const struct cli_call *call);
 };
 
-/* A Redis command from the rows of state/commands/call.h. Its texts are in this struct, so it must
+/* A Redis command from the rows of store/commands/call.h. Its texts are in this struct, so it must
  * not be copied. */
 struct cli_row_command {
     struct cli_command command;

@@ -10,12 +10,12 @@
 #include "config/review.h"
 #include "tools/common/text_table.h"
 #include "tools/shell/output_result.h"
-#include "tools/shell/shards/scope.h"
+#include "tools/shell/shard_admin/scope.h"
 
 #include "base/fixed_text.h"
 #include "base/glob.h"
 #include "base/memory.h"
-#include "state/commands/admin/settings.h"
+#include "store/records/settings.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,16 +2,16 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
-#include "program/clock.h"
-#include "program/config_save.h"
-#include "state/commands/call.h"
+#include "config/program/clock.h"
+#include "config/program/config_save.h"
+#include "store/commands/call.h"
 #include "tools/common/shell_quote.h"
 #include "tools/setup/cluster_directory.h"
 #include "tools/setup/running_options.h"
 #include "tools/shell/commands_revoke.h"
 #include "tools/shell/commands_users.h"
 #include "tools/shell/example_program.h"
-#include "tools/shell/shards/scope.h"
+#include "tools/shell/shard_admin/scope.h"
 #include "tools/shell/trust_calls.h"
 
 #include <stdlib.h>

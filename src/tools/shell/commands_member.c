@@ -18,8 +18,8 @@
 #include "tools/shell/commands_member.h"
 
 #include "base/address_list.h"
+#include "config/program/clock.h"
 #include "config/wrap.h"
-#include "program/clock.h"
 #include "tools/common/cli.h"
 #include "tools/setup/host_list.h"
 #include "tools/shell/member_output.h"

@@ -2,7 +2,7 @@
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
-#include "program/clock.h"
+#include "config/program/clock.h"
 #include "tools/cert/pem_keys.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"

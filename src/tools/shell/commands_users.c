@@ -1,10 +1,10 @@
 #include "tools/shell/commands_users.h"
 
+#include "tools/shell/data_commands/commands_types.h"
 #include "tools/shell/lockout.h"
 #include "tools/shell/output_result.h"
-#include "tools/shell/redis/commands_types.h"
 
-#include "state/access/administrator.h"
+#include "store/users/administrator.h"
 
 #include <stdio.h>
 

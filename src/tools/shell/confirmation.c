@@ -1,6 +1,6 @@
 #include "tools/shell/confirmation.h"
 
-#include "state/commands/call.h"
+#include "store/commands/call.h"
 #include "tools/common/question.h"
 #include "tools/common/unnamed_cluster.h"
 

@@ -2,14 +2,14 @@
 #include "tools/shell/commands.h"
 
 #include "base/memory.h"
+#include "config/program/clock.h"
 #include "config/review.h"
-#include "program/clock.h"
 #include "tools/shell/command_help.h"
 #include "tools/shell/confirmation.h"
+#include "tools/shell/data_commands/ambiguity.h"
+#include "tools/shell/data_commands/notes.h"
 #include "tools/shell/keyspace/keyspace.h"
-#include "tools/shell/redis/ambiguity.h"
-#include "tools/shell/redis/notes.h"
-#include "tools/shell/shards/scope.h"
+#include "tools/shell/shard_admin/scope.h"
 #include "tools/shell/steps.h"
 #include "tools/shell/withdrawals.h"
 

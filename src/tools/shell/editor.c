@@ -5,8 +5,8 @@
  */
 #include "tools/shell/editor.h"
 
-#include "program/destination.h"
-#include "program/interrupt.h"
+#include "config/program/destination.h"
+#include "config/program/interrupt.h"
 #include "tools/shell/completion.h"
 #include "tools/shell/line.h"
 

@@ -8,7 +8,7 @@
  */
 #include "tools/shell/example_program.h"
 
-#include "protocol/resp/resp_client.h"
+#include "redis/state/resp/resp_client.h"
 
 /* The formatter would join or split the programs' lines. */
 /* clang-format off */

@@ -6,9 +6,9 @@
 #include "base/utf8.h"
 #include "config/lookalike.h"
 #include "tools/shell/command_help.h"
+#include "tools/shell/data_commands/multi.h"
+#include "tools/shell/data_commands/notes.h"
 #include "tools/shell/keyspace/keyspace.h"
-#include "tools/shell/redis/multi.h"
-#include "tools/shell/redis/notes.h"
 #include "tools/shell/shell_words.h"
 
 #include <stdio.h>

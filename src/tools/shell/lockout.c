@@ -3,7 +3,7 @@
 #include "tools/common/cli.h"
 
 #include "base/memory.h"
-#include "state/access/administrator.h"
+#include "store/users/administrator.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 
 #include "base/feature_level.h"
 #include "base/memory.h"
-#include "state/commands/admin/trust.h"
+#include "store/records/trust.h"
 #include "tools/cert/pem_keys.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "tools/shell/withdrawals.h"
 
 #include "base/memory.h"
-#include "program/clock.h"
+#include "config/program/clock.h"
 #include "tools/setup/withdrawn_file.h"
 
 #include <stdio.h>

@@ -21,14 +21,13 @@
 
 #include "base/address_list.h"
 #include "base/fixed_text.h"
+#include "config/program/destination.h"
+#include "config/program/interrupt.h"
 #include "io/io.h"
-#include "program/destination.h"
-#include "program/interrupt.h"
-#include "state/commands/shards/records.h"
-#include "state/commands/store.h"
-#include "state/machine/kv.h"
-#include "state/rdb/format.h"
-#include "state/values/value_kind.h"
+#include "store/commands/store.h"
+#include "store/kv/kv.h"
+#include "store/slots/records.h"
+#include "store/values/value_kind.h"
 #include "tools/backup/backup_file.h"
 #include "tools/common/cli.h"
 #include "tools/common/exit_status.h"
@@ -39,6 +38,7 @@
 #include "tools/transfer/export_file.h"
 #include "tools/transfer/export_moved.h"
 #include "tools/transfer/report_losses.h"
+#include "types/rdb/format.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -1,9 +1,9 @@
 #include "tools/transfer/export_file.h"
 
 #include "base/amounts.h"
-#include "program/destination.h"
-#include "state/commands/functions.h"
-#include "state/machine/beyond_rdb.h"
+#include "config/program/destination.h"
+#include "store/commands/functions.h"
+#include "store/kv/beyond_rdb.h"
 
 #include <errno.h>
 #include <time.h>

@@ -2,8 +2,8 @@
 #ifndef TOOLS_TRANSFER_EXPORT_FILE_H
 #define TOOLS_TRANSFER_EXPORT_FILE_H
 
-#include "state/commands/dump/dump_file.h"
-#include "state/machine/kv.h"
+#include "store/kv/kv.h"
+#include "types/dump/dump_file.h"
 
 struct export_counts {
     uint64_t keys;

@@ -1,8 +1,8 @@
 #include "tools/transfer/export_moved.h"
 
 #include "base/fixed_text.h"
-#include "command/shard_directory.h"
-#include "state/values/map.h"
+#include "store/encoding/shard_directory.h"
+#include "store/values/map.h"
 #include "tools/backup/set_files.h"
 #include "tools/common/shard_facts.h"
 

@@ -3,9 +3,9 @@
 #include "base/amounts.h"
 #include "base/hash.h"
 #include "base/limits.h"
-#include "state/commands/dump/load.h"
-#include "state/rdb/file.h"
-#include "state/values/value_kind.h"
+#include "store/values/value_kind.h"
+#include "types/dump/load.h"
+#include "types/rdb/file.h"
 
 enum { ID_SIZE = 16, COUNTER_CACHE_AT = 8, COUNTER_HEADER_SIZE = 16 };
 

@@ -2,7 +2,7 @@
 #ifndef TOOLS_TRANSFER_FINGERPRINT_H
 #define TOOLS_TRANSFER_FINGERPRINT_H
 
-#include "state/rdb/value.h"
+#include "types/rdb/value.h"
 
 /* The fingerprint is the sum of the elements' hashes, so their order does not matter. An element
  * whose place matters is hashed with its context. Set `kind` and `now_ms`, and zero the rest. */

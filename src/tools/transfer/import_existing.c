@@ -1,8 +1,8 @@
 #include "tools/transfer/import_existing.h"
 
 #include "base/memory.h"
-#include "command/reply_value.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
+#include "store/encoding/reply_value.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 #include "tools/transfer/import_functions.h"
 
-#include "command/reply_value.h"
+#include "store/encoding/reply_value.h"
 #include "tools/transfer/import_shards.h"
 
 static enum import_result compare_library(struct import_keys *keys, struct slice library)

@@ -1,7 +1,7 @@
 #include "tools/transfer/import_indexes.h"
 
 #include "client/client.h"
-#include "command/reply_value.h"
+#include "store/encoding/reply_value.h"
 
 #include <stdio.h>
 

@@ -2,13 +2,13 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "program/clock.h"
-#include "program/interrupt.h"
-#include "state/commands/call.h"
-#include "state/rdb/module.h"
-#include "state/types/json/comparison.h"
+#include "config/program/clock.h"
+#include "config/program/interrupt.h"
+#include "store/commands/call.h"
 #include "tools/transfer/import_existing.h"
 #include "tools/transfer/import_shards.h"
+#include "types/json/comparison.h"
+#include "types/rdb/module.h"
 
 #include <inttypes.h>
 #include <stdio.h>

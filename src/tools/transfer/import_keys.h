@@ -1,7 +1,7 @@
 /*
  * Sends the keys of a file to the cluster, pipelined, and counts the results.
  *
- * Each key is sent as a KV.LOAD call (state/commands/dump/load.h) in the client's session, so it is
+ * Each key is sent as a KV.LOAD call (types/dump/load.h) in the client's session, so it is
  * created exactly once, even across a failover. A value that is too large for one call is assembled
  * under a temporary key and then renamed, so no client sees a partial value. The temporary key is
  * deleted if the value stays incomplete. If the import is killed or the cluster does not reply,
@@ -11,9 +11,9 @@
 #define TOOLS_TRANSFER_IMPORT_KEYS_H
 
 #include "client/client.h"
-#include "command/losses.h"
-#include "state/commands/dump/load.h"
-#include "state/rdb/file.h"
+#include "store/encoding/losses.h"
+#include "types/dump/load.h"
+#include "types/rdb/file.h"
 
 /* The result of importing a key. */
 enum import_result {

@@ -6,7 +6,7 @@
 #ifndef TOOLS_TRANSFER_IMPORT_LZ4_H
 #define TOOLS_TRANSFER_IMPORT_LZ4_H
 
-#include "state/rdb/input.h"
+#include "types/rdb/input.h"
 
 struct lz4_file {
     struct slice (*more)(struct rdb_input *input); /* returns the next compressed bytes */

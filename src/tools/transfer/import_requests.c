@@ -1,9 +1,9 @@
 /* The requests of an import that wait for their reply, and the errors that end it. */
 #include "tools/transfer/import_keys.h"
 
-#include "program/clock.h"
-#include "program/interrupt.h"
-#include "state/commands/call.h"
+#include "config/program/clock.h"
+#include "config/program/interrupt.h"
+#include "store/commands/call.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
 #ifndef TOOLS_TRANSFER_MISSING_TYPES_H
 #define TOOLS_TRANSFER_MISSING_TYPES_H
 
-#include "state/rdb/module.h"
+#include "types/rdb/module.h"
 
 enum { MISSING_TYPES_MAX = 32 };
 

@@ -2,7 +2,7 @@
 #ifndef TOOLS_TRANSFER_REPORT_LOSSES_H
 #define TOOLS_TRANSFER_REPORT_LOSSES_H
 
-#include "command/losses.h"
+#include "store/encoding/losses.h"
 
 #include <stdio.h>
 

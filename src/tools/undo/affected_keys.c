@@ -1,6 +1,6 @@
 #include "tools/undo/affected_keys.h"
 
-#include "state/commands/store.h"
+#include "store/commands/store.h"
 
 void affected_keys_init(struct affected_keys *keys)
 {

@@ -6,9 +6,9 @@
 #ifndef TOOLS_UNDO_AFFECTED_KEYS_H
 #define TOOLS_UNDO_AFFECTED_KEYS_H
 
-#include "state/machine/kv.h"
-#include "state/values/repair.h"
-#include "state/values/savepoint.h"
+#include "store/kv/kv.h"
+#include "store/values/repair.h"
+#include "store/values/savepoint.h"
 #include "tools/undo/key_value.h"
 
 enum key_state {
@@ -57,7 +57,7 @@ struct affected_keys {
     struct store *old;
     struct kv *owners[2];        /* of these two */
     struct elements notes;       /* database u8, name ─► struct key_note */
-    struct elements list_values; /* state/values/repair.h */
+    struct elements list_values; /* store/values/repair.h */
     uint64_t note_writes;
     struct buf scratch;
     struct {

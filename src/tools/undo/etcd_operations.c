@@ -1,8 +1,8 @@
 #include "tools/undo/etcd_operations.h"
 
 #include "base/protobuf.h"
-#include "state/etcd/calls.h"
-#include "state/etcd/messages.h"
+#include "etcd/state/calls.h"
+#include "etcd/state/messages.h"
 
 /* Field numbers of rpc.proto. */
 enum { CONDITION_MODIFIED = 6, RESPONSE_SUCCEEDED = 2, RESPONSE_OPERATIONS = 3, RESPONSE_TXN = 4 };

@@ -3,7 +3,7 @@
 #ifndef TOOLS_UNDO_ETCD_OPERATIONS_H
 #define TOOLS_UNDO_ETCD_OPERATIONS_H
 
-#include "command/command.h"
+#include "store/encoding/command.h"
 
 /* etcd has no sessions, so undo marks each Txn with the condition that a key does not have this
  * modify revision. */

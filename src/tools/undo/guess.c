@@ -1,9 +1,9 @@
 #include "tools/undo/guess.h"
 
 #include "base/fixed_text.h"
-#include "state/commands/call.h"
-#include "state/commands/shards/records.h"
-#include "state/etcd/calls.h"
+#include "etcd/state/calls.h"
+#include "store/commands/call.h"
+#include "store/slots/records.h"
 
 struct description {
     struct logged_writes logged;

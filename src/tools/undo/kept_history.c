@@ -2,9 +2,9 @@
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
-#include "program/destination.h"
+#include "config/program/destination.h"
+#include "tools/data_reader/inspection.h"
 #include "tools/history/history_place.h"
-#include "tools/inspection/inspection.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,8 +1,8 @@
 #include "tools/undo/key_lease.h"
 
 #include "base/protobuf.h"
-#include "state/etcd/keyspace.h"
-#include "state/etcd/versions.h"
+#include "etcd/state/keyspace.h"
+#include "etcd/state/versions.h"
 
 void key_lease_note(struct key_note *note, const struct item *item, const struct map *before,
                     const struct map *after)

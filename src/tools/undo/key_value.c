@@ -1,14 +1,14 @@
 #include "tools/undo/key_value.h"
 
 #include "base/amounts.h"
-#include "state/commands/dump/dump.h"
-#include "state/commands/synonym_tree.h"
-#include "state/etcd/layout.h"
-#include "state/search/definitions/catalog.h"
-#include "state/search/definitions/synonym_list.h"
-#include "state/values/element_value.h"
-#include "state/values/field_expiry.h"
-#include "state/values/value_kind.h"
+#include "etcd/state/layout.h"
+#include "search/state/definitions/catalog.h"
+#include "search/state/definitions/synonym_list.h"
+#include "store/commands/synonym_tree.h"
+#include "store/values/element_value.h"
+#include "store/values/field_expiry.h"
+#include "store/values/value_kind.h"
+#include "types/dump/dump.h"
 
 static bool has_fields(const struct item *item, uint64_t time_ms)
 {

@@ -2,9 +2,9 @@
 #ifndef TOOLS_UNDO_KEY_VALUE_H
 #define TOOLS_UNDO_KEY_VALUE_H
 
-#include "state/tree/elements_diff.h"
-#include "state/values/collection.h"
-#include "state/values/map.h"
+#include "store/tree/elements_diff.h"
+#include "store/values/collection.h"
+#include "store/values/map.h"
 
 struct key_name {
     unsigned database; /* or the internal database of etcd keys, users, libraries or indexes */

@@ -1,10 +1,10 @@
 #include "tools/undo/merge.h"
 
-#include "state/commands/call.h"
-#include "state/commands/dump/load.h"
-#include "state/commands/internal_call.h"
-#include "state/etcd/layout.h"
-#include "state/values/value_kind.h"
+#include "etcd/state/layout.h"
+#include "store/commands/call.h"
+#include "store/commands/internal_call.h"
+#include "store/values/value_kind.h"
+#include "types/dump/load.h"
 
 /* One key of a later write, in both runs. The items are NULL where the key does not exist. */
 struct merging {

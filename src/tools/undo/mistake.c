@@ -1,8 +1,8 @@
 #include "tools/undo/mistake.h"
 
 #include "base/glob.h"
-#include "state/commands/shards/records.h"
-#include "state/etcd/calls.h"
+#include "etcd/state/calls.h"
+#include "store/slots/records.h"
 #include "tools/undo/moved_keys.h"
 #include "tools/undo/selection.h"
 

@@ -2,7 +2,7 @@
 #ifndef TOOLS_UNDO_MISTAKE_H
 #define TOOLS_UNDO_MISTAKE_H
 
-#include "tools/inspection/write_search.h"
+#include "tools/data_reader/write_search.h"
 #include "tools/undo/key_value.h"
 
 enum { REDIS_DATABASES = (1 << DATABASES) - 1 }; /* their bits */

@@ -1,6 +1,6 @@
 #include "tools/undo/moved_keys.h"
 
-#include "state/commands/shards/records.h"
+#include "store/slots/records.h"
 
 #include <stdlib.h>
 

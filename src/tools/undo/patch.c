@@ -1,10 +1,10 @@
 #include "tools/undo/patch.h"
 
-#include "command/command_iterator.h"
-#include "state/commands/call.h"
-#include "state/commands/check.h"
-#include "state/commands/translation.h"
-#include "state/values/value_kind.h"
+#include "store/commands/call.h"
+#include "store/commands/check.h"
+#include "store/commands/translation.h"
+#include "store/encoding/command_iterator.h"
+#include "store/values/value_kind.h"
 
 enum { PATCH_SIZE_MAX = VALUE_SIZE_MAX / 2, PATCH_COUNT_MAX = BATCH_COUNT_MAX / 2 };
 

@@ -1,9 +1,9 @@
 #include "tools/undo/plan.h"
 
 #include "base/amounts.h"
-#include "state/etcd/keyspace.h"
-#include "state/etcd/versions.h"
-#include "state/search/definitions/catalog.h"
+#include "etcd/state/keyspace.h"
+#include "etcd/state/versions.h"
+#include "search/state/definitions/catalog.h"
 
 #include <ctype.h>
 

@@ -51,7 +51,7 @@ struct plan {
     bool is_part;                /* Other shards have keys to restore, too. */
     bool is_foreign;     /* Only missing keys are meant to be written, and `present` is empty. */
     bool is_current;     /* The replay is up to date, so it shows the result of each write. */
-    bool has_tombstones; /* The cluster keeps them: state/values/tombstones.h. */
+    bool has_tombstones; /* The cluster keeps them: store/values/tombstones.h. */
 };
 
 /* Valid until the next step of the cursor or the replay. */

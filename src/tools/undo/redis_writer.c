@@ -7,17 +7,17 @@
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
-#include "program/clock.h"
-#include "program/interrupt.h"
-#include "state/commands/call.h"
-#include "state/commands/dump/dump.h"
-#include "state/commands/dump/index_record.h"
-#include "state/commands/synonym_tree.h"
-#include "state/search/definitions/catalog.h"
-#include "state/search/definitions/synonym_list.h"
+#include "config/program/clock.h"
+#include "config/program/interrupt.h"
+#include "search/state/definitions/catalog.h"
+#include "search/state/definitions/synonym_list.h"
+#include "store/commands/call.h"
+#include "store/commands/synonym_tree.h"
 #include "tools/indexes/index_commands.h"
 #include "tools/transfer/import_keys.h"
 #include "tools/undo/patch.h"
+#include "types/dump/dump.h"
+#include "types/dump/index_record.h"
 
 #include <stdlib.h>
 
@@ -174,7 +174,7 @@ static void put_rules(struct slice rules, struct buf *out)
     }
 }
 
-/* The log has a library as its name and its record (state/commands/functions.h). */
+/* The log has a library as its name and its record (store/commands/functions.h). */
 static bool write_user_or_library(struct redis_writer *writer, const struct planned_key *key)
 {
     static const char *const rows[2][2] = {{"function|load", "function|delete"},

@@ -3,9 +3,9 @@
 #include "base/amounts.h"
 #include "base/number.h"
 #include "client/client.h"
-#include "program/interrupt.h"
-#include "state/values/tombstones.h"
-#include "state/values/value_kind.h"
+#include "config/program/interrupt.h"
+#include "store/values/tombstones.h"
+#include "store/values/value_kind.h"
 #include "tools/common/time_text.h"
 #include "tools/shell/status/info.h"
 

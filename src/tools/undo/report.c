@@ -2,16 +2,16 @@
 
 #include "base/amounts.h"
 #include "base/escape.h"
-#include "state/commands/dump/dump.h"
-#include "state/commands/store.h"
-#include "state/etcd/versions.h"
-#include "state/rdb/value.h"
-#include "state/search/definitions/catalog.h"
-#include "state/values/element_value.h"
-#include "state/values/value_kind.h"
+#include "etcd/state/versions.h"
+#include "search/state/definitions/catalog.h"
+#include "store/commands/store.h"
+#include "store/values/element_value.h"
+#include "store/values/value_kind.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
 #include "tools/transfer/export_file.h"
+#include "types/dump/dump.h"
+#include "types/rdb/value.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,7 +3,7 @@
 #define TOOLS_UNDO_REQUEST_H
 
 #include "config/options.h"
-#include "history/moment.h"
+#include "tools/history/moment.h"
 #include "tools/undo/selection.h"
 #include "tools/undo/settled_keys.h"
 

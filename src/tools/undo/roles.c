@@ -1,8 +1,8 @@
 #include "tools/undo/roles.h"
 
 #include "base/fixed_text.h"
-#include "state/commands/call.h"
-#include "state/commands/internal_call.h"
+#include "store/commands/call.h"
+#include "store/commands/internal_call.h"
 #include "tools/undo/etcd_operations.h"
 #include "tools/undo/patch.h"
 

@@ -3,7 +3,7 @@
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
-#include "program/interrupt.h"
+#include "config/program/interrupt.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/shard_facts.h"
 #include "tools/common/time_text.h"

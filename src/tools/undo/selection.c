@@ -1,12 +1,12 @@
 #include "tools/undo/selection.h"
 
-#include "command/command_iterator.h"
-#include "state/commands/call.h"
-#include "state/commands/effects/effects.h"
-#include "state/commands/internal_call.h"
-#include "state/machine/kv.h"
-#include "tools/inspection/inspection.h"
+#include "store/commands/call.h"
+#include "store/commands/internal_call.h"
+#include "store/encoding/command_iterator.h"
+#include "store/kv/kv.h"
+#include "tools/data_reader/inspection.h"
 #include "tools/undo/etcd_operations.h"
+#include "types/effects/effects.h"
 
 #include <inttypes.h>
 

@@ -8,8 +8,8 @@
 #ifndef TOOLS_UNDO_SELECTION_H
 #define TOOLS_UNDO_SELECTION_H
 
-#include "command/origin.h"
-#include "history/history.h"
+#include "store/encoding/origin.h"
+#include "tools/history/history.h"
 #include "tools/undo/mistake.h"
 
 /* The caller zeroes it, and sets the first two fields. */

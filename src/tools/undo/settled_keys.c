@@ -2,7 +2,7 @@
 
 #include "base/glob.h"
 #include "base/memory.h"
-#include "state/search/definitions/catalog.h"
+#include "search/state/definitions/catalog.h"
 
 #include <ctype.h>
 #include <stdlib.h>

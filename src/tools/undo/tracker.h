@@ -13,10 +13,10 @@
 #ifndef TOOLS_UNDO_TRACKER_H
 #define TOOLS_UNDO_TRACKER_H
 
-#include "state/commands/effects/effects.h"
 #include "tools/undo/affected_keys.h"
 #include "tools/undo/mistake.h"
 #include "tools/undo/trial.h"
+#include "types/effects/effects.h"
 
 /* The writes of the mistake that the replay has seen so far. */
 struct found_writes {

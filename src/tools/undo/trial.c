@@ -1,9 +1,9 @@
 #include "tools/undo/trial.h"
 
-#include "state/commands/call.h"
-#include "state/commands/executor/executor.h"
-#include "state/commands/internal_call.h"
-#include "storage/entry.h"
+#include "log/entry.h"
+#include "store/commands/call.h"
+#include "store/commands/internal_call.h"
+#include "store/executor/executor.h"
 
 static void lend_key(struct map *map, struct affected_keys *keys, const struct map *real,
                      struct key_name key)

@@ -5,8 +5,8 @@
 #ifndef TOOLS_UNDO_TRIAL_H
 #define TOOLS_UNDO_TRIAL_H
 
-#include "state/commands/effects/effects.h"
 #include "tools/undo/affected_keys.h"
+#include "types/effects/effects.h"
 
 struct entry;
 

@@ -4,7 +4,7 @@
 #include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "client/client.h"
-#include "program/interrupt.h"
+#include "config/program/interrupt.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/time_text.h"
 #include "tools/history/shard_places.h"

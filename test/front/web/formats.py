@@ -17,7 +17,7 @@ from cluster import Environment
 from tap import Skip, expect
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-PAGES = os.path.join(HERE, "../../../src/front/web/pages")
+PAGES = os.path.join(HERE, "../../../src/console/pages")
 LIMIT = 2 * 1024 * 1024
 PREVIEW_SIZE = 1024
 ZSTD_MAGIC = b"\x28\xb5\x2f\xfd"

@@ -3,7 +3,7 @@ test(
     executable(
         'test_request',
         'test_request.c', '../../protocol/resp/notation.c',
-        dependencies: [front, cmocka],
+        dependencies: [server, cmocka],
     ),
     args: meson.current_source_dir(),
     protocol: 'tap',

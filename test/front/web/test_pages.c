@@ -1,5 +1,5 @@
 /* The files of the web pages, as the program contains them. */
-#include "front/web/pages/pages.h"
+#include "console/pages/pages.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -7,7 +7,7 @@
 #include "../../protocol/resp/notation.h"
 
 #include "kvapp/err.h"
-#include "protocol/http/http_request.h"
+#include "wire/http/http_request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

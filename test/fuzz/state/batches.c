@@ -2,11 +2,11 @@
 #include "state.h"
 
 #include "base/memory.h"
-#include "command/command_iterator.h"
-#include "state/commands/call.h"
-#include "state/commands/large/large_elements.h"
-#include "state/commands/large/uploads.h"
-#include "state/redis/translate.h"
+#include "redis/state/translate.h"
+#include "store/commands/call.h"
+#include "store/encoding/command_iterator.h"
+#include "store/large_values/large_elements.h"
+#include "store/large_values/uploads.h"
 
 #include <stdio.h>
 #include <stdlib.h>

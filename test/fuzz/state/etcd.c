@@ -2,14 +2,14 @@
 #include "state.h"
 
 #include "base/protobuf.h"
-#include "state/commands/admin/etcd_import.h"
-#include "state/commands/call.h"
-#include "state/etcd/auth.h"
-#include "state/etcd/calls.h"
-#include "state/etcd/import.h"
-#include "state/etcd/keyspace.h"
-#include "state/etcd/messages.h"
-#include "state/etcd/range.h"
+#include "etcd/state/auth.h"
+#include "etcd/state/calls.h"
+#include "etcd/state/import.h"
+#include "etcd/state/keyspace.h"
+#include "etcd/state/messages.h"
+#include "etcd/state/range.h"
+#include "store/commands/call.h"
+#include "store/records/etcd_import.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,13 +1,13 @@
 /* Applies entries to two replicas, and checks what must hold after each entry and snapshot. */
 #include "state.h"
 
-#include "state/commands/call.h"
-#include "state/commands/check.h"
-#include "state/commands/large/uploads.h"
-#include "state/etcd/calls.h"
-#include "state/machine/compaction.h"
-#include "state/search/index/engine.h"
-#include "state/tree/tree_memory.h"
+#include "etcd/state/calls.h"
+#include "search/state/index/engine.h"
+#include "store/commands/call.h"
+#include "store/commands/check.h"
+#include "store/kv/compaction.h"
+#include "store/large_values/uploads.h"
+#include "store/tree/tree_memory.h"
 
 #include <inttypes.h>
 #include <stdio.h>

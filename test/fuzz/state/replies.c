@@ -1,11 +1,11 @@
 /* Checks that replies are well-formed, and tells from them whether a write has succeeded. */
 #include "state.h"
 
-#include "command/command_iterator.h"
-#include "command/reply_value.h"
-#include "state/commands/call.h"
-#include "state/commands/operations.h"
-#include "state/etcd/calls.h"
+#include "etcd/state/calls.h"
+#include "store/commands/call.h"
+#include "store/commands/operations.h"
+#include "store/encoding/command_iterator.h"
+#include "store/encoding/reply_value.h"
 
 /* The reply to a call is exactly one value, which may contain others. */
 static void check_value(const struct reply *reply)

@@ -5,13 +5,13 @@
  */
 #include "state.h"
 
-#include "state/commands/call.h"
-#include "state/commands/check.h"
-#include "state/commands/dump/dump.h"
-#include "state/commands/large/uploads.h"
-#include "state/machine/fork_result.h"
-#include "state/search/definitions/catalog.h"
-#include "state/types/hash/hash_fields.h"
+#include "search/state/definitions/catalog.h"
+#include "store/commands/call.h"
+#include "store/commands/check.h"
+#include "store/kv/fork_result.h"
+#include "store/large_values/uploads.h"
+#include "types/dump/dump.h"
+#include "types/hash/hash_fields.h"
 
 #include <stdio.h>
 
@@ -120,7 +120,7 @@ static void check_adoption(struct run *run, struct kv *fork, struct kv *before)
     fork_result_free(result);
 }
 
-/* ---- logging the effects, as state/scripts/script.c does ---- */
+/* ---- logging the effects, as scripts/state/script.c does ---- */
 
 static bool fits_series(struct slice effects)
 {

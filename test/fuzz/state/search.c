@@ -2,8 +2,8 @@
  * leaves its indexes to the other steps. */
 #include "state.h"
 
-#include "command/reply_value.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
+#include "store/encoding/reply_value.h"
 
 static const char *const preparations[][2] = {
     {"ft.create ft._createifnx",

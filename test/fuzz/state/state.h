@@ -6,8 +6,8 @@
 #define FUZZ_STATE_H
 
 #include "sim/generated/requests.h"
-#include "state/commands/translation.h"
-#include "state/machine/kv.h"
+#include "store/commands/translation.h"
+#include "store/kv/kv.h"
 
 struct search_engine;
 

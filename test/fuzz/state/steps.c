@@ -2,10 +2,10 @@
  */
 #include "state.h"
 
-#include "protocol/peer/peer.h"
-#include "state/commands/call.h"
-#include "state/commands/check.h"
-#include "state/commands/operations.h"
+#include "store/commands/call.h"
+#include "store/commands/check.h"
+#include "store/commands/operations.h"
+#include "wire/peer_frames/peer.h"
 
 #include <stdio.h>
 

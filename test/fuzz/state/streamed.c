@@ -2,14 +2,14 @@
  */
 #include "state.h"
 
-#include "command/command_iterator.h"
-#include "state/commands/call.h"
-#include "state/commands/check.h"
-#include "state/commands/executor/continuation.h"
-#include "state/commands/executor/drain.h"
-#include "state/commands/executor/fork_notes.h"
-#include "state/commands/operations.h"
-#include "state/redis/translate.h"
+#include "redis/state/translate.h"
+#include "store/commands/call.h"
+#include "store/commands/check.h"
+#include "store/commands/operations.h"
+#include "store/encoding/command_iterator.h"
+#include "store/executor/continuation.h"
+#include "store/executor/drain.h"
+#include "store/executor/fork_notes.h"
 
 enum { REQUESTS_MAX = 6 };
 

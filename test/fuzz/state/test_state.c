@@ -8,9 +8,9 @@
 #include "state.h"
 
 #include "base/number.h"
-#include "state/commands/call.h"
-#include "state/commands/operations.h"
-#include "state/etcd/calls.h"
+#include "etcd/state/calls.h"
+#include "store/commands/call.h"
+#include "store/commands/operations.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -8,8 +8,8 @@
  * LOG_TOOL_PAUSE, it prints an empty line after the first chunk and waits for input.
  */
 #include "client/log.h"
-#include "state/machine/kv.h"
-#include "storage/entry.h"
+#include "log/entry.h"
+#include "store/kv/kv.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 # The servers' side of log archiving: fetching the log, retaining it, and reporting the range.
-log_tool = executable('log_tool', 'log_tool.c', dependencies: [client, storage, kv])
+log_tool = executable('log_tool', 'log_tool.c', dependencies: [client, log, state])
 test(
     'archive-log',
     python,

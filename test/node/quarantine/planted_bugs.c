@@ -9,10 +9,10 @@
  */
 #include "base/memory.h"
 #include "base/pause.h"
-#include "state/commands/operations.h"
-#include "state/etcd/calls.h"
-#include "state/redis/translate.h"
-#include "state/search/words.h"
+#include "etcd/state/calls.h"
+#include "redis/state/translate.h"
+#include "search/state/words.h"
+#include "store/commands/operations.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,17 +1,17 @@
 wire_messages = static_library(
     'wire_messages',
     'message_text.c', 'messages.c', 'shard_messages.c',
-    dependencies: protocol,
+    dependencies: wire,
 )
 test(
     'wire',
-    executable('test_wire', 'test_wire.c', link_with: wire_messages, dependencies: [protocol, cmocka]),
+    executable('test_wire', 'test_wire.c', link_with: wire_messages, dependencies: [wire, cmocka]),
     protocol: 'tap',
     env: tap,
 )
 test(
     'wire-frame-reader',
-    executable('test_frame_reader', 'test_frame_reader.c', dependencies: [protocol, cmocka]),
+    executable('test_frame_reader', 'test_frame_reader.c', dependencies: [wire, cmocka]),
     protocol: 'tap',
     env: tap,
 )
@@ -23,7 +23,7 @@ test(
         'test_recorded',
         'test_recorded.c',
         link_with: wire_messages,
-        dependencies: [protocol, store, cmocka],
+        dependencies: [wire, state, cmocka],
     ),
     args: [meson.current_source_dir(), docs / 'reference/native-examples.md'],
     protocol: 'tap',
@@ -35,7 +35,7 @@ test(
         'test_protocol',
         'layout.c', 'test_protocol.c',
         link_with: wire_messages,
-        dependencies: [protocol, store, storage, cmocka],
+        dependencies: [wire, state, log, cmocka],
     ),
     args: [
         docs / 'reference/native-protocol.md', docs / 'reference/native-admin.md',

@@ -4,8 +4,8 @@
  */
 #include "base/assert.h"
 #include "messages.h"
-#include "protocol/peer/membership.h"
 #include "shard_messages.h"
+#include "wire/peer_frames/membership.h"
 
 #include <inttypes.h>
 

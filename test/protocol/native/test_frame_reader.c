@@ -1,6 +1,6 @@
 /* The frame reader: frames out of a byte stream, with pauses and errors. */
 #include "base/prng.h"
-#include "protocol/native/frame_reader.h"
+#include "wire/native_frames/frame_reader.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

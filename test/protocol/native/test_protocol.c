@@ -7,10 +7,10 @@
  */
 #include "base/hash.h"
 #include "layout.h"
+#include "log/entry.h"
 #include "messages.h"
-#include "protocol/peer/membership.h"
-#include "state/commands/call.h"
-#include "storage/entry.h"
+#include "store/commands/call.h"
+#include "wire/peer_frames/membership.h"
 
 #include <ctype.h>
 #include <setjmp.h>

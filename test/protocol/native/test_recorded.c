@@ -12,7 +12,7 @@
 #include "messages.h"
 
 #include "base/memory.h"
-#include "state/commands/check.h"
+#include "store/commands/check.h"
 
 #include <ctype.h>
 #include <setjmp.h>

@@ -2,7 +2,7 @@
 #include "messages.h"
 
 #include "base/hash.h"
-#include "protocol/peer/membership.h"
+#include "wire/peer_frames/membership.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

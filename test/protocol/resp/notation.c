@@ -1,5 +1,5 @@
 #include "notation.h"
-#include "command/command_row.h"
+#include "store/encoding/command_row.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

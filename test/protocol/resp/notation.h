@@ -9,7 +9,7 @@
 #ifndef TEST_REDIS_NOTATION_H
 #define TEST_REDIS_NOTATION_H
 
-#include "command/command.h"
+#include "store/encoding/command.h"
 
 enum {
     NOTATION_WORDS_MAX = 64,

@@ -1,6 +1,6 @@
-/* The numbers that a server keeps for each Redis command: state/redis/command_stats.c. */
+/* The numbers that a server keeps for each Redis command: redis/state/command_stats.c. */
 #include "../../state/redis/all_rows.h"
-#include "state/redis/command_stats.h"
+#include "redis/state/command_stats.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

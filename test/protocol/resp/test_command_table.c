@@ -1,10 +1,10 @@
 /* The table of Redis's commands: the rows, finding them, the errors of redis-server 7.0.15, and
  * COMMAND. */
-#include "state/redis/command_table.h"
+#include "store/commands/command_table.h"
 
 #include "../../state/redis/all_rows.h"
 #include "base/slots.h"
-#include "state/access/command_set.h"
+#include "store/users/command_set.h"
 
 #include <ctype.h>
 #include <setjmp.h>

@@ -4,8 +4,8 @@
  *
  * Usage: test_resp DIRECTORY
  */
-#include "protocol/resp/resp_decode.h"
-#include "protocol/resp/resp_write.h"
+#include "redis/state/resp/resp_decode.h"
+#include "redis/state/resp/resp_write.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

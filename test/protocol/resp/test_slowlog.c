@@ -1,5 +1,5 @@
 /* What SLOWLOG shows of requests, given the bytes that a client sent. */
-#include "front/redis/slowlog.h"
+#include "redis/slowlog.h"
 
 #include "base/bytes.h"
 

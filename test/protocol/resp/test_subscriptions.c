@@ -1,8 +1,8 @@
 /*
- * Who has subscribed to what: src/state/redis/subscriptions.c, compared with a simple model, and
+ * Who has subscribed to what: src/redis/state/subscriptions.c, compared with a simple model, and
  * the hash table below it.
  */
-#include "state/redis/subscriptions.h"
+#include "redis/state/subscriptions.h"
 
 #include "base/glob.h"
 #include "base/memory.h"

@@ -1,6 +1,6 @@
-/* The keys of which clients have copies: src/front/redis/clients/tracked_keys.c, compared with a
+/* The keys of which clients have copies: src/redis/client_state/tracked_keys.c, compared with a
  * simple model. */
-#include "front/redis/clients/tracked_keys.h"
+#include "redis/client_state/tracked_keys.h"
 
 #include "base/prng.h"
 

@@ -22,9 +22,9 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/prng.h"
-#include "command/command_iterator.h"
-#include "state/commands/check.h"
-#include "state/redis/translate.h"
+#include "redis/state/translate.h"
+#include "store/commands/check.h"
+#include "store/encoding/command_iterator.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* Wrong passwords: how long the next answers to an address wait. */
-#include "state/access/login_throttle.h"
+#include "store/users/login_throttle.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* Iterating over the commands of an entry, and over the keys of a command. */
-#include "command/command_iterator.h"
-#include "state/commands/call.h"
-#include "state/commands/large/uploads.h"
+#include "store/commands/call.h"
+#include "store/encoding/command_iterator.h"
+#include "store/large_values/uploads.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,13 +1,13 @@
 /* The limits that the executor enforces: replies, work and memory. */
 #include "../machine/kv_snapshots.h"
 #include "../machine/kv_words.h"
-#include "state/commands/call.h"
-#include "state/commands/check.h"
-#include "state/commands/executor/continuation.h"
-#include "state/commands/executor/executor.h"
-#include "state/commands/large/loans.h"
-#include "state/commands/large/uploads.h"
-#include "state/values/savepoint.h"
+#include "store/commands/call.h"
+#include "store/commands/check.h"
+#include "store/executor/continuation.h"
+#include "store/executor/executor.h"
+#include "store/large_values/loans.h"
+#include "store/large_values/uploads.h"
+#include "store/values/savepoint.h"
 
 enum { MB = 1000 * 1000 };
 

@@ -1,8 +1,8 @@
-/* Tests of angles, points and areas on the earth (src/state/types/sorted_set/geo). The comparison
+/* Tests of angles, points and areas on the earth (src/types/sorted_set/geo). The comparison
  * with redis-server tests the commands. */
 #include "base/prng.h"
-#include "state/types/sorted_set/geo/angles.h"
-#include "state/types/sorted_set/geo/area.h"
+#include "types/sorted_set/geo/angles.h"
+#include "types/sorted_set/geo/area.h"
 
 #include <math.h>
 #include <setjmp.h>

@@ -2,9 +2,9 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/prng.h"
-#include "command/command.h"
-#include "command/command_row.h"
-#include "state/commands/check.h"
+#include "store/commands/check.h"
+#include "store/encoding/command.h"
+#include "store/encoding/command_row.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

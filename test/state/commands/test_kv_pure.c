@@ -8,8 +8,8 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/prng.h"
-#include "command/command.h"
-#include "state/types/string/lcs.h"
+#include "store/encoding/command.h"
+#include "store/strings/lcs.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* Encoding and decoding replies and the data in them. */
-#include "command/command.h"
+#include "store/encoding/command.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

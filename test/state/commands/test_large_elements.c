@@ -2,9 +2,9 @@
 #include "../machine/kv_snapshots.h"
 #include "../machine/kv_words.h"
 #include "base/amounts.h"
-#include "state/commands/large/large_elements.h"
-#include "state/commands/large/uploads.h"
-#include "state/tree/tree_memory.h"
+#include "store/large_values/large_elements.h"
+#include "store/large_values/uploads.h"
+#include "store/tree/tree_memory.h"
 
 enum { LARGE = 5 * VALUE_SIZE_MAX };
 

@@ -8,9 +8,9 @@
 
 #include "../machine/kv_snapshots.h"
 #include "base/protobuf.h"
-#include "state/etcd/calls.h"
-#include "state/etcd/keyspace.h"
-#include "state/etcd/range.h"
+#include "etcd/state/calls.h"
+#include "etcd/state/keyspace.h"
+#include "etcd/state/range.h"
 
 /* Appends the fields up to the end of the text or of a message. Returns where these are. */
 static inline const char *encode_text(const char *at, struct buf *out)

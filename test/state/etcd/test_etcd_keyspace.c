@@ -1,8 +1,8 @@
 /* What etcd's clients count on, case by case. */
+#include "etcd/state/describe.h"
 #include "etcd_driver.h"
-#include "state/commands/check.h"
-#include "state/commands/store.h"
-#include "state/etcd/describe.h"
+#include "store/commands/check.h"
+#include "store/commands/store.h"
 
 #define CASE(name) static void name(void **state)
 #define DRIVER ((struct driver *)*state)

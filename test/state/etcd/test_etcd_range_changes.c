@@ -1,8 +1,8 @@
 /* The changes that are found for a range are those that a pass over all changes finds. */
 #include "etcd_driver.h"
 
-#include "state/etcd/range_changes.h"
-#include "state/etcd/request.h"
+#include "etcd/state/range_changes.h"
+#include "etcd/state/request.h"
 
 #include <inttypes.h>
 

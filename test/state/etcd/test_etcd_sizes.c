@@ -1,7 +1,7 @@
 /* Large requests and answers, long histories, and memory. */
 #include "base/pause.h"
 #include "etcd_driver.h"
-#include "state/commands/large/uploads.h"
+#include "store/large_values/uploads.h"
 
 #include <inttypes.h>
 

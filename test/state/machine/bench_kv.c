@@ -4,8 +4,8 @@
  * --benchmark`.
  */
 #include "base/prng.h"
-#include "state/machine/kv.h"
-#include "state/tree/items.h"
+#include "store/kv/kv.h"
+#include "store/tree/items.h"
 
 #include <malloc.h>
 #include <stdio.h>

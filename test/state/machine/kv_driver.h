@@ -3,7 +3,7 @@
 #define TEST_KV_DRIVER_H
 
 #include "base/memory.h"
-#include "state/machine/kv.h"
+#include "store/kv/kv.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

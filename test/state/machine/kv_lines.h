@@ -2,8 +2,8 @@
 #ifndef TEST_KV_LINES_H
 #define TEST_KV_LINES_H
 
-#include "command/reply_value.h"
 #include "kv_driver.h"
+#include "store/encoding/reply_value.h"
 
 /* A command with the arguments of a line, separated by blanks. */
 static inline struct command command_of(int64_t number, const char *line, struct buf *arguments)

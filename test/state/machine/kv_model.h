@@ -5,8 +5,8 @@
 #ifndef TEST_KV_MODEL_H
 #define TEST_KV_MODEL_H
 
-#include "command/command.h"
-#include "state/tree/item.h"
+#include "store/encoding/command.h"
+#include "store/tree/item.h"
 
 enum { MODEL_KEYS = 40 };
 

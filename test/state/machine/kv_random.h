@@ -4,7 +4,7 @@
 
 #include "base/prng.h"
 #include "kv_words.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
 
 enum {
     KEYS = 12,

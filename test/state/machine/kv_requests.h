@@ -4,8 +4,8 @@
 #define TEST_KV_REQUESTS_H
 
 #include "kv_driver.h"
-#include "state/commands/call.h"
-#include "state/commands/rendering.h"
+#include "store/commands/call.h"
+#include "store/commands/rendering.h"
 
 #include <stdio.h>
 

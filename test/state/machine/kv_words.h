@@ -4,7 +4,7 @@
 
 #include "base/limits.h"
 #include "kv_driver.h"
-#include "state/commands/call.h"
+#include "store/commands/call.h"
 
 #include <stdio.h>
 

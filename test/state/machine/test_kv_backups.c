@@ -1,7 +1,7 @@
 /* What the cluster remembers of backups, and whose turn it is. */
 #include "kv_lines.h"
 #include "kv_snapshots.h"
-#include "state/commands/admin/backups.h"
+#include "store/records/backups.h"
 
 enum { MINUTE = 60 * 1000, HOUR = 60 * MINUTE, START = 100 * HOUR };
 

@@ -2,7 +2,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "kv_driver.h"
-#include "state/commands/check.h"
+#include "store/commands/check.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,9 +1,9 @@
 /* Calls: commands that the log names by the number of their row. */
 #include "base/limits.h"
-#include "command/reply_value.h"
 #include "kv_driver.h"
-#include "state/commands/call.h"
-#include "state/commands/check.h"
+#include "store/commands/call.h"
+#include "store/commands/check.h"
+#include "store/encoding/reply_value.h"
 
 enum { KV_SWAP = 101 };
 

@@ -1,6 +1,6 @@
 /* The stream of changes. */
-#include "command/reply_value.h"
 #include "kv_words.h"
+#include "store/encoding/reply_value.h"
 
 static struct driver begin(void)
 {

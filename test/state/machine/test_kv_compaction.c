@@ -1,8 +1,8 @@
 /* Compaction reaches the blocks of every kind of value, and changes nothing else. */
 #include "base/slabs.h"
 #include "kv_words.h"
-#include "state/machine/compaction.h"
-#include "state/tree/tree_memory.h"
+#include "store/kv/compaction.h"
+#include "store/tree/tree_memory.h"
 
 enum { ROUNDS = 3000, VALUE_SIZE = 300, SLACK = 200 * 1024 };
 

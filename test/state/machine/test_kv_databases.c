@@ -1,10 +1,10 @@
 /* Databases: keys of their own, the digest, snapshots, and clusters that have only one. */
 #include "base/limits.h"
-#include "command/command_iterator.h"
-#include "command/reply_value.h"
 #include "kv_snapshots.h"
-#include "state/commands/call.h"
-#include "state/machine/state.h"
+#include "store/commands/call.h"
+#include "store/encoding/command_iterator.h"
+#include "store/encoding/reply_value.h"
+#include "store/kv/state.h"
 
 enum { SWAPDB = 201 };
 

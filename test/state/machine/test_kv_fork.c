@@ -1,12 +1,12 @@
 /* A fork of the state machine: its writes, and what it notes of them. */
 #include "kv_words.h"
 
-#include "command/command_iterator.h"
-#include "state/commands/check.h"
-#include "state/commands/executor/fork_notes.h"
-#include "state/commands/store.h"
-#include "state/machine/fork_result.h"
-#include "state/values/usage.h"
+#include "store/commands/check.h"
+#include "store/commands/store.h"
+#include "store/encoding/command_iterator.h"
+#include "store/executor/fork_notes.h"
+#include "store/kv/fork_result.h"
+#include "store/values/usage.h"
 
 #include <stdio.h>
 

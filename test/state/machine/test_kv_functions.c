@@ -1,10 +1,10 @@
 /* Libraries of functions in the state: what changes them, and what does not show or delete them. */
 #include "base/limits.h"
-#include "command/reply_value.h"
 #include "kv_snapshots.h"
-#include "state/commands/call.h"
-#include "state/commands/functions.h"
-#include "state/machine/state.h"
+#include "store/commands/call.h"
+#include "store/commands/functions.h"
+#include "store/encoding/reply_value.h"
+#include "store/kv/state.h"
 
 enum { DELETE_LIBRARY = 2301, FLUSH = 2303, LOAD = 2305 };
 

@@ -1,11 +1,11 @@
 /* Strings above 1 MiB in the state machine: old entries, snapshots, sessions and loans. */
 #include "base/hash.h"
-#include "command/reply_value.h"
 #include "kv_snapshots.h"
 #include "kv_words.h"
-#include "state/commands/call.h"
-#include "state/commands/large/loans.h"
-#include "state/commands/store.h"
+#include "store/commands/call.h"
+#include "store/commands/store.h"
+#include "store/encoding/reply_value.h"
+#include "store/large_values/loans.h"
 
 #include <inttypes.h>
 

@@ -1,10 +1,10 @@
 /* DUMP, and KV.LOAD, which RESTORE and `kvapp import` use. */
-#include "command/reply_value.h"
-#include "state/commands/dump/load.h"
-#include "state/rdb/file.h"
+#include "store/encoding/reply_value.h"
+#include "types/dump/load.h"
+#include "types/rdb/file.h"
 
 #include "kv_words.h"
-#include "state/commands/check.h"
+#include "store/commands/check.h"
 
 #include <math.h>
 

@@ -6,8 +6,8 @@
  *
  * The table below must have every command for sets, sorted sets and lists.
  */
-#include "command/reply_value.h"
 #include "kv_words.h"
+#include "store/encoding/reply_value.h"
 
 #include <malloc.h>
 

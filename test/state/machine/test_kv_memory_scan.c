@@ -1,7 +1,7 @@
-/* The largest keys and the memory of prefixes: state/machine/memory_scan.c and breakdown.c. */
+/* The largest keys and the memory of prefixes: store/kv/memory_scan.c and breakdown.c. */
 #include "base/limits.h"
 #include "kv_snapshots.h"
-#include "state/machine/memory_scan.h"
+#include "store/kv/memory_scan.h"
 
 static void put_zeros(struct driver *driver, uint8_t database, const char *key, size_t size)
 {

@@ -4,10 +4,10 @@
  * applies the entries since then.
  */
 #include "base/limits.h"
-#include "command/command_row.h"
 #include "kv_model.h"
 #include "kv_snapshots.h"
-#include "state/commands/check.h"
+#include "store/commands/check.h"
+#include "store/encoding/command_row.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,12 +1,12 @@
 /* Searches of two shards directly after a split, while each still stores the other's documents.
  * With real servers, that state passes too quickly for a test. */
 #include "base/memory.h"
-#include "command/shard_directory.h"
 #include "kv_lines.h"
-#include "state/commands/call.h"
-#include "state/commands/shards/records.h"
-#include "state/commands/shards/search_parts.h"
-#include "state/search/index/hold.h"
+#include "search/state/index/hold.h"
+#include "store/commands/call.h"
+#include "store/encoding/shard_directory.h"
+#include "store/slots/records.h"
+#include "store/slots/search_parts.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,13 +1,13 @@
 /* Shards in the state: assembly, the ownership check, and the copying of users and settings. */
 #include "base/memory.h"
-#include "command/shard_split.h"
 #include "kv_lines.h"
 #include "kv_snapshots.h"
-#include "state/commands/admin/users.h"
-#include "state/commands/call.h"
-#include "state/commands/shards/records.h"
-#include "state/commands/shards/shared_items.h"
-#include "state/search/definitions/catalog.h"
+#include "search/state/definitions/catalog.h"
+#include "store/commands/call.h"
+#include "store/encoding/shard_split.h"
+#include "store/records/users.h"
+#include "store/slots/records.h"
+#include "store/slots/shared_items.h"
 
 #include <inttypes.h>
 #include <stdio.h>

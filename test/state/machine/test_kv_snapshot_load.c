@@ -2,7 +2,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "kv_snapshots.h"
-#include "state/machine/session.h"
+#include "store/kv/session.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

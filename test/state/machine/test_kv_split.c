@@ -1,13 +1,13 @@
 /* The steps of a split in the state, and their planner. The simulator tests Raft's part. A
  * first split moves "a", and leaves "b". */
 #include "base/memory.h"
-#include "command/shard_split.h"
 #include "kv_lines.h"
 #include "kv_snapshots.h"
-#include "state/commands/call.h"
-#include "state/commands/shards/records.h"
-#include "state/commands/shards/shared_items.h"
-#include "state/commands/store.h"
+#include "store/commands/call.h"
+#include "store/commands/store.h"
+#include "store/encoding/shard_split.h"
+#include "store/slots/records.h"
+#include "store/slots/shared_items.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Writes that take several entries: uploads, and series. */
 #include "kv_snapshots.h"
-#include "state/commands/check.h"
-#include "state/commands/large/uploads.h"
+#include "store/commands/check.h"
+#include "store/large_values/uploads.h"
 
 enum { PART_SIZE = 700 * 1000, SIZE = 3 * PART_SIZE };
 

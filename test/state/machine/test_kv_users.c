@@ -1,12 +1,12 @@
 /* Users in the state: what changes them, and what does not show or delete them. */
 #include "base/limits.h"
-#include "command/reply_value.h"
 #include "kv_lines.h"
 #include "kv_snapshots.h"
-#include "state/commands/admin/users.h"
-#include "state/commands/call.h"
-#include "state/commands/check.h"
-#include "state/machine/state.h"
+#include "store/commands/call.h"
+#include "store/commands/check.h"
+#include "store/encoding/reply_value.h"
+#include "store/kv/state.h"
+#include "store/records/users.h"
 
 enum { DELUSER = 1101, SETUSER = 1102 };
 

@@ -2,8 +2,8 @@
 #include "base/hash.h"
 #include "base/prng.h"
 #include "kv_driver.h"
-#include "state/values/collection.h"
-#include "state/values/scan_cursor.h"
+#include "store/values/collection.h"
+#include "store/values/scan_cursor.h"
 
 #include <stdio.h>
 

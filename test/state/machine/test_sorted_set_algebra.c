@@ -4,8 +4,8 @@
  * sets are small and large ones, and some have no scores.
  */
 #include "base/prng.h"
-#include "command/reply_value.h"
 #include "kv_words.h"
+#include "store/encoding/reply_value.h"
 
 #include <math.h>
 

@@ -1,6 +1,6 @@
 /* The checksum of RDB files and DUMP payloads. */
 #include "base/prng.h"
-#include "state/rdb/crc64.h"
+#include "types/rdb/crc64.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

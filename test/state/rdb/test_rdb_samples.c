@@ -12,7 +12,7 @@
  * Usage: test_rdb_samples FILE... [--rewrite]
  */
 #include "base/memory.h"
-#include "state/rdb/file.h"
+#include "types/rdb/file.h"
 
 #include <ctype.h>
 #include <inttypes.h>

@@ -3,9 +3,9 @@
  */
 #include "base/memory.h"
 #include "base/prng.h"
-#include "state/rdb/file.h"
-#include "state/rdb/lzf.h"
-#include "state/rdb/write.h"
+#include "types/rdb/file.h"
+#include "types/rdb/lzf.h"
+#include "types/rdb/write.h"
 
 #include <inttypes.h>
 #include <setjmp.h>

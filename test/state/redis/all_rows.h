@@ -2,7 +2,7 @@
 #ifndef TEST_UNIT_REDIS_ALL_ROWS_H
 #define TEST_UNIT_REDIS_ALL_ROWS_H
 
-#include "front/redis/connection.h"
+#include "redis/connection.h"
 
 static inline const struct redis_index *all_rows(void)
 {

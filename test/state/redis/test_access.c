@@ -1,9 +1,9 @@
 /* Users: their rules, how these are written, and what they allow. */
 #include "all_rows.h"
 #include "base/prng.h"
-#include "state/access/check.h"
-#include "state/redis/accounts.h"
-#include "state/redis/command_table.h"
+#include "store/commands/command_table.h"
+#include "store/users/accounts.h"
+#include "store/users/check.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,9 +1,9 @@
 /* Libraries of functions: what their texts register, and how functions run. */
 #include "../machine/kv_driver.h"
 #include "../redis/all_rows.h"
-#include "state/commands/functions.h"
-#include "state/scripts/library.h"
-#include "state/scripts/script.h"
+#include "scripts/state/library.h"
+#include "scripts/state/script.h"
+#include "store/commands/functions.h"
 
 enum { LOAD = 2305 };
 

@@ -1,9 +1,9 @@
 /* Redis's scripts on a store without servers: their replies, changes and limits. */
 #include "../machine/kv_driver.h"
 #include "../redis/all_rows.h"
-#include "state/scripts/script.h"
-#include "state/scripts/script_cache.h"
-#include "state/scripts/script_transaction.h"
+#include "scripts/state/script.h"
+#include "scripts/state/script_cache.h"
+#include "scripts/state/script_transaction.h"
 
 #include <math.h>
 #include <stdio.h>

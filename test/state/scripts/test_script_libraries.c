@@ -1,7 +1,7 @@
 /* The libraries of Redis's scripts. What they return was recorded from redis-server 7.0.15. */
 #include "../machine/kv_driver.h"
 #include "../redis/all_rows.h"
-#include "state/scripts/script.h"
+#include "scripts/state/script.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* Patterns in scripts: the same results as Lua's own library, and every search ends. */
 #include "../machine/kv_driver.h"
 #include "../redis/all_rows.h"
-#include "state/scripts/script.h"
+#include "scripts/state/script.h"
 
 #include <lauxlib.h>
 #include <lualib.h>

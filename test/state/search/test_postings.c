@@ -1,7 +1,7 @@
-/* Tests of postings (state/search/index/postings.h), and of the kernels that intersect them. */
+/* Tests of postings (search/state/index/postings.h), and of the kernels that intersect them. */
 #include "base/prng.h"
-#include "state/search/index/id_kernels.h"
-#include "state/search/index/postings.h"
+#include "search/state/index/id_kernels.h"
+#include "search/state/index/postings.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

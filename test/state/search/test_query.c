@@ -1,7 +1,7 @@
-/* Tests of the query parser (state/search/query/request.h), through the text of FT.EXPLAIN. */
-#include "state/search/definitions/definition.h"
-#include "state/search/query/explain.h"
-#include "state/search/query/request.h"
+/* Tests of the query parser (search/state/query/request.h), through the text of FT.EXPLAIN. */
+#include "search/state/definitions/definition.h"
+#include "search/state/query/explain.h"
+#include "search/state/query/request.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
-/* Tests of words, stems and term patterns (state/search/words.h). */
-#include "state/search/query/query.h"
-#include "state/search/words.h"
+/* Tests of words, stems and term patterns (search/state/words.h). */
+#include "search/state/query/query.h"
+#include "search/state/words.h"
 
 #include <fnmatch.h>
 #include <setjmp.h>

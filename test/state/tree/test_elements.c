@@ -4,8 +4,8 @@
  */
 #include "base/memory.h"
 #include "base/prng.h"
-#include "state/tree/elements.h"
-#include "state/tree/wide_leaf.h"
+#include "store/tree/elements.h"
+#include "store/tree/wide_leaf.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

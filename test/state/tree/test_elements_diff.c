@@ -1,6 +1,6 @@
 /* Compares deep trees with frozen versions of themselves. */
 #include "base/prng.h"
-#include "state/tree/elements_diff.h"
+#include "store/tree/elements_diff.h"
 
 #include <endian.h>
 #include <setjmp.h>

@@ -5,8 +5,8 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/prng.h"
-#include "state/tree/elements_search.h"
-#include "state/tree/items.h"
+#include "store/tree/elements_search.h"
+#include "store/tree/items.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,9 +1,9 @@
 /* Bloom filters in the state machine. test_bloom.py has the cases that need a server. */
-#include "command/reply_value.h"
-#include "state/commands/dump/dump.h"
-#include "state/commands/dump/load.h"
-#include "state/rdb/write.h"
-#include "state/types/bloom/bloom.h"
+#include "store/encoding/reply_value.h"
+#include "types/bloom/bloom.h"
+#include "types/dump/dump.h"
+#include "types/dump/load.h"
+#include "types/rdb/write.h"
 
 /* These come last, because cmocka defines `fail` as a macro. */
 #include "../machine/kv_snapshots.h"

@@ -1,6 +1,6 @@
 /* Reads the registers of HyperLogLogs. test/front/redis compares the commands with Redis's. */
 #include "base/prng.h"
-#include "state/types/string/hyperloglog.h"
+#include "types/hyperloglog/hyperloglog.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

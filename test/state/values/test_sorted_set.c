@@ -3,7 +3,7 @@
  * are prefixes of each other. The set grows and shrinks, so it often changes between its two forms.
  */
 #include "base/prng.h"
-#include "state/types/sorted_set/sorted_set.h"
+#include "types/sorted_set/sorted_set.h"
 
 #include <math.h>
 #include <setjmp.h>

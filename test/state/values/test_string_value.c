@@ -1,7 +1,7 @@
 /* Compares strings in blocks with a plain array of bytes. */
 #include "base/memory.h"
 #include "base/prng.h"
-#include "state/values/string_value.h"
+#include "store/values/string_value.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

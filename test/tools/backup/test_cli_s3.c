@@ -1,7 +1,7 @@
 /* The parts of the client for S3 that need no server: addresses, proxies and responses. */
-#include "protocol/http/http_response.h"
 #include "tools/backup/s3/settings.h"
 #include "tools/backup/s3/xml.h"
+#include "wire/http/http_response.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

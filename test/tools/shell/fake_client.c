@@ -3,11 +3,11 @@
 #include "base/bytes.h"
 #include "base/memory.h"
 #include "client/snapshot.h"
-#include "command/reply_value.h"
-#include "state/commands/call.h"
-#include "state/machine/kv.h"
-#include "state/values/collection.h"
-#include "state/values/value_kind.h"
+#include "store/commands/call.h"
+#include "store/encoding/reply_value.h"
+#include "store/kv/kv.h"
+#include "store/values/collection.h"
+#include "store/values/value_kind.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,11 +4,11 @@
  */
 #include "undo_driver.h"
 
-#include "state/commands/call.h"
-#include "state/types/json/printer.h"
-#include "state/types/sorted_set/sorted_set.h"
-#include "state/types/stream/stream.h"
-#include "state/values/tombstones.h"
+#include "store/commands/call.h"
+#include "store/values/tombstones.h"
+#include "types/json/printer.h"
+#include "types/sorted_set/sorted_set.h"
+#include "types/stream/stream.h"
 
 struct example {
     const char *history;

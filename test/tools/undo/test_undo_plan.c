@@ -9,10 +9,10 @@
 #include "undo_driver.h"
 
 #include "base/hash.h"
-#include "command/command_iterator.h"
 #include "sim/generated/requests.h"
-#include "state/commands/call.h"
-#include "state/types/sorted_set/sorted_set.h"
+#include "store/commands/call.h"
+#include "store/encoding/command_iterator.h"
+#include "types/sorted_set/sorted_set.h"
 
 enum { HISTORIES = 400, REQUESTS = 70, FACTS_MAX = 4096, KEYS_MAX = 256, REQUEST_SIZE_MAX = 700 };
 

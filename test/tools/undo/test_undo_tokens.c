@@ -11,9 +11,9 @@
 #include "undo_driver.h"
 
 #include "base/amounts.h"
-#include "command/command_iterator.h"
 #include "sim/generated/requests.h"
-#include "state/commands/executor/executor.h"
+#include "store/encoding/command_iterator.h"
+#include "store/executor/executor.h"
 
 enum { TOKENS_MAX = 1024, TOKEN_SIZE = 7, WORDS_MAX = 200, HISTORIES_MIN = 8, HISTORIES_MAX = 400 };
 

@@ -3,14 +3,14 @@
 #define TEST_UNDO_DRIVER_H
 
 #include "../../state/etcd/etcd_driver.h"
-#include "state/commands/call.h"
-#include "state/commands/dump/dump.h"
-#include "state/commands/translation.h"
-#include "state/etcd/versions.h"
-#include "state/rdb/write.h"
+#include "etcd/state/versions.h"
+#include "store/commands/call.h"
+#include "store/commands/translation.h"
 #include "tools/undo/etcd_operations.h"
 #include "tools/undo/patch.h"
 #include "tools/undo/plan.h"
+#include "types/dump/dump.h"
+#include "types/rdb/write.h"
 
 #include <inttypes.h>
 #include <stdio.h>

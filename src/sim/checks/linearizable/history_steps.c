@@ -3,9 +3,9 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
-#include "command/command_row.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/workload.h"
+#include "store/encoding/command_row.h"
 
 #include <stdlib.h>
 

@@ -10,10 +10,10 @@
  * A stale read may return an older state. Its reply gives the age of that state, and the lower
  * bound is the index that was committed that long before the request.
  */
-#include "command/command_row.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
+#include "store/encoding/command_row.h"
 
 #include <inttypes.h>
 

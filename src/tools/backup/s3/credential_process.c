@@ -6,7 +6,7 @@
 
 #include "base/fixed_text.h"
 #include "base/memory.h"
-#include "program/clock.h"
+#include "config/program/clock.h"
 #include "tools/backup/s3/config_file.h"
 
 #include <errno.h>

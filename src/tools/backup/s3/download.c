@@ -1,6 +1,6 @@
 #include "tools/backup/s3/download.h"
 
-#include "program/destination.h"
+#include "config/program/destination.h"
 #include "tools/backup/s3/failure.h"
 
 #include <errno.h>

@@ -5,8 +5,8 @@
 #ifndef TOOLS_BACKUP_S3_DOWNLOAD_H
 #define TOOLS_BACKUP_S3_DOWNLOAD_H
 
-#include "protocol/http/http_response.h"
 #include "tools/backup/s3/s3.h"
+#include "wire/http/http_response.h"
 
 /* The caller sets `file`, and leaves the rest zero. */
 struct s3_download {

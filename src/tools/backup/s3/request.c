@@ -1,7 +1,7 @@
 #include "tools/backup/s3/request.h"
 
 #include "base/fixed_text.h"
-#include "program/clock.h"
+#include "config/program/clock.h"
 #include "tools/backup/s3/credentials.h"
 #include "tools/backup/s3/exchange.h"
 #include "tools/backup/s3/failure.h"

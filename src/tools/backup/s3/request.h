@@ -2,10 +2,10 @@
 #ifndef TOOLS_BACKUP_S3_REQUEST_H
 #define TOOLS_BACKUP_S3_REQUEST_H
 
-#include "protocol/http/http_response.h"
 #include "tools/backup/s3/download.h"
 #include "tools/backup/s3/s3.h"
 #include "tools/backup/s3/signature.h"
+#include "wire/http/http_response.h"
 
 struct s3_request {
     struct s3_target target;

@@ -1,7 +1,7 @@
 #include "tools/shell/keyspace/elsewhere.h"
 
+#include "tools/shell/data_commands/notes.h"
 #include "tools/shell/keyspace/keyspace.h"
-#include "tools/shell/redis/notes.h"
 #include "tools/shell/status/info.h"
 
 #include <stdio.h>

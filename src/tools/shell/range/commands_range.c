@@ -1,9 +1,9 @@
 #include "tools/shell/range/commands_range.h"
 
+#include "tools/shell/data_commands/notes.h"
 #include "tools/shell/keyspace/elsewhere.h"
 #include "tools/shell/keyspace/keyspace.h"
 #include "tools/shell/range/key_pages.h"
-#include "tools/shell/redis/notes.h"
 
 #include <stdio.h>
 

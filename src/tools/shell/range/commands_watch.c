@@ -8,11 +8,11 @@
  */
 #include "tools/shell/range/commands_watch.h"
 
-#include "program/clock.h"
-#include "program/interrupt.h"
-#include "tools/shell/redis/multi.h"
-#include "tools/shell/redis/notes.h"
-#include "tools/shell/shards/scope.h"
+#include "config/program/clock.h"
+#include "config/program/interrupt.h"
+#include "tools/shell/data_commands/multi.h"
+#include "tools/shell/data_commands/notes.h"
+#include "tools/shell/shard_admin/scope.h"
 
 #include "base/number.h"
 

@@ -1,4 +1,4 @@
-/* The command `watch`: follows the change stream (state/values/changes.h). */
+/* The command `watch`: follows the change stream (store/values/changes.h). */
 #ifndef TOOLS_SHELL_RANGE_COMMANDS_WATCH_H
 #define TOOLS_SHELL_RANGE_COMMANDS_WATCH_H
 

@@ -2,7 +2,7 @@
 
 #include "base/escape.h"
 #include "tools/shell/keyspace/keyspace.h"
-#include "tools/shell/shards/scope.h"
+#include "tools/shell/shard_admin/scope.h"
 
 enum { PAGE_SIZE = 1000 }; /* keys in one request */
 

@@ -1,7 +1,7 @@
 #include "tools/shell/status/commands_health.h"
 
 #include "client/shards.h"
-#include "program/clock.h"
+#include "config/program/clock.h"
 #include "tools/common/advice.h"
 #include "tools/common/cli.h"
 #include "tools/shell/status/overview.h"

@@ -12,7 +12,7 @@
 enum {
     WAIT_MS = 1000,
     THRASHING_MIN =
-        1000, /* evictions and misses; src/front/web/pages/cluster_health.js has the same rule */
+        1000, /* evictions and misses; src/console/pages/cluster_health.js has the same rule */
 };
 
 enum part { CACHE, ETCD, SEARCH, MEMORY, CLIENTS, MIGRATION, REPLICAS, ARCHIVE, PARTS };

@@ -5,9 +5,9 @@
 #include "tools/common/cli.h"
 #include "tools/common/text_table.h"
 #include "tools/setup/host_list.h"
-#include "tools/shell/redis/notes.h"
-#include "tools/shell/shards/scope.h"
-#include "tools/shell/shards/split/progress.h"
+#include "tools/shell/data_commands/notes.h"
+#include "tools/shell/shard_admin/scope.h"
+#include "tools/shell/split_job/progress.h"
 #include "tools/shell/status/commands_health.h"
 #include "tools/shell/status/overview.h"
 

@@ -1,8 +1,8 @@
 #include "tools/shell/top/top.h"
 
-#include "program/clock.h"
-#include "program/interrupt.h"
-#include "tools/shell/redis/notes.h"
+#include "config/program/clock.h"
+#include "config/program/interrupt.h"
+#include "tools/shell/data_commands/notes.h"
 #include "tools/shell/top/top_output.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "tools/shell/top/top_output.h"
 
 #include "base/escape.h"
-#include "state/values/value_kind.h"
+#include "store/values/value_kind.h"
 #include "tools/common/text_table.h"
 
 enum {

@@ -3,7 +3,7 @@
 #define TEST_STATE_SEARCH_VECTOR_CORPUS_H
 
 #include "base/prng.h"
-#include "state/search/vector/vector_pool.h"
+#include "search/state/vector/vector_pool.h"
 
 enum { CORPUS_VECTORS_MAX = 3 }; /* of a document */
 

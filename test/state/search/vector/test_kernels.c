@@ -1,7 +1,7 @@
 /* Compares each set of kernels that this CPU supports with the scalar one, bit for bit. */
 #include "base/prng.h"
-#include "state/search/vector/kernels.h"
-#include "state/search/vector/vector.h"
+#include "search/state/vector/kernels.h"
+#include "search/state/vector/vector.h"
 
 #include <math.h>
 #include <setjmp.h>

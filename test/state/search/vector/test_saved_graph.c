@@ -2,7 +2,7 @@
 #include "corpus.h"
 
 #include "base/amounts.h"
-#include "state/search/vector/saved_graph.h"
+#include "search/state/vector/saved_graph.h"
 
 #include <setjmp.h>
 

@@ -1,8 +1,8 @@
-/* Tests of the conversion of Redis's CBOR to JSON text (state/types/json/cbor.h). */
+/* Tests of the conversion of Redis's CBOR to JSON text (types/json/cbor.h). */
 #include "base/number.h"
 #include "base/prng.h"
 #include "base/utf8.h"
-#include "state/types/json/cbor.h"
+#include "types/json/cbor.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

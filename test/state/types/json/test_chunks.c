@@ -1,10 +1,10 @@
-/* Chunked arrays (state/types/json/chunks.h) with tiny limits, so that their B-trees are deep. */
+/* Chunked arrays (types/json/chunks.h) with tiny limits, so that their B-trees are deep. */
 #include "base/memory.h"
 #include "base/prng.h"
-#include "state/types/json/chunks.h"
-#include "state/types/json/document_write.h"
-#include "state/types/json/parser.h"
-#include "state/types/json/printer.h"
+#include "types/json/chunks.h"
+#include "types/json/document_write.h"
+#include "types/json/parser.h"
+#include "types/json/printer.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,0 +1,171 @@
+#include "cluster/level.h"
+
+#include "base/mutation.h"
+#include "cluster/node.h"
+#include "store/commands/call.h"
+#include "store/records/backups.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+uint32_t level_of(const struct raft_membership *membership)
+{
+    return membership->level == 0 ? LEVEL_FIRST : membership->level;
+}
+
+uint32_t level_of_peer(const struct kvapp_node *node, uint64_t id)
+{
+    struct peer_view peer;
+    if (id == node->config.id) {
+        return node->level.understood;
+    }
+    return shared_find_peer(&node->shared, id, &peer) ? peer.level : 0;
+}
+
+bool level_is_spoken_by(const struct shared *shared, uint64_t id, uint32_t level)
+{
+    struct peer_view peer;
+    return shared_find_peer(shared, id, &peer) && peer.is_reached && peer.protocol >= level;
+}
+
+struct send_buffer *level_send_buffer(const struct shared *shared, uint64_t id, uint32_t level)
+{
+    return level_is_spoken_by(shared, id, level) ? shared_send_buffer(shared, id) : NULL;
+}
+
+uint32_t level_understood(const struct kvapp_node *node, const struct raft_membership *membership)
+{
+    uint32_t lowest = LEVEL_NEWEST;
+    for (size_t i = 0; i < membership->count; i++) {
+        const uint32_t known = level_of_peer(node, membership->members[i].id);
+        lowest = known < lowest ? known : lowest;
+    }
+    return MUTATION(raise_unasked) ? LEVEL_NEWEST : lowest;
+}
+
+uint32_t level_of_known_members(const struct kvapp_node *node)
+{
+    const struct raft_membership *membership = newest_members(node);
+    uint32_t lowest = node->level.understood;
+    for (size_t i = 0; i < membership->count; i++) {
+        const uint32_t known = level_of_peer(node, membership->members[i].id);
+        lowest = known != 0 && known < lowest ? known : lowest;
+    }
+    return lowest;
+}
+
+bool level_explain(const struct kvapp_node *node, const struct raft_member *member, uint32_t needed,
+                   char *sentence, size_t sentence_size)
+{
+    uint32_t known = level_of_peer(node, member->id);
+    if (known >= needed) {
+        return false;
+    }
+    if (known == 0) {
+        (void)snprintf(sentence, sentence_size,
+                       "node %" PRIu64 " at %s has not connected since the leader started, so its "
+                       "version is unknown: start it, or remove it",
+                       member->id, member->address);
+        return true;
+    }
+    (void)snprintf(sentence, sentence_size,
+                   "node %" PRIu64
+                   " at %s runs an older version of kvapp, which supports feature level %" PRIu32
+                   ", not %" PRIu32 ": upgrade it first",
+                   member->id, member->address, known, needed);
+    return true;
+}
+
+int level_raise(struct kvapp_node *node, uint32_t level, char *sentence, size_t sentence_size)
+{
+    struct raft_membership wanted = raft_membership(node->core.raft)->membership;
+    if (wanted.joint) {
+        return KV_ERR_BUSY;
+    }
+    if (level_understood(node, &wanted) < level) {
+        size_t i = 0;
+        while (i < wanted.count &&
+               !level_explain(node, &wanted.members[i], level, sentence, sentence_size)) {
+            i++;
+        }
+        return KV_ERR_REFUSED;
+    }
+    wanted.level = level;
+    return step_change_members(node, &wanted);
+}
+
+static int refuse_before_finish(const struct kvapp_node *node, uint32_t level, char *sentence,
+                                size_t sentence_size)
+{
+    (void)snprintf(sentence, sentence_size,
+                   "the cluster stays at feature level %" PRIu32 ", below %" PRIu32
+                   ", so that the upgrade can be rolled back: run `kvapp client upgrade finish` "
+                   "first",
+                   level_of(newest_members(node)), level);
+    return KV_ERR_REFUSED;
+}
+
+int level_raise_unless_held(struct kvapp_node *node, uint32_t level, char *sentence,
+                            size_t sentence_size)
+{
+    return node->options.hold_feature_level
+               ? refuse_before_finish(node, level, sentence, sentence_size)
+               : level_raise(node, level, sentence, sentence_size);
+}
+
+bool level_allows(const struct kvapp_node *node, struct slice command)
+{
+    return node->level.used == LEVEL_NEWEST ||
+           encoded_command_level(command) <= level_of(newest_members(node));
+}
+
+bool level_is_rising(const struct kvapp_node *node)
+{
+    return node->level.used != LEVEL_NEWEST && node->level.used < level_of(newest_members(node));
+}
+
+int level_prepare(struct kvapp_node *node, uint32_t level, char sentence[LEVEL_SENTENCE_SIZE])
+{
+    const struct raft_membership *membership = newest_members(node);
+    if (level <= level_of(membership)) {
+        return 0;
+    }
+    const size_t size = LEVEL_SENTENCE_SIZE;
+    return level > LEVEL_AUTOMATIC_MAX ? refuse_before_finish(node, level, sentence, size)
+                                       : level_raise_unless_held(node, level, sentence, size);
+}
+
+int level_prepare_write(struct kvapp_node *node, struct slice command,
+                        char sentence[LEVEL_SENTENCE_SIZE])
+{
+    if (!backups_is_note(command)) {
+        return level_prepare(node, encoded_command_level(command), sentence);
+    }
+    (void)snprintf(sentence, LEVEL_SENTENCE_SIZE,
+                   "the cluster cannot record backups at its feature level: run `kvapp client "
+                   "upgrade finish` first");
+    return KV_ERR_REFUSED;
+}
+
+void level_step(struct kvapp_node *node)
+{
+    if (!node->level.stale) {
+        return;
+    }
+    const struct raft_logged_membership *newest = raft_membership(node->core.raft);
+    if (newest->index > node->core.commit_index) {
+        return; /* The membership is not committed, so another leader may still replace it. */
+    }
+    node->level.stale = false;
+    const uint32_t committed = level_of(&newest->membership);
+    if (committed == node->level.used) {
+        return;
+    }
+    CHECK(committed > node->level.used);
+    node->level.used = committed;
+    node->shared.more_work = true; /* Writes may have waited for it. */
+    if (committed >= LEVEL_SECTORS) {
+        storage_use_sector_layout(node->core.storage);
+    }
+    TRACE(&node->trace, TRACE_INFO, "the cluster is at feature level %" PRIu32, committed);
+}

@@ -1,0 +1,89 @@
+/*
+ * A witness reads its newest snapshot in the background to verify the checksums: after startup,
+ * daily, and when a transfer suggests damage. Otherwise damage would only show when a data member
+ * needs the file. copies.c replaces a damaged snapshot.
+ */
+#include "cluster/node.h"
+
+static const uint64_t PERIOD_US = 24ULL * 3600 * 1000 * 1000;
+
+enum { PAUSE_US = 1000 }; /* between two chunks */
+
+static void note_damage(struct kvapp_node *node, int err, const char *sentence)
+{
+    node->witness.scrub.damaged_index = node->witness.scrub.index;
+    if (node->core.role != RAFT_LEADER) {
+        TRACE(&node->trace, TRACE_WARN, "%s; requesting a new snapshot from the leader", sentence);
+        return;
+    }
+    shared_stop(&node->shared, err,
+                "%.300s. No data member can replace the file now, so this witness is shutting "
+                "down. Restart it: it then uses its older snapshot and the log",
+                sentence);
+}
+
+static void on_chunk(struct storage_snapshot_read *read, int err, struct slice raw,
+                     const char *sentence)
+{
+    struct kvapp_node *node = CONTAINER_OF(read, struct kvapp_node, witness.scrub.read);
+    struct snapshot_scrub *scrub = &node->witness.scrub;
+    if (node->shared.state >= NODE_CLOSING) {
+        return;
+    }
+    const uint64_t now_us = io_now_us(node->io);
+    const bool is_newest = scrub->index == storage_snapshot_newest(node->core.storage);
+    scrub->due_us = now_us + (raw.size == 0 ? PERIOD_US : PAUSE_US);
+    void (*on_started)(struct kvapp_node *) = scrub->on_started;
+    scrub->on_started = NULL;
+    if (on_started != NULL && err != 0) {
+        node_fail(node, err, sentence);
+    } else if (on_started != NULL) {
+        /* The log may be empty, and this server's next no-op must not predate the snapshot. */
+        cluster_clock_set(&node->clock, now_us, snapshot_time_ms(raw));
+        on_started(node);
+    } else if (err != 0 && is_newest) {
+        note_damage(node, err, sentence);
+    }
+}
+
+static void read_next(struct kvapp_node *node)
+{
+    struct snapshot_scrub *scrub = &node->witness.scrub;
+    if (scrub->read.backend == NULL) {
+        scrub->read.on_done = on_chunk;
+        scrub->index = storage_snapshot_newest(node->core.storage);
+        snapshot_end_doubt(&node->snapshot);
+    }
+    scrub->due_us = UINT64_MAX;
+    storage_snapshot_read_next(node->core.storage, &scrub->read);
+}
+
+void scrub_start(struct kvapp_node *node, void (*on_started)(struct kvapp_node *node))
+{
+    node->witness.scrub.on_started = on_started;
+    read_next(node);
+}
+
+void scrub_step(struct kvapp_node *node)
+{
+    const struct snapshot_scrub *scrub = &node->witness.scrub;
+    const uint64_t newest = storage_snapshot_newest(node->core.storage);
+    /* A replaced file keeps its disk space until it has been read to the end. */
+    const bool is_urgent = snapshot_is_in_doubt(&node->snapshot) ||
+                           (scrub->read.backend != NULL && scrub->index != newest);
+    if (newest > 0 && scrub->due_us != UINT64_MAX &&
+        (is_urgent || io_now_us(node->io) >= scrub->due_us)) {
+        read_next(node);
+    }
+}
+
+uint64_t scrub_next_us(struct kvapp_node *node)
+{
+    return node->witness.scrub.read.backend == NULL ? UINT64_MAX : node->witness.scrub.due_us;
+}
+
+bool scrub_found_damage(const struct kvapp_node *node)
+{
+    const uint64_t damaged = node->witness.scrub.damaged_index;
+    return damaged != 0 && damaged == storage_snapshot_newest(node->core.storage);
+}

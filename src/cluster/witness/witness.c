@@ -1,0 +1,51 @@
+#include "cluster/witness/witness.h"
+
+#include "base/mutation.h"
+#include "cluster/node.h"
+
+#include <inttypes.h>
+
+/* While a witness catches up, the entry that raises the level may still be on its way. */
+bool witness_level_is_too_low(const struct kvapp_node *node)
+{
+    return level_of(newest_members(node)) < LEVEL_WITNESS && !founding_lacks_members(node) &&
+           raft_last_index(node->core.raft) > 0 &&
+           (node->core.leader == 0 || node_is_caught_up(node));
+}
+
+/* A low level is no reason to exit: the entry that raises it may not have arrived yet. */
+void witness_log_start(struct kvapp_node *node)
+{
+    TRACE(&node->trace, TRACE_INFO,
+          "running as a witness at %s: this server votes and stores the log, but serves no clients",
+          node->config.address);
+    if (witness_level_is_too_low(node)) {
+        TRACE(&node->trace, TRACE_WARN,
+              "the cluster was last at feature level %" PRIu32
+              ", and servers below level %d refuse a witness: upgrade all servers, and run `kvapp "
+              "client upgrade finish`",
+              level_of(newest_members(node)), LEVEL_WITNESS);
+    }
+}
+
+/* It tries the data members in turn, since one may be unable to campaign. A held member first gets
+ * the snapshot that it needs. */
+void witness_hand_over_step(struct kvapp_node *node)
+{
+    if (!leadership_may_pass(node)) {
+        return;
+    }
+    const struct raft *raft = node->core.raft;
+    const struct raft_membership *membership = newest_members(node);
+    for (size_t i = 0; i < membership->count && !MUTATION(witness_keeps_leading); i++) {
+        const size_t at = (node->witness.next_position + i) % membership->count;
+        const struct raft_member *member = &membership->members[at];
+        if (leadership_could_pass_to(node, member) &&
+            !quarantine_has_snapshot_for(node, member->id) &&
+            raft_match_index(raft, member->id) == raft_last_index(raft)) {
+            node->witness.next_position = at + 1;
+            (void)leadership_pass_to(node, member->id);
+            return;
+        }
+    }
+}

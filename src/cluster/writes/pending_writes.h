@@ -1,0 +1,55 @@
+/*
+ * Proposed writes whose callers have no reply yet: a ring by log index. A request enters when its
+ * entry is proposed. It leaves exactly once: when the entry is applied, when its deadline has
+ * passed, or when this server loses leadership before the entry is committed (orphaned_writes.h).
+ */
+#ifndef CLUSTER_WRITES_PENDING_WRITES_H
+#define CLUSTER_WRITES_PENDING_WRITES_H
+
+#include "cluster/requests/request.h"
+
+#include <stdint.h>
+
+struct pending_writes {
+    struct request *ring; /* slot = index & (size - 1); a slot without a caller is free */
+    uint64_t size;        /* slots of the ring, a power of two; it doubles when they are full */
+    uint64_t capacity;    /* the largest size */
+    uint64_t oldest;      /* No request waits for an entry with a lower index. */
+    uint64_t end;         /* one past the newest index that ever had a request */
+};
+
+void pending_writes_init(struct pending_writes *writes, uint64_t capacity);
+void pending_writes_done(struct pending_writes *writes);
+
+/* `index` must be higher than every index that was added before, and there must be room for it
+ * (pending_writes_room). */
+void pending_writes_add(struct pending_writes *writes, uint64_t index,
+                        const struct request *request);
+uint64_t pending_writes_room(const struct pending_writes *writes, uint64_t next_index);
+
+/* Removes the request that waits for `index`; false: there is none. */
+bool pending_writes_take(struct pending_writes *writes, uint64_t index,
+                         struct request *ret_request);
+
+/* Lowers every later deadline to `deadline_ms`. */
+void pending_writes_cap_deadlines(struct pending_writes *writes, uint64_t deadline_ms);
+
+/* Makes `first` the next index that can be added. No request may wait for it or a later one. */
+void pending_writes_truncate(struct pending_writes *writes, uint64_t first);
+
+/* Removes the oldest request if its deadline is at or before now_ms (UINT64_MAX: any). */
+bool pending_writes_take_overdue(struct pending_writes *writes, uint64_t now_ms,
+                                 struct request *ret_request);
+
+bool pending_writes_empty(const struct pending_writes *writes);
+
+extern const char leadership_lost_sentence[]; /* The outcome of a write is unknown. */
+
+/* Call it when this server loses leadership. Requests with waits_for_outcome become orphaned
+ * writes. Other requests end with an unknown outcome if their index is `first` or higher; those
+ * with a lower index get a short time to be applied. */
+void pending_writes_lose_leadership(struct kvapp_node *node, uint64_t first);
+/* Ends the requests whose deadline has passed. */
+void pending_writes_expire(struct kvapp_node *node);
+
+#endif

@@ -1,0 +1,20 @@
+# `kvapp console`, which is not part of libkvapp.
+console_proxy_sources = files(
+    'console.c',
+    'desktop.c',
+    'discovery.c',
+    'gate.c',
+    'relay.c',
+    'routes.c',
+    'socket_owner.c',
+    'tunnel.c',
+    'upstreams.c',
+    'wire.c',
+)
+console_proxy_lib = static_library(
+    'console_proxy',
+    console_proxy_sources,
+    dependencies: [jansson],
+    override_options: cold_options,
+    kwargs: part,
+)

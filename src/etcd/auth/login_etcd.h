@@ -1,0 +1,31 @@
+/* The permissions of ACL users in the etcd API, which apply until `auth enable`. */
+#ifndef ETCD_AUTH_LOGIN_ETCD_H
+#define ETCD_AUTH_LOGIN_ETCD_H
+
+#include "server/logins/login.h"
+
+/* All fields are 0 if the user does not exist or is disabled. */
+struct acl_rights {
+    bool is_on;
+    bool is_open;         /* Any password is accepted. */
+    bool may_use_etcd;    /* +kv.etcd|keys */
+    bool may_manage_etcd; /* +kv.etcd, which adds etcd's users, and `auth enable` */
+    bool may_back_up;     /* whole_state_is_permitted */
+    bool may_administer;  /* what backups and changes of members need */
+    bool may_monitor;     /* +info */
+    uint64_t stamp;       /* changes with the passwords */
+};
+
+struct acl_rights acl_rights_of(struct front *front, struct slice name);
+/* The same without updating the users, which could replace a connection's account. */
+struct acl_rights acl_rights_of_account(const struct accounts *accounts,
+                                        const struct account *account);
+
+/* Writes which users could take over etcd's keys although they are no administrators, or "".
+ * The state must be readable. */
+void acl_explain_takeover(const struct front *front, char *text, size_t size);
+
+/* Whether etcd's own authentication has this user, or the state cannot be read at the moment. */
+bool etcd_user_may_exist(const struct front *front, struct slice name);
+
+#endif

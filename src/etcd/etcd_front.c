@@ -1,0 +1,125 @@
+#include "etcd/etcd_front.h"
+
+#include "base/memory.h"
+#include "cluster/interface/observe.h"
+#include "etcd/auth/token_expiry.h"
+#include "etcd/auth/users.h"
+#include "etcd/gateway/gateway.h"
+#include "etcd/http2/http2.h"
+#include "etcd/services.h"
+#include "server/connections/front.h"
+
+#include <stdlib.h>
+
+enum { PIECE_KEPT = 512 * 1024, STUCK_MS = 1000 };
+
+void etcd_front_init(struct front *front)
+{
+    struct etcd_front *etcd = memory_new(1, sizeof *etcd);
+    front->etcd = etcd;
+    calls_init(&etcd->calls);
+    port_add_protocol(front->clients, &http2_protocol);
+    front->clients->grpc = &http2_protocol;
+    front->clients->gateway = &gateway_protocol;
+    etcd_duties_init(&etcd->duties, front->node);
+    etcd->services = memory_new(1, sizeof *etcd->services);
+    etcd_submitter_init(&etcd->services->submitter, front);
+    list_init(&etcd->services->keep_alives.waiting);
+    etcd_watches_init(&etcd->services->watches, front);
+}
+
+void etcd_front_done(struct front *front)
+{
+    struct etcd_front *etcd = front->etcd;
+    calls_step(&etcd->calls);
+    etcd_watches_done(&etcd->services->watches);
+    etcd_submitter_done(&etcd->services->submitter);
+    buf_done(&etcd->services->piece);
+    free(etcd->services);
+    call_stats_done(&etcd->stats);
+    etcd_users_done(front);
+    etcd_duties_done(&etcd->duties);
+    free(etcd->token_uses);
+    free(etcd);
+}
+
+static void on_applied(struct kvapp_node *node, const struct applied_entry *entry)
+{
+    struct front *front = front_of(node);
+    (void)etcd_users(front); /* The next entry may pause, and then the map cannot be read. */
+    if (entry->is_own && entry->command.size > 0 && command_is_call(entry->command.data[0])) {
+        renewals_note_applied(front, entry);
+    }
+}
+
+const struct observer etcd_observer = {.before_reply = on_applied};
+
+/* Whether the cluster has committed entries for which this follower's disk has no room. */
+static bool is_stuck(const struct front *front)
+{
+    return view_of(front->node).drops_entries &&
+           front_now_ms(front) >= view_lag(front->node).late_since_ms + STUCK_MS;
+}
+
+static void step_services(struct front *front)
+{
+    struct etcd_services *services = etcd_services_of(front);
+    if (!view_is_serving(front->node)) {
+        etcd_front_stop(front->node);
+        return;
+    }
+    etcd_submitter_step(&services->submitter);
+    keep_alives_step(front);
+    if (!list_empty(&front->etcd->calls.open) && is_stuck(front)) {
+        calls_end(&front->etcd->calls, CALLS_LASTING, ETCD_ERR_TIMEOUT);
+    }
+    if (!list_empty(&services->watches.streams) || !list_empty(&services->watches.index.all)) {
+        etcd_watches_step(&services->watches);
+    }
+    services->range_work = 0;
+    buf_clear(&services->piece);
+    buf_shrink(&services->piece, PIECE_KEPT);
+}
+
+void etcd_front_step(struct kvapp_node *node)
+{
+    struct front *front = front_of(node);
+    struct etcd_front *etcd = front->etcd;
+    if (!view_is_serving(node) && view_of(node).state == NODE_DRAINING && !etcd->is_leaving) {
+        etcd->is_leaving = true;
+        http2_send_away(front);
+        calls_end(&etcd->calls, CALLS_STREAMS, ETCD_ERR_STOPPED);
+    }
+    if (etcd_lacks_leader(front)) {
+        calls_end(&etcd->calls, CALLS_NEEDING_LEADER, ETCD_ERR_NO_LEADER);
+    }
+    (void)etcd_users(front); /* A snapshot may have brought others. */
+    token_expiry_step(front);
+    step_services(front);
+    calls_step(&etcd->calls);
+}
+
+uint64_t etcd_front_next_us(struct kvapp_node *node)
+{
+    const struct etcd_services *services = etcd_services_of(front_of(node));
+    const uint64_t progress_ms = services->watches.progress_ms;
+    const uint64_t later_ms = services->submitter.later_ms;
+    const uint64_t next_ms = progress_ms < later_ms ? progress_ms : later_ms;
+    return next_ms == UINT64_MAX ? UINT64_MAX : next_ms * 1000;
+}
+
+bool etcd_front_is_drained(const struct kvapp_node *node)
+{
+    const struct front *front = front_of(node);
+    return front->etcd->is_leaving && front->etcd->unsent == 0;
+}
+
+void etcd_front_stop(struct kvapp_node *node)
+{
+    struct front *front = front_of(node);
+    struct etcd_services *services = etcd_services_of(front);
+    calls_end(&front->etcd->calls, CALLS_LASTING, ETCD_ERR_STOPPED);
+    etcd_submitter_stop(&services->submitter);
+    keep_alives_stop(front);
+    services->watches.progress_ms = UINT64_MAX;
+}

@@ -1,0 +1,79 @@
+/*
+ * The errors of etcd's API. Clients recognize them by their whole text, so a text never changes.
+ * Servers send each other the numbers: a new error goes to the end.
+ */
+#ifndef ETCD_STATE_ERRORS_H
+#define ETCD_STATE_ERRORS_H
+
+enum etcd_error {
+    ETCD_OK,
+    ETCD_ERR_MALFORMED,
+    ETCD_ERR_KEY_EMPTY,
+    ETCD_ERR_KEY_TOO_LARGE,
+    ETCD_ERR_KEY_NOT_FOUND,
+    ETCD_ERR_VALUE_PROVIDED,
+    ETCD_ERR_LEASE_PROVIDED,
+    ETCD_ERR_TOO_MANY_OPERATIONS,
+    ETCD_ERR_DUPLICATE_KEY,
+    ETCD_ERR_SORT_OPTION,
+    ETCD_ERR_REQUEST_TOO_LARGE,
+    ETCD_ERR_RESPONSE_TOO_LARGE,
+    ETCD_ERR_COMPACTED,
+    ETCD_ERR_FUTURE_REVISION,
+    ETCD_ERR_NO_SPACE,
+
+    ETCD_ERR_LEASE_NOT_FOUND,
+    ETCD_ERR_LEASE_EXISTS,
+    ETCD_ERR_LEASE_TTL_TOO_LARGE,
+
+    ETCD_ERR_NO_LEADER,
+    ETCD_ERR_NOT_LEADER,
+    ETCD_ERR_LEADER_CHANGED,
+    ETCD_ERR_NOT_CAPABLE,
+    ETCD_ERR_STOPPED,
+    ETCD_ERR_TIMEOUT,
+    ETCD_ERR_TIMEOUT_LEADER_FAILED,
+    ETCD_ERR_TIMEOUT_CONNECTION_LOST,
+    ETCD_ERR_TOO_MANY_REQUESTS,
+    ETCD_ERR_UNHEALTHY,
+    ETCD_ERR_BAD_TRANSFEREE,
+    ETCD_ERR_WATCH_CANCELED,
+
+    ETCD_ERR_MEMBER_EXISTS, /* Only servers of version 0.4 send it. */
+    ETCD_ERR_PEER_URL_EXISTS,
+    ETCD_ERR_MEMBER_BAD_URLS,
+    ETCD_ERR_MEMBER_NOT_FOUND,
+    ETCD_ERR_MEMBERS_NOT_STARTED,
+    ETCD_ERR_MEMBER_NOT_LEARNER,
+    ETCD_ERR_LEARNER_NOT_READY,
+    ETCD_ERR_TOO_MANY_LEARNERS,
+
+    ETCD_ERR_ROOT_USER_MISSING,
+    ETCD_ERR_ROOT_ROLE_MISSING,
+    ETCD_ERR_USER_EXISTS,
+    ETCD_ERR_USER_EMPTY,
+    ETCD_ERR_USER_NOT_FOUND,
+    ETCD_ERR_ROLE_EXISTS,
+    ETCD_ERR_ROLE_EMPTY,
+    ETCD_ERR_ROLE_NOT_FOUND,
+    ETCD_ERR_ROLE_NOT_GRANTED,
+    ETCD_ERR_AUTH_FAILED,
+    ETCD_ERR_AUTH_NOT_ENABLED,
+    ETCD_ERR_AUTH_TOKEN,
+    ETCD_ERR_AUTH_MANAGEMENT,
+    ETCD_ERR_AUTH_OLD_REVISION,
+    ETCD_ERR_PERMISSION_NOT_GIVEN,
+    ETCD_ERR_PERMISSION_NOT_GRANTED,
+    ETCD_ERR_PERMISSION_DENIED,
+    ETCD_ERR_PROTECTED_MODE, /* etcd has no such error. It is never logged or sent to a peer. */
+
+    ETCD_ERRORS,
+};
+
+/* Returns the status code of gRPC. */
+unsigned etcd_error_code(enum etcd_error error);
+
+/* Returns the whole text, which begins with "etcdserver: "; that of ETCD_OK is empty. */
+const char *etcd_error_text(enum etcd_error error);
+
+#endif

@@ -1,0 +1,38 @@
+#include "redis/blocking_batch.h"
+
+#include "store/commands/rendering.h"
+#include "store/encoding/reply_value.h"
+
+static uint64_t shared_max(const struct redis_connection *redis)
+{
+    return redis->sent.found_count / 2;
+}
+
+bool blocking_batch_takes(const struct redis_connection *redis, struct slice bytes)
+{
+    const struct pipeline_batch *batch = &redis->batch;
+    const struct redis_request *first = pipeline_batch_requests(batch);
+    return batch->store_count < shared_max(redis) &&
+           slice_has_prefix(bytes, slice_of(batch->bytes.data + first->at, first->text_size));
+}
+
+bool blocking_batch_is_shared(const struct redis_connection *redis)
+{
+    return redis->batch.store_count <= shared_max(redis) && !redis->connection->ended;
+}
+
+uint64_t blocking_batch_count_found(struct redis_connection *redis, const struct reply *reply)
+{
+    const bool is_list = redis->sent.command.is_list;
+    struct store_replies replies = {.reader = reader_of(reply->data),
+                                    .alone = is_list ? NULL : reply};
+    for (uint64_t found = 0; found < (is_list ? reply->count : 1); found++) {
+        const struct reply one = store_replies_next(&replies);
+        if (reply_is_null(&one)) {
+            redis->sent.found_count = 0;
+            return found;
+        }
+        redis->sent.found_count++;
+    }
+    return is_list ? reply->count : 1;
+}

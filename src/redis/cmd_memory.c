@@ -1,0 +1,123 @@
+/* MEMORY, except MEMORY USAGE, which looks at a key: src/store/commands/keys.c. */
+#include "cluster/interface/health.h"
+#include "io/process.h"
+#include "redis/execute.h"
+#include "redis/info.h"
+#include "search/indexer/index_status.h"
+#include "server/connections/front.h"
+
+#include <malloc.h>
+
+void memory_use(const struct front *front, struct memory_use *ret_use)
+{
+    const struct io_process process = front_process(front);
+    struct io_memory memory;
+    io_memory(front->io, &memory);
+    const uint64_t dataset = kv_memory(view_keys(front->node));
+    const uint64_t data = dataset + view_index_memory(front->node);
+    const uint64_t reusable =
+        memory_reusable(front->memory, process.memory, data + front->memory->beside_state);
+    *ret_use = (struct memory_use){
+        .used = process.memory > reusable + data ? process.memory - reusable : data,
+        .dataset = dataset,
+        .resident = process.memory,
+        .peak = process.memory_peak,
+    };
+    for (size_t i = 0; i < memory.limit_count; i++) {
+        if (memory.limits[i].kind == IO_MEMORY_MACHINE) {
+            ret_use->machine = memory.limits[i].size;
+        }
+    }
+}
+
+static void cmd_memory_stats(const struct handler_call *call)
+{
+    const struct resp_writer *writer = call->writer;
+    const uint64_t keys = kv_key_count(view_keys(call->front->node));
+    struct memory_use use;
+    memory_use(call->front, &use);
+    const uint64_t indexes = view_index_memory(call->front->node);
+    resp_map(writer, indexes > 0 ? 7 : 6);
+    resp_field_integer(writer, "peak.allocated", (int64_t)use.peak);
+    resp_field_integer(writer, "total.allocated", (int64_t)use.used);
+    resp_field_integer(writer, "overhead.total", (int64_t)(use.used - use.dataset));
+    resp_field_integer(writer, "keys.count", (int64_t)keys);
+    resp_field_integer(writer, "keys.bytes-per-key", (int64_t)(keys == 0 ? 0 : use.dataset / keys));
+    resp_field_integer(writer, "dataset.bytes", (int64_t)use.dataset);
+    if (indexes > 0) {
+        resp_field_integer(writer, "indexes.bytes", (int64_t)indexes);
+    }
+}
+
+static void cmd_memory_doctor(const struct handler_call *call)
+{
+    struct health health;
+    struct buf text = {0};
+    view_health(call->front->node, HEALTH_WITH_KEYS, &health);
+    for (size_t i = 0; i < health.count; i++) {
+        const enum health_problem problem = health.findings[i].problem;
+        if (problem == HEALTH_MEMORY_FULL || problem == HEALTH_MEMORY_LOW ||
+            problem == HEALTH_INDEX_MEMORY) {
+            buf_print(&text, "%s\n", health.findings[i].sentence);
+        }
+    }
+    if (text.size == 0) {
+        buf_print(&text, "All members have enough memory.\n");
+    }
+    put_text_and_free(call->writer, &text);
+}
+
+static void cmd_memory_purge(const struct handler_call *call)
+{
+    memory_trim_now(call->front->memory);
+    resp_status(call->writer, "OK");
+}
+
+static void cmd_memory_malloc_stats(const struct handler_call *call)
+{
+    struct buf text = {0};
+#ifdef __GLIBC__
+    const struct mallinfo2 info = mallinfo2();
+    buf_print(&text,
+              "allocated: %zu\nfree, not released: %zu\nheap: %zu\nmmap: %zu in %zu regions\n",
+              info.uordblks + info.hblkhd, info.fordblks, info.arena, info.hblkhd, info.hblks);
+#else
+    buf_print(&text, "Stats not supported for the current allocator");
+#endif
+    put_text_and_free(call->writer, &text);
+}
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "memory|doctor",
+     .arity = 2,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(1)",
+     .summary = "Reports whether memory is low",
+     .redis = HANDLER(.execute = cmd_memory_doctor)},
+    {.name = "memory|malloc-stats",
+     .arity = 2,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns how much memory the C library's allocator holds",
+     .redis = HANDLER(.execute = cmd_memory_malloc_stats)},
+    {.name = "memory|purge",
+     .arity = 2,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(N), N free chunks",
+     .summary = "Returns free memory to the system",
+     .redis = HANDLER(.execute = cmd_memory_purge)},
+    {.name = "memory|stats",
+     .arity = 2,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns a breakdown of the server's memory usage",
+     .redis = HANDLER(.execute = cmd_memory_stats)},
+};
+
+const struct command_rows redis_memory_rows = COMMAND_ROWS(rows);

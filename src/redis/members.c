@@ -1,0 +1,119 @@
+/*
+ * Derives the addresses and ids that Redis clients see from the cluster's membership.
+ */
+#include "redis/members.h"
+
+#include "server/connections/front.h"
+#include "shards/shards.h"
+#include "store/commands/command_table.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+bool members_split_address(const char *peer_address, uint32_t port_offset,
+                           struct member_address *member)
+{
+    char address[ADDRESS_SIZE_MAX];
+    if (address_add_port(peer_address, port_offset, address) != 0) {
+        return false;
+    }
+    const char *colon = strrchr(address, ':');
+    uint64_t port = 0;
+    if (colon == NULL || !redis_parse_number(slice_of_string(colon + 1), &port)) {
+        return false;
+    }
+    bool is_bracketed = address[0] == '['; /* IPv6 */
+    size_t size = (size_t)(colon - address) - (is_bracketed ? 2 : 0);
+    memcpy(member->host, address + (is_bracketed ? 1 : 0), size);
+    member->host[size] = '\0';
+    member->port = (unsigned)port;
+    return true;
+}
+
+static bool describe(const struct front *front, uint64_t id, const char *address,
+                     struct member_address *ret_member)
+{
+    if (address == NULL ||
+        !members_split_address(address, front->config->client_port_offset, ret_member)) {
+        return false;
+    }
+    ret_member->id = id;
+    return true;
+}
+
+bool members_find(const struct front *front, uint64_t id, struct member_address *ret_member)
+{
+    return describe(front, id, view_of_member(front->node, id).address, ret_member);
+}
+
+bool members_find_leader(const struct front *front, struct member_address *ret_leader)
+{
+    return describe(front, view_leader(front->node), view_leader_address(front->node), ret_leader);
+}
+
+bool members_leader_address(const struct front *front, char ret_address[ADDRESS_SIZE_MAX])
+{
+    const char *leader = view_leader_address(front->node);
+    return leader != NULL &&
+           address_add_port(leader, front->config->client_port_offset, ret_address) == 0;
+}
+
+bool members_is_master(const struct front *front)
+{
+    return view_is_leader(front->node) || front->options->redis_role == KVAPP_REDIS_MASTER;
+}
+
+enum kvapp_redis_mode members_mode(const struct front *front)
+{
+    return front->shards->is_sharded || slot_check_mode(front) == SLOT_CHECK_ENFORCE
+               ? KVAPP_REDIS_CLUSTER
+               : front->options->redis_mode;
+}
+
+const char *members_redis_mode(const struct front *front)
+{
+    return members_mode(front) == KVAPP_REDIS_STANDALONE ? "standalone" : "cluster";
+}
+
+size_t members_list(const struct front *front, uint64_t excluded,
+                    struct member_address ret_members[MEMBERS_MAX])
+{
+    const struct members members = view_members(front->node);
+    size_t count = 0;
+    for (size_t i = 0; i < members.count; i++) {
+        uint64_t id = members.at[i].id;
+        if (id != excluded && !members.at[i].is_witness &&
+            members_find(front, id, &ret_members[count])) {
+            count++;
+        }
+    }
+    return count;
+}
+
+size_t members_list_replicas(struct front *front, struct member_address ret_members[MEMBERS_MAX])
+{
+    size_t count = members_list(front, front->config->id, ret_members);
+    return members_remove_unreachable(front, ret_members, 0, count);
+}
+
+size_t members_remove_unreachable(struct front *front, struct member_address *members, size_t first,
+                                  size_t count)
+{
+    size_t kept = first;
+    for (size_t i = first; i < count; i++) {
+        if (view_of_member(front->node, members[i].id).is_reachable) {
+            members[kept++] = members[i];
+        }
+    }
+    return kept;
+}
+
+void members_format_id(uint64_t cluster_id, uint64_t id, char ret_id[MEMBER_ID_SIZE])
+{
+    (void)snprintf(ret_id, MEMBER_ID_SIZE, "%016" PRIx64 "%08x%016" PRIx64, cluster_id, 0u, id);
+}
+
+void members_redis_id(const struct front *front, uint64_t id, char ret_id[MEMBER_ID_SIZE])
+{
+    members_format_id(view_of(front->node).cluster_id, id, ret_id);
+}

@@ -1,0 +1,504 @@
+/*
+ * Redis's "pubsub" commands. pubsub.c delivers the messages. A row's variant is the channel_kind.
+ *
+ * A SUBSCRIBE is confirmed when all connected servers know of it, or after a second. So whoever
+ * publishes after the confirmation, on any server, reaches the subscriber. Within EXEC nothing can
+ * wait, so the confirmation is sent immediately.
+ */
+#include "redis/pubsub/pubsub.h"
+
+#include "base/glob.h"
+#include "redis/execute.h"
+#include "redis/pubsub/large_publish.h"
+#include "redis/state/message_limit.h"
+#include "server/connections/front.h"
+
+enum { CONFIRMATION_MS = 1000 };
+
+static struct subscriptions *subscriptions_of(const struct front *front)
+{
+    return &front->redis->pubsub.subscriptions;
+}
+
+/* ---- the state of a connection ---- */
+
+bool pubsub_has_subscriptions(const struct redis_connection *redis)
+{
+    const struct pubsub_client *client = redis->pubsub;
+    uint32_t count = 0;
+    for (size_t kind = 0; client != NULL && kind < CHANNEL_KINDS; kind++) {
+        count += client->subscriber.counts[kind];
+    }
+    return count > 0;
+}
+
+void pubsub_update_mode(struct redis_connection *redis)
+{
+    if (redis->mode != REDIS_MODE_MULTI) {
+        redis->mode = pubsub_has_subscriptions(redis) && redis->version < 3 ? REDIS_MODE_SUBSCRIBED
+                                                                            : REDIS_MODE_NORMAL;
+    }
+}
+
+static void reset(struct client_connection *connection)
+{
+    struct redis_connection *redis = redis_of(connection);
+    if (redis->pubsub != NULL) {
+        subscriptions_remove_all(subscriptions_of(redis->connection->front),
+                                 &redis->pubsub->subscriber);
+        node_wake(redis->connection->front->node);
+    }
+    pubsub_update_mode(redis);
+}
+
+static char listens(const struct redis_connection *redis)
+{
+    return pubsub_has_subscriptions(redis) ? 'P' : 0;
+}
+
+/* Whether the user may still have everything that the connection has subscribed to. */
+static bool may_listen(const struct redis_connection *redis, const struct account *account)
+{
+    for (unsigned kind = 0; redis->pubsub != NULL && kind < CHANNEL_KINDS; kind++) {
+        const struct list *all = &redis->pubsub->subscriber.subscriptions[kind];
+        for (const struct list *at = all->next; at != all; at = at->next) {
+            const struct subscription *subscription =
+                CONTAINER_OF(at, struct subscription, of_subscriber);
+            if (!user_may_subscribe(account->user, channel_name(subscription->channel),
+                                    kind == CHANNEL_PATTERN)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* ---- subscribing ---- */
+
+/* Appends a confirmation with the number of subscriptions. Shard channels are counted apart. */
+static void put_confirmation(const struct handler_call *call, const struct subscriber *subscriber,
+                             const struct slice *name)
+{
+    const struct resp_writer *writer = call->writer;
+    const uint32_t *counts = subscriber->counts;
+    resp_push(writer, 3);
+    resp_bulk_string(writer, call->row->name);
+    if (name == NULL) {
+        resp_null(writer);
+    } else {
+        resp_bulk(writer, *name);
+    }
+    resp_integer(writer, call->row->variant == CHANNEL_SHARD
+                             ? counts[CHANNEL_SHARD]
+                             : counts[CHANNEL_PLAIN] + counts[CHANNEL_PATTERN]);
+}
+
+static bool is_known_everywhere(struct client_connection *connection)
+{
+    return front_now_ms(connection->front) >= redis_of(connection)->deadline_ms ||
+           pubsub_peers_know(connection->front, redis_of(connection)->pubsub->version);
+}
+
+/* Sends the confirmation, and behind it the messages that have come meanwhile. */
+static void confirm(struct client_connection *connection)
+{
+    struct pubsub_client *client = redis_of(connection)->pubsub;
+    pubsub_confirm(client);
+    client->is_waiting = false;
+    redis_answer_late(connection); /* with no text, since the confirmation is held */
+    pubsub_send_held(client);
+}
+
+/* The other servers store the channels, too, so the limit does not depend on free memory. */
+static bool has_memory(const struct front *front, const struct slice *names, size_t count)
+{
+    enum { SHARES = 8, SUBSCRIPTION_COST = 256, PATTERN_COST = 192 };
+    const struct subscriptions *subscriptions = &front->redis->pubsub.subscriptions;
+    uint64_t size = subscriptions->names_size +
+                    (subscriptions->table.count + count) * SUBSCRIPTION_COST +
+                    subscriptions->patterns.count * PATTERN_COST;
+    for (size_t i = 0; i < count; i++) {
+        size += names[i].size;
+    }
+    return size / SHARES <= memory_share(front->memory, UINT64_MAX);
+}
+
+static void cmd_subscribe(const struct handler_call *call)
+{
+    const enum channel_kind kind = call->row->variant;
+    struct redis_connection *redis = call->redis;
+    struct subscriptions *subscriptions = subscriptions_of(call->front);
+    struct subscriber *subscriber = &pubsub_client_of(redis)->subscriber;
+    const struct slice *names = call->request->arguments + 1;
+    const size_t count = call->request->count - 1;
+    for (size_t i = 0; i < count; i++) {
+        if (names[i].size > CHANNEL_NAME_MAX) {
+            resp_error(call->writer, "ERR a channel or pattern can have at most %d bytes",
+                       CHANNEL_NAME_MAX);
+            return;
+        }
+    }
+    if (!has_memory(call->front, names, count)) {
+        resp_error(call->writer, "OOM subscriptions are limited to a tenth of this server's "
+                                 "memory: unsubscribe, or add memory");
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        subscriptions_add(subscriptions, subscriber, kind, names[i]);
+        put_confirmation(call, subscriber, &names[i]);
+    }
+    redis->pubsub->version = subscriptions->version;
+    if (redis->is_executing_local || pubsub_peers_know(call->front, subscriptions->version)) {
+        pubsub_confirm(redis->pubsub);
+        redis->batch.is_complete = true; /* Messages must not come before the confirmation. */
+    } else {
+        static const struct redis_wait for_servers = {.is_over = is_known_everywhere,
+                                                      .end = confirm};
+        buf_append_slice(&redis->pubsub->held, buf_slice(call->writer->out));
+        buf_clear(call->writer->out);
+        redis->pubsub->is_waiting = true;
+        redis_wait(call->connection, &for_servers, front_now_ms(call->front) + CONFIRMATION_MS);
+    }
+    pubsub_update_mode(redis);
+    node_wake(call->front->node); /* pubsub_step tells the other servers. */
+}
+
+static void cmd_unsubscribe(const struct handler_call *call)
+{
+    const enum channel_kind kind = call->row->variant;
+    struct subscriptions *subscriptions = subscriptions_of(call->front);
+    struct subscriber *subscriber = &pubsub_client_of(call->redis)->subscriber;
+    for (size_t i = 1; i < call->request->count; i++) {
+        subscriptions_remove(subscriptions, subscriber, kind, call->request->arguments[i]);
+        put_confirmation(call, subscriber, &call->request->arguments[i]);
+    }
+    if (call->request->count == 1 && subscriber->counts[kind] == 0) {
+        put_confirmation(call, subscriber, NULL);
+    }
+    const struct subscription *first = NULL;
+    while (call->request->count == 1 && (first = subscriber_first(subscriber, kind)) != NULL) {
+        /* The channel exists until the next pubsub_step. */
+        const struct slice name = channel_name(first->channel);
+        subscriptions_remove(subscriptions, subscriber, kind, name);
+        put_confirmation(call, subscriber, &name);
+    }
+    pubsub_update_mode(call->redis);
+    node_wake(call->front->node);
+}
+
+/* ---- publishing ---- */
+
+static void cmd_publish(const struct handler_call *call)
+{
+    struct pubsub_message message = {
+        .publication = {.kind = call->row->variant,
+                        .channel = call->request->arguments[1],
+                        .message = call->request->arguments[2]},
+        .source = FROM_SCRIPT,
+    };
+    large_publish_resolve(call->redis, &message);
+    resp_integer(call->writer, (int64_t)pubsub_publish(call->front, message));
+}
+
+/* ---- taking requests ---- */
+
+static bool changes_subscriptions(const struct command_row *row)
+{
+    const enum redis_id id = redis_id(row);
+    return id == REDIS_SUBSCRIBE || id == REDIS_PSUBSCRIBE || id == REDIS_SSUBSCRIBE ||
+           id == REDIS_UNSUBSCRIBE || id == REDIS_PUNSUBSCRIBE || id == REDIS_SUNSUBSCRIBE;
+}
+
+static bool has_turn(struct client_connection *connection)
+{
+    return !pubsub_is_busy(connection->front);
+}
+
+static bool may_publish_anywhere(struct client_connection *connection)
+{
+    return has_turn(connection) && !pubsub_is_congested(connection->front);
+}
+
+static const struct redis_wait for_turn = {.is_over = has_turn, .end = redis_mark_ready};
+static const struct redis_wait for_messages = {.is_over = may_publish_anywhere,
+                                               .end = redis_mark_ready};
+
+/* The messages of a batch are published when it is answered, which cannot wait. So the batch waits
+ * before it is sent. */
+static bool may_use_batch(struct client_connection *connection)
+{
+    const bool waits = (redis_of(connection)->batch.traits & TRAIT_MESSAGE) != 0 &&
+                       pubsub_is_congested(connection->front);
+    if (waits) {
+        redis_wait(connection, &for_messages, 0);
+    }
+    return !waits;
+}
+
+static enum redis_taken take_publish(const struct handler_call *call)
+{
+    struct client_connection *connection = call->connection;
+    struct redis_connection *redis = redis_of(connection);
+    if (pubsub_has_subscriptions(redis) && !pipeline_batch_is_empty(&redis->batch)) {
+        return REDIS_NEXT_BATCH; /* The client may get the message, after these replies. */
+    }
+    if (redis->batch.command_count > 0) {
+        /* Subscribers must see the effects of the writes before the message. */
+        redis->request.kind = REPLY_LOCAL;
+        redis->request.traits = TRAIT_MESSAGE;
+        return REDIS_TAKEN;
+    }
+    const struct publication publication = {.kind = call->row->variant,
+                                            .channel = call->request->arguments[1]};
+    const bool awaits_server = pubsub_awaits_server(connection->front, &publication);
+    if (has_turn(connection) && !awaits_server) {
+        return REDIS_NOT_HANDLED;
+    }
+    node_wake(connection->front->node);
+    return redis_delay(connection, awaits_server ? &for_messages : &for_turn, 0);
+}
+
+static enum redis_taken before(struct handler_call *call)
+{
+    const enum redis_id id = redis_id(call->row);
+    if (call->redis->mode == REDIS_MODE_SUBSCRIBED && !changes_subscriptions(call->row) &&
+        id != REDIS_PING && id != REDIS_QUIT && id != REDIS_RESET) {
+        return WITH_ERROR(
+            REDIS_REJECTED, call->writer,
+            "%s Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / "
+            "RESET are allowed in this context",
+            id == REDIS_EXEC ? "EXECABORT Transaction discarded because of:" : "ERR",
+            call->row->name);
+    }
+    return redis_publishes(call->row) ? take_publish(call) : REDIS_NOT_HANDLED;
+}
+
+static void taken(const struct handler_call *call)
+{
+    struct redis_request *record = &call->redis->request;
+    large_publish_taken(call->redis);
+    /* A client gets confirmations even if it has turned replies off. */
+    if (record->is_silent && !record->is_rejected && !record->is_uncounted &&
+        changes_subscriptions(record->form.row)) {
+        record->is_silent = call->writer->out->size > 0 && call->writer->out->data[0] == '-';
+    }
+}
+
+static bool is_subscribed(const struct redis_connection *redis)
+{
+    return redis->mode == REDIS_MODE_SUBSCRIBED;
+}
+
+static void closed(struct client_connection *connection)
+{
+    pubsub_client_free(connection);
+    large_publish_free(redis_of(connection));
+}
+
+const struct redis_feature pubsub_feature = {
+    .init = pubsub_init,
+    .step = pubsub_step,
+    .done = pubsub_done,
+    .reset = reset,
+    .closed = closed,
+    .listens = listens,
+    .may_listen = may_listen,
+    .watches = is_subscribed,
+    .before = before,
+    .taken = taken,
+    .may_use_batch = may_use_batch,
+    .after_replies = large_publish_answered,
+};
+
+/* ---- PUBSUB: scripts call these functions too, without a connection ---- */
+
+static void cmd_pubsub_channels(const struct handler_call *call)
+{
+    const struct resp_request *request = call->request;
+    const enum channel_kind kind = call->row->variant;
+    const struct list *all = &subscriptions_of(call->front)->active[kind];
+    if (request->count > 3) {
+        refuse_subcommand(request, "PUBSUB", call->writer);
+        return;
+    }
+    if (request->count == 3 && request->arguments[2].size > CHANNEL_NAME_MAX) {
+        resp_error(call->writer,
+                   "ERR the pattern is larger than %d bytes, which kvapp does not allow",
+                   CHANNEL_NAME_MAX);
+        return;
+    }
+    struct glob *glob = request->count == 3 ? glob_new(request->arguments[2]) : NULL;
+    struct buf names = {0};
+    const struct resp_writer name_writer = {.out = &names, .version = call->writer->version};
+    size_t count = 0;
+    for (const struct list *at = all->next; at != all; at = at->next) {
+        const struct channel *channel = CONTAINER_OF(at, struct channel, active);
+        if (glob == NULL || glob_fits(glob, channel_name(channel))) {
+            resp_bulk(&name_writer, channel_name(channel));
+            count++;
+        }
+    }
+    glob_free(glob);
+    resp_array(call->writer, count);
+    buf_append_slice(call->writer->out, buf_slice(&names));
+    buf_done(&names);
+}
+
+static void cmd_pubsub_numsub(const struct handler_call *call)
+{
+    const enum channel_kind kind = call->row->variant;
+    resp_array(call->writer, 2 * (call->request->count - 2));
+    for (size_t i = 2; i < call->request->count; i++) {
+        const struct slice name = call->request->arguments[i];
+        resp_bulk(call->writer, name);
+        resp_integer(call->writer,
+                     (int64_t)subscriptions_count(subscriptions_of(call->front), kind, name));
+    }
+}
+
+static void cmd_pubsub_numpat(const struct handler_call *call)
+{
+    resp_integer(call->writer,
+                 (int64_t)subscriptions_of(call->front)->active_count[CHANNEL_PATTERN]);
+}
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "psubscribe",
+     .arity = -2,
+     .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N), N patterns",
+     .summary = "Subscribes to all channels that match a pattern",
+     .syntax = "{pattern}...",
+     .variant = CHANNEL_PATTERN,
+     .redis = HANDLER(.execute = cmd_subscribe, .id = REDIS_PSUBSCRIBE)},
+    {.name = "publish",
+     .arity = 3,
+     .flags = ROW_PUBSUB | ROW_ANY_TIME | ROW_FAST,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N+M), N subscribers of the channel and M patterns",
+     .summary = "Sends a message to the subscribers of a channel on all servers",
+     .syntax = "channel message",
+     .variant = CHANNEL_PLAIN,
+     .redis = HANDLER(.execute = cmd_publish, .id = REDIS_PUBLISH)},
+    {.name = "pubsub|channels",
+     .arity = -2,
+     .flags = ROW_PUBSUB | ROW_ANY_TIME,
+     .group = "pubsub",
+     .since = "2.8.0",
+     .complexity = "O(N), N channels",
+     .summary = "Returns the channels with subscribers",
+     .syntax = "[pattern]",
+     .variant = CHANNEL_PLAIN,
+     .redis = HANDLER(.execute = cmd_pubsub_channels)},
+    {.name = "pubsub|numpat",
+     .arity = 2,
+     .flags = ROW_PUBSUB | ROW_ANY_TIME,
+     .group = "pubsub",
+     .since = "2.8.0",
+     .complexity = "O(1)",
+     .summary = "Returns the number of patterns with subscribers",
+     .redis = HANDLER(.execute = cmd_pubsub_numpat)},
+    {.name = "pubsub|numsub",
+     .arity = -2,
+     .flags = ROW_PUBSUB | ROW_ANY_TIME,
+     .group = "pubsub",
+     .since = "2.8.0",
+     .complexity = "O(N), N channels",
+     .summary = "Returns the number of subscribers of each channel",
+     .syntax = "[channel...]",
+     .variant = CHANNEL_PLAIN,
+     .redis = HANDLER(.execute = cmd_pubsub_numsub)},
+    {.name = "pubsub|shardchannels",
+     .arity = -2,
+     .flags = ROW_PUBSUB | ROW_ANY_TIME,
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity = "O(N), N shard channels",
+     .summary = "Returns the shard channels with subscribers",
+     .syntax = "[pattern]",
+     .variant = CHANNEL_SHARD,
+     .redis = HANDLER(.execute = cmd_pubsub_channels)},
+    {.name = "pubsub|shardnumsub",
+     .arity = -2,
+     .flags = ROW_PUBSUB | ROW_ANY_TIME,
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity = "O(N), N shard channels",
+     .summary = "Returns the number of subscribers of each shard channel",
+     .syntax = "[shardchannel...]",
+     .variant = CHANNEL_SHARD,
+     .redis = HANDLER(.execute = cmd_pubsub_numsub)},
+    {.name = "punsubscribe",
+     .arity = -1,
+     .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N), N patterns",
+     .summary = "Unsubscribes from the given patterns, or from all",
+     .syntax = "[pattern...]",
+     .variant = CHANNEL_PATTERN,
+     .redis = HANDLER(.execute = cmd_unsubscribe, .id = REDIS_PUNSUBSCRIBE)},
+    {.name = "spublish",
+     .arity = 3,
+     .flags = ROW_PUBSUB | ROW_ANY_TIME | ROW_FAST,
+     .keys = {1, 1, 1},
+     .key_uses = {"not_key"},
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity = "O(N), N subscribers",
+     .summary = "Sends a message to the subscribers of a shard channel on all servers",
+     .syntax = "shardchannel message",
+     .variant = CHANNEL_SHARD,
+     .redis = HANDLER(.execute = cmd_publish, .id = REDIS_SPUBLISH)},
+    {.name = "ssubscribe",
+     .arity = -2,
+     .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .keys = {1, -1, 1},
+     .key_uses = {"not_key"},
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity = "O(N), N shard channels",
+     .summary = "Subscribes to shard channels",
+     .syntax = "shardchannel...",
+     .variant = CHANNEL_SHARD,
+     .redis = HANDLER(.execute = cmd_subscribe, .id = REDIS_SSUBSCRIBE)},
+    {.name = "subscribe",
+     .arity = -2,
+     .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N), N channels",
+     .summary = "Subscribes to channels",
+     .syntax = "channel...",
+     .variant = CHANNEL_PLAIN,
+     .redis = HANDLER(.execute = cmd_subscribe, .id = REDIS_SUBSCRIBE)},
+    {.name = "sunsubscribe",
+     .arity = -1,
+     .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .keys = {1, -1, 1},
+     .key_uses = {"not_key"},
+     .group = "pubsub",
+     .since = "7.0.0",
+     .complexity = "O(N), N shard channels",
+     .summary = "Unsubscribes from the given shard channels, or from all",
+     .syntax = "[shardchannel...]",
+     .variant = CHANNEL_SHARD,
+     .redis = HANDLER(.execute = cmd_unsubscribe, .id = REDIS_SUNSUBSCRIBE)},
+    {.name = "unsubscribe",
+     .arity = -1,
+     .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "pubsub",
+     .since = "2.0.0",
+     .complexity = "O(N), N channels",
+     .summary = "Unsubscribes from the given channels, or from all",
+     .syntax = "[channel...]",
+     .variant = CHANNEL_PLAIN,
+     .redis = HANDLER(.execute = cmd_unsubscribe, .id = REDIS_UNSUBSCRIBE)},
+};
+
+const struct command_rows redis_pubsub_rows = COMMAND_ROWS(rows);

@@ -1,0 +1,42 @@
+/*
+ * PUBLISH between shards. A server sends each message to one member of every other shard, which
+ * publishes it there as if one of its own clients had. So a message arrives at most once.
+ *
+ * Messages wait in a backlog for each shard, and enter the link in parts, so that the link's
+ * heartbeats never wait long. Publishers wait for a slow shard only while it makes progress.
+ */
+#ifndef REDIS_PUBSUB_PUBSUB_SHARDS_H
+#define REDIS_PUBSUB_PUBSUB_SHARDS_H
+
+#include "redis/pubsub/message_queue.h"
+
+struct front;
+struct kvapp_node;
+
+struct shard_backlog {
+    struct message_queue queue;
+    uint64_t link;        /* on which the oldest message is being sent, */
+    size_t sent_size;     /* and how many of its bytes have been */
+    uint64_t progress_ms; /* when a part was last sent, or the queue was empty */
+};
+
+struct pubsub_shards {
+    struct shard_backlog backlogs[SHARDS_MAX];
+    bool has_backlog;
+    struct buf arriving; /* for each link with an incomplete message: struct arriving_message */
+};
+
+void pubsub_shards_send(struct front *front, const struct pubsub_message *message);
+
+/* Whether a shard has to catch up before clients should publish more. */
+bool pubsub_shards_are_full(const struct front *front);
+
+void pubsub_shards_step(struct front *front);
+size_t pubsub_shards_memory(const struct front *front);
+void pubsub_shards_done(struct front *front);
+
+/* For struct shards_host. */
+int pubsub_shards_receive(struct kvapp_node *node, uint64_t link, struct slice payload);
+void pubsub_shards_forget(struct kvapp_node *node, uint64_t link);
+
+#endif

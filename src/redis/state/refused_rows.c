@@ -1,0 +1,79 @@
+/* Commands of Redis that make no sense here. Their rows have a refusal, which says what to do
+ * instead. */
+#include "store/commands/command_table.h"
+
+#define REFUSED(...) HANDLER(.refusal = __VA_ARGS__)
+#define HAS_NO_MASTER                                                                              \
+    "kvapp servers elect their leader. Use FAILOVER to change the leader, `kvapp client member` "  \
+    "to change the members, or `kvapp migrate` to copy data from Redis"
+#define HAS_NO_MODULES "kvapp does not load modules. Use scripts or functions instead"
+
+static const struct command_row rows[] = {
+    {.name = "kv.etcd",
+     .arity = -1,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "0.4",
+     .complexity = "O(1)",
+     .summary = "Not callable: its name is the ACL permission for the etcd API",
+     .syntax = "[KEYS]",
+     .redis = REFUSED("the rule +kv.etcd lets a user log in with an etcd client, such as etcdctl")},
+    {.name = "migrate",
+     .arity = -6,
+     .flags = ROW_WRITES | ROW_MOVABLE_KEYS,
+     .keys = {3, 3, 1},
+     .group = "generic",
+     .since = "2.6.0",
+     .complexity = "O(1)",
+     .summary = "Not supported: use DUMP and RESTORE to copy keys to another server",
+     .categories = "keyspace dangerous",
+     .redis = REFUSED("kvapp does not connect to addresses that clients specify. Read the keys "
+                      "with DUMP, and write them to the other server with RESTORE")},
+    {.name = "module|load",
+     .arity = -3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(1)",
+     .summary = "Not supported: the modules are built in",
+     .syntax = "path [arg...]",
+     .redis = REFUSED(HAS_NO_MODULES)},
+    {.name = "module|loadex",
+     .arity = -3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(1)",
+     .summary = "Not supported: the modules are built in",
+     .syntax = "path [arg...]",
+     .redis = REFUSED(HAS_NO_MODULES)},
+    {.name = "module|unload",
+     .arity = 3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(1)",
+     .summary = "Not supported: the modules are built in",
+     .syntax = "name",
+     .redis = REFUSED(HAS_NO_MODULES)},
+    {.name = "replicaof",
+     .arity = 3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_STALE,
+     .group = "server",
+     .since = "5.0.0",
+     .complexity = "O(1)",
+     .summary = "Not supported: the servers elect their leader",
+     .syntax = "host port:integer",
+     .redis = REFUSED(HAS_NO_MASTER)},
+    {.name = "slaveof",
+     .arity = 3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_STALE,
+     .group = "server",
+     .since = "1.0.0",
+     .complexity = "O(1)",
+     .summary = "Not supported: the servers elect their leader",
+     .syntax = "host port:integer",
+     .redis = REFUSED(HAS_NO_MASTER)},
+};
+
+const struct command_rows redis_refused_rows = COMMAND_ROWS(rows);

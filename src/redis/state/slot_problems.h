@@ -1,0 +1,61 @@
+/*
+ * The reasons why a request would not work with shards. With the setting check-slots, a cluster
+ * without shards counts them (shards/slot_check.h), and `kvapp client shard check` explains them.
+ */
+#ifndef REDIS_STATE_SLOT_PROBLEMS_H
+#define REDIS_STATE_SLOT_PROBLEMS_H
+
+#include "base/bytes.h"
+
+struct command_row;
+struct resp_request;
+
+enum slot_problem {
+    SLOT_CROSS_REQUEST,
+    SLOT_CROSS_TRANSACTION,
+    SLOT_CROSS_WATCH,
+    SLOT_CROSS_SCRIPT,
+    SLOT_CROSS_BATCH,
+    SLOT_UNDECLARED_KEY,
+    SLOT_NO_CLUSTER,
+    SLOT_SORT_PATTERN,
+    SLOT_SWAPDB,
+    SLOT_OTHER_DATABASE,
+    SLOT_SHARED_CHANGE,
+    SLOT_SEARCH_TRANSACTION,
+    SLOT_SEARCH_OPTION,
+    SLOT_SENTINEL,
+    SLOT_PLAIN_CLIENT,
+    SLOT_PER_SHARD,
+    SLOT_PROBLEMS,
+};
+
+enum slot_severity {
+    SLOT_FAILS,
+    SLOT_PROBABLY_FAILS,
+    SLOT_DIFFERS, /* It is correct if the client sends it to every shard. */
+};
+
+struct slot_problem_row {
+    const char *name;
+    enum slot_severity severity;
+    const char *advice; /* what happens with shards, and the remedy */
+};
+
+extern const struct slot_problem_row slot_problem_rows[SLOT_PROBLEMS];
+
+/* Returns SLOT_PROBLEMS for an unknown name. */
+enum slot_problem slot_problem_find(struct slice name);
+
+/* A set of problems has a bit for each. */
+static inline uint16_t slot_problem_bit(enum slot_problem problem)
+{
+    return (uint16_t)(1U << problem);
+}
+
+/* Returns the set of problems that a request has by its command and options, whatever the slots of
+ * its keys are. `has_slot`: its transaction or script has used a key of database 0. */
+uint16_t slot_problems_of_command(const struct command_row *row, const struct resp_request *request,
+                                  uint8_t database, bool has_slot);
+
+#endif

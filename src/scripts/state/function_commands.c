@@ -1,0 +1,471 @@
+/*
+ * FUNCTION: the commands that change and show libraries (functions.h). Commands that can fail
+ * partway take a savepoint first, and roll back to it on error.
+ */
+#include "store/commands/functions.h"
+#include "store/executor/executor.h"
+
+#include "base/glob.h"
+#include "base/pause.h"
+#include "store/commands/arguments.h"
+#include "store/commands/call.h"
+#include "store/values/savepoint.h"
+#include "types/rdb/write.h"
+
+struct library_limits {
+    size_t text_size;
+    size_t record_size;
+    size_t total_size;
+    size_t count;
+};
+
+static const struct library_limits *limits_of(const struct store *store)
+{
+    static const struct library_limits current = {LIBRARY_TEXT_MAX, LIBRARY_SIZE_MAX,
+                                                  LIBRARIES_SIZE_MAX, LIBRARIES_MAX};
+    static const struct library_limits released = {LIMIT(128 * 1024, 1024), LIMIT(256 * 1024, 2048),
+                                                   LIMIT(1024 * 1024, 4096), LIMIT(1000, 6)};
+    return executor_has_work_limit(store) ? &current : &released;
+}
+
+/* ---- changing several libraries at once ---- */
+
+static void end_change(struct store *store, struct savepoint *savepoint, bool is_kept)
+{
+    (is_kept ? savepoint_release : savepoint_rollback)(savepoint, &store->map);
+}
+
+static void clear_all(struct store *store)
+{
+    map_select(&store->map, FUNCTIONS_DATABASE);
+    (void)map_clear(&store->map);
+    map_select(&store->map, LIBRARIES_DATABASE);
+    (void)map_clear(&store->map);
+}
+
+/* Deletes a library with its functions. Returns false if there is none. */
+static bool delete_library(struct store *store, struct slice name)
+{
+    struct item library_room;
+    map_select(&store->map, LIBRARIES_DATABASE);
+    const struct item *library = map_find(&store->map, name, &library_room);
+    if (library == NULL) {
+        return false;
+    }
+    struct reader record = reader_of(library->value);
+    (void)reader_sized(&record);
+    struct library_function function;
+    map_select(&store->map, FUNCTIONS_DATABASE);
+    while (library_next_function(&record, &function)) {
+        uint8_t key[FUNCTION_NAME_SIZE_MAX];
+        struct item room;
+        const struct item *item =
+            function_name_is_valid(function.name)
+                ? map_find(&store->map, function_key(function.name, key), &room)
+                : NULL;
+        if (item != NULL) { /* Two names may differ only in the case of their letters. */
+            map_delete(&store->map, item);
+        }
+    }
+    map_select(&store->map, LIBRARIES_DATABASE);
+    map_delete(&store->map, library);
+    return true;
+}
+
+/* Adds a function, or puts an error if another library has it. */
+static bool add_function(struct store *store, struct slice library,
+                         const struct library_function *function)
+{
+    uint8_t room[FUNCTION_NAME_SIZE_MAX];
+    if (!function_name_is_valid(function->name)) {
+        return fail(store, "ERR the record of a library is malformed");
+    }
+    const struct slice key = function_key(function->name, room);
+    struct item_place place;
+    const struct item *item = map_locate(&store->map, key, &place);
+    if (item != NULL) {
+        struct reader reader = reader_of(item->value);
+        (void)reader_u8(&reader);
+        (void)reader_sized(&reader);
+        if (!slice_equal(reader_bytes(&reader, reader.left), library)) {
+            return fail_with(store, "ERR Function %.*s already exists", SLICE_ARGS(function->name));
+        }
+    }
+    buf_clear(&store->value);
+    buf_put_u8(&store->value, function->flags);
+    buf_put_sized(&store->value, function->name);
+    buf_append_slice(&store->value, library);
+    map_put(&store->map, &place, key, buf_slice(&store->value), 0);
+    return true;
+}
+
+/* Adds a library: its name, sized, and its record. Puts an error if that is not possible. */
+static bool add_library(struct store *store, struct slice bytes, bool replaces)
+{
+    struct reader reader = reader_of(bytes);
+    const struct slice name = reader_sized(&reader);
+    const struct slice record = slice_of(reader.at, reader.left);
+    const struct slice text = reader_sized(&reader);
+    if (reader.failed || !function_name_is_valid(name) || reader.left == 0) {
+        return fail(store, "ERR a library can only be loaded by Redis's protocol: redis-cli -x "
+                           "FUNCTION LOAD < FILE");
+    }
+    if (text.size > limits_of(store)->text_size || record.size > limits_of(store)->record_size) {
+        note_limit(store);
+        return fail(store, "ERR the library is too large");
+    }
+    if (replaces) {
+        (void)delete_library(store, name);
+    } else if (library_exists(&store->map, name)) {
+        return fail_with(store, "ERR Library '%.*s' already exists", SLICE_ARGS(name));
+    }
+    struct library_function function;
+    map_select(&store->map, FUNCTIONS_DATABASE);
+    while (library_next_function(&reader, &function)) {
+        pause_point(WORK_KEY);
+        if (!add_function(store, name, &function)) {
+            return false;
+        }
+    }
+    if (reader.failed) {
+        return fail(store, "ERR the record of a library is malformed");
+    }
+    map_put_in(&store->map, LIBRARIES_DATABASE, name, record);
+    pause_point(record.size);
+    return true;
+}
+
+/* Checks how many libraries there are now, and their size. */
+static bool fits_limits(struct store *store)
+{
+    struct slice name = {0};
+    struct slice record;
+    size_t size = 0;
+    size_t count = 0;
+    for (; library_next(&store->map, name, &name, &record); count++) {
+        size += record.size;
+    }
+    const struct library_limits *limits = limits_of(store);
+    if (count > limits->count || size > limits->total_size) {
+        note_limit(store);
+        return fail_with(
+            store, "ERR there can be %zu libraries, with %zu MiB of text together: delete one",
+            limits->count, limits->total_size / 1024 / 1024);
+    }
+    return true;
+}
+
+/* ---- FUNCTION LOAD, RESTORE, DELETE, FLUSH ---- */
+
+/* The server has replaced the text by the library's name and record. */
+static void execute_load(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    (void)reader_sized(arguments); /* the word LOAD */
+    struct slice library = reader_sized(arguments);
+    const bool replaces = arguments->left > 0;
+    (void)reply;
+    if (replaces) {
+        library = reader_sized(arguments);
+    }
+    struct savepoint before;
+    savepoint_begin(&before, &store->map);
+    const bool is_added = add_library(store, library, replaces) && fits_limits(store);
+    if (is_added) {
+        struct reader reader = reader_of(library);
+        reply_put_bytes(&store->page, reader_sized(&reader));
+    }
+    end_change(store, &before, is_added);
+}
+
+/* What RESTORE does with the libraries that there are. */
+enum restore_policy { RESTORE_APPEND, RESTORE_REPLACE, RESTORE_FLUSH, RESTORE_POLICIES };
+
+static const char *const policy_names[RESTORE_POLICIES] = {"append", "replace", "flush"};
+
+/* Makes room for a library, or puts an error. */
+static bool give_way(struct store *store, enum restore_policy policy, struct slice library)
+{
+    struct reader reader = reader_of(library);
+    const struct slice name = reader_sized(&reader);
+    if (policy == RESTORE_REPLACE) {
+        (void)delete_library(store, name);
+    }
+    return !library_exists(&store->map, name) ||
+           fail_with(store, "ERR Library %.*s already exists", SLICE_ARGS(name));
+}
+
+/* Adds libraries as FUNCTION LOAD does, or none. */
+static bool restore(struct store *store, enum restore_policy policy, struct reader libraries)
+{
+    if (policy == RESTORE_FLUSH) {
+        clear_all(store);
+    }
+    for (struct reader reader = libraries; reader.left > 0;) {
+        if (!give_way(store, policy, reader_sized(&reader))) {
+            return false;
+        }
+    }
+    while (libraries.left > 0) {
+        if (!add_library(store, reader_sized(&libraries), false)) {
+            return false;
+        }
+    }
+    return fits_limits(store);
+}
+
+/* The server has replaced the payload by the policy and the libraries. */
+static void execute_restore(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    (void)reader_sized(arguments); /* the word RESTORE */
+    const struct slice name = reader_sized(arguments);
+    unsigned policy = 0;
+    (void)reply;
+    while (policy < RESTORE_POLICIES && !slice_is_word(name, policy_names[policy])) {
+        policy++;
+    }
+    if (policy == RESTORE_POLICIES) {
+        (void)fail(store, "ERR libraries can only be restored by Redis's protocol: redis-cli "
+                          "FUNCTION RESTORE");
+        return;
+    }
+    struct savepoint before;
+    savepoint_begin(&before, &store->map);
+    const bool is_restored = restore(store, (enum restore_policy)policy, *arguments);
+    if (is_restored) {
+        reply_put_ok(&store->page);
+    }
+    end_change(store, &before, is_restored);
+}
+
+static void execute_delete(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    (void)reader_sized(arguments); /* the word DELETE */
+    (void)reply;
+    if (delete_library(store, reader_sized(arguments))) {
+        reply_put_ok(&store->page);
+    } else {
+        (void)fail(store, "ERR Library not found");
+    }
+}
+
+static void execute_flush(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    const struct slice word = reader_sized(arguments);
+    const struct slice mode =
+        arguments->left > 0 ? reader_sized(arguments) : slice_of_string("sync");
+    (void)reply;
+    if (arguments->left > 0) {
+        (void)fail_with(store,
+                        "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try "
+                        "FUNCTION HELP.",
+                        SLICE_ARGS(word));
+    } else if (!slice_is_word(mode, "sync") && !slice_is_word(mode, "async")) {
+        (void)fail(store, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
+    } else {
+        clear_all(store);
+        reply_put_ok(&store->page);
+    }
+}
+
+/* ---- FUNCTION DUMP ---- */
+
+static void execute_dump(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    struct buf *dump = &store->value;
+    struct slice name = {0};
+    struct slice record;
+    (void)arguments;
+    (void)reply;
+    buf_clear(dump);
+    while (library_next(&store->map, name, &name, &record)) {
+        struct reader reader = reader_of(record);
+        buf_put_u8(dump, RDB_FUNCTION);
+        rdb_put_string(dump, reader_sized(&reader));
+        pause_point(record.size);
+    }
+    rdb_put_footer(dump, 0, RDB_VERSION_USUAL);
+    reply_put_bytes(&store->page, buf_slice(dump));
+}
+
+/* ---- FUNCTION LIST ---- */
+
+static void put_name(struct store *store, const char *name)
+{
+    reply_put_bytes(&store->page, slice_of_string(name));
+}
+
+static void put_function(struct store *store, const struct library_function *function)
+{
+    (void)reply_put_many(&store->page, VALUE_MAP, 3);
+    put_name(store, "name");
+    reply_put_bytes(&store->page, function->name);
+    put_name(store, "description");
+    if ((function->flags & FUNCTION_HAS_DESCRIPTION) != 0) {
+        reply_put_bytes(&store->page, function->description);
+    } else {
+        reply_put_null(&store->page);
+    }
+    put_name(store, "flags");
+    const size_t count_at = reply_open(store, VALUE_SET);
+    size_t count = 0;
+    for (size_t bit = 0; function_flag_name(bit) != NULL; bit++) {
+        if ((function->flags >> bit & 1) != 0) {
+            reply_put_status(&store->page, function_flag_name(bit));
+            count++;
+        }
+    }
+    reply_close(store, count_at, count);
+}
+
+static void put_library(struct store *store, struct slice name, struct slice record, bool has_text)
+{
+    struct reader reader = reader_of(record);
+    const struct slice text = reader_sized(&reader);
+    (void)reply_put_many(&store->page, VALUE_MAP, has_text ? 4 : 3);
+    put_name(store, "library_name");
+    reply_put_bytes(&store->page, name);
+    put_name(store, "engine");
+    put_name(store, "LUA");
+    put_name(store, "functions");
+    const size_t count_at = reply_open(store, VALUE_ARRAY);
+    size_t count = 0;
+    struct library_function function;
+    for (; library_next_function(&reader, &function); count++) {
+        put_function(store, &function);
+    }
+    reply_close(store, count_at, count);
+    if (has_text) {
+        put_name(store, "library_code");
+        reply_put_bytes(&store->page, text);
+    }
+}
+
+struct list_request {
+    bool has_pattern;
+    bool has_text;
+    struct slice pattern;
+};
+
+static bool parse_list(struct store *store, struct reader *arguments, struct list_request *request)
+{
+    while (arguments->left > 0) {
+        const struct slice word = reader_sized(arguments);
+        if (!request->has_text && slice_is_word(word, "withcode")) {
+            request->has_text = true;
+        } else if (!request->has_pattern && slice_is_word(word, "libraryname")) {
+            if (arguments->left == 0) {
+                return fail(store, "ERR library name argument was not given");
+            }
+            request->has_pattern = true;
+            request->pattern = reader_sized(arguments);
+        } else {
+            return fail_with(store, "ERR Unknown argument %.*s", SLICE_ARGS(word));
+        }
+    }
+    return request->pattern.size <= PATTERN_SIZE_MAX || fail(store, "ERR the pattern is too long");
+}
+
+/* Copies a text in lower case: patterns match names in any case of letters. */
+static struct slice put_lower(struct slice text, struct buf *out)
+{
+    buf_clear(out);
+    for (size_t i = 0; i < text.size; i++) {
+        buf_put_u8(out, function_letter(text.data[i]));
+    }
+    return buf_slice(out);
+}
+
+static void execute_list(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    struct list_request request = {0};
+    struct buf pattern = {0};
+    (void)reader_sized(arguments); /* the word LIST */
+    (void)reply;
+    if (!parse_list(store, arguments, &request)) {
+        return;
+    }
+    struct glob *glob = request.has_pattern ? glob_new(put_lower(request.pattern, &pattern)) : NULL;
+    const size_t count_at = reply_open(store, VALUE_ARRAY);
+    size_t count = 0;
+    struct slice name = {0};
+    struct slice record;
+    while (!reply_is_too_large(store) && library_next(&store->map, name, &name, &record)) {
+        if (glob == NULL || glob_fits(glob, put_lower(name, &store->value))) {
+            put_library(store, name, record, request.has_text);
+            count++;
+        }
+    }
+    reply_close(store, count_at, count);
+    glob_free(glob);
+    buf_done(&pattern);
+}
+
+static const struct command_row rows[] = {
+    {.name = "function|delete",
+     .number = 2301,
+     .level = LEVEL_FUNCTIONS,
+     .arity = 3,
+     .flags = ROW_WRITES | ROW_NOSCRIPT,
+     .group = "scripting",
+     .since = "7.0.0",
+     .complexity = "O(N), N functions of the library",
+     .summary = "Deletes a library with its functions",
+     .syntax = "library-name",
+     .execute = ON_SERVER(execute_delete)},
+    {.name = "function|dump",
+     .number = 2302,
+     .level = LEVEL_FUNCTIONS,
+     .arity = 2,
+     .flags = ROW_NOSCRIPT,
+     .group = "scripting",
+     .since = "7.0.0",
+     .complexity = "O(N), N libraries",
+     .summary = "Returns all libraries in Redis's serialized format",
+     .execute = ON_SERVER(execute_dump)},
+    {.name = "function|flush",
+     .number = 2303,
+     .level = LEVEL_FUNCTIONS,
+     .arity = -2,
+     .flags = ROW_WRITES | ROW_NOSCRIPT,
+     .group = "scripting",
+     .since = "7.0.0",
+     .complexity = "O(1)",
+     .summary = "Deletes all libraries",
+     .syntax = "[ASYNC | SYNC]",
+     .execute = ON_SERVER(execute_flush)},
+    {.name = "function|list",
+     .number = 2304,
+     .level = LEVEL_FUNCTIONS,
+     .arity = -2,
+     .flags = ROW_NOSCRIPT,
+     .group = "scripting",
+     .since = "7.0.0",
+     .complexity = "O(N), N functions",
+     .summary = "Returns libraries with their functions",
+     .syntax = "[LIBRARYNAME library-name-pattern] [WITHCODE]",
+     .execute = ON_SERVER(execute_list)},
+    {.name = "function|load",
+     .number = 2305,
+     .level = LEVEL_FUNCTIONS,
+     .arity = -3,
+     .flags = ROW_WRITES | ROW_DENYOOM | ROW_NOSCRIPT | ROW_HAS_LIBRARY,
+     .group = "scripting",
+     .since = "7.0.0",
+     .complexity = "O(N), N bytes of the text",
+     .summary = "Stores a function library",
+     .syntax = "[REPLACE] function-code",
+     .execute = ON_SERVER(execute_load)},
+    {.name = "function|restore",
+     .number = 2306,
+     .level = LEVEL_FUNCTIONS,
+     .arity = -3,
+     .flags = ROW_WRITES | ROW_DENYOOM | ROW_NOSCRIPT | ROW_HAS_LIBRARY,
+     .group = "scripting",
+     .since = "7.0.0",
+     .complexity = "O(N), N bytes of the libraries",
+     .summary = "Restores libraries from the output of FUNCTION DUMP",
+     .syntax = "serialized-value [FLUSH | APPEND | REPLACE]",
+     .execute = ON_SERVER(execute_restore)},
+};
+
+const struct command_rows function_rows = COMMAND_ROWS(rows);

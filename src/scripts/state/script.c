@@ -1,0 +1,597 @@
+#include "scripts/state/script.h"
+
+#include "base/amounts.h"
+#include "base/assert.h"
+#include "base/fixed_text.h"
+#include "base/memory.h"
+#include "base/number.h"
+#include "base/prefault.h"
+#include "scripts/state/script_cache.h"
+#include "scripts/state/script_header.h"
+#include "scripts/state/script_transaction.h"
+#include "store/commands/call.h"
+#include "store/commands/check.h"
+#include "store/commands/functions.h"
+#include "store/encoding/command_iterator.h"
+#include "store/executor/fork_notes.h"
+#include "store/kv/kv.h"
+#include "store/slots/ownership.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { STEPS_PER_SCRIPT = 500 }; /* the cost of a script that does nothing */
+
+/* ---- requests ---- */
+
+struct script_request {
+    uint8_t version; /* version of RESP for the reply */
+    struct script_caller caller;
+    uint32_t key_count;
+    bool shares_text; /* `text` is a reference. */
+    struct slice text;
+    struct slice strings; /* keys, then arguments, each with its size */
+};
+
+enum { TEXT_REFERENCE_SIZE = 2 * sizeof(uint32_t) };
+
+/* Appends the fields before the text. */
+static void encode_header(const struct script_request *request, struct buf *out)
+{
+    buf_put_u8(out, SCRIPT_REQUEST);
+    buf_put_u8(out, request->version);
+    const bool has_user = request->caller.user.size > 0;
+    buf_put_u8(out, (uint8_t)((request->caller.read_only ? SCRIPT_READ_ONLY : 0) |
+                              (has_user ? SCRIPT_HAS_USER : 0) |
+                              (request->shares_text ? SCRIPT_SHARES_TEXT : 0) |
+                              (request->caller.reports_reads ? SCRIPT_REPORTS_READS : 0) |
+                              (request->caller.calls_function ? SCRIPT_IS_FUNCTION : 0)));
+    buf_put_u8(out, request->caller.database);
+    buf_put_u32(out, request->key_count);
+    if (has_user) {
+        buf_put_sized(out, request->caller.user);
+    }
+}
+
+static void encode(const struct script_request *request, struct buf *out)
+{
+    encode_header(request, out);
+    buf_put_sized(out, request->text);
+    buf_append_slice(out, request->strings);
+}
+
+static int decode(struct slice bytes, struct script_request *ret_request)
+{
+    struct reader reader = reader_of(bytes);
+    const uint8_t kind = reader_u8(&reader);
+    struct script_request request = {.version = reader_u8(&reader)};
+    const uint8_t flags = reader_u8(&reader);
+    request.caller.database = reader_u8(&reader);
+    request.caller.read_only = (flags & SCRIPT_READ_ONLY) != 0;
+    request.caller.calls_function = (flags & SCRIPT_IS_FUNCTION) != 0;
+    request.caller.reports_reads = (flags & SCRIPT_REPORTS_READS) != 0;
+    request.shares_text = (flags & SCRIPT_SHARES_TEXT) != 0;
+    request.key_count = reader_u32(&reader);
+    if ((flags & SCRIPT_HAS_USER) != 0) {
+        request.caller.user = reader_sized(&reader);
+    }
+    request.text = reader_sized(&reader);
+    request.strings = reader_bytes(&reader, reader.left);
+    const size_t count = reader_count_sized(reader_of(request.strings));
+    if (reader.failed || kind != SCRIPT_REQUEST || flags >= 2 * SCRIPT_REPORTS_READS ||
+        (request.shares_text && request.text.size != TEXT_REFERENCE_SIZE) ||
+        request.caller.database >= DATABASES || (request.version != 2 && request.version != 3) ||
+        request.key_count > count || (count == 0 && request.strings.size > 0)) {
+        return KV_ERR_MALFORMED;
+    }
+    *ret_request = request;
+    return 0;
+}
+
+int script_part_check(struct slice script, size_t enclosing_size)
+{
+    struct script_request request;
+    const int err = decode(script, &request);
+    if (err != 0 || !request.shares_text) {
+        return err;
+    }
+    const uint64_t offset = get_u32(request.text.data);
+    const uint64_t size = get_u32(request.text.data + sizeof(uint32_t));
+    return size > 0 && offset + size <= enclosing_size ? 0 : KV_ERR_MALFORMED;
+}
+
+int script_request_check(struct slice request)
+{
+    if (request.data[0] == SCRIPT_UPLOADED) {
+        return request.size == 1 + UPLOAD_REFERENCE_SIZE ? 0 : KV_ERR_MALFORMED;
+    }
+    if (request.data[0] == SCRIPT_KILL) {
+        return request.size == 2 && request.data[1] <= 1 ? 0 : KV_ERR_MALFORMED;
+    }
+    return request.data[0] == SCRIPT_REQUEST ? script_part_check(request, 0)
+                                             : script_transaction_check(request);
+}
+
+size_t script_put_with_text(struct slice script, struct slice text, struct buf *out)
+{
+    struct script_request request;
+    CHECK(decode(script, &request) == 0);
+    request.text = text;
+    encode(&request, out);
+    return out->size - request.strings.size - text.size;
+}
+
+void script_put_sharing(struct slice script, size_t offset, size_t text_size, struct buf *out)
+{
+    struct script_request request;
+    uint8_t reference[TEXT_REFERENCE_SIZE];
+    CHECK(decode(script, &request) == 0);
+    put_u32(reference, (uint32_t)offset);
+    put_u32(reference + sizeof(uint32_t), (uint32_t)text_size);
+    request.shares_text = true;
+    request.text = slice_of(reference, sizeof reference);
+    encode(&request, out);
+}
+
+struct slice script_expand(struct script_expansion *expansion, struct slice script)
+{
+    struct script_request request;
+    CHECK(decode(script, &request) == 0);
+    if (!request.shares_text) {
+        return script;
+    }
+    const struct slice text = slice_of(expansion->enclosing.data + get_u32(request.text.data),
+                                       get_u32(request.text.data + sizeof(uint32_t)));
+    struct buf *bytes = &expansion->bytes;
+    request.shares_text = false;
+    buf_clear(bytes);
+    encode_header(&request, bytes);
+    buf_put_u32(bytes, (uint32_t)text.size);
+    if (text.data == expansion->text.data && text.size == expansion->text.size &&
+        bytes->size == expansion->text_at) {
+        bytes->size += text.size; /* The text is still there. */
+    } else {
+        expansion->text = text;
+        expansion->text_at = bytes->size;
+        buf_append_slice(bytes, text);
+    }
+    buf_append_slice(bytes, request.strings);
+    return buf_slice(bytes);
+}
+
+static int find_foreign_slot(struct slice part, const struct shard_state *shard)
+{
+    struct script_request script;
+    struct command command;
+    int slot = -1;
+    if (!script_is_request(part) && command_decode(part, &command) == 0) {
+        struct command_iterator commands = command_iterator_of(&command);
+        for (struct command one; slot < 0 && command_next(&commands, &one);) {
+            slot = shard_find_foreign_slot(shard, &one);
+        }
+    } else if (decode(part, &script) == 0 && script.caller.database == 0) {
+        struct reader keys = reader_of(script.strings);
+        for (uint32_t i = 0; slot < 0 && i < script.key_count; i++) {
+            const struct slice key = reader_sized(&keys);
+            slot = shard_state_owns_key(shard, key) ? -1 : (int)key_slot(key);
+        }
+    }
+    return slot;
+}
+
+int script_request_foreign_slot(struct slice request, const struct shard_state *shard)
+{
+    struct script_parts parts = script_parts_of(request);
+    int slot = -1;
+    for (struct slice part; slot < 0 && script_parts_next(&parts, &part);) {
+        slot = find_foreign_slot(part, shard);
+    }
+    return slot;
+}
+
+struct slice script_request_keys(struct slice request, uint8_t *ret_database)
+{
+    struct script_request script;
+    if (decode(request, &script) != 0 || script.caller.read_only) {
+        return slice_of(NULL, 0);
+    }
+    struct reader keys = reader_of(script.strings);
+    for (uint32_t i = 0; i < script.key_count; i++) {
+        (void)reader_sized(&keys);
+    }
+    *ret_database = script.caller.database;
+    return slice_of(script.strings.data, script.strings.size - keys.left);
+}
+
+uint32_t script_request_level(struct slice request)
+{
+    struct script_request script;
+    if (request.data[0] == SCRIPT_UPLOADED) {
+        return LEVEL_UPLOADS;
+    }
+    if (request.data[0] == SCRIPT_KILL) {
+        return LEVEL_FUNCTIONS;
+    }
+    if (request.data[0] != SCRIPT_REQUEST) {
+        return script_transaction_level(request);
+    }
+    if (decode(request, &script) != 0) {
+        return 0;
+    }
+    if (script.caller.reports_reads) {
+        return LEVEL_REPORTED_READS;
+    }
+    if (script.shares_text) {
+        return LEVEL_SHARED_TEXTS;
+    }
+    const uint32_t level = script.caller.database != 0 ? LEVEL_DATABASES : 0;
+    if (script.caller.calls_function) {
+        return LEVEL_FUNCTIONS;
+    }
+    return script.caller.user.size > 0 ? LEVEL_USERS : level;
+}
+
+bool script_translate(struct slice text, const struct slice *arguments, size_t count,
+                      const struct script_caller *caller, const struct resp_writer *writer,
+                      struct buf *out)
+{
+    int64_t keys = 0;
+    if (!number_parse(arguments[0], &keys)) {
+        return WITH_ERROR(false, writer, "%s",
+                          caller->calls_function ? "ERR Bad number of keys provided"
+                                                 : "ERR value is not an integer or out of range");
+    }
+    if (keys < 0 || keys > (int64_t)count - 1) {
+        return WITH_ERROR(false, writer, "ERR Number of keys can't be %s",
+                          keys < 0 ? "negative" : "greater than number of args");
+    }
+    const struct script_request request = {
+        .version = (uint8_t)writer->version,
+        .caller = *caller,
+        .key_count = (uint32_t)keys,
+        .text = text,
+    };
+    encode(&request, out);
+    for (size_t i = 1; i < count; i++) {
+        buf_put_sized(out, arguments[i]);
+    }
+    return true;
+}
+
+void script_encode_empty(struct buf *out)
+{
+    const struct script_request request = {
+        .version = 2,
+        .caller.read_only = true,
+        .text = slice_of_string("return 0"),
+    };
+    encode(&request, out);
+}
+
+bool script_check(struct lua_interpreter *interpreter, struct slice text,
+                  const struct resp_writer *writer)
+{
+    if (text.size > SCRIPT_TEXT_MAX) {
+        interpreter->has_met_limit = true;
+        return WITH_ERROR(false, writer, "ERR a script can have at most %d bytes", SCRIPT_TEXT_MAX);
+    }
+    struct script_header header;
+    return script_header_read(text, writer, &header) &&
+           lua_interpreter_check(interpreter, text, writer);
+}
+
+/* ---- running a script ---- */
+
+/* Appends the effects as one entry or a series, which older servers know too. Returns false if they
+ * are too large for that. */
+static bool put_series(const struct kv *fork, struct slice effects, struct buf *entries)
+{
+    struct reader batches = reader_of(effects);
+    if (effects.size > SERIES_SIZE_MAX) {
+        return false;
+    }
+    for (size_t count = 0; batches.left > 0; count++) {
+        struct command batch = command_batch(reader_sized(&batches), true);
+        batch.budget = kv_fork_effects_budget(fork);
+        batch.options =
+            (batches.left > 0 ? OPTION_CONTINUED : 0) | (count > 0 ? OPTION_CONTINUES : 0);
+        if (count == SERIES_COUNT_MAX ||
+            batch.commands.size > COMMAND_SIZE_MAX - BATCH_HEADER_MAX ||
+            (batch.commands.size > VALUE_SIZE_MAX && command_check_logged(&batch) != 0)) {
+            buf_clear(entries);
+            return false;
+        }
+        command_encode_into_batch(&batch, entries);
+    }
+    return true;
+}
+
+/* Moves the effects into state->upload_bytes, and appends the JOIN that executes them. */
+static void put_upload(struct script_state *state, struct slice effects, struct buf *entries)
+{
+    uint32_t count = 0;
+    uint32_t level = 0;
+    (void)buf_reserve(&state->upload_bytes, effects.size + effects.size / 128); /* with headers */
+    for (struct reader batches = reader_of(effects); batches.left > 0; count++) {
+        const struct command batch = command_batch(reader_sized(&batches), true);
+        const uint32_t needed = command_level(&batch);
+        level = needed > level ? needed : level;
+        buf_prefault(&state->upload_bytes, batch.commands.size);
+        pause_point(batch.commands.size);
+        (batches.left > 0 ? command_encode_into_batch : command_encode)(&batch,
+                                                                        &state->upload_bytes);
+    }
+    fork_notes_drop(kv_store(state->kv)->notes);
+    struct buf join = {0};
+    state->upload.size = (uint32_t)state->upload_bytes.size;
+    state->upload.has_effects = state->level >= LEVEL_BUDGETS;
+    upload_encode_join(&state->upload, count, level, &join);
+    struct command command;
+    CHECK(command_decode(buf_slice(&join), &command) == 0);
+    command.budget = kv_fork_effects_budget(state->kv);
+    command_encode_into_batch(&command, entries);
+    buf_done(&join);
+    state->is_spent = true; /* The store will be many entries ahead of it. */
+}
+
+/* Returns the bytes that the effects of a script may have. An upload also has the headers of their
+ * batches. */
+static size_t effects_size_max(const struct script_state *state)
+{
+    const size_t size = state->upload_size_max - state->upload_size_max / 128;
+    return size > SERIES_SIZE_MAX ? size : SERIES_SIZE_MAX;
+}
+
+/* Whether every server has the memory to apply the effects as an upload: for the upload, the JOIN's
+ * copy of it, the keys, and a command's temporary copy of a large member. */
+static bool upload_fits(const struct script_state *state, size_t size)
+{
+    const struct store *store = kv_store(state->kv);
+    const uint64_t growth = minus(map_weight(&store->map), store->weight_before);
+    const uint64_t needed = 2 * size + growth + least(minus(growth, size), size);
+    return size <= COMMAND_SIZE_MAX * 2 || needed / APPLIED_COPIES <= state->upload_size_max;
+}
+
+enum effects_result { EFFECTS_LOGGED, EFFECTS_TOO_LARGE, EFFECTS_NEED_UPGRADE };
+
+/* Appends the entries with all effects. Every server applies them in one step. */
+static enum effects_result put_effects(struct script_state *state, struct buf *entries)
+{
+    const struct slice effects = kv_fork_effects(state->kv);
+    if (effects.size > effects_size_max(state)) {
+        return EFFECTS_TOO_LARGE;
+    }
+    if (put_series(state->kv, effects, entries)) {
+        return EFFECTS_LOGGED;
+    }
+    if (state->level < LEVEL_BUDGETS && kv_fork_effects_need_room(state->kv)) {
+        return EFFECTS_NEED_UPGRADE;
+    }
+    if (!upload_fits(state, effects.size)) {
+        return EFFECTS_TOO_LARGE;
+    }
+    put_upload(state, effects, entries);
+    return EFFECTS_LOGGED;
+}
+
+/* Applies the flags of a function, or of a script with a shebang. Returns false, after appending an
+ * error, if they do not allow it to run now. */
+static bool apply_flags(struct script_state *state, struct lua_script *script, unsigned flags,
+                        const struct resp_writer *writer)
+{
+    const bool may_write = (flags & FUNCTION_NO_WRITES) == 0;
+    const bool may_fill = (flags & FUNCTION_ALLOW_OOM) != 0;
+    if (script->read_only && may_write) {
+        return WITH_ERROR(false, writer,
+                          "ERR Can not execute a script with write flag using *_ro command.");
+    }
+    if (state->is_full && may_write && !may_fill) {
+        return WITH_ERROR(false, writer, "OOM command not allowed when used memory > 'maxmemory'.");
+    }
+    script->read_only = !may_write;
+    state->may_fill = may_fill;
+    return script_slots_confine(&state->slots, kv_map(state->kv), flags,
+                                script->key_count > 0 ? script->keys[0] : slice_of(NULL, 0),
+                                writer);
+}
+
+/* Finds the function that the request calls, and puts it into the script. Returns false if it
+ * cannot be called; then it has appended an error. */
+static bool find_function(struct script_state *state, struct lua_script *script,
+                          const struct resp_writer *writer)
+{
+    struct stored_function function;
+    if (!functions_find(kv_map(state->kv), script->text, &function)) {
+        return WITH_ERROR(false, writer, "ERR Function not found");
+    }
+    script->function = function.name;
+    script->text = function.text;
+    return apply_flags(state, script, function.flags, writer);
+}
+
+/* As find_function, for a script. Without a shebang, each of its commands is checked instead. */
+static bool read_header(struct script_state *state, struct lua_script *script,
+                        const struct resp_writer *writer)
+{
+    struct script_header header;
+    (void)script_header_read(script->text, NULL, &header);
+    state->may_fill = false;
+    return header.size == 0 ||
+           apply_flags(state, script, header.flags | (script->read_only ? FUNCTION_NO_WRITES : 0),
+                       writer);
+}
+
+/* Copies the name that the log gets for a script, since a pause may invalidate the request. Returns
+ * an empty name if neither the log nor check-slots needs one. */
+static struct slice copy_logged_name(struct lua_interpreter *interpreter,
+                                     const struct script_state *state,
+                                     const struct script_request *request,
+                                     uint8_t room[ORIGIN_NAME_SIZE_MAX])
+{
+    STATIC_CHECK((int)FUNCTION_NAME_SIZE_MAX <= (int)ORIGIN_NAME_SIZE_MAX, "every name fits");
+    if ((request->caller.read_only && !state->slots.is_counted) || state->level < LEVEL_ORIGINS) {
+        return slice_of(NULL, 0);
+    }
+    const struct slice name = request->caller.calls_function
+                                  ? request->text
+                                  : script_recall_sha(&interpreter->digests, request->text);
+    const size_t size = least(name.size, ORIGIN_NAME_SIZE_MAX);
+    memcpy(room, name.data, size);
+    return slice_of(room, size);
+}
+
+/* Runs a script or a function. Returns false if the state must not be used any more. */
+static bool answer_script(struct lua_interpreter *interpreter, struct script_state *state,
+                          const struct script_caller *caller, struct lua_script *script,
+                          const struct resp_writer *writer)
+{
+    if (!script_state_set_user(state, caller->user)) {
+        return WITH_ERROR(true, writer, "NOPERM the user that runs the script no longer exists");
+    }
+    const bool may_run = caller->calls_function ? find_function(state, script, writer)
+                                                : read_header(state, script, writer);
+    return !may_run || lua_interpreter_run(interpreter, script, state, writer);
+}
+
+static void report_slot_problems(const struct script_state *state, const char *user,
+                                 bool is_function, struct slice name)
+{
+    if (state->slots.is_counted && state->slots.problems != 0 &&
+        state->services.on_slot_problems != NULL) {
+        const struct script_findings findings = {
+            .problems = state->slots.problems,
+            .is_function = is_function,
+            .name = name,
+            .user = user,
+        };
+        state->services.on_slot_problems(state->services.context, &findings);
+    }
+}
+
+bool script_answer(struct lua_interpreter *interpreter, struct script_state *state,
+                   struct slice bytes, uint32_t seed, struct buf *answer)
+{
+    struct script_request request;
+    CHECK(decode(bytes, &request) == 0);
+    const size_t count = reader_count_sized(reader_of(request.strings));
+    struct slice *strings = memory_new(count + 1, sizeof *strings);
+    struct reader reader = reader_of(request.strings);
+    for (size_t i = 0; i < count; i++) {
+        strings[i] = reader_sized(&reader);
+    }
+    struct lua_script script = {
+        .text = request.text,
+        .keys = strings,
+        .key_count = request.key_count,
+        .arguments = strings + request.key_count,
+        .argument_count = count - request.key_count,
+        .read_only = request.caller.read_only,
+        .seed = seed,
+    };
+    const struct resp_writer writer = {
+        .out = answer, .version = request.version, .is_redis_8 = state->is_redis_8};
+    state->database = request.caller.database;
+    state->running = bytes;
+    state->begun_us = state->clock_us == NULL ? 0 : state->clock_us(state);
+    script_calls_next(&state->calls);
+    script_slots_begin(&state->slots, kv_map(state->kv), state->database, script.keys,
+                       script.key_count);
+    const struct raw_request words = script_words(&bytes);
+    subject_set_words(&words);
+    uint8_t room[ORIGIN_NAME_SIZE_MAX];
+    const struct slice name = copy_logged_name(interpreter, state, &request, room);
+    char user[ORIGIN_NAME_SIZE_MAX];
+    text_copy(user, sizeof user, state->slots.is_counted ? request.caller.user : slice_of(NULL, 0));
+    const uint64_t first_effect = kv_fork_effects_count(state->kv);
+    script_tracking_begin(&state->tracking, request.caller.reports_reads, state->database,
+                          script.keys, script.key_count);
+    const bool done = answer_script(interpreter, state, &request.caller, &script, &writer);
+    if (done) {
+        script_tracking_end(&state->tracking, state->answer_size_max, answer);
+    }
+    if (done && name.size > 0 && kv_fork_effects_count(state->kv) > first_effect) {
+        origin_runs_add(&state->runs, first_effect, kv_fork_effects_count(state->kv),
+                        request.caller.calls_function ? ORIGIN_FUNCTION : ORIGIN_SCRIPT, name);
+    }
+    report_slot_problems(state, user, request.caller.calls_function, name);
+    subject_set_words(NULL);
+    state->running = slice_of(NULL, 0);
+    state->steps += STEPS_PER_SCRIPT;
+    free(strings);
+    return done;
+}
+
+bool script_is_function(struct slice request)
+{
+    struct script_request script;
+    return request.size > 0 && decode(request, &script) == 0 && script.caller.calls_function;
+}
+
+void script_put_running(const struct script_state *state, const struct resp_writer *writer)
+{
+    struct script_request request;
+    if (!script_is_function(state->running) || decode(state->running, &request) != 0) {
+        resp_null(writer);
+        return;
+    }
+    struct reader strings = reader_of(request.strings);
+    char key_count[INTEGER_TEXT_SIZE_MAX];
+    (void)snprintf(key_count, sizeof key_count, "%u", request.key_count);
+    resp_map(writer, 3);
+    resp_field(writer, "name", request.text);
+    resp_bulk_string(writer, "command");
+    resp_array(writer, 3 + reader_count_sized(strings));
+    resp_bulk_string(writer, request.caller.read_only ? "fcall_ro" : "fcall");
+    resp_bulk(writer, request.text);
+    resp_bulk_string(writer, key_count);
+    while (strings.left > 0) {
+        resp_bulk(writer, reader_sized(&strings));
+    }
+    resp_field_integer(writer, "duration_ms",
+                       (int64_t)(state->clock_us(state) - state->begun_us) / 1000);
+}
+
+bool script_run(struct lua_interpreter *interpreter, struct script_state *state,
+                struct slice request, uint32_t seed, struct buf *answer, struct buf *entries)
+{
+    const bool is_transaction = request.data[0] != SCRIPT_REQUEST;
+    const size_t before = answer->size;
+    script_state_next(state, seed);
+    script_time_begin(state, interpreter->busy_us, interpreter->steps_max);
+    const bool has_run = is_transaction
+                             ? script_transaction_run(interpreter, state, request, seed, answer)
+                             : script_answer(interpreter, state, request, seed, answer);
+    /* A pipeline checks each of its requests. */
+    const bool done =
+        has_run && (request.data[0] == SCRIPT_PIPELINE || kv_fork_check_growth(state->kv));
+    state->has_ended = true;
+    if (state->level >= LEVEL_SCRIPT_READS) {
+        origin_runs_end(&state->runs);
+    }
+    const enum effects_result result = done ? put_effects(state, entries) : EFFECTS_LOGGED;
+    if (result == EFFECTS_LOGGED) {
+        return done;
+    }
+    const struct resp_writer writer = {.out = answer, .version = 2};
+    answer->size = before;
+    buf_clear(entries);
+    const bool lacks_memory =
+        result == EFFECTS_TOO_LARGE && state->upload_size_max < STRING_SIZE_MAX;
+    if (lacks_memory) {
+        script_state_stop(state, STOP_MEMORY);
+    }
+    if (is_transaction) {
+        script_transaction_refuse(request, KV_ERR_TOO_MUCH_WORK, answer);
+    } else if (result == EFFECTS_NEED_UPGRADE) {
+        resp_error(&writer,
+                   "ERR the script's changes were discarded: read fewer stream entries with "
+                   "COUNT, or run `kvapp client upgrade finish`");
+    } else if (lacks_memory) {
+        resp_error(&writer, "OOM the script's changes were discarded: some server lacks the memory "
+                            "to apply them. Change less in one script, or add memory");
+    } else {
+        resp_error(&writer, "ERR the script's changes were discarded: they exceed %zu MiB",
+                   effects_size_max(state) / 1024 / 1024);
+    }
+    return false;
+}

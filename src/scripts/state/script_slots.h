@@ -1,0 +1,44 @@
+/*
+ * Which keys a script may use in a sharded cluster. Keys that the client has not declared must
+ * belong to the shard. A function, or a script with a shebang, must also stay in one slot, unless
+ * it has the flag allow-cross-slot-keys. Unlike in Redis, a script that breaks these rules has no
+ * effect. With the setting check-slots, a cluster without shards notes what would break them.
+ */
+#ifndef SCRIPTS_STATE_SCRIPT_SLOTS_H
+#define SCRIPTS_STATE_SCRIPT_SLOTS_H
+
+#include "redis/state/slot_problems.h"
+#include "store/commands/command_table.h"
+
+struct map;
+
+struct script_slots {
+    bool is_confined; /* to one slot */
+    bool has_slot;
+    unsigned slot;
+    bool is_counted;   /* The cluster has no shards, and check-slots is not off. Only then: */
+    unsigned declared; /* the slot of the declared keys */
+    uint16_t problems; /* a set of enum slot_problem */
+};
+
+/* What a script has done that would not work with shards. */
+struct script_findings {
+    uint16_t problems;
+    bool is_function;
+    struct slice name; /* of the function, or the SHA-1 of the script */
+    const char *user;
+};
+
+/* Starts a script with these declared keys. */
+void script_slots_begin(struct script_slots *slots, const struct map *map, uint8_t database,
+                        const struct slice *keys, size_t key_count);
+
+/* Applies the script's flags (enum function_flag). Returns false after it has appended an error. */
+bool script_slots_confine(struct script_slots *slots, const struct map *map, unsigned flags,
+                          struct slice first_key, const struct resp_writer *writer);
+
+/* Returns why the script must be stopped instead of making the request, or NULL. */
+const char *script_slots_check(struct script_slots *slots, const struct map *map, uint8_t database,
+                               const struct command_row *row, const struct resp_request *request);
+
+#endif

@@ -1,0 +1,44 @@
+/*
+ * The keys that a script has read, for client-side caching. Only the leader sees them, but the
+ * client's server sends the invalidations. So with SCRIPT_REPORTS_READS, the leader appends a
+ * report to the script's reply, which the client's server removes:
+ *
+ *     reply in RESP │ each key: database u8, size u32, bytes │ size of the keys u32 │ 0 u8
+ *
+ * A reply in RESP ends with a line break, so the last byte tells whether there is a report. There
+ * is none if the keys are unknown or too many. Any write may then outdate the reply.
+ */
+#ifndef SCRIPTS_STATE_SCRIPT_TRACKING_H
+#define SCRIPTS_STATE_SCRIPT_TRACKING_H
+
+#include "base/feature_level.h"
+#include "store/commands/command_table.h"
+
+/* A zeroed struct is ready for use. Free `keys` at the end. */
+struct script_tracking {
+    bool is_on;           /* The running script needs a report, and can still get one. */
+    size_t reported_size; /* of the earlier scripts of its transaction, which share a limit */
+    struct buf keys;
+    size_t declared_size; /* `keys` begins with declared ones, which need no report. */
+    uint32_t recent[128]; /* by a key's hash, its offset in `keys` plus 1; to skip most repeats */
+};
+
+/* The client's server tracks the declared keys itself. */
+void script_tracking_begin(struct script_tracking *tracking, bool is_on, uint8_t database,
+                           const struct slice *declared, size_t declared_count);
+
+/* Notes a request of the script. As in Redis, only read-only commands count. */
+void script_tracking_note(struct script_tracking *tracking, uint8_t database,
+                          const struct command_row *row, const struct resp_request *request);
+
+/* Appends the report, unless the reply would then be larger than `size_max`. */
+void script_tracking_end(struct script_tracking *tracking, size_t size_max, struct buf *reply);
+
+/* Removes the report from a script's reply, and returns its keys. Their `data` is NULL if there is
+ * no report. */
+struct slice script_tracking_take(struct slice *reply);
+
+/* Whether a read depends on keys that it does not name: a search, or SORT_RO with a pattern. */
+bool reads_unnamed_keys(const struct command_row *row, const struct resp_request *request);
+
+#endif

@@ -1,0 +1,361 @@
+#include "scripts/state/script_transaction.h"
+
+#include "base/amounts.h"
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/prefault.h"
+#include "scripts/state/script.h"
+#include "store/commands/call.h"
+#include "store/commands/check.h"
+#include "store/commands/operations.h"
+#include "store/executor/fork_notes.h"
+#include "store/kv/kv.h"
+
+/* What the requests of a pipeline may do together. */
+enum {
+    PIPELINE_STEPS = 300 * 1000,
+    PIPELINE_EFFECTS = 10 * 1000,
+    PIPELINE_SIZE = LIMIT(512 * 1024, 4096), /* bytes of effects, and of messages */
+};
+
+/* ---- the parts of a request ---- */
+
+static bool has_parts(struct slice request)
+{
+    return request.data[0] == SCRIPT_PIPELINE || request.data[0] == SCRIPT_TRANSACTION;
+}
+
+static struct reader parts_of(struct slice request)
+{
+    return reader_of(slice_of(request.data + 1, request.size - 1));
+}
+
+/* The parts of a transaction are encoded like the commands of a batch, but may be scripts. */
+static struct command_iterator transaction_parts(struct slice request)
+{
+    return command_iterator_of_batch(slice_of(request.data + 1, request.size - 1));
+}
+
+/* Returns a part with its size in front, which is the content of a batch with one command. */
+static struct slice as_batch(struct slice part)
+{
+    return slice_of(part.data - sizeof(uint32_t), part.size + sizeof(uint32_t));
+}
+
+struct script_parts script_parts_of(struct slice request)
+{
+    if (has_parts(request)) {
+        return (struct script_parts){.outer = parts_of(request)};
+    }
+    return (struct script_parts){.single = request};
+}
+
+bool script_parts_next(struct script_parts *parts, struct slice *ret_part)
+{
+    struct slice part = parts->single;
+    parts->single = slice_of(NULL, 0);
+    if (parts->inner.left == 0 && parts->outer.left > 0) {
+        part = reader_sized(&parts->outer);
+        if (part.size > 1 && part.data[0] == SCRIPT_TRANSACTION) {
+            parts->inner = parts_of(part);
+        }
+    }
+    if (parts->inner.left > 0) {
+        part = reader_sized(&parts->inner);
+    }
+    *ret_part = part;
+    return part.size > 0;
+}
+
+static bool contains_script(struct slice request)
+{
+    struct script_parts parts = script_parts_of(request);
+    for (struct slice part; script_parts_next(&parts, &part);) {
+        if (script_is_request(part)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether a transaction runs on a fork only to limit its copies (executor/copies.h). */
+static bool is_plain(struct slice request)
+{
+    if (contains_script(request)) {
+        return false;
+    }
+    struct command_iterator parts = transaction_parts(request);
+    for (struct command one; command_next(&parts, &one);) {
+        if (command_is_call(one.operation) && command_has_trait(&one, READS_INDEX)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+int script_transaction_check(struct slice request)
+{
+    struct script_parts parts = script_parts_of(request);
+    struct slice part;
+    int err = 0;
+    do {
+        if (!script_parts_next(&parts, &part) ||
+            (script_is_request(part) && part.data[0] != SCRIPT_REQUEST) ||
+            (parts.inner.at != NULL && request.data[0] != SCRIPT_PIPELINE)) {
+            return KV_ERR_MALFORMED;
+        }
+        const struct command command = command_batch(as_batch(part), true);
+        err = script_is_request(part) ? script_part_check(part, request.size)
+                                      : command_check_large(&command);
+    } while (err == 0 && parts.outer.left + parts.inner.left > 0);
+    return err;
+}
+
+uint32_t script_transaction_level(struct slice request)
+{
+    struct script_parts parts = script_parts_of(request);
+    uint32_t level = 0;
+    for (struct slice part; script_parts_next(&parts, &part);) {
+        const bool is_mixed = request.data[0] == SCRIPT_PIPELINE &&
+                              (!script_is_request(part) || parts.inner.at != NULL);
+        const uint32_t own =
+            script_is_request(part) ? script_request_level(part) : commands_level(as_batch(part));
+        level = own > level ? own : level;
+        level = !script_is_request(part) && command_needs_parts(part, 1) && level < LEVEL_UPLOADS
+                    ? LEVEL_UPLOADS
+                    : level;
+        level = is_mixed && level < LEVEL_MIXED ? LEVEL_MIXED : level;
+    }
+    return level;
+}
+
+/* ---- replies ---- */
+
+/* Every command gets the status as its reply, except command `number` if a script was stopped: that
+ * is the script, and `stopped` is its own reply. */
+static void refuse(struct slice request, int status, struct slice stopped, size_t number,
+                   struct buf *replies)
+{
+    struct script_parts parts = script_parts_of(request);
+    struct slice part;
+    for (size_t i = 0; script_parts_next(&parts, &part); i++) {
+        /* A failed guard would tell the client that a watched key has changed. */
+        const bool holds = operation_is_guard(part.data[0]);
+        if (stopped.size > 0 && i == number) {
+            buf_append_slice(replies, stopped);
+        } else {
+            batch_add_reply(replies, &(struct reply){.status = holds ? 0 : status});
+        }
+    }
+}
+
+void script_transaction_refuse(struct slice request, int status, struct buf *replies)
+{
+    struct reader requests = parts_of(request);
+    refuse(request.data[0] == SCRIPT_PIPELINE ? reader_sized(&requests) : request, status,
+           slice_of(NULL, 0), 0, replies);
+}
+
+/* ---- execution ---- */
+
+struct execution {
+    struct lua_interpreter *interpreter;
+    struct script_state *state;
+    struct script_expansion expansion;
+    uint32_t seed; /* random seed for the next script */
+    struct buf *replies;
+    struct buf answer; /* of the present script */
+    size_t room;       /* for all replies of a transaction, as for the reply of a single script */
+    /* Of the present request of a pipeline: */
+    bool has_script;
+    bool lacks_upload;
+};
+
+/* Returns the room for the next command's reply. Earlier commands may have used up the memory that
+ * was free when the transaction began. */
+static size_t reply_room(const struct execution *execution)
+{
+    const size_t room = lua_interpreter_answer_room(execution->interpreter, execution->state);
+    return least(execution->room, larger(room, REPLY_SIZE_MAX));
+}
+
+/* Executes the next command or script, and appends its reply. Returns false if a script was
+ * stopped; then its reply says why. Also returns false, without a reply, for a refused command. */
+static bool execute(struct execution *execution, struct command_iterator *parts)
+{
+    struct slice part;
+    CHECK(command_next_encoded(parts, &part));
+    struct script_state *state = execution->state;
+    if (script_is_request(part)) {
+        struct buf *answer = &execution->answer;
+        const struct slice script = script_expand(&execution->expansion, part);
+        const bool done =
+            script_answer(execution->interpreter, state, script, execution->seed++, answer);
+        batch_add_reply(execution->replies, &(struct reply){.data = buf_slice(answer)});
+        buf_clear(answer);
+        buf_shrink(answer, ANSWER_SIZE_MAX);
+        return done;
+    }
+    struct reply reply;
+    state->work = 0;
+    /* A request without a script can get a large reply from the log, which needs less memory. */
+    state->reply_room = execution->has_script ? reply_room(execution) : REPLY_SIZE_MAX;
+    script_state_execute(state, as_batch(part), false, &reply);
+    state->steps += state->work / WORK_PER_STEP;
+    buf_prefault(execution->replies, reply.data.size);
+    buf_append_slice(execution->replies, reply.data);
+    if (!operation_is_write(part.data[0])) {
+        state->reads.hits += kv_last_counts(state->kv)->hits;
+        state->reads.misses += kv_last_counts(state->kv)->misses;
+    }
+    struct reader reader = reader_of(reply.data);
+    CHECK(reply_decode(reader_sized(&reader), &reply) == 0);
+    execution->lacks_upload = reply.status == KV_ERR_UPLOAD_GONE;
+    if (operation_is_guard(part.data[0]) && reply.status != 0) {
+        struct command guard;
+        CHECK(command_decode(part, &guard) == 0);
+        (void)batch_skip(&guard, parts, execution->replies);
+    }
+    return true;
+}
+
+/* Whether there is memory to log the effects so far, and for the next part if that is a write,
+ * which is copied into the keys, the effects and the log. Otherwise gives the fork a refusal. */
+static bool has_memory_to_log(const struct execution *execution, struct command_iterator parts)
+{
+    enum { WRITE_COPIES = 3, UNCHECKED_SIZE = 2 * 1024 * 1024 };
+    const struct lua_limit *limit = &execution->interpreter->limit;
+    struct kv *fork = execution->state->kv;
+    struct slice part;
+    const bool is_write = command_next_encoded(&parts, &part) && !script_is_request(part) &&
+                          operation_is_write(part.data[0]);
+    const size_t needed = (is_write ? WRITE_COPIES * part.size : 0) + kv_fork_effects(fork).size;
+    if (needed <= UNCHECKED_SIZE || limit->get == NULL ||
+        needed <= limit->get(limit->context, 0, needed)) {
+        return true;
+    }
+    kv_fork_refuse_memory(fork, needed + WRITE_COPIES * command_iterator_rest(&parts).size);
+    return false;
+}
+
+/* Returns false if the transaction has failed half way, so that its changes must not be logged. */
+static bool run_transaction(struct execution *execution, struct slice request)
+{
+    struct script_state *state = execution->state;
+    struct buf *replies = execution->replies;
+    const size_t before = replies->size;
+    struct command_iterator parts = transaction_parts(request);
+    struct buf stopped = {0};
+    size_t number = 0;
+    int status = has_memory_to_log(execution, parts) ? 0 : kv_fork_refusal(state->kv)->status;
+    while (!command_iterator_is_done(&parts) && status == 0) {
+        const size_t at = replies->size;
+        if (!execute(execution, &parts)) {
+            buf_append(&stopped, replies->data + at, replies->size - at);
+            number = reader_count_sized(parts_of(request)) -
+                     command_batch_count(command_iterator_rest(&parts)) - 1;
+            status = KV_ERR_REFUSED;
+        } else if (execution->lacks_upload) {
+            status = KV_ERR_UPLOAD_GONE;
+        } else if (kv_fork_refusal(state->kv) != NULL || !has_memory_to_log(execution, parts)) {
+            status = kv_fork_refusal(state->kv)->status;
+        } else if (!script_time_check(state, 0)) {
+            status = KV_ERR_TOO_MUCH_WORK;
+        } else if (replies->size - before > execution->room) {
+            status = KV_ERR_REPLY_TOO_LARGE;
+        }
+    }
+    if (status == KV_ERR_REPLY_TOO_LARGE && execution->room < LOCAL_REPLY_SIZE_MAX &&
+        is_plain(request)) {
+        /* With more memory, the reply would have had room. */
+        kv_store(state->kv)->notes->refusal.status = 0;
+        kv_fork_refuse_memory(state->kv, execution->room);
+        status = kv_fork_refusal(state->kv)->status;
+    }
+    if (status != 0) {
+        replies->size = before;
+        refuse(request, status, buf_slice(&stopped), number, replies);
+    }
+    buf_done(&stopped);
+    return status == 0;
+}
+
+/* Whether requests have done so much that the next one is for another log entry. */
+static bool is_much(const struct script_state *state, uint64_t steps, size_t replies_size)
+{
+    return steps > PIPELINE_STEPS || replies_size > ANSWER_SIZE_MAX ||
+           kv_fork_effects(state->kv).size > PIPELINE_SIZE ||
+           kv_fork_effects_count(state->kv) > PIPELINE_EFFECTS ||
+           state->messages.size > PIPELINE_SIZE;
+}
+
+/*
+ * Runs the requests of a pipeline until they have done much. One that was stopped, or does much
+ * behind others, runs again as the first of the next pipeline; those before it keep their effects.
+ * So none fails because of others. If one without a script meets a limit here, it gets no reply
+ * even as the first, and the client's server sends it alone. The pipeline also ends behind a
+ * request that has stored something for waiting clients, or a script that was killed.
+ */
+static bool run_pipeline(struct execution *execution, struct slice pipeline)
+{
+    struct script_state *state = execution->state;
+    struct buf *replies = execution->replies;
+    const size_t begin = replies->size;
+    const uint64_t steps = state->steps;
+    bool is_full = false;
+    for (struct reader requests = parts_of(pipeline); requests.left > 0 && !is_full;) {
+        const struct slice request = reader_sized(&requests);
+        const size_t before = replies->size;
+        const size_t messages = state->messages.size;
+        const size_t calls = state->calls.records.size;
+        const struct map_counts reads = state->reads;
+        const uint64_t effects = kv_fork_effects_count(state->kv);
+        execution->has_script = contains_script(request);
+        script_reads_clear(&state->read_keys);
+        state->tracking.reported_size = 0;
+        if (before > begin) { /* A request that does more would run again anyway. */
+            state->time.steps_end = least(state->time.steps_end, steps + PIPELINE_STEPS);
+        }
+        struct command_iterator alone = command_iterator_of_batch(as_batch(request));
+        const bool has_run =
+            has_parts(request) ? run_transaction(execution, request) : execute(execution, &alone);
+        const bool done = has_run && kv_fork_check_growth(state->kv);
+        const bool is_for_log =
+            !execution->has_script && (!done || kv_fork_refusal(state->kv) != NULL);
+        if (before == begin && !done && !is_for_log) {
+            return false;
+        }
+        is_full =
+            !done || is_for_log || is_much(state, state->steps - steps, replies->size - begin);
+        if (is_full && (before > begin || is_for_log)) {
+            /* Its effects are dropped, so only a reply that says so may stay. */
+            replies->size =
+                state->stop == STOP_KILLED && !done && !is_for_log ? replies->size : before;
+            state->messages.size = messages;
+            state->calls.records.size = calls;
+            state->reads = reads;
+            kv_fork_keep_effects(state->kv, effects);
+            state->is_spent = true;
+        }
+        is_full = is_full || (state->is_waited != NULL && state->is_waited(state));
+    }
+    return true;
+}
+
+bool script_transaction_run(struct lua_interpreter *interpreter, struct script_state *state,
+                            struct slice request, uint32_t seed, struct buf *replies)
+{
+    const size_t room = lua_interpreter_answer_room(interpreter, state);
+    struct execution execution = {.interpreter = interpreter,
+                                  .state = state,
+                                  .expansion.enclosing = request,
+                                  .seed = seed,
+                                  .replies = replies,
+                                  .has_script = true,
+                                  .room = room > REPLY_SIZE_MAX ? room : REPLY_SIZE_MAX};
+    const bool done = request.data[0] == SCRIPT_PIPELINE ? run_pipeline(&execution, request)
+                                                         : run_transaction(&execution, request);
+    buf_done(&execution.expansion.bytes);
+    buf_done(&execution.answer);
+    return done;
+}

@@ -1,0 +1,67 @@
+/* Searches across shards. queries.c coordinates those of this server's clients, and query_parts.c
+ * executes this shard's part of any server's search. drops.c deletes the documents of an index. */
+#ifndef SEARCH_FAN_OUT_SEARCH_H
+#define SEARCH_FAN_OUT_SEARCH_H
+
+#include "base/list.h"
+#include "cluster/interface/submit.h"
+#include "wire/peer_frames/shard_search.h"
+
+struct link;
+struct shard_server;
+
+/* A link gets no further message of a search while it has this many bytes to send, so that its
+ * heartbeats never wait long. */
+enum { SEARCH_WINDOW_SIZE = LIMIT(256 * 1024, 2048) };
+
+struct shard_searches {
+    struct list queries;
+    struct caller merge_caller;
+    uint64_t tag_count;    /* used so far */
+    size_t merge_count;    /* in progress */
+    size_t collected_size; /* bytes reserved for the parts that the queries receive */
+
+    struct list parts;
+    struct caller part_caller;
+    uint64_t part_count; /* created so far */
+    size_t unsent_size;  /* bytes of the parts that wait for their links */
+
+    struct list drops;
+    struct caller drop_caller;
+    uint64_t drop_count; /* created so far */
+};
+
+/* ---- queries.c ---- */
+
+void queries_init(struct shard_server *server);
+void queries_step(struct shard_server *server);
+void queries_stop(struct shard_server *server);
+int queries_take_result(struct link *link, struct slice payload);
+
+/* Takes this shard's own part, in one chunk. */
+void queries_take_own(struct shard_server *server, const struct shard_query_result *result);
+
+/* Whether `collected_size` or `unsent_size`, which is `held_size`, may grow by `size`. */
+bool queries_have_memory(const struct shard_server *server, size_t held_size, size_t size);
+
+/* ---- query_parts.c ---- */
+
+void query_parts_init(struct shard_server *server);
+void query_parts_step(struct shard_server *server);
+void query_parts_stop(struct shard_server *server);
+int query_parts_take_query(struct link *link, struct slice payload);
+
+/* Executes a query of this server. The result may come immediately. */
+void query_parts_begin_own(struct shard_server *server, const struct shard_query *query);
+
+/* ---- drops.c ---- */
+
+void drops_init(struct shard_server *server);
+void drops_step(struct shard_server *server);
+void drops_stop(struct shard_server *server);
+
+/* Takes a client's change if command_drops_documents holds for it. Otherwise returns false. */
+bool drops_take(struct shard_server *server, const struct request *request, struct slice bytes,
+                const char *user);
+
+#endif

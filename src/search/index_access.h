@@ -1,0 +1,23 @@
+/* Permissions for search indexes outside of FT.* commands. Health and the console show a user no
+ * key or value that those commands would refuse to show. */
+#ifndef SEARCH_INDEX_ACCESS_H
+#define SEARCH_INDEX_ACCESS_H
+
+#include "search/indexer/index_status.h"
+
+struct admin_response;
+struct client_connection;
+
+/* Whether the user may run the command with this index name, which is empty for FT._LIST. */
+bool index_access_has_command(const struct client_connection *connection, const char *command,
+                              struct slice name);
+
+/* Whether the user may also read all keys that the index can cover. */
+bool index_access_allows(const struct client_connection *connection, const char *command,
+                         const struct index_view *index);
+
+/* Encodes a health response. A finding about invalid keys gets an example that the user may see. */
+void index_access_encode_health(const struct client_connection *connection,
+                                const struct admin_response *response, struct buf *out);
+
+#endif

@@ -1,0 +1,204 @@
+/* Every alias and synonym list refers to an existing index. An index hides an alias with the same
+ * name. */
+#include "search/state/definitions/catalog.h"
+
+#include "base/amounts.h"
+#include "search/state/definitions/synonym_list.h"
+#include "store/commands/synonym_tree.h"
+#include "store/users/check.h"
+#include "types/dump/index_record.h"
+
+enum { KEY_ROOM = 1 + INDEX_NAME_SIZE_MAX, QUOTED_SIZE_MAX = 64 };
+
+STATIC_CHECK((size_t)KEY_ROOM <= SHORT_KEY_SIZE_MAX, "a snapshot can hold every name");
+STATIC_CHECK((int)CATALOG_SYNONYMS == INDEX_RECORD_SYNONYMS, "replication recognizes synonyms");
+
+static struct slice key_of(enum catalog_kind kind, struct slice name, uint8_t room[KEY_ROOM])
+{
+    CHECK(name.size <= INDEX_NAME_SIZE_MAX);
+    room[0] = (uint8_t)kind;
+    if (name.size > 0) {
+        memcpy(room + 1, name.data, name.size);
+    }
+    return slice_of(room, 1 + name.size);
+}
+
+static bool entry_of(const struct item *item, enum catalog_kind kind,
+                     struct catalog_entry *ret_entry)
+{
+    if (item == NULL || item->key.data[0] != kind) {
+        return false;
+    }
+    *ret_entry = (struct catalog_entry){catalog_name_of(item->key),
+                                        index_item_is_tree(item) ? slice_of(NULL, 0) : item->value};
+    return true;
+}
+
+bool catalog_get(const struct map *map, enum catalog_kind kind, struct slice name,
+                 struct catalog_entry *ret_entry)
+{
+    uint8_t key[KEY_ROOM];
+    struct item room;
+    return name.size <= INDEX_NAME_SIZE_MAX &&
+           entry_of(map_find_stored(map, INDEXES_DATABASE, key_of(kind, name, key), &room), kind,
+                    ret_entry);
+}
+
+bool catalog_next_of(const struct map *map, enum catalog_kind kind, struct catalog_entry *entry)
+{
+    uint8_t key[KEY_ROOM];
+    struct item room;
+    return entry_of(map_next_stored(map, INDEXES_DATABASE, key_of(kind, entry->name, key), &room),
+                    kind, entry);
+}
+
+bool catalog_find(const struct map *map, struct slice name, struct catalog_entry *ret_entry)
+{
+    struct catalog_entry alias;
+    return catalog_get(map, CATALOG_INDEX, name, ret_entry) ||
+           (catalog_get(map, CATALOG_ALIAS, name, &alias) &&
+            catalog_get(map, CATALOG_INDEX, alias.definition, ret_entry));
+}
+
+bool catalog_next(const struct map *map, struct catalog_entry *entry)
+{
+    return catalog_next_of(map, CATALOG_INDEX, entry);
+}
+
+/* Libraries look for the words of different Redis versions, so the error has those of each. */
+bool catalog_require(const struct map *map, struct slice name, struct search_error *error,
+                     struct catalog_entry *ret_entry)
+{
+    return catalog_find(map, name, ret_entry) ||
+           search_fail(error, "Unknown index name %.*s: no such index",
+                       (int)least(name.size, QUOTED_SIZE_MAX), (const char *)name.data);
+}
+
+uint64_t catalog_creation(const struct map *map, struct slice name)
+{
+    uint8_t key[KEY_ROOM];
+    struct item item;
+    CHECK(map_find_stored(map, INDEXES_DATABASE, key_of(CATALOG_INDEX, name, key), &item) != NULL);
+    return item.facts.create;
+}
+
+bool catalog_may_use(struct slice user, const struct schema *schema, unsigned use,
+                     struct search_error *error)
+{
+    return key_rules_cover(user, schema->prefixes, schema->prefix_count, use) ||
+           search_fail(error,
+                       "NOPERM User does not have the required permissions to query the index: it "
+                       "must be allowed to %s all keys with the index's prefixes",
+                       use == KEY_READ ? "read" : "read and write");
+}
+
+bool catalog_may_read(struct slice user, const struct schema *schema, struct search_error *error)
+{
+    return catalog_may_use(user, schema, KEY_READ, error);
+}
+
+bool catalog_may_read_entry(struct slice user, const struct catalog_entry *entry,
+                            struct search_error *error)
+{
+    struct schema *schema = schema_new(entry->definition, error);
+    const bool may_read = catalog_may_read(user, schema, error);
+    schema_free(schema);
+    return may_read;
+}
+
+void catalog_put(struct map *map, enum catalog_kind kind, struct slice name, struct slice value)
+{
+    uint8_t key[KEY_ROOM];
+    map_put_in(map, INDEXES_DATABASE, key_of(kind, name, key), value);
+}
+
+static void remove_key(struct map *map, struct slice key)
+{
+    struct item_place place;
+    map_select(map, INDEXES_DATABASE);
+    CHECK(map_locate(map, key, &place) != NULL);
+    map_delete_at(map, &place);
+}
+
+void catalog_remove(struct map *map, enum catalog_kind kind, struct slice name)
+{
+    uint8_t room[KEY_ROOM];
+    uint8_t other_room[KEY_ROOM];
+    struct catalog_entry synonyms;
+    const struct slice key = key_of(kind, name, room);
+    remove_key(map, key);
+    if (kind == CATALOG_INDEX &&
+        catalog_get(map, CATALOG_SYNONYMS, catalog_name_of(key), &synonyms)) {
+        remove_key(map, key_of(CATALOG_SYNONYMS, synonyms.name, other_room));
+    }
+    for (struct catalog_entry alias = {0};
+         kind == CATALOG_INDEX && catalog_next_of(map, CATALOG_ALIAS, &alias);) {
+        if (slice_equal(alias.definition, catalog_name_of(key))) {
+            const struct slice alias_key = key_of(CATALOG_ALIAS, alias.name, other_room);
+            remove_key(map, alias_key);
+            alias.name = catalog_name_of(alias_key);
+        }
+    }
+}
+
+static const struct item *find_synonyms(const struct map *map, struct slice index,
+                                        struct item *room)
+{
+    uint8_t key[KEY_ROOM];
+    return map_find_stored(map, INDEXES_DATABASE, key_of(CATALOG_SYNONYMS, index, key), room);
+}
+
+struct slice catalog_synonyms(const struct map *map, struct slice index, struct buf *room)
+{
+    struct item item;
+    return find_synonyms(map, index, &item) == NULL ? slice_of(NULL, 0)
+                                                    : index_item_value(&item, room);
+}
+
+size_t catalog_synonyms_size(const struct map *map, struct slice index)
+{
+    struct item item;
+    return find_synonyms(map, index, &item) == NULL ? 0 : index_item_size(&item);
+}
+
+void catalog_put_synonym_tree(struct map *map, struct slice index, struct slice list)
+{
+    uint8_t key[KEY_ROOM];
+    synonym_tree_store(map, key_of(CATALOG_SYNONYMS, index, key), list);
+}
+
+bool catalog_add_to_synonym_tree(struct map *map, struct slice index, struct slice list)
+{
+    uint8_t key[KEY_ROOM];
+    return synonym_tree_add(map, key_of(CATALOG_SYNONYMS, index, key), list, SYNONYM_LIST_SIZE_MAX);
+}
+
+void catalog_put_command(enum catalog_kind kind, const struct catalog_entry *entry,
+                         bool may_skip_scan, struct buf *words)
+{
+    CHECK(kind != CATALOG_SYNONYMS);
+    buf_put_sized(words, slice_of_string(kind == CATALOG_INDEX ? "FT.CREATE" : "FT.ALIASUPDATE"));
+    buf_put_sized(words, entry->name);
+    if (kind == CATALOG_ALIAS) {
+        buf_put_sized(words, entry->definition);
+        return;
+    }
+    struct reader definition = reader_of(entry->definition);
+    if (reader_u64(&definition) != 0 && may_skip_scan) {
+        buf_put_sized(words, slice_of_string("SKIPINITIALSCAN"));
+    }
+    buf_append(words, definition.at, definition.left);
+}
+
+void catalog_list_commands(enum catalog_kind kind, const struct catalog_entry *entry,
+                           bool may_skip_scan, struct buf *commands)
+{
+    if (kind == CATALOG_SYNONYMS) {
+        synonym_list_put_commands(entry->definition, entry->name, may_skip_scan, commands);
+        return;
+    }
+    struct buf words = {0};
+    catalog_put_command(kind, entry, may_skip_scan, &words);
+    buf_put_sized(commands, buf_slice(&words));
+    buf_done(&words);
+}

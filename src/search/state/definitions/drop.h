@@ -1,0 +1,13 @@
+/* Deletes the documents of an index, for FT.DROPINDEX DD. This runs in a log entry, so it finds
+ * them from the definition and the keys, without the index. */
+#ifndef SEARCH_STATE_DEFINITIONS_DROP_H
+#define SEARCH_STATE_DEFINITIONS_DROP_H
+
+#include "base/feature_level.h"
+#include "search/state/definitions/schema.h"
+#include "store/commands/store.h"
+
+/* May pause. At the work limit, it deletes nothing and returns false with the status set. */
+bool drop_documents(struct store *store, const struct schema *schema, struct reply *reply);
+
+#endif

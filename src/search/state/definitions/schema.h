@@ -1,0 +1,92 @@
+/* The parsed definition of an index. Parsing is deterministic, because FT.CREATE is logged. */
+#ifndef SEARCH_STATE_DEFINITIONS_SCHEMA_H
+#define SEARCH_STATE_DEFINITIONS_SCHEMA_H
+
+#include "base/arena.h"
+#include "search/state/error.h"
+#include "search/state/vector/vector.h"
+#include "store/values/value_types.h"
+#include "types/json/path.h"
+
+struct expression;
+
+enum { SCHEMA_FIELDS_MAX = 1024 };
+
+enum field_type { FIELD_TAG, FIELD_NUMERIC, FIELD_TEXT, FIELD_GEO, FIELD_VECTOR };
+
+/* In the order of enum vector_type and enum vector_metric. */
+#define VECTOR_TYPE_NAMES "FLOAT32 FLOAT64 FLOAT16 BFLOAT16 INT8 UINT8"
+#define VECTOR_METRIC_NAMES "L2 IP COSINE"
+
+/* FT.INFO lists these, and the flags of a schema, in the order of their bits. */
+enum field_flag {
+    FIELD_CASESENSITIVE = 1 << 0,
+    FIELD_SORTABLE = 1 << 1,
+    FIELD_UNF = 1 << 2, /* SORTBY does not ignore case. */
+    FIELD_NOSTEM = 1 << 3,
+    FIELD_NOINDEX = 1 << 4,
+    FIELD_WITHSUFFIXTRIE = 1 << 5,
+    FIELD_INDEXEMPTY = 1 << 6,
+    FIELD_INDEXMISSING = 1 << 7,
+};
+
+/* Where a value is in a key: a hash field, or a JSON path. */
+struct locator {
+    struct slice identifier;
+    struct path path; /* only in an index on JSON */
+};
+
+struct schema_field {
+    struct locator locator;
+    struct slice name; /* the alias, or else the identifier */
+    uint32_t number;   /* its position in the schema */
+    enum field_type type;
+    unsigned flags;
+    uint8_t separator;            /* of a TAG; 0: values are not split */
+    double weight;                /* of a TEXT */
+    struct vector_options vector; /* of a VECTOR */
+};
+
+enum schema_flag {
+    SCHEMA_NOOFFSETS = 1 << 0,
+    SCHEMA_NOHL = 1 << 1,
+    SCHEMA_NOFIELDS = 1 << 2,
+    SCHEMA_NOFREQS = 1 << 3,
+    SCHEMA_MAXTEXTFIELDS = 1 << 4,
+    SCHEMA_SKIPINITIALSCAN = 1 << 5,
+    SCHEMA_STOPWORDS = 1 << 6, /* `stop_words` replaces the default list. */
+};
+
+struct schema {
+    struct arena arena;
+    struct slice definition;  /* a copy of what schema_new was given */
+    enum value_type key_type; /* TYPE_HASH or TYPE_JSON */
+    unsigned flags;
+    uint64_t revision_min;  /* The index covers only keys that were last written at or after it. */
+    struct slice *prefixes; /* at least one, which may be empty */
+    size_t prefix_count;
+    struct slice filter_text;
+    struct expression *filter; /* or NULL */
+    unsigned language;         /* words.h */
+    double score;
+    /* Each of these three has an empty identifier if it is not set. */
+    struct locator language_field;
+    struct locator score_field;
+    struct locator payload_field;
+    struct slice *stop_words; /* as they were given */
+    size_t stop_word_count;
+    struct schema_field *fields;
+    size_t field_count;
+};
+
+/* Parses a definition in the form in which the catalog stores it. Returns NULL with an error. */
+struct schema *schema_new(struct slice definition, struct search_error *error);
+void schema_free(struct schema *schema);
+
+/* Looks a field up by its name. Returns NULL if there is none. */
+const struct schema_field *schema_field_named(const struct schema *schema, struct slice name);
+
+/* Whether the key has one of the prefixes. */
+bool schema_has_prefix(const struct schema *schema, struct slice key);
+
+#endif

@@ -1,0 +1,266 @@
+/* The comparisons here must give the order of execution/sort.c. */
+#include "search/state/merge/merge.h"
+
+#include "base/amounts.h"
+#include "base/memory.h"
+#include "base/pause.h"
+#include "base/sorter.h"
+#include "search/state/execution/plan.h"
+
+#include <math.h>
+
+enum { READ_WORK = 100, SORTED_WORK = 1000 };
+
+struct merge_order {
+    enum { OF_RANK, OF_SCORE, OF_DISTANCE } of;
+    bool is_descending; /* for the text of a rank */
+    bool prefers_short_keys;
+};
+
+/* Some of merge->all, in an order. */
+struct selection {
+    struct shard_hit **at;
+    size_t count;
+};
+
+bool merge_fail_malformed(struct search *search)
+{
+    return search_fail(&search->error, "ERR a shard has sent a malformed result");
+}
+
+/* Decodes the hits into `all`, or only counts them if that is NULL. */
+static bool read_parts(struct search *search, struct shard_hit *all, size_t *ret_count)
+{
+    const struct search_parts *parts = search->merge->parts;
+    struct shard_hit hit;
+    size_t count = 0;
+    for (size_t i = 0; i < parts->count; i++) {
+        for (struct reader body = reader_of(parts->at[i].body); body.left > 0; count++) {
+            if (!spend_each(search, count, READ_WORK)) {
+                return false;
+            }
+            if (!part_read_hit(&body, all == NULL ? &hit : &all[count])) {
+                return merge_fail_malformed(search);
+            }
+        }
+    }
+    *ret_count = count;
+    return true;
+}
+
+static bool select_all(struct search *search, struct selection *ret_selection)
+{
+    struct merge *merge = search->merge;
+    if (merge->all == NULL) {
+        if (!read_parts(search, NULL, &merge->all_count)) {
+            return false;
+        }
+        merge->all = search_allocate(search, merge->all_count + 1, sizeof *merge->all);
+        if (merge->all == NULL || !read_parts(search, merge->all, &merge->all_count)) {
+            return false;
+        }
+    }
+    struct shard_hit **at = search_allocate(search, merge->all_count + 1, sizeof(void *));
+    for (size_t i = 0; at != NULL && i < merge->all_count && spend_each(search, i, 2); i++) {
+        at[i] = &merge->all[i];
+    }
+    *ret_selection = (struct selection){at, merge->all_count};
+    return at != NULL && search_is_running(search);
+}
+
+static uint64_t value_of(const struct shard_hit *hit, const struct merge_order *order)
+{
+    const double number = order->of == OF_SCORE ? -hit->score : hit->distance;
+    return order->of == OF_RANK ? hit->rank.value
+           : isnan(number)      ? UINT64_MAX
+                                : ordered_of_double(number);
+}
+
+/* Hits with the same key stay in the order of their part. */
+static int compare(const void *first, const void *second, void *context)
+{
+    const struct shard_hit *a = *(struct shard_hit *const *)first;
+    const struct shard_hit *b = *(struct shard_hit *const *)second;
+    const struct merge_order *order = context;
+    if (value_of(a, order) != value_of(b, order)) {
+        return value_of(a, order) < value_of(b, order) ? -1 : 1;
+    }
+    const int of_texts = order->of == OF_RANK ? slice_compare(a->rank.text, b->rank.text) : 0;
+    if (of_texts != 0) {
+        return (of_texts < 0) != order->is_descending ? -1 : 1;
+    }
+    if (order->prefers_short_keys && a->key.size != b->key.size) {
+        return a->key.size < b->key.size ? -1 : 1;
+    }
+    const int of_keys = slice_compare(a->key, b->key);
+    return of_keys != 0 ? of_keys : a < b ? -1 : 1;
+}
+
+/* Sorts the selection, and keeps the first `count`. */
+static bool keep_first(struct search *search, struct selection *selection, struct merge_order order,
+                       uint64_t count)
+{
+    const size_t wanted = least(count, selection->count);
+    const uint64_t size = selection->count * sizeof(void *);
+    if (wanted > 0 && search_reserve(search, size)) {
+        struct sorter sorter;
+        sorter_init(&sorter, sizeof(void *), compare, &order, wanted);
+        for (size_t i = 0; i < selection->count && search_spend(search, SORTED_WORK); i++) {
+            sorter_add(&sorter, &selection->at[i]);
+        }
+        sorter_begin(&sorter);
+        for (size_t i = 0; i < wanted && search_is_running(search); i++) {
+            selection->at[i] = *(struct shard_hit *const *)sorter_next(&sorter);
+        }
+        sorter_done(&sorter);
+        search_release(search, size);
+    }
+    selection->count = wanted;
+    return search_is_running(search);
+}
+
+/* Returns the number by which the scores are divided. `nearest` are the matches of a KNN. */
+static double score_divisor(const struct search *search, const struct query *query,
+                            struct selection nearest)
+{
+    const struct search_parts *parts = search->merge->parts;
+    double highest = 0;
+    if (query == NULL || query->scorer != SCORER_BM25STD_NORM) {
+        return 1;
+    }
+    for (size_t i = 0; query->nearest == NULL && i < parts->count; i++) {
+        highest = fmax(highest, parts->at[i].highest_score);
+    }
+    for (size_t i = 0; query->nearest != NULL && i < nearest.count; i++) {
+        highest = fmax(highest, nearest.at[i]->score);
+        pause_point(PAUSE_COMPARE);
+    }
+    return highest > 0 ? highest : 1;
+}
+
+static bool use_hits(struct search *search, struct selection selection, double divisor)
+{
+    struct slice *keys = search_allocate(search, selection.count + 1, sizeof *keys);
+    if (keys == NULL || !search_reserve(search, selection.count * sizeof(double))) {
+        return false;
+    }
+    search->scores = memory_new(selection.count + 1, sizeof(double));
+    for (size_t i = 0; i < selection.count && spend_each(search, i, READ_WORK); i++) {
+        keys[i] = selection.at[i]->key;
+        search->scores[i] = isnan(selection.at[i]->score) ? 0 : selection.at[i]->score / divisor;
+    }
+    search->merge->hits = selection.at;
+    search_use_keys(search, keys, selection.count);
+    return search_is_running(search);
+}
+
+bool merge_hits(struct search *search, const struct query *query, bool is_descending,
+                uint64_t count)
+{
+    const struct search_parts *parts = search->merge->parts;
+    struct selection selection;
+    if (!select_all(search, &selection)) {
+        return false;
+    }
+    if (query != NULL && query->timeout_ms != 0) {
+        search_set_timeout(search, query->timeout_ms);
+    }
+    for (size_t i = 0; i < parts->count; i++) {
+        search->total += parts->at[i].total;
+    }
+    if (query != NULL && query->nearest != NULL) {
+        const uint64_t k = query->nearest->query.k;
+        search->total = least(search->total, k);
+        if (!keep_first(search, &selection, (struct merge_order){.of = OF_DISTANCE}, k)) {
+            return false;
+        }
+    }
+    const double divisor = score_divisor(search, query, selection);
+    const struct merge_order order = {.of = OF_RANK, .is_descending = is_descending};
+    return keep_first(search, &selection, order, count) && use_hits(search, selection, divisor);
+}
+
+/* ---- FT.HYBRID ---- */
+
+/* Sets one of the two scores of each hit in the query's window. `scores` has a pair for each hit of
+ * merge->all, and `sums` a number. */
+static bool rank_window(struct search *search, const struct query *query, enum hybrid_part part,
+                        const struct fusion *fusion, double *scores, double *sums)
+{
+    const struct merge_order order = {.of = part == HYBRID_TEXT ? OF_SCORE : OF_DISTANCE,
+                                      .prefers_short_keys = true};
+    const uint64_t window =
+        query->nearest == NULL ? fusion->window : least(fusion->window, query->nearest->query.k);
+    struct selection best;
+    if (query->timeout_ms != 0) {
+        search_set_timeout(search, query->timeout_ms);
+    }
+    if (!select_all(search, &best) || !keep_first(search, &best, order, window)) {
+        return false;
+    }
+    const double divisor = part == HYBRID_TEXT ? score_divisor(search, query, best) : 1;
+    for (size_t rank = 0; rank < best.count && value_of(best.at[rank], &order) != UINT64_MAX &&
+                          spend_each(search, rank, READ_WORK);
+         rank++) {
+        const struct shard_hit *hit = best.at[rank];
+        const size_t number = (size_t)(hit - search->merge->all);
+        const double score =
+            part == HYBRID_TEXT ? hit->score / divisor : fusion_similarity(query, hit->distance);
+        scores[HYBRID_PARTS * number + part] = score;
+        sums[number] += fusion_amount(fusion, part, rank, score);
+    }
+    return search_is_running(search);
+}
+
+/* Keeps the hits that are in a window, in the order of their combined scores. */
+static bool use_fused(struct search *search, struct selection fused, const double *scores,
+                      const double *sums)
+{
+    struct shard_hit *all = search->merge->all;
+    size_t count = 0;
+    for (size_t i = 0; i < fused.count && spend_each(search, i, READ_WORK); i++) {
+        const double *pair = &scores[HYBRID_PARTS * i];
+        all[i].rank = (struct hit_rank){.value = ordered_of_double(-sums[i])};
+        fused.at[count] = &all[i];
+        count += !isnan(pair[HYBRID_TEXT]) || !isnan(pair[HYBRID_VECTOR]);
+    }
+    fused.count = count;
+    search->total = count;
+    search->part_scores = search_allocate(search, HYBRID_PARTS * count + 1, sizeof(double));
+    const struct merge_order order = {.of = OF_RANK, .prefers_short_keys = true};
+    if (search->part_scores == NULL || !keep_first(search, &fused, order, count) ||
+        !use_hits(search, fused, 1)) {
+        return false;
+    }
+    for (size_t hit = 0; hit < count && spend_each(search, hit, READ_WORK); hit++) {
+        const size_t number = (size_t)(fused.at[hit] - all);
+        search->scores[hit] = sums[number];
+        memcpy(&search->part_scores[HYBRID_PARTS * hit], &scores[HYBRID_PARTS * number],
+               HYBRID_PARTS * sizeof(double));
+    }
+    return search_is_running(search);
+}
+
+bool merge_fuse(struct search *search, const struct query *const queries[HYBRID_PARTS],
+                const struct fusion *fusion)
+{
+    struct selection fused;
+    if (!select_all(search, &fused)) {
+        return false;
+    }
+    double *scores = search_allocate(search, HYBRID_PARTS * fused.count + 1, sizeof(double));
+    double *sums = search_allocate(search, fused.count + 1, sizeof(double));
+    if (scores == NULL || sums == NULL) {
+        return false;
+    }
+    for (size_t i = 0; i < HYBRID_PARTS * fused.count && spend_each(search, i, 2); i++) {
+        scores[i] = NAN;
+    }
+    for (enum hybrid_part part = 0; part < HYBRID_PARTS; part++) {
+        if (queries[part] != NULL &&
+            !rank_window(search, queries[part], part, fusion, scores, sums)) {
+            return false;
+        }
+    }
+    return use_fused(search, fused, scores, sums);
+}

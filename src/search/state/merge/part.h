@@ -1,0 +1,63 @@
+/*
+ * A shard's part of a search. Its body has the hits that can reach the result:
+ *
+ *     hit    flags u8 │ key, sized │ [HIT_SCORE: f64] │ [HIT_DISTANCE: f64]
+ *            │ [HIT_RANK: value u64 │ text, sized] │ payload, sized
+ *
+ * The payload is what the command needs of the document: a rendered result of FT.SEARCH, or the
+ * loaded values of an aggregation.
+ */
+#ifndef SEARCH_STATE_MERGE_PART_H
+#define SEARCH_STATE_MERGE_PART_H
+
+#include "search/state/execution/search.h"
+#include "store/slots/search_parts.h"
+
+struct plan;
+struct term;
+
+enum { HIT_SCORE = 1, HIT_DISTANCE = 2, HIT_RANK = 4 };
+
+/* What search_sort has compared: first the value, and then the text. */
+struct hit_rank {
+    uint64_t value;
+    struct slice text;
+};
+
+struct shard_hit {
+    struct slice key;
+    double score;    /* NaN: it has none */
+    double distance; /* to the vector of a KNN or VSIM; NaN: it has none */
+    struct hit_rank rank;
+    struct slice payload;
+};
+
+struct part_output {
+    struct search_part header;
+    struct slice statistics; /* of all shards; empty in the first step */
+    struct hit_rank *ranks;  /* of each hit, after search_sort */
+};
+
+/* ---- part.c ---- */
+
+/* Describes a hit after search_sort, without its payload. */
+struct shard_hit part_describe_hit(const struct search *search, size_t hit);
+
+/* The caller appends the payload to store->page between these two calls. */
+size_t part_begin_hit(struct search *search, const struct shard_hit *hit);
+bool part_end_hit(struct search *search, size_t mark);
+
+/* Returns false if the bytes are malformed. */
+bool part_read_hit(struct reader *body, struct shard_hit *ret_hit);
+
+/* ---- statistics.c ---- */
+
+/* Makes this shard's statistics for the plan's terms the body of the part. */
+void part_put_statistics(struct search *search, const struct plan *plan);
+
+/* The documents of all shards: their number, their total length, and how many have a term. */
+uint64_t part_document_count(const struct search *search);
+uint64_t part_total_length(const struct search *search);
+uint64_t part_term_documents(const struct search *search, const struct term *term);
+
+#endif

@@ -1,0 +1,436 @@
+/*
+ * Connections of the HTTP port (wire/http/http_server.h). A connection has one response in
+ * flight, and later requests wait unread. Bodies of requests are discarded, except those of the
+ * write route, which wait unread as well until they are complete.
+ */
+#include "server/http_port/http.h"
+
+#include "base/memory.h"
+#include "cluster/peers/reports.h"
+#include "console/browse/browse.h"
+#include "console/command_route.h"
+#include "console/sessions.h"
+#include "console/tunnel.h"
+#include "native/login_native.h"
+#include "server/connections/front.h"
+#include "server/http_port/http_host.h"
+#include "server/http_port/http_pages.h"
+#include "wire/http/http_server.h"
+#include "wire/native_frames/frame_reader.h"
+
+#include <stdlib.h>
+
+enum {
+    CONNECTIONS_MAX = 32,
+    IDLE_US = 90 * 1000 * 1000,  /* how long a connection may be without a complete request */
+    ENDING_US = 1000 * 1000,     /* how long to discard what a client sends after the last reply */
+    BODY_SIZE_MAX = 1024 * 1024, /* After a longer body the connection is closed. */
+};
+
+struct http_connection {
+    struct client_connection *connection;
+    struct http_server server;
+    const struct reports *awaited; /* what the reply waits for, or NULL: http_page_awaits */
+    uint64_t last_us;              /* when the last request arrived, or the client connected */
+    struct io_timer timer;
+    struct browse *browse; /* NULL until the first request of the key browser */
+    bool awaits_body;      /* The write route has admitted the head of the next request. */
+    struct command_handover handover; /* has bytes once that request is complete */
+};
+
+/* ---- replies ---- */
+
+static void put_status(struct buf *out, const struct http_request *request, int status)
+{
+    if (console_is_sender(request)) {
+        http_put_console_status(status, out);
+        return;
+    }
+    http_put_status(status, NULL, out);
+    if (status == 401) {
+        /* A browser shows a dialog whenever a script gets the scheme Basic. */
+        buf_print(out, "WWW-Authenticate: %s realm=\"kvapp\", charset=\"UTF-8\"\r\n",
+                  request->is_by_script ? "xBasic" : "Basic");
+    }
+}
+
+/* Appends the headers that not every reply has. */
+static void put_special_headers(struct buf *out, const struct node_config *config,
+                                const struct http_request *request, const struct http_page *page)
+{
+    if (page->status == 307) {
+        buf_print(out, "Location: %s/\r\n", config->proxy_path);
+    }
+    if (page->status == 405 || request->method == HTTP_OPTIONS) {
+        buf_print(out, "Allow: %s\r\n",
+                  command_route_has_path(request->path) ? "POST" : "GET, HEAD, OPTIONS");
+    }
+}
+
+/* Sends the page, or only its headers for HEAD. OPTIONS gets the page, too, because load balancers
+ * use it to check a server's health. */
+static void reply(const struct http_connection *http, const struct http_page *page,
+                  const struct http_request *request)
+{
+    struct client_connection *connection = http->connection;
+    struct buf *out = connection_reply_begin(connection);
+    if (out == NULL) {
+        return;
+    }
+    put_status(out, request, page->status);
+    http_put_date(io_wall_ms(connection->front->io), out);
+    put_special_headers(out, connection->front->config, request, page);
+    buf_print(out, "Cache-Control: no-store\r\n");
+    if (page->is_web) {
+        browse_put_page_headers(connection, request, page, out);
+    } else {
+        buf_print(out, "X-Content-Type-Options: nosniff\r\n");
+    }
+    http_put_body(&http->server, page->type, buf_slice(&page->body), out);
+    connection_reply_end(connection);
+}
+
+/* Tries the session, then the header Authorization. Returns as login_may_watch does. */
+static int check_login(struct client_connection *connection, const struct http_request *request)
+{
+    const bool has_keys = http_page_has_keys(request->path);
+    struct console_session *session = console_session_find(connection->front, request);
+    struct account *account = console_session_account(connection->front, session);
+    struct buf login = {0};
+    struct slice user = {0};
+    struct slice password = {0};
+    const bool has_basic = (session == NULL || !session->ignores_authorization) &&
+                           http_request_login(request, &login, &user, &password);
+    int err = KV_ERR_LOGIN;
+    if (account != NULL || !has_basic) {
+        err = login_may_watch(connection, account, (struct slice){0}, (struct slice){0}, has_keys);
+    }
+    if (has_basic && (err == KV_ERR_LOGIN || err == KV_ERR_FORBIDDEN)) {
+        err = login_may_watch(connection, NULL, user, password, has_keys);
+        if (err == KV_ERR_LOGIN && session != NULL) {
+            session->ignores_authorization = true;
+        }
+    }
+    buf_done(&login);
+    const bool has_user = account != NULL || (session != NULL && session->etcd.name[0] != '\0');
+    return err == KV_ERR_LOGIN && has_user ? KV_ERR_FORBIDDEN : err;
+}
+
+static const char *login_sentence(const struct http_request *request)
+{
+    if (console_is_sender(request)) {
+        return "log in to see the status of the cluster";
+    }
+    return request->authorization.size > 0
+               ? "the user name or password is wrong; this page needs a user who may run INFO"
+               : "this page needs the name and password of a user who may run INFO";
+}
+
+/* A user who may not see the front page may still be allowed to browse keys. */
+static void suggest_key_browser(const struct front *front, struct http_page *page)
+{
+    if ((page->status == 401 || page->status == 403) &&
+        front->options->http_browse != KVAPP_BROWSE_OFF) {
+        buf_print(&page->body,
+                  "the key browser at %s/keys.html does not need INFO, and accepts etcd users\n",
+                  front->config->proxy_path);
+    }
+}
+
+/* Returns false if the reply has to wait until connection->login_due_ms, or for other servers. */
+static bool write_allowed_page(struct client_connection *connection,
+                               const struct http_request *request, struct http_page *ret_page)
+{
+    const int err = http_page_needs_login(request) ? check_login(connection, request) : 0;
+    if (err == FRAME_READER_RETRY) {
+        return false;
+    }
+    if (err == KV_ERR_LOGIN) {
+        http_page_refuse(
+            401, login_is_denied(connection) ? PROTECTED_MODE_DENIAL : login_sentence(request),
+            ret_page);
+    } else if (err == KV_ERR_NO_LEADER) {
+        http_page_refuse(503, replay_sentence, ret_page);
+    } else if (err != 0) {
+        http_page_refuse(
+            403,
+            http_page_has_keys(request->path)
+                ? "this view needs a user who may run INFO and read all keys (+info %R~*)"
+                : "this view needs a user who may run INFO (+info)",
+            ret_page);
+    } else {
+        struct http_connection *http = connection->state;
+        http->awaited = http_page_awaits(connection->front, request->path);
+        if (http->awaited != NULL) {
+            return false;
+        }
+        http_page_write(connection->front, connection, request, ret_page);
+    }
+    if (slice_equal(request->path, slice_of_string("/"))) {
+        suggest_key_browser(connection->front, ret_page);
+    }
+    return true;
+}
+
+/* Returns true with a refusal. Otherwise the request has to wait, or is ready for the handover.
+ * Only a client that has logged in may send a body, and it is checked again afterwards. */
+static bool write_command_refusal(struct http_connection *http, const struct http_request *request,
+                                  struct http_page *ret_page)
+{
+    struct client_connection *connection = http->connection;
+    const struct slice body = slice_of(http->server.unread.data + http->server.head_size,
+                                       http->server.unread.size - http->server.head_size);
+    const bool is_complete = body.size >= request->body_size;
+    struct http_refusal refusal = {0};
+    const bool is_admitted =
+        ((http->awaits_body && !is_complete) ||
+         command_route_admits(connection, request, &http->handover, &refusal)) &&
+        command_route_has_room(connection->front, request->body_size, &refusal);
+    if (is_admitted && is_complete) {
+        (void)command_route_translate(request, slice_of(body.data, request->body_size),
+                                      &http->handover, &refusal);
+    } else if (is_admitted && !http->awaits_body && request->expects) {
+        buf_print(send_buffer_begin(&connection->out), "HTTP/1.1 100 Continue\r\n\r\n");
+        connection_reply_end(connection);
+    }
+    http->awaits_body = is_admitted && !is_complete;
+    if (refusal.status != 0) {
+        http_page_refuse(refusal.status, refusal.sentence, ret_page);
+    }
+    return refusal.status != 0;
+}
+
+static bool write_page(struct client_connection *connection, const struct http_request *request,
+                       struct http_page *ret_page)
+{
+    if (request->host.size > 0 && !http_host_is_known(connection->front, request->host)) {
+        http_page_refuse(421,
+                         "unknown host name in the Host header. Use the server's IP address or a "
+                         "name from its certificate, --bind, --listen or --cluster, or add the "
+                         "name to --http-names. Behind a proxy or an Ingress, set --http-url to "
+                         "this page's URL, or make the proxy send \"Host: localhost\"",
+                         ret_page);
+    } else if (request->method == HTTP_OTHER && !command_route_has_path(request->path)) {
+        http_page_refuse(405, "this path is read-only: use GET, HEAD or OPTIONS", ret_page);
+    } else if (connection->front->config->is_witness && !http_page_is_probe(request->path)) {
+        /* The users are part of the state, so a witness cannot check a login. */
+        http_page_refuse(
+            403,
+            "this server is a witness, and serves only health checks such as /health/voter. The "
+            "console and /metrics of each data member include the witness",
+            ret_page);
+    } else if (request->path.size == 0) {
+        /* Without the slash, a browser would look for the files of the page one level up. */
+        http_page_refuse(307, "the page's URL must end with a slash", ret_page);
+    } else if (command_route_has_path(request->path)) {
+        return write_command_refusal(connection->state, request, ret_page);
+    } else if (browse_is_session_path(request->path)) {
+        return browse_write_session(connection, request, ret_page);
+    } else if (browse_has_path(request->path)) {
+        struct http_connection *http = connection->state;
+        http->browse = http->browse != NULL ? http->browse : browse_new(connection);
+        return browse_continue(http->browse, request, ret_page);
+    } else {
+        return write_allowed_page(connection, request, ret_page);
+    }
+    return true;
+}
+
+/* ---- requests ---- */
+
+/* Call it when the client has connected or sent a request. */
+static void restart_timer(struct http_connection *http)
+{
+    struct io *io = http->connection->front->io;
+    http->last_us = io_now_us(io);
+    io_timer_set(io, &http->timer,
+                 http->last_us + (http_server_is_closing(&http->server) ? ENDING_US : IDLE_US));
+}
+
+static void on_timer(struct io_timer *timer)
+{
+    struct http_connection *http = CONTAINER_OF(timer, struct http_connection, timer);
+    struct client_connection *connection = http->connection;
+    if (http_server_is_closing(&http->server) && send_buffer_size(&connection->out) > 0 &&
+        io_now_us(connection->front->io) < http->last_us + IDLE_US) {
+        /* The client still reads the last reply. */
+        io_timer_set(connection->front->io, timer, io_now_us(connection->front->io) + ENDING_US);
+    } else {
+        connection_abort(connection);
+    }
+}
+
+/* Returns false if the reply has to wait: after wrong passwords, for other servers, or for the
+ * next step of the key browser. */
+static bool handle_request(struct http_connection *http, const struct http_request *request)
+{
+    struct http_page page;
+    if (!write_page(http->connection, request, &page)) {
+        return false;
+    }
+    /* A client that expects a reply first may send the body after it or leave it out, so nobody can
+     * tell where the next request begins. */
+    if (request->expects || request->body_size > BODY_SIZE_MAX) {
+        http->server.is_last = true;
+    }
+    /* A read that has timed out is still open, so the connection could not be handed over. */
+    if (http->connection->waiting > 0) {
+        http->server.is_last = true;
+    }
+    reply(http, &page, request);
+    buf_done(&page.body);
+    http_server_accept(&http->server, request);
+    if (request->body_size == UINT64_MAX) {
+        http_server_abandon(&http->server); /* This port does not read chunks. */
+    }
+    return true;
+}
+
+static void handle_refusal(struct http_connection *http, const struct http_refusal *refusal)
+{
+    struct http_page page;
+    http_server_abandon(&http->server);
+    http_page_refuse(refusal->status, refusal->sentence, &page);
+    reply(http, &page, &(struct http_request){.method = HTTP_OTHER});
+    buf_done(&page.body);
+}
+
+static void refuse(struct client_connection *connection, const char *sentence)
+{
+    const struct http_refusal refusal = {.status = 400, .sentence = sentence};
+    handle_refusal(connection->state, &refusal);
+    restart_timer(connection->state);
+}
+
+/* Returns false if the next request has not arrived completely, or has to wait. */
+static bool take_request(struct http_connection *http)
+{
+    struct client_connection *connection = http->connection;
+    struct http_request request;
+    struct http_refusal refusal;
+    const int err = http_server_peek(&http->server, &request, &refusal);
+    if (err == KV_ERR_INCOMPLETE) {
+        return false;
+    }
+    if (err == 0) {
+        request.path = http_page_path(connection->front, request.path);
+        if (!handle_request(http, &request)) {
+            return false;
+        }
+    } else {
+        handle_refusal(http, &refusal);
+    }
+    restart_timer(http);
+    /* The port replaces its first connection when it has too many. */
+    list_remove(&connection->link);
+    list_push(&connection->port->connections, &connection->link);
+    return true;
+}
+
+static bool takes_more(const struct client_connection *connection)
+{
+    const struct http_connection *http = connection->state;
+    const bool is_waiting = (http->awaited != NULL && http->awaited->state == REPORTS_ASKING) ||
+                            (http->browse != NULL && browse_is_waiting(http->browse));
+    return send_buffer_size(&connection->out) == 0 && !is_waiting &&
+           front_now_ms(connection->front) >= connection->login_due_ms;
+}
+
+static int take(struct client_connection *connection, struct slice bytes)
+{
+    struct http_connection *http = connection->state;
+    struct http_server *server = &http->server;
+    buf_append_slice(&server->unread, bytes);
+    http_server_read_body(server, NULL);
+    if (send_buffer_size(&connection->out) == 0 && take_request(http)) {
+        http_server_read_body(server, NULL);
+    }
+    if (http->handover.bytes.size > 0) {
+        struct command_handover handover = http->handover;
+        return command_route_hand_over(connection, &handover);
+    }
+    if (http_server_is_closing(server)) {
+        if (server->body.state == HTTP_BODY_ENDED) {
+            connection_end(connection);
+        }
+        return 0;
+    }
+    buf_shrink(&server->unread, 0);
+    return server->unread.size > 0 && !takes_more(connection) ? FRAME_READER_PAUSE : 0;
+}
+
+/* ---- the protocol ---- */
+
+static void open_state(struct client_connection *connection)
+{
+    struct http_connection *http = memory_new(1, sizeof *http);
+    http->connection = connection;
+    io_timer_init(&http->timer, on_timer);
+    connection->state = http;
+    login_reset(connection);
+    restart_timer(http);
+}
+
+static void close_state(struct client_connection *connection)
+{
+    struct http_connection *http = connection->state;
+    login_close(connection);
+    io_timer_cancel(connection->front->io, &http->timer);
+    browse_free(http->browse);
+    buf_done(&http->server.unread);
+    free(http);
+}
+
+static void reply_to_request(struct client_connection *connection, const struct request *request,
+                             const struct result *result)
+{
+    const struct http_connection *http = connection->state;
+    browse_on_result(http->browse, request, result); /* Only the key browser submits requests. */
+}
+
+/* The port has few connections, so they need no common limit. The write route checks its own. */
+static size_t partial_size(const struct client_connection *connection)
+{
+    (void)connection;
+    return 0;
+}
+
+static const struct protocol http_protocol = {
+    .name = "http",
+    .open = open_state,
+    .close = close_state,
+    .take = take,
+    .refuse = refuse,
+    .reply = reply_to_request,
+    .takes_more = takes_more,
+    .partial_size = partial_size,
+};
+
+void http_offer_tunnel(struct kvapp_node *node)
+{
+    front_of(node)->clients->tunnel = &tunnel_protocol;
+}
+
+int http_listen(struct kvapp_node *node, const struct io_addresses *addresses)
+{
+    struct front *front = front_of(node);
+    struct port *http = port_new(front);
+    http->is_http = true;
+    http->count_max = CONNECTIONS_MAX;
+    port_add_protocol(http, &http_protocol);
+    int err = io_listen_all(front->io, addresses, &http->accept, &http->listeners);
+    if (err != 0) {
+        free(http);
+        return err;
+    }
+    front->http = http;
+    browse_init(front);
+    return 0;
+}
+
+int http_listen_for_browsers(struct kvapp_node *node, const struct io_addresses *addresses)
+{
+    struct front *front = front_of(node);
+    struct port *http = front->http;
+    return io_listen_all(front->io, addresses, &http->accept, &http->browser_listeners);
+}

@@ -1,0 +1,12 @@
+/* The page /activity: the activity report of this server, as JSON. A request makes the server
+ * count for some seconds (server/connections/activity.h). */
+#ifndef SERVER_HTTP_PORT_HTTP_ACTIVITY_H
+#define SERVER_HTTP_PORT_HTTP_ACTIVITY_H
+
+#include "base/bytes.h"
+
+struct client_connection;
+
+void http_activity_write(const struct client_connection *connection, struct buf *out);
+
+#endif

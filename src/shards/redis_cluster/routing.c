@@ -1,0 +1,177 @@
+/*
+ * Sends the clients of a sharded cluster to the shard that owns their keys, as Redis Cluster does.
+ * The check comes before a request is queued or executed, so MOVED means that nothing happened.
+ *
+ * With the setting check-slots, a cluster without shards makes the same checks. It has no
+ * directory, and slot_report_refuses decides whether a broken rule is an error.
+ */
+#include "redis/execute.h"
+#include "redis/state/request_slots.h"
+#include "shards/redis_cluster/moved.h"
+#include "shards/redis_cluster/slot_report.h"
+#include "shards/shards.h"
+
+enum { OBSTACLE_WAIT_MS = 3000 };
+
+/* ---- a shard that does not serve yet ---- */
+
+static bool is_obstacle_over(struct client_connection *connection)
+{
+    const struct shards *shards = connection->front->shards;
+    if (shards->obstacle == NULL || !shards->is_obstacle_brief) {
+        return true;
+    }
+    redis_of(connection)->has_awaited_shard = redis_wait_is_due(connection);
+    return redis_of(connection)->has_awaited_shard;
+}
+
+static enum redis_taken wait_or_refuse(const struct handler_call *call)
+{
+    static const struct redis_wait wait = {.is_over = is_obstacle_over, .end = redis_end_delay};
+    const struct shards *shards = call->front->shards;
+    if (shards->is_obstacle_brief && !call->redis->has_awaited_shard) {
+        return redis_delay(call->connection, &wait, front_now_ms(call->front) + OBSTACLE_WAIT_MS);
+    }
+    return WITH_ERROR(REDIS_REJECTED, call->writer, "CLUSTERDOWN %s", shards->obstacle);
+}
+
+/* ---- keys ---- */
+
+static enum redis_taken redirect(const struct handler_call *call, unsigned slot)
+{
+    moved_put_error(call->front, slot, call->writer);
+    return REDIS_REJECTED;
+}
+
+static enum redis_taken check_keys(const struct handler_call *call)
+{
+    const struct shards *shards = call->front->shards;
+    struct redis_connection *redis = call->redis;
+    struct redis_transaction *transaction = &redis->transaction;
+    struct request_slots slots;
+    unsigned first = transaction->slot;
+    bool has_slot = transaction->has_slot;
+    bool spans = false;
+    int foreign = -1;
+    request_slots_begin(&slots, call->row, call->request, redis_database(redis));
+    for (unsigned slot; request_slots_next(&slots, &slot); has_slot = true) {
+        first = has_slot ? first : slot;
+        spans |= slot != first;
+        if (foreign < 0 && shards->is_sharded &&
+            shards->directory->owners[slot] != shards->number) {
+            foreign = (int)slot;
+        }
+    }
+    const enum slot_problem problem =
+        redis->mode == REDIS_MODE_MULTI ? SLOT_CROSS_TRANSACTION : SLOT_CROSS_REQUEST;
+    if (spans && !redis->may_span_slots && slot_report_refuses(call, problem)) {
+        return WITH_ERROR(REDIS_REJECTED, call->writer,
+                          "CROSSSLOT Keys in request don't hash to the same slot");
+    }
+    if (foreign >= 0) {
+        return redirect(call, (unsigned)foreign);
+    }
+    if (redis->mode == REDIS_MODE_MULTI) {
+        transaction->has_slot = has_slot;
+        transaction->slot = (uint16_t)first;
+    }
+    return REDIS_NOT_HANDLED;
+}
+
+/* ---- all requests ---- */
+
+/* Whether the request must not be served by a shard with an obstacle. If MULTI were refused and the
+ * obstacle ended, the rest of a pipelined transaction would run as single commands. */
+static bool needs_shard(const struct command_row *row)
+{
+    if (redis_id(row) == REDIS_MULTI || redis_id(row) == REDIS_DISCARD) {
+        return false;
+    }
+    return redis_needs_store(row) || (row->flags & ROW_PUBSUB) != 0 ||
+           redis_id(row) == REDIS_KV_FENCE || strcmp(row->group, "transactions") == 0 ||
+           strcmp(row->group, "cluster") == 0;
+}
+
+/* A change of the users goes to shard 0 on its own: submit.c. */
+static enum redis_taken check_change(const struct handler_call *call)
+{
+    if (call->redis->mode == REDIS_MODE_MULTI && slot_report_refuses(call, SLOT_SHARED_CHANGE)) {
+        return WITH_ERROR(REDIS_REJECTED, call->writer,
+                          "ERR with shards, users and settings cannot change in a transaction: "
+                          "send the command on its own");
+    }
+    return pipeline_batch_is_empty(&call->redis->batch) ? REDIS_NOT_HANDLED : REDIS_NEXT_BATCH;
+}
+
+static enum redis_taken check_local(const struct handler_call *call)
+{
+    const struct shards *shards = call->front->shards;
+    if (strcmp(call->row->group, "sentinel") == 0 && slot_report_refuses(call, SLOT_SENTINEL)) {
+        return WITH_ERROR(REDIS_REJECTED, call->writer,
+                          "ERR Sentinel does not work with shards: use a Redis Cluster client");
+    }
+    if (redis_id(call->row) == REDIS_SELECT &&
+        !request_may_select(shards->number, call->request, call->writer)) {
+        return REDIS_REJECTED;
+    }
+    return shards->obstacle == NULL ? check_keys(call) : REDIS_NOT_HANDLED;
+}
+
+static enum redis_taken before(struct handler_call *call)
+{
+    const struct shards *shards = call->front->shards;
+    if (!shards->is_sharded) {
+        if (slot_check_mode(call->front) == SLOT_CHECK_OFF) {
+            return REDIS_NOT_HANDLED;
+        }
+        slot_report_begin(call);
+    }
+    if (shards->obstacle != NULL && needs_shard(call->row)) {
+        return wait_or_refuse(call);
+    }
+    if (!redis_needs_store(call->row)) {
+        return check_local(call);
+    }
+    if ((call->row->flags & (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS)) != 0) {
+        return check_change(call);
+    }
+    return check_keys(call);
+}
+
+static bool watches(const struct redis_connection *redis)
+{
+    const struct front *front = redis->connection->front;
+    return front->shards->is_sharded || slot_check_mode(front) != SLOT_CHECK_OFF;
+}
+
+static void reset(struct client_connection *connection)
+{
+    redis_of(connection)->may_span_slots = false;
+}
+
+const struct redis_feature shard_routing_feature = {.step = moved_step,
+                                                    .reset = reset,
+                                                    .watches = watches,
+                                                    .before = before,
+                                                    .taken = slot_report_taken};
+
+/* ---- rows ---- */
+
+static void cmd_spanslots(const struct handler_call *call)
+{
+    call->redis->may_span_slots = true;
+    resp_status(call->writer, "OK");
+}
+
+static const struct command_row rows[] = {
+    {.name = "kv.spanslots",
+     .arity = 1,
+     .flags = ROW_NOSCRIPT | ROW_NO_MULTI | ROW_ANY_TIME | ROW_FAST,
+     .group = "connection",
+     .since = "0.8",
+     .complexity = "O(1)",
+     .summary = "Lets this connection's requests use several hash slots of one shard",
+     .redis = HANDLER(.execute = cmd_spanslots)},
+};
+
+const struct command_rows redis_routing_rows = COMMAND_ROWS(rows);

@@ -1,0 +1,17 @@
+/*
+ * The health problems of a sharded cluster. The node knows nothing of shards, so it calls this.
+ * Another shard's problem is reported here too, but never makes this server unready.
+ */
+#ifndef SHARDS_SHARD_HEALTH_H
+#define SHARDS_SHARD_HEALTH_H
+
+struct health;
+struct kvapp_node;
+
+/* The callback `check_shards` of cluster/callbacks.h. */
+bool shard_health_check(const struct kvapp_node *node, struct health *health);
+
+/* Whether this server belongs to a shard. */
+bool server_is_sharded(const struct kvapp_node *node);
+
+#endif

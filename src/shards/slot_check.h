@@ -1,0 +1,74 @@
+/*
+ * What would fail if this cluster had shards. Unless the setting check-slots is off, each server
+ * counts such requests by reason, command and client. The counts are in memory only, and
+ * `kvapp client shard check` collects them with KV.SLOTCHECK (shards/redis_cluster/slot_report.c).
+ *
+ * A cluster client asks for the slots on one connection and uses the keys on others, often at
+ * another server. So servers only record who has asked, and the shell removes those clients from
+ * the reason plain-client.
+ */
+#ifndef SHARDS_SLOT_CHECK_H
+#define SHARDS_SLOT_CHECK_H
+
+#include "cluster/interface/view.h"
+#include "redis/state/slot_problems.h"
+
+struct client_connection;
+struct command;
+struct front;
+
+enum {
+    SLOT_FINDINGS_MAX = 256, /* for each reason; the last one counts all further clients */
+    SLOT_ASKERS_MAX = 1024,
+    SLOT_TEXT_SIZE = 72,
+};
+
+enum slot_field { SLOT_COMMAND, SLOT_NAME, SLOT_LIBRARY, SLOT_USER, SLOT_HOST, SLOT_FIELDS };
+
+struct slot_source {
+    char fields[SLOT_FIELDS][SLOT_TEXT_SIZE]; /* printable, and padded with zeros */
+};
+
+struct slot_finding {
+    uint64_t hash; /* of `source` */
+    uint64_t count;
+    uint64_t last_ms;
+    struct slot_source source;
+};
+
+struct slot_check {
+    bool is_on;      /* as of the last turn, for the native front */
+    uint32_t period; /* changes whenever counting starts again; 0: it never has */
+    uint64_t since_ms;
+    uint64_t failure_count;             /* findings with SLOT_FAILS since the process started */
+    struct buf findings[SLOT_PROBLEMS]; /* struct slot_finding */
+    /* The same for the clients that have asked for the slots. They are also recorded while the
+     * setting is off, because many ask only when they start. */
+    struct buf askers;
+    uint64_t reset_ms; /* the cluster time of the last KV.SLOTCHECK RESET */
+};
+
+/* Returns the setting, or SLOT_CHECK_OFF if the cluster has shards or the keys are not loaded. */
+enum slot_check_mode slot_check_mode(const struct front *front);
+
+/* Follows the setting. Call it once a turn. */
+void slot_check_step(struct front *front);
+/* Forgets the findings, but not the clients that have asked for the slots. */
+void slot_check_reset(struct front *front);
+void slot_check_done(struct slot_check *check);
+
+void slot_source_set(struct slot_source *source, enum slot_field field, struct slice text);
+/* Returns a source with the connection's user and host. */
+struct slot_source slot_source_of(const struct client_connection *connection);
+
+/* Counts each problem in the set once. */
+void slot_check_count(struct front *front, uint16_t problems, const struct slot_source *source);
+
+/* Records a client that has asked for the slots, and looks one up. The command must be empty. */
+void slot_check_add_asker(struct front *front, const struct slot_source *source);
+bool slot_check_has_asker(const struct front *front, const struct slot_source *source);
+
+/* Counts the problems of a checked native request. */
+void slot_check_native(const struct client_connection *connection, const struct command *command);
+
+#endif

@@ -1,4 +1,0 @@
-search_sources += files(
-    'highlight.c',
-    'results.c',
-)

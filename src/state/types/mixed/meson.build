@@ -1,5 +1,0 @@
-types_sources += files(
-    'blocking.c',
-    'collection_scan.c',
-    'sort.c',
-)

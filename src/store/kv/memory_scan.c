@@ -1,0 +1,242 @@
+#include "store/kv/memory_scan.h"
+
+#include "base/memory.h"
+#include "etcd/state/layout.h"
+#include "store/values/string_value.h"
+
+#include <stdlib.h>
+
+enum {
+    STEP_WORK = 256, /* A short key is one unit. */
+    KEY_BYTES_PER_WORK = 64,
+    FILTER_WORK = 3,
+    SEEK_WORK = 8,
+
+    /* Bytes in a leaf, besides the key and the value: store/tree/item_record.h. */
+    RECORD_SIZE = 7,
+    RECORD_FIELD_SIZE = 8,
+    CHANGE_SIZE = RECORD_SIZE + 5, /* of etcd's log of changes: etcd/state/layout.h */
+};
+
+enum tree { CURRENT, HISTORY };
+
+/* ---- sizes ---- */
+
+static uint64_t memory_of(const struct item *item)
+{
+    const bool is_outside = item->outside != NULL;
+    const uint64_t fields =
+        (uint64_t)(item->facts.version != 1) + (item->facts.expires_ms != 0) + is_outside;
+    const uint64_t in_leaf = RECORD_SIZE + fields * RECORD_FIELD_SIZE + item->key.size +
+                             (is_outside ? 0 : item->value.size);
+    return elements_weight(1, in_leaf) + (is_outside ? item_value_memory(item) : 0);
+}
+
+static void measure_redis(const struct item *item, struct key_memory *key)
+{
+    key->bytes = memory_of(item);
+    key->value_size = item_is_string(item) ? string_value_of(item).size : item_value_memory(item);
+}
+
+/* Until it is compacted, the write of a version also has a record in the log of changes. */
+static void measure_etcd(const struct item *item, struct slice name, int64_t compacted,
+                         struct key_memory *key)
+{
+    const bool has_change = (int64_t)item->facts.modify >= compacted;
+    key->bytes = memory_of(item);
+    key->history_bytes = has_change ? elements_weight(1, CHANGE_SIZE + name.size) : 0;
+    key->value_size = pair_of(name, item).value.size;
+}
+
+/* ---- cursors, which last for one step ---- */
+
+struct cursor {
+    const struct items *items;
+    struct elements_place place;
+    const struct item *item; /* NULL: no more keys have the prefix */
+    struct slice key;
+    struct item room;
+};
+
+struct step {
+    struct memory_scan *scan;
+    const struct map *map;
+    int64_t compacted;
+    uint64_t work;
+    struct cursor cursors[SCAN_TREES];
+    struct key_room history_key;
+};
+
+static const struct items *items_of(const struct map *map, unsigned keyspace, enum tree tree)
+{
+    const unsigned current = keyspace == KEYSPACE_ETCD ? ETCD_KEYS_DATABASE : keyspace;
+    return layout_items(map, tree == HISTORY ? ETCD_HISTORY_DATABASE : current);
+}
+
+/* Returns the position in the tree at which the records of a key begin. */
+static struct slice position_of(enum tree tree, struct slice key, struct key_room *room)
+{
+    return tree == HISTORY ? history_key(key, 0, room) : key;
+}
+
+static void advance(struct step *step, enum tree tree)
+{
+    struct cursor *cursor = &step->cursors[tree];
+    cursor->item = items_next(cursor->items, &cursor->place, &cursor->room);
+    if (cursor->item == NULL) {
+        return;
+    }
+    cursor->key = tree == HISTORY ? history_key_read(cursor->item->key, &step->history_key)
+                                  : cursor->item->key;
+    if (!slice_has_prefix(cursor->key, buf_slice(&step->scan->prefix))) {
+        cursor->item = NULL;
+    }
+}
+
+static void seek(struct step *step, enum tree tree, struct slice position)
+{
+    items_seek(step->cursors[tree].items, position, &step->cursors[tree].place);
+    advance(step, tree);
+}
+
+static void skip_to(struct step *step, struct slice bound)
+{
+    struct key_room room;
+    for (enum tree tree = CURRENT; tree <= HISTORY; tree++) {
+        const struct cursor *cursor = &step->cursors[tree];
+        if (cursor->item != NULL && slice_compare(cursor->key, bound) < 0) {
+            seek(step, tree, position_of(tree, bound, &room));
+        }
+    }
+    step->work += SEEK_WORK;
+}
+
+/* ---- the scan ---- */
+
+/* Adds a record to the breakdown. Returns false if the scan ends before it. */
+static bool count(struct step *step, const struct cursor *cursor, unsigned type)
+{
+    struct memory_scan *scan = step->scan;
+    struct key_memory key = {
+        .name =
+            slice_of(cursor->key.data + scan->prefix.size, cursor->key.size - scan->prefix.size),
+        .type = type,
+    };
+    if (scan->counted >= scan->counted_max) {
+        const size_t size = breakdown_split_size(&scan->breakdown, key.name);
+        if (size > 0) {
+            buf_append(&scan->next, key.name.data, size);
+            return false;
+        }
+    }
+    if (scan->keyspace == KEYSPACE_ETCD) {
+        measure_etcd(cursor->item, cursor->key, step->compacted, &key);
+    } else {
+        measure_redis(cursor->item, &key);
+    }
+    breakdown_add(&scan->breakdown, &key);
+    scan->counted++;
+    return true;
+}
+
+/* Visits the next record of a tree. Returns false if the scan ends there. */
+static bool visit(struct step *step, enum tree tree)
+{
+    struct memory_scan *scan = step->scan;
+    const struct cursor *cursor = &step->cursors[tree];
+    const unsigned etcd_type = tree == HISTORY ? TYPE_ETCD_HISTORY : TYPE_ETCD_KEY;
+    const unsigned type =
+        scan->keyspace == KEYSPACE_ETCD ? etcd_type : (unsigned)(cursor->item->type & ITEM_TYPE);
+    struct slice bound = {0};
+    enum scan_verdict verdict = SCAN_COUNT;
+    step->work += 1 + cursor->key.size / KEY_BYTES_PER_WORK;
+    if (scan->filter != NULL) {
+        verdict = scan->filter(scan->context, cursor->key, type, &bound);
+        step->work += FILTER_WORK;
+    }
+    const bool counts =
+        verdict == SCAN_COUNT &&
+        !map_is_expired_in(step->map, scan->keyspace == 0 ? step->map->databases : NULL,
+                           cursor->item);
+    if (verdict == SCAN_STOP || (counts && !count(step, cursor, type))) {
+        return false;
+    }
+    scan->visited++;
+    advance(step, tree);
+    if (bound.size > 0) {
+        skip_to(step, bound);
+    }
+    return true;
+}
+
+bool memory_scan_step(struct memory_scan *scan, const struct map *map)
+{
+    struct step step = {.scan = scan, .map = map};
+    const struct cursor *current = &step.cursors[CURRENT];
+    const struct cursor *history = &step.cursors[HISTORY];
+    step.compacted = scan->keyspace == KEYSPACE_ETCD ? keyspace_of(map).compacted : 0;
+    for (enum tree tree = CURRENT; tree <= HISTORY; tree++) {
+        step.cursors[tree].items = items_of(map, scan->keyspace, tree);
+        if (!scan->is_over[tree]) {
+            seek(&step, tree, buf_slice(&scan->positions[tree]));
+        }
+    }
+    bool continues = true;
+    while (continues && step.work < STEP_WORK && (current->item != NULL || history->item != NULL)) {
+        const bool is_current =
+            history->item == NULL ||
+            (current->item != NULL && slice_compare(current->key, history->key) <= 0);
+        continues = visit(&step, is_current ? CURRENT : HISTORY);
+    }
+    for (enum tree tree = CURRENT; tree <= HISTORY; tree++) {
+        const struct item *item = continues ? step.cursors[tree].item : NULL;
+        scan->is_over[tree] = item == NULL;
+        buf_clear(&scan->positions[tree]);
+        if (item != NULL) {
+            buf_append_slice(&scan->positions[tree], item->key);
+        }
+    }
+    return scan->is_over[CURRENT] && scan->is_over[HISTORY];
+}
+
+struct memory_scan *memory_scan_new(unsigned keyspace, struct slice prefix, struct slice from)
+{
+    struct memory_scan *scan = memory_new(1, sizeof *scan);
+    struct buf *first = &scan->positions[CURRENT];
+    struct key_room room;
+    scan->keyspace = keyspace;
+    scan->counted_max = UINT64_MAX;
+    scan->is_over[HISTORY] = keyspace != KEYSPACE_ETCD;
+    buf_append_slice(&scan->prefix, prefix);
+    buf_append_slice(first, prefix);
+    buf_append_slice(first, from);
+    buf_append_slice(&scan->positions[HISTORY], position_of(HISTORY, buf_slice(first), &room));
+    return scan;
+}
+
+void memory_scan_free(struct memory_scan *scan)
+{
+    if (scan != NULL) {
+        breakdown_done(&scan->breakdown);
+        buf_done(&scan->next);
+        buf_done(&scan->prefix);
+        buf_done(&scan->positions[CURRENT]);
+        buf_done(&scan->positions[HISTORY]);
+        free(scan);
+    }
+}
+
+uint64_t memory_scan_count(const struct map *map, unsigned keyspace, struct slice first,
+                           struct slice end)
+{
+    const enum tree last = keyspace == KEYSPACE_ETCD ? HISTORY : CURRENT;
+    struct key_room room;
+    uint64_t sum = 0;
+    for (enum tree tree = CURRENT; tree <= last; tree++) {
+        const struct items *items = items_of(map, keyspace, tree);
+        sum +=
+            end.size == 0 ? items_count(items) : items_rank(items, position_of(tree, end, &room));
+        sum -= items_rank(items, position_of(tree, first, &room));
+    }
+    return sum;
+}

@@ -1,0 +1,154 @@
+#include "store/slots/search_parts.h"
+
+#include "base/amounts.h"
+#include "base/number.h"
+#include "store/commands/call.h"
+#include "store/encoding/reply_value.h"
+
+/* ---- dropping an index with its documents ---- */
+
+enum { DROP_IF_EXISTS = 4605, DROPINDEX_IF_EXISTS = 4606, DROP = 4613, DROPINDEX = 4614 };
+
+/* Returns the first number of the call's row, or 0 if it is no drop. */
+static int64_t drop_number(const struct command *command)
+{
+    const struct command_row *row =
+        command->operation == OPERATION_CALL ? call_row(command->number) : NULL;
+    const int64_t number = row != NULL ? row->number : 0;
+    const bool is_drop = number == DROP || number == DROP_IF_EXISTS || number == DROPINDEX ||
+                         number == DROPINDEX_IF_EXISTS;
+    return is_drop ? number : 0;
+}
+
+bool command_drops_documents(const struct command *command)
+{
+    struct reader arguments = reader_of(command->arguments);
+    (void)reader_sized(&arguments);
+    const struct slice option = reader_sized(&arguments);
+    const int64_t number = drop_number(command);
+    const bool deletes_by_default = number == DROP || number == DROP_IF_EXISTS;
+    return number != 0 && command->database == 0 && arguments.left == 0 &&
+           (option.size == 0 ? deletes_by_default : slice_is_word(option, "dd"));
+}
+
+bool command_is_deletion_step(const struct command *command)
+{
+    return search_step_of((uint64_t)command->last) == SEARCH_FIRST && drop_number(command) != 0;
+}
+
+struct deletion deletion_of(struct slice arguments)
+{
+    struct reader words = reader_of(arguments);
+    struct deletion deletion;
+    (void)reader_sized(&words);
+    (void)reader_sized(&words);
+    const bool has_version = number_parse_digits(reader_sized(&words), &deletion.version);
+    deletion.user = reader_sized(&words);
+    return has_version && reader_finished(&words) ? deletion : (struct deletion){0};
+}
+
+/* ---- parts ---- */
+
+void search_part_set_header(const struct search_part *part, struct buf *encoded)
+{
+    CHECK(encoded->size >= PART_HEADER_SIZE);
+    uint8_t *at = encoded->data;
+    at[0] = VALUE_BYTES;
+    put_u32(at + 1, (uint32_t)(encoded->size - 5));
+    at[5] = part->has_statistics;
+    at[6] = part->omits_new_text;
+    put_u64(at + 7, part->definition);
+    put_u64(at + 15, part->total);
+    put_u64(at + 23, double_to_bits(part->highest_score));
+    memcpy(at + 31, part->slots, PART_SLOTS_SIZE);
+}
+
+bool search_part_decode(struct slice bytes, struct search_part *ret_part)
+{
+    struct reader outer = reader_of(bytes);
+    const uint8_t kind = reader_u8(&outer);
+    struct reader reader = reader_of(reader_sized(&outer));
+    struct search_part part = {.has_statistics = reader_u8(&reader) != 0};
+    part.omits_new_text = reader_u8(&reader) != 0;
+    part.definition = reader_u64(&reader);
+    part.total = reader_u64(&reader);
+    part.highest_score = double_from_bits(reader_u64(&reader));
+    part.slots = reader_bytes(&reader, PART_SLOTS_SIZE).data;
+    part.body = reader_bytes(&reader, reader.left);
+    if (kind != VALUE_BYTES || !reader_finished(&outer) || reader.failed ||
+        (part.has_statistics && !statistics_size_is_valid(part.body.size))) {
+        return false;
+    }
+    *ret_part = part;
+    return true;
+}
+
+bool search_parts_cover_slots(const struct search_parts *parts)
+{
+    for (size_t at = 0; at < PART_SLOTS_SIZE; at += sizeof(uint64_t)) {
+        uint64_t covered = 0;
+        for (size_t i = 0; i < parts->count; i++) {
+            const uint64_t owned = get_u64(parts->at[i].slots + at);
+            if ((covered & owned) != 0) {
+                return false;
+            }
+            covered |= owned;
+        }
+        if (covered != UINT64_MAX) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool search_parts_agree(const struct search_parts *parts)
+{
+    for (size_t i = 1; i < parts->count; i++) {
+        if (parts->at[i].definition != parts->at[0].definition ||
+            parts->at[i].has_statistics != parts->at[0].has_statistics) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Returns false if no reader has another term. */
+static bool find_lowest_term(const struct reader terms[], size_t count, uint64_t *ret_hash)
+{
+    bool is_found = false;
+    uint64_t lowest = UINT64_MAX;
+    for (size_t i = 0; i < count; i++) {
+        if (terms[i].left > 0) {
+            lowest = least(lowest, get_u64(terms[i].at));
+            is_found = true;
+        }
+    }
+    *ret_hash = lowest;
+    return is_found;
+}
+
+bool search_parts_add_statistics(const struct search_parts *parts, size_t size_max, struct buf *out)
+{
+    struct reader terms[SHARDS_MAX];
+    uint64_t documents = 0;
+    uint64_t length = 0;
+    for (size_t i = 0; i < parts->count; i++) {
+        terms[i] = reader_of(parts->at[i].body);
+        documents += reader_u64(&terms[i]);
+        length += reader_u64(&terms[i]);
+    }
+    buf_put_u64(out, documents);
+    buf_put_u64(out, length);
+    for (uint64_t hash; out->size <= size_max && find_lowest_term(terms, parts->count, &hash);) {
+        uint64_t sum = 0;
+        for (size_t i = 0; i < parts->count; i++) {
+            if (terms[i].left > 0 && get_u64(terms[i].at) == hash) {
+                (void)reader_u64(&terms[i]);
+                sum += reader_u32(&terms[i]);
+            }
+        }
+        buf_put_u64(out, hash);
+        buf_put_u32(out, (uint32_t)least(sum, UINT32_MAX));
+    }
+    return out->size <= size_max;
+}

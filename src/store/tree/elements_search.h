@@ -1,0 +1,135 @@
+/* Searches the nodes of a sorted tree. Every read and write of a key does this, so it is inline. */
+#ifndef STORE_TREE_ELEMENTS_SEARCH_H
+#define STORE_TREE_ELEMENTS_SEARCH_H
+
+#include "store/tree/elements_node.h"
+
+STATIC_CHECK(INNER_SLOTS <= 64, "find_head takes at most six steps");
+
+/* As memcmp, but short keys take a few comparisons of words instead of a call. */
+static inline int compare_bytes(const uint8_t *one, const uint8_t *other, size_t size)
+{
+    uint64_t a = 0;
+    uint64_t b = 0;
+    if (size >= 8 && size <= 16) {
+        const size_t at = get_u64(one) == get_u64(other) ? size - 8 : 0;
+        a = get_u64(one + at);
+        b = get_u64(other + at);
+    } else if (size > 16 && size <= 32) {
+        const size_t at = get_u64(one) != get_u64(other)                           ? 0
+                          : get_u64(one + 8) != get_u64(other + 8)                 ? 8
+                          : get_u64(one + size - 16) != get_u64(other + size - 16) ? size - 16
+                                                                                   : size - 8;
+        a = get_u64(one + at);
+        b = get_u64(other + at);
+    } else if (size >= 4 && size < 8) {
+        a = get_u32(one) | (uint64_t)get_u32(one + size - 4) << 32;
+        b = get_u32(other) | (uint64_t)get_u32(other + size - 4) << 32;
+    } else if (size > 0) {
+        return memcmp(one, other, size);
+    }
+    return a == b ? 0 : __builtin_bswap64(a) < __builtin_bswap64(b) ? -1 : 1;
+}
+
+/* As slice_compare. */
+static inline int compare_keys(struct slice a, struct slice b)
+{
+    const int order = compare_bytes(a.data, b.data, a.size < b.size ? a.size : b.size);
+    return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
+}
+
+/* Returns the first key below a node. */
+static inline struct slice first_key(const struct elements_node *node)
+{
+    while (node->level > 0) {
+        node = inner_of(node)->children[0];
+    }
+    struct slice key;
+    (void)element_read_part(leaf_of(node)->bytes, &key);
+    return key;
+}
+
+/* Returns the eight bytes after the prefix as a number. A shorter key is padded with zeros. */
+static inline uint64_t head_of(const struct elements_inner *inner, struct slice key)
+{
+    const size_t size = key.size - inner->prefix_size;
+    const uint8_t *at = key.data + inner->prefix_size;
+    uint64_t head = 0;
+    if (size >= sizeof head) {
+        memcpy(&head, at, sizeof head);
+    } else if (size > 0 && key.size >= sizeof head) { /* faster than copying a few bytes */
+        memcpy(&head, at + size - sizeof head, sizeof head);
+        return be64toh(head) << 8 * (sizeof head - size);
+    } else if (size > 0) {
+        memcpy(&head, at, size);
+    }
+    return be64toh(head);
+}
+
+/* Whether the key comes before all keys with the node's prefix (<0), has the prefix (0), or comes
+ * after them (>0). */
+static inline int compare_with_prefix(const struct elements_inner *inner, struct slice key)
+{
+    if (key.size < inner->prefix_size) {
+        return slice_compare(key, slice_of(inner->prefix, inner->prefix_size));
+    }
+    return compare_bytes(key.data, inner->prefix, inner->prefix_size);
+}
+
+/* Returns the last child whose head is not greater, or else the first child. No branch depends on
+ * the heads, since the CPU could not predict it. The node has at least two children. */
+static inline size_t find_head(const struct elements_inner *inner, uint64_t head)
+{
+    const size_t count = inner->node.count;
+    const size_t span = (size_t)1 << (31 - __builtin_clz((unsigned)count - 1));
+    const uint64_t *at =
+        inner->heads + ((count - span) & -(size_t)(inner->heads[count - span] <= head));
+#pragma GCC unroll 5
+    for (size_t step = 16; step > 0; step /= 2) {
+        if (step < span) {
+            at = at[step] <= head ? at + step : at;
+        }
+    }
+    return (size_t)(at - inner->heads);
+}
+
+/* Guesses the key's child, for a prefetch. Unlike inner_search, it reads no other node, so it may
+ * be wrong if the key's head equals a child's. */
+static inline size_t inner_guess(const struct elements_inner *inner, struct slice key)
+{
+    const int order = inner->node.count == 1 ? -1 : compare_with_prefix(inner, key);
+    if (order != 0) {
+        return order < 0 ? 0 : inner->node.count - 1u;
+    }
+    return find_head(inner, head_of(inner, key));
+}
+
+/* Returns the child that the key belongs to. */
+static inline __attribute__((always_inline)) size_t inner_search(const struct elements_inner *inner,
+                                                                 struct slice key)
+{
+    const int order = inner->node.count == 1 ? -1 : compare_with_prefix(inner, key);
+    if (order != 0) {
+        return order < 0 ? 0 : inner->node.count - 1u;
+    }
+    const uint64_t head = head_of(inner, key);
+    size_t to = find_head(inner, head);
+    if (to == 0 || inner->heads[to] != head) {
+        return to;
+    }
+    size_t from = to - 1; /* The key is in one of the children from `from` to `to`. */
+    while (from > 0 && inner->heads[from] == head) {
+        from--;
+    }
+    while (from < to) {
+        const size_t middle = to - (to - from) / 2;
+        if (slice_compare(first_key(inner->children[middle]), key) <= 0) {
+            from = middle;
+        } else {
+            to = middle - 1;
+        }
+    }
+    return from;
+}
+
+#endif

@@ -1,0 +1,21 @@
+/* A key's value and expiry in a form that can be compared between servers. */
+#ifndef TOOLS_MIGRATE_FROM_REDIS_KEY_STATE_H
+#define TOOLS_MIGRATE_FROM_REDIS_KEY_STATE_H
+
+#include "tools/connection/resp_channel.h"
+#include "tools/transfer/fingerprint.h"
+
+struct key_state {
+    enum { KEY_ABSENT, KEY_PRESENT, KEY_UNREADABLE, KEY_OF_OTHER_SHARD } kind;
+    struct hashing fingerprint;
+    bool is_rounded;    /* a JSON document whose numbers kvapp would round */
+    int64_t expires_ms; /* -1: never; 0: unknown, because Redis before 7.0 has no PEXPIRETIME */
+};
+
+/* Requests can be pipelined. key_state_read fails the channel after a transient error. */
+void key_state_request(struct channel *channel, struct slice key);
+bool key_state_read(struct channel *channel, uint64_t now_ms, struct key_state *ret_state);
+
+bool key_states_equal(const struct key_state *at_source, const struct key_state *other);
+
+#endif

@@ -1,0 +1,84 @@
+#include "tools/migrate/from_redis/scan.h"
+
+#include "base/escape.h"
+#include "tools/migrate/migrate.h"
+
+#include <inttypes.h>
+
+void scan_report(const struct scan *scan, struct slice key, const char *finding)
+{
+    enum { SHOWN_SIZE_MAX = 200 };
+    struct buf name = {0};
+    escape_text(slice_of(key.data, key.size < SHOWN_SIZE_MAX ? key.size : SHOWN_SIZE_MAX), &name);
+    migrate_say("\"%.*s\" in database %s: %s", SHOWN(name), scan->database, finding);
+    buf_done(&name);
+}
+
+void scan_report_types(const struct missing_types *types)
+{
+    for (size_t i = 0; i < types->count; i++) {
+        const struct missing_type *type = &types->at[i];
+        migrate_say("kvapp does not support the type %s: %" PRIu64 " key%s", type->text,
+                    type->key_count, type->key_count == 1 ? "" : "s");
+    }
+}
+
+static bool demand(struct scan *scan, const char *const *words, struct response *ret_reply)
+{
+    return channel_demand(scan->channel, words, ret_reply) ||
+           migrate_fail("%s", scan->channel->error);
+}
+
+static bool scan_database(struct scan *scan, struct buf *page)
+{
+    struct buf cursor = {0};
+    struct response reply;
+    bool continues = demand(scan, WORDS("SELECT", scan->database), &reply);
+    buf_append(&cursor, "0", 2);
+    while (continues) {
+        continues = demand(scan,
+                           WORDS("SCAN", (const char *)cursor.data, "COUNT",
+                                 scan->type == NULL ? "200" : "2000",
+                                 scan->type == NULL ? NULL : "TYPE", scan->type),
+                           &reply);
+        if (!continues) {
+            break;
+        }
+        buf_clear(&cursor);
+        buf_append_slice(&cursor, response_next(&reply).text);
+        buf_put_u8(&cursor, 0);
+        struct response keys = response_next(&reply);
+        buf_clear(page);
+        buf_append_slice(page, keys.text);
+        keys.text = buf_slice(page);
+        continues = keys.text.size == 0 || scan->on_page(scan, keys);
+        if (strcmp((const char *)cursor.data, "0") == 0) {
+            break;
+        }
+    }
+    buf_done(&cursor);
+    return continues;
+}
+
+bool scan_all(struct scan *scan)
+{
+    struct response info;
+    struct buf keyspace = {0};
+    struct buf page = {0};
+    bool continues = demand(scan, WORDS("INFO", "keyspace"), &info);
+    if (continues) {
+        buf_append_slice(&keyspace, info.text);
+    }
+    for (struct slice lines = buf_slice(&keyspace); continues && lines.size > 0;) {
+        struct slice line = text_split(&lines, '\n');
+        const struct slice name = text_split(&line, ':');
+        if (slice_has_prefix(name, slice_of_string("db"))) {
+            (void)snprintf(scan->database, sizeof scan->database, "%.*s", (int)name.size - 2,
+                           (const char *)name.data + 2);
+            continues = scan_database(scan, &page);
+        }
+    }
+    buf_done(&keyspace);
+    buf_done(&page);
+    return continues;
+}

@@ -1,0 +1,27 @@
+/* Visits all keys of a Redis or of the cluster, a page at a time. */
+#ifndef TOOLS_MIGRATE_FROM_REDIS_SCAN_H
+#define TOOLS_MIGRATE_FROM_REDIS_SCAN_H
+
+#include "tools/connection/resp_channel.h"
+#include "tools/transfer/missing_types.h"
+
+/* The caller embeds this struct. */
+struct scan {
+    struct channel *channel;
+    /* Gets an array of keys. Their database is selected on the channel, and the callback may send
+     * requests on it. */
+    bool (*on_page)(struct scan *scan, struct response keys);
+    const char *type; /* Only keys of this type are visited. NULL: all keys */
+    char database[24];
+};
+
+/* Returns false if on_page did, or after printing the channel's error. */
+bool scan_all(struct scan *scan);
+
+/* Prints a finding about a key of the current database. */
+void scan_report(const struct scan *scan, struct slice key, const char *finding);
+
+/* Prints how many keys each unsupported type has. */
+void scan_report_types(const struct missing_types *types);
+
+#endif

@@ -1,0 +1,517 @@
+/* Merges the replies to KV.SLOTCHECK, which docs/reference/check-slots.md describes. */
+#include "tools/shell/shard_admin/shard_check.h"
+
+#include "base/amounts.h"
+#include "base/fixed_text.h"
+#include "base/number.h"
+#include "config/wrap.h"
+#include "redis/state/resp/resp_client.h"
+#include "redis/state/slot_problems.h"
+#include "tools/common/text_table.h"
+#include "tools/shell/shard_admin/scope.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+enum { WAIT_MS = 3000, FIELD_SIZE = 80, SENTENCE_SIZE = 400 };
+enum field { COMMAND, NAME, LIBRARY, USER, HOST, FIELDS };
+
+struct finding {
+    enum slot_problem problem;
+    char fields[FIELDS][FIELD_SIZE];
+    uint64_t count;
+    uint64_t idle_ms;
+};
+
+struct report {
+    char mode[16];       /* the leader's, if it has replied; empty: no server has */
+    uint64_t counted_ms; /* the shortest time of any server */
+    struct buf findings; /* struct finding */
+    struct buf askers;   /* the same, for the clients that have asked for the slots */
+    json_t *obstacles;
+    json_t *missing; /* the servers that have not replied */
+};
+
+static struct finding *findings_in(const struct buf *table, size_t *ret_count)
+{
+    *ret_count = table->size / sizeof(struct finding);
+    return (struct finding *)table->data;
+}
+
+/* ---- collecting ---- */
+
+struct values {
+    const struct kvapp_reply *reply;
+    size_t cursor;
+    bool is_malformed;
+};
+
+static struct kvapp_value next(struct values *values, enum kvapp_value_kind kind)
+{
+    static const struct kvapp_value none;
+    struct kvapp_value value;
+    values->is_malformed = values->is_malformed ||
+                           !kvapp_reply_value(values->reply, &values->cursor, &value) ||
+                           value.kind != kind;
+    return values->is_malformed ? none : value;
+}
+
+static void next_text(struct values *values, char *text, size_t size)
+{
+    const struct kvapp_value value = next(values, KVAPP_VALUE_BYTES);
+    text_copy_printable(text, size, slice_of(value.bytes, value.size));
+}
+
+static void take_obstacle(struct report *report, struct values *values)
+{
+    char text[SENTENCE_SIZE];
+    next_text(values, text, sizeof text);
+    for (size_t i = 0; i < json_array_size(report->obstacles); i++) {
+        if (strcmp(json_string_value(json_array_get(report->obstacles, i)), text) == 0) {
+            return;
+        }
+    }
+    output_add(report->obstacles, output_json_text(text));
+}
+
+static void merge(struct buf *table, const struct finding *added)
+{
+    size_t count = 0;
+    struct finding *findings = findings_in(table, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (findings[i].problem == added->problem &&
+            memcmp(findings[i].fields, added->fields, sizeof added->fields) == 0) {
+            findings[i].count += added->count;
+            findings[i].idle_ms = least(findings[i].idle_ms, added->idle_ms);
+            return;
+        }
+    }
+    buf_append(table, added, sizeof *added);
+}
+
+static void take_finding(struct report *report, struct values *values)
+{
+    struct finding finding = {0};
+    char reason[FIELD_SIZE];
+    (void)next(values, KVAPP_VALUE_ARRAY);
+    next_text(values, reason, sizeof reason);
+    for (size_t i = 0; i < FIELDS; i++) {
+        next_text(values, finding.fields[i], FIELD_SIZE);
+    }
+    finding.problem = slot_problem_find(slice_of_string(reason));
+    finding.count = (uint64_t)next(values, KVAPP_VALUE_INTEGER).integer;
+    finding.idle_ms = (uint64_t)next(values, KVAPP_VALUE_INTEGER).integer;
+    const bool is_asker = strcmp(reason, "asked") == 0;
+    values->is_malformed |= !is_asker && finding.problem == SLOT_PROBLEMS;
+    if (!values->is_malformed) {
+        merge(is_asker ? &report->askers : &report->findings, &finding);
+    }
+}
+
+/* Returns NULL, or why the reply is of no use. */
+static const char *take_reply(struct report *report, const struct kvapp_reply *reply, bool leads)
+{
+    struct values values = {.reply = reply};
+    char mode[sizeof report->mode];
+    (void)next(&values, KVAPP_VALUE_ARRAY);
+    next_text(&values, mode, sizeof mode);
+    const uint64_t counted_ms = (uint64_t)next(&values, KVAPP_VALUE_INTEGER).integer;
+    if (!values.is_malformed) {
+        const bool is_first = report->mode[0] == '\0';
+        report->counted_ms = is_first ? counted_ms : least(report->counted_ms, counted_ms);
+        if (is_first || leads) {
+            memcpy(report->mode, mode, sizeof mode);
+        }
+    }
+    for (size_t n = next(&values, KVAPP_VALUE_ARRAY).count; n > 0 && !values.is_malformed; n--) {
+        take_obstacle(report, &values);
+    }
+    for (size_t n = next(&values, KVAPP_VALUE_ARRAY).count; n > 0 && !values.is_malformed; n--) {
+        take_finding(report, &values);
+    }
+    return values.is_malformed ? "its reply is not understood; use the same kvapp version" : NULL;
+}
+
+static void ask(struct kvapp_client *client, const struct kvapp_peer *peer, bool leads, bool resets,
+                struct report *report)
+{
+    const struct slice words[] = {slice_of_string("KV.SLOTCHECK"), slice_of_string("RESET")};
+    struct redis_link *link = redis_link_new(client, peer->address, WAIT_MS);
+    struct kvapp_reply reply;
+    const char *error = redis_link_call(link, 0, words, resets ? 2 : 1, &reply) == 0
+                            ? take_reply(report, &reply, leads)
+                            : kvapp_client_error(client);
+    if (error != NULL && strstr(error, "unknown command") != NULL) {
+        error = "its version has no check-slots; upgrade it";
+    }
+    if (error != NULL) {
+        output_add(report->missing,
+                   json_pack("{s:o, s:o}", "address", output_json_text(peer->address), "error",
+                             output_json_text(error)));
+    }
+    redis_link_free(link);
+}
+
+/* Asks all data members of a cluster or shard. Call report_done even after a failure. */
+static int collect(struct kvapp_client *client, bool resets, struct report *ret_report)
+{
+    struct kvapp_peers peers;
+    const int status = kvapp_members(client, &peers);
+    *ret_report = (struct report){.obstacles = json_array(), .missing = json_array()};
+    for (size_t i = 0; status == 0 && i < peers.count; i++) {
+        if (!peers.at[i].witness) {
+            ask(client, &peers.at[i], peers.at[i].id == peers.leader, resets, ret_report);
+        }
+    }
+    return status;
+}
+
+static void report_done(struct report *report)
+{
+    json_decref(report->obstacles);
+    json_decref(report->missing);
+    buf_done(&report->findings);
+    buf_done(&report->askers);
+}
+
+static const char *missing_field(const struct report *report, size_t position, const char *field)
+{
+    return json_string_value(json_object_get(json_array_get(report->missing, position), field));
+}
+
+/* ---- judging ---- */
+
+/* ioredis and Lettuce ask on connections with their own names, which may lack the library. */
+static bool is_same_client(const struct finding *asker, const struct finding *client)
+{
+    const struct slice name = slice_of_string(asker->fields[NAME]);
+    const bool is_helper = slice_has_prefix(name, slice_of_string("ioredis-cluster(")) ||
+                           slice_has_prefix(name, slice_of_string("lettuce#"));
+    for (enum field field = NAME; field < FIELDS; field++) {
+        const bool may_differ =
+            is_helper && (field == NAME || (field == LIBRARY && asker->fields[field][0] == '\0'));
+        if (!may_differ && strcmp(asker->fields[field], client->fields[field]) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_cluster_client(const struct report *report, const struct finding *client)
+{
+    size_t count = 0;
+    const struct finding *askers = findings_in(&report->askers, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (is_same_client(&askers[i], client)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int compare_findings(const void *one, const void *other)
+{
+    const struct finding *a = one;
+    const struct finding *b = other;
+    if (a->problem != b->problem) {
+        return a->problem < b->problem ? -1 : 1;
+    }
+    return a->count != b->count ? (a->count > b->count ? -1 : 1)
+                                : memcmp(a->fields, b->fields, sizeof a->fields);
+}
+
+/* Drops the cluster clients, and sorts the rest. Returns whether anything would fail. */
+static bool sift(struct report *report)
+{
+    size_t count = 0;
+    size_t kept = 0;
+    struct finding *findings = findings_in(&report->findings, &count);
+    bool fails = json_array_size(report->obstacles) > 0;
+    for (size_t i = 0; i < count; i++) {
+        if (findings[i].problem != SLOT_PLAIN_CLIENT || !is_cluster_client(report, &findings[i])) {
+            fails |= slot_problem_rows[findings[i].problem].severity != SLOT_DIFFERS;
+            findings[kept++] = findings[i];
+        }
+    }
+    report->findings.size = kept * sizeof *findings;
+    if (kept > 0) {
+        qsort(findings, kept, sizeof *findings, compare_findings);
+    }
+    return fails;
+}
+
+static enum exit_status advise(const struct cli *cli, const struct report *report, bool fails,
+                               char next_step[SENTENCE_SIZE])
+{
+    const char *program = output_program(&cli->output);
+    if (json_array_size(report->missing) > 0) {
+        return EXPLAINED(EXIT_NO_ANSWER, next_step, SENTENCE_SIZE,
+                         "Each server counts only its own clients, so run this command again when "
+                         "all of them reply.");
+    }
+    if (strcmp(report->mode, "off") == 0) {
+        return EXPLAINED(EXIT_NOT, next_step, SENTENCE_SIZE,
+                         "Run '%sconfig set check-slots count'. Requests then work as before, and "
+                         "this command shows those that would fail with shards.",
+                         program);
+    }
+    if (fails) {
+        return EXPLAINED(EXIT_NOT, next_step, SENTENCE_SIZE,
+                         "Fix these problems, run '%sshard check reset', and check again later.",
+                         program);
+    }
+    if (strcmp(report->mode, "count") == 0) {
+        return EXPLAINED(EXIT_DONE, next_step, SENTENCE_SIZE,
+                         "When every application has run, including rare jobs, and this report "
+                         "still shows no failure, run '%sconfig set check-slots enforce'.",
+                         program);
+    }
+    return EXPLAINED(EXIT_DONE, next_step, SENTENCE_SIZE,
+                     "If every application has run, including rare jobs, the cluster is ready "
+                     "for shards.");
+}
+
+/* ---- printing ---- */
+
+/* Prints the findings that have the problem of the first one. Returns their number. */
+static size_t print_problem(FILE *out, const struct finding *findings, size_t count)
+{
+    static const char *const titles[] = {"COUNT",   "LAST", "COMMAND", "NAME",
+                                         "LIBRARY", "USER", "HOST"};
+    static const bool is_number[2 + FIELDS] = {true};
+    const struct slot_problem_row *row = &slot_problem_rows[findings->problem];
+    struct text_table table;
+    size_t i = 0;
+    const int column =
+        fprintf(out, "\n%s%s:", row->name, row->severity == SLOT_DIFFERS ? " (warning)" : "");
+    (void)wrap_text(out, row->advice, (size_t)column - 1, 0);
+    (void)fputc('\n', out);
+    text_table_init(&table, titles, is_number, 2 + FIELDS);
+    for (; i < count && findings[i].problem == findings->problem; i++) {
+        char duration[DURATION_TEXT_SIZE];
+        char last[DURATION_TEXT_SIZE + 8];
+        (void)snprintf(last, sizeof last, "%s ago",
+                       number_describe_duration(findings[i].idle_ms, duration));
+        text_table_add_number(&table, findings[i].count);
+        text_table_add(&table, last);
+        for (size_t field = 0; field < FIELDS; field++) {
+            const char *text = findings[i].fields[field];
+            text_table_add(&table, text[0] == '\0' ? "-" : text);
+        }
+    }
+    text_table_print(&table, out);
+    return i;
+}
+
+static void print_findings(FILE *out, const struct report *report)
+{
+    size_t count = 0;
+    const struct finding *findings = findings_in(&report->findings, &count);
+    for (size_t i = 0; i < count;) {
+        i += print_problem(out, findings + i, count - i);
+    }
+}
+
+static void print_text(FILE *out, const struct report *report, const char *next_step)
+{
+    char duration[DURATION_TEXT_SIZE];
+    if (strcmp(report->mode, "off") == 0) {
+        (void)fputs("check-slots is off, so no requests are counted.\n", out);
+    } else if (report->mode[0] != '\0') {
+        (void)fprintf(out, "check-slots is %s. Every server has counted for %s%s.\n", report->mode,
+                      number_describe_duration(report->counted_ms, duration),
+                      report->findings.size == 0 ? ", and found nothing" : "");
+    }
+    print_findings(out, report);
+    for (size_t i = 0; i < json_array_size(report->obstacles); i++) {
+        (void)fprintf(out, "%sObstacle: %s.\n", i == 0 ? "\n" : "",
+                      json_string_value(json_array_get(report->obstacles, i)));
+    }
+    for (size_t i = 0; i < json_array_size(report->missing); i++) {
+        (void)fprintf(out, "%sNo report from %s: %s\n", i == 0 ? "\n" : "",
+                      missing_field(report, i, "address"), missing_field(report, i, "error"));
+    }
+    (void)fprintf(out, "\nNext: %s\n", next_step);
+}
+
+static json_t *findings_json(const struct report *report)
+{
+    static const char *const names[FIELDS] = {"command", "name", "library", "user", "host"};
+    size_t count = 0;
+    const struct finding *findings = findings_in(&report->findings, &count);
+    json_t *array = json_array();
+    for (size_t i = 0; i < count; i++) {
+        const struct slot_problem_row *row = &slot_problem_rows[findings[i].problem];
+        json_t *object =
+            json_pack("{s:s, s:b}", "reason", row->name, "warning", row->severity == SLOT_DIFFERS);
+        for (size_t field = 0; field < FIELDS; field++) {
+            output_set(object, names[field], output_json_text(findings[i].fields[field]));
+        }
+        output_set_number(object, "count", findings[i].count);
+        output_set_number(object, "idle_ms", findings[i].idle_ms);
+        output_set(object, "advice", output_json_text(row->advice));
+        output_add(array, object);
+    }
+    return array;
+}
+
+/* ---- before a split ---- */
+
+static bool is_in_list(const char *list, const char *name)
+{
+    for (struct slice rest = slice_of_string(list == NULL ? "" : list); rest.size > 0;) {
+        if (slice_equal(text_split(&rest, ','), slice_of_string(name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds the name REASON:SUBJECT to a list that ends with a NUL, unless it is accepted. The name
+ * needs no quotes in a shell. */
+static void add_name(struct buf *names, const char *accepted, const char *reason,
+                     const char *subject)
+{
+    char name[2 * FIELD_SIZE];
+    (void)snprintf(name, sizeof name, "%s:%s", reason, subject);
+    for (char *at = name; *at != '\0'; at++) {
+        *at = isalnum((unsigned char)*at) || strchr(".:-", *at) != NULL ? *at : (char)'_';
+    }
+    if (!is_in_list(accepted, name) && !is_in_list((const char *)names->data, name)) {
+        names->size = minus(names->size, 1);
+        buf_print(names, "%s%s", names->size == 0 ? "" : ",", name);
+        buf_put_u8(names, '\0');
+    }
+}
+
+/* Lists what would fail and is not accepted. A member that has not replied may know of more. */
+static void list_unaccepted(const struct report *report, const char *accepted, struct buf *names)
+{
+    size_t count = 0;
+    const struct finding *findings = findings_in(&report->findings, &count);
+    for (const struct finding *finding = findings; finding != findings + count; finding++) {
+        const struct slot_problem_row *row = &slot_problem_rows[finding->problem];
+        const enum field subject = finding->fields[COMMAND][0] != '\0' ? COMMAND
+                                   : finding->fields[NAME][0] != '\0'  ? NAME
+                                                                       : HOST;
+        if (row->severity != SLOT_DIFFERS) {
+            add_name(names, accepted, row->name, finding->fields[subject]);
+        }
+    }
+    for (size_t i = 0; i < json_array_size(report->missing) && strcmp(report->mode, "off") != 0;
+         i++) {
+        add_name(names, accepted, "no-report", missing_field(report, i, "address"));
+    }
+}
+
+static enum exit_status refuse_findings(struct cli *cli, struct report *report,
+                                        const char *accepted)
+{
+    struct buf names = {0};
+    (void)sift(report);
+    list_unaccepted(report, accepted, &names);
+    if (names.size == 0) {
+        return EXIT_DONE;
+    }
+    const char *program = output_program(&cli->output);
+    struct buf text = {0};
+    if (!cli->output.json) {
+        print_findings(cli->output.out, report);
+        (void)fflush(cli->output.out);
+    }
+    buf_print(&text,
+              "'%sshard check' %s, and shards never merge. %s To split regardless, add "
+              "--accept %s%s%s",
+              program,
+              report->findings.size > 0 ? "has found requests that would fail after the split"
+                                        : "lacks the report of a member",
+              report->findings.size > 0
+                  ? "Fix the applications, run `shard check reset`, and check again later."
+                  : "Start that member.",
+              accepted == NULL ? "" : accepted, accepted == NULL ? "" : ",",
+              (const char *)names.data);
+    buf_put_u8(&text, '\0');
+    const enum exit_status exit_status =
+        output_refusal(&cli->output, "refused", (const char *)text.data);
+    buf_done(&text);
+    buf_done(&names);
+    return exit_status;
+}
+
+enum exit_status shard_check_admit_split(struct cli *cli, struct kvapp_client *parent,
+                                         bool has_shards, const char *accepted)
+{
+    struct report report;
+    const int status = collect(parent, false, &report);
+    enum exit_status exit_status = EXIT_DONE;
+    if (status != 0) {
+        exit_status = cli_show_error(cli, status);
+    } else if (report.mode[0] == '\0') {
+        exit_status = output_refuse(&cli->output, "no member has replied to KV.SLOTCHECK: %s",
+                                    missing_field(&report, 0, "error"));
+    } else if (json_array_size(report.obstacles) > 0) {
+        exit_status = output_refuse(&cli->output, "%s",
+                                    json_string_value(json_array_get(report.obstacles, 0)));
+    } else if (!has_shards) {
+        exit_status = refuse_findings(cli, &report, accepted);
+    }
+    report_done(&report);
+    return exit_status;
+}
+
+/* ---- the command ---- */
+
+/* Shards count no requests, but they remember replicas. */
+static enum exit_status reset_shards(struct cli *cli)
+{
+    uint32_t count = 0;
+    int status = kvapp_shard_count(cli->client, &count);
+    for (uint32_t shard = 0; status == 0 && shard < count; shard++) {
+        struct kvapp_client *client = NULL;
+        struct report report = {0};
+        status = kvapp_shard_client(cli->client, shard, &client);
+        status = status != 0 ? status : collect(client, true, &report);
+        report_done(&report);
+    }
+    if (status != 0) {
+        return cli_show_error(cli, status);
+    }
+    if (cli->output.json) {
+        output_json(&cli->output, json_pack("{s:b}", "ok", true));
+    } else {
+        (void)fputs("OK\n", cli->output.out);
+    }
+    return EXIT_DONE;
+}
+
+enum exit_status shard_check_run(struct cli *cli, bool resets)
+{
+    const enum shard_presence presence = scope_discover(cli);
+    if (presence == SHARDS_PRESENT && resets) {
+        return reset_shards(cli);
+    }
+    if (presence == SHARDS_PRESENT || presence == SHARDS_UNASSEMBLED) {
+        return output_refusal(&cli->output, "refused",
+                              "this cluster has shards already; `shard list` shows them");
+    }
+    struct report report;
+    const int status = collect(cli->client, resets, &report);
+    if (status != 0) {
+        report_done(&report);
+        return cli_show_error(cli, status);
+    }
+    char next_step[SENTENCE_SIZE];
+    const enum exit_status exit_status = advise(cli, &report, sift(&report), next_step);
+    if (cli->output.json) {
+        output_json(&cli->output, json_pack("{s:b, s:s?, s:I, s:o, s:O, s:O, s:s}", "ok",
+                                            exit_status == EXIT_DONE, "mode",
+                                            report.mode[0] == '\0' ? NULL : report.mode,
+                                            "counted_ms", (json_int_t)report.counted_ms, "findings",
+                                            findings_json(&report), "obstacles", report.obstacles,
+                                            "missing", report.missing, "next", next_step));
+    } else {
+        print_text(cli->output.out, &report, next_step);
+    }
+    report_done(&report);
+    return exit_status;
+}

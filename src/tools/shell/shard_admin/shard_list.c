@@ -1,0 +1,307 @@
+#include "tools/shell/shard_admin/shard_list.h"
+
+#include "base/memory.h"
+#include "client/shards.h"
+#include "tools/common/text_table.h"
+#include "tools/shell/shard_admin/scope.h"
+#include "tools/shell/split_job/progress.h"
+#include "tools/shell/status/info.h"
+#include "tools/shell/status/overview.h"
+#include "tools/shell/status/status.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { STATUS_WAIT_MS = 1000, COLUMN_COUNT = 9 };
+
+enum state { SERVING, UNASSEMBLED, NO_LEADER, UNREACHABLE };
+
+static const struct {
+    const char *name;
+    enum exit_status exit_status;
+} states[] = {
+    [SERVING] = {"serving", EXIT_DONE},
+    [UNASSEMBLED] = {"unassembled", EXIT_NOT},
+    [NO_LEADER] = {"leaderless", EXIT_NOT},
+    [UNREACHABLE] = {"unreachable", EXIT_NO_ANSWER},
+};
+
+struct shard {
+    unsigned number;
+    enum state state;
+    struct kvapp_member members[MEMBERS_MAX];
+    size_t member_count;
+    const struct kvapp_member *leader; /* NULL: none has replied */
+    const struct kvapp_member *newest; /* the data member that has applied most, or NULL */
+    struct overview overview;          /* of that member */
+    uint64_t keys;
+    bool has_load;
+    uint64_t commands_per_s; /* at all members, because followers serve clients too */
+    bool has_cpu;
+    uint64_t cpu_percent; /* of the leader's main thread */
+    struct split_progress split;
+};
+
+/* ---- asking ---- */
+
+static void ask_for_load(struct cli *cli, const struct kvapp_member *member, struct shard *shard)
+{
+    struct redis_link *link = redis_link_new(cli->client, member->address, STATUS_WAIT_MS);
+    struct kvapp_reply info;
+    if (info_ask(link, "stats", &info) && info_text(&info, "kvapp_commands_per_sec").size > 0) {
+        shard->has_load = true;
+        shard->commands_per_s += info_number(&info, "kvapp_commands_per_sec");
+        if (member == shard->leader) {
+            shard->has_cpu = true;
+            shard->cpu_percent = info_number(&info, "kvapp_main_thread_cpu_percent");
+        }
+    }
+    redis_link_free(link);
+}
+
+/* cli->client is the shard's. */
+static void ask(struct cli *cli, struct shard *shard)
+{
+    (void)kvapp_status(cli->client, STATUS_WAIT_MS, shard->members, &shard->member_count);
+    const uint64_t leader = status_leader(shard->members, shard->member_count);
+    shard->state = UNREACHABLE;
+    for (size_t i = 0; i < shard->member_count; i++) {
+        const struct kvapp_member *member = &shard->members[i];
+        if (!member->reachable) {
+            continue;
+        }
+        shard->state = NO_LEADER;
+        shard->leader = leader != 0 && member->id == leader ? member : shard->leader;
+        if (!member->witness) {
+            ask_for_load(cli, member, shard);
+        }
+        if (!member->witness &&
+            (shard->newest == NULL || member->applied_index > shard->newest->applied_index)) {
+            shard->newest = member;
+        }
+    }
+    if (shard->newest != NULL) {
+        shard->keys =
+            shard->newest->key_count + overview_add(&shard->overview, cli, shard->newest->address);
+    }
+    if (shard->leader != NULL) {
+        struct shard_report report = {0};
+        const int status = client_shard_report(cli->client, false, &report);
+        shard->state = report.directory != NULL                  ? SERVING
+                       : status == 0 || status == KV_ERR_REFUSED ? UNASSEMBLED
+                                                                 : UNREACHABLE;
+        split_progress_ask(cli->client, &report, &shard->split);
+        free(report.directory);
+    }
+}
+
+static bool has_all_members(const struct shard *shard, const struct shard_row *row)
+{
+    size_t found = 0;
+    for (size_t i = 0; i < shard->member_count; i++) {
+        const struct kvapp_member *member = &shard->members[i];
+        const struct shard_member *known = shard_row_member(row, member->id);
+        found +=
+            known != NULL && (member->reachable || strcmp(known->address, member->address) == 0);
+    }
+    return found == row->member_count && found == shard->member_count;
+}
+
+/* --cluster may list only some members of a shard, former ones, or none with their ids. It still
+ * comes first, because the directory's addresses may be unreachable from here. Returns the better
+ * description, and frees the other one. */
+static struct shard *ask_directory_members(struct cli *cli, struct shard *listed)
+{
+    struct kvapp_client *const root = cli->client;
+    const struct shard_directory *directory = shard_known_directory(root);
+    if (listed->state == UNASSEMBLED || !shard_directory_is_confirmed(root) ||
+        listed->number >= directory->count ||
+        has_all_members(listed, &directory->rows[listed->number])) {
+        return listed;
+    }
+    struct buf members = {0};
+    shard_row_put_cluster(&directory->rows[listed->number], &members);
+    const struct kvapp_client_options options = {
+        .cluster = (const char *)members.data,
+        .timeout_ms = cli->timeout_ms,
+        .client_port_offset = directory->rows[listed->number].client_port_offset,
+        .share_loop_with = root,
+        .has_shard = true,
+        .shard = listed->number,
+    };
+    struct shard *known = memory_new(1, sizeof *known);
+    *known = (struct shard){.number = listed->number, .state = UNREACHABLE};
+    if (kvapp_client_new(&options, &cli->client) == 0) {
+        ask(cli, known);
+        kvapp_client_free(cli->client);
+    }
+    cli->client = root;
+    buf_done(&members);
+    const bool is_better = known->state != UNASSEMBLED && known->state <= listed->state;
+    free(is_better ? listed : known);
+    return is_better ? known : listed;
+}
+
+/* ---- printing ---- */
+
+/* Moves to the shard's next range. There is none until a server has confirmed the directory. */
+static bool next_range(const struct cli *cli, unsigned shard, struct slot_range *range)
+{
+    while (shard_directory_is_confirmed(cli->client) &&
+           shard_directory_next_range(shard_known_directory(cli->client), range)) {
+        if (range->shard == shard) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Frees the text. */
+static void add_list(struct text_table *table, struct buf *text)
+{
+    buf_put_u8(text, 0);
+    text_table_add(table, text->size == 1 ? "-" : (const char *)text->data);
+    buf_done(text);
+}
+
+static void add_row(const struct cli *cli, const struct shard *shard, struct text_table *table)
+{
+    struct buf text = {0};
+    char size[SIZE_TEXT];
+    text_table_add_number(table, shard->number);
+    text_table_add(table, states[shard->state].name);
+    for (struct slot_range range = {0}; next_range(cli, shard->number, &range);) {
+        buf_print(&text, "%s%u-%u", text.size == 0 ? "" : ",", range.first, range.end - 1);
+    }
+    add_list(table, &text);
+    if (shard->newest == NULL) {
+        text_table_add(table, "-");
+    } else {
+        text_table_add_number(table, shard->keys);
+    }
+    text_table_add(table,
+                   !shard->overview.has_info
+                       ? "-"
+                       : overview_describe_size(shard->overview.numbers[OVERVIEW_MEMORY], size));
+    if (shard->has_load) {
+        buf_print(&text, "%" PRIu64, shard->commands_per_s);
+    }
+    add_list(table, &text);
+    if (shard->has_cpu) {
+        buf_print(&text, "%" PRIu64 "%%", shard->cpu_percent);
+    }
+    add_list(table, &text);
+    text_table_add(table, shard->leader == NULL ? "-" : shard->leader->address);
+    for (size_t i = 0; i < shard->member_count; i++) {
+        const struct kvapp_member *member = &shard->members[i];
+        buf_print(&text, "%s%s%s", i == 0 ? "" : ", ", member->address,
+                  !member->reachable ? " (unreachable)"
+                  : member->witness  ? " (witness)"
+                                     : "");
+    }
+    add_list(table, &text);
+}
+
+static json_t *number_or_null(bool is_known, uint64_t number)
+{
+    return is_known ? json_integer((json_int_t)number) : json_null();
+}
+
+static json_t *shard_json(const struct cli *cli, const struct shard *shard)
+{
+    json_t *slots = json_array();
+    json_t *members = json_array();
+    for (struct slot_range range = {0}; next_range(cli, shard->number, &range);) {
+        output_add(slots, json_pack("[i, i]", (int)range.first, (int)range.end - 1));
+    }
+    for (size_t i = 0; i < shard->member_count; i++) {
+        const struct kvapp_member *member = &shard->members[i];
+        output_add(members,
+                   json_pack("{s:I, s:o, s:b, s:o}", "id", (json_int_t)member->id, "address",
+                             output_json_text(member->address), "reachable", member->reachable,
+                             "witness",
+                             member->reachable ? json_boolean(member->witness) : json_null()));
+    }
+    return json_pack(
+        "{s:i, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "shard", (int)shard->number, "state",
+        states[shard->state].name, "slots", slots, "leader",
+        shard->leader == NULL ? json_null() : json_integer((json_int_t)shard->leader->id),
+        "members", members, "keys", number_or_null(shard->newest != NULL, shard->keys),
+        "memory_bytes",
+        number_or_null(shard->overview.has_info, shard->overview.numbers[OVERVIEW_MEMORY]),
+        "commands_per_second", number_or_null(shard->has_load, shard->commands_per_s),
+        "leader_cpu_percent", number_or_null(shard->has_cpu, shard->cpu_percent), "split",
+        split_progress_json(&shard->split));
+}
+
+/* ---- the command ---- */
+
+static enum exit_status list(struct cli *cli, unsigned first, size_t end)
+{
+    static const char *const titles[COLUMN_COUNT] = {"SHARD", "STATE", "SLOTS",  "KEYS",   "MEMORY",
+                                                     "OPS/S", "CPU",   "LEADER", "MEMBERS"};
+    static const bool is_number[COLUMN_COUNT] = {true, false, false, true, true,
+                                                 true, true,  false, false};
+    struct kvapp_client *const root = cli->client;
+    struct text_table table;
+    json_t *array = json_array();
+    enum exit_status worst = EXIT_DONE;
+    struct buf problems = {0};
+    struct buf splits = {0};
+    text_table_init(&table, titles, is_number, COLUMN_COUNT);
+    for (unsigned number = first; number < end; number++) {
+        struct shard *shard = memory_new(1, sizeof *shard);
+        *shard = (struct shard){.number = number, .state = UNREACHABLE};
+        if (kvapp_shard_client(root, number, &cli->client) == 0) {
+            ask(cli, shard);
+        }
+        cli->client = root;
+        shard = ask_directory_members(cli, shard);
+        if (shard->state == UNREACHABLE || shard->state == UNASSEMBLED) {
+            buf_print(&problems, "Shard %u: %s\n", number, kvapp_client_error(root));
+        }
+        add_row(cli, shard, &table);
+        split_progress_put_lines(&shard->split, &splits);
+        output_add(array, shard_json(cli, shard));
+        worst = states[shard->state].exit_status > worst ? states[shard->state].exit_status : worst;
+        free(shard);
+    }
+    if (cli->output.json) {
+        buf_done(&table.cells);
+        output_json(&cli->output,
+                    json_pack("{s:b, s:O}", "ok", worst == EXIT_DONE, "shards", array));
+    } else {
+        text_table_print(&table, cli->output.out);
+        if (splits.size > 0) {
+            (void)fprintf(cli->output.out, "\n%.*s", SLICE_ARGS(buf_slice(&splits)));
+        }
+        (void)fflush(cli->output.out);
+        if (problems.size > 0) {
+            (void)fwrite(problems.data, 1, problems.size, cli->output.complaints);
+        }
+    }
+    json_decref(array);
+    buf_done(&problems);
+    buf_done(&splits);
+    return worst;
+}
+
+enum exit_status shard_list_run(struct cli *cli)
+{
+    uint32_t count = 0;
+    const enum shard_presence presence = scope_discover_again(cli);
+    const bool is_known = presence == SHARDS_NONE || presence == SHARDS_PRESENT;
+    const int status = is_known ? 0 : kvapp_shard_count(cli->client, &count);
+    if (presence == SHARDS_PRESENT) {
+        count = (uint32_t)shard_known_directory(cli->client)->count;
+    }
+    if (status != 0) {
+        return cli_show_error(cli, status);
+    }
+    if (count == 0) {
+        return output_refusal(&cli->output, "refused",
+                              "this cluster has no shards; `status` shows its members");
+    }
+    const unsigned chosen = cli->connection->options.shard;
+    return scope_is_chosen(cli) ? list(cli, chosen, chosen + 1) : list(cli, 0, count);
+}

@@ -1,0 +1,239 @@
+/* What happens between the plan and the first write: the preview, the checks and the prompt. */
+#include "tools/shell/split_job/job.h"
+
+#include "base/amounts.h"
+#include "redis/state/resp/resp_client.h"
+#include "store/encoding/reply_value.h"
+#include "tools/common/question.h"
+#include "tools/common/text_table.h"
+#include "tools/setup/host_list.h"
+#include "tools/shell/shard_admin/machine_room.h"
+#include "tools/shell/shard_admin/shard_check.h"
+#include "tools/shell/status/info.h"
+#include "tools/shell/status/overview.h"
+
+#include <inttypes.h>
+
+enum {
+    BASE_MEMORY = 64 << 20, /* all that a witness needs */
+    REDIS_DATABASES = 16,
+};
+
+/* The data of a shard. */
+struct amount {
+    uint64_t keys;
+    uint64_t bytes;
+};
+
+struct estimate {
+    struct amount whole;
+    struct amount moved;
+    struct member_needs needs;
+    bool is_enforced; /* the setting check-slots */
+};
+
+/* ---- asking the parent ---- */
+
+/* Reads a field such as "db0:keys=12,expires=0". */
+static uint64_t keys_of_database(const struct kvapp_reply *info, unsigned database)
+{
+    char field[8];
+    uint64_t keys = 0;
+    (void)snprintf(field, sizeof field, "db%u", database);
+    struct slice text = info_text(info, field);
+    (void)text_split(&text, '=');
+    return number_parse_digits(text_split(&text, ','), &keys) ? keys : 0;
+}
+
+static int ask_setting(struct redis_link *link, struct estimate *estimate)
+{
+    const struct slice words[] = {slice_of_string("CONFIG"), slice_of_string("GET"),
+                                  slice_of_string("check-slots")};
+    struct kvapp_reply reply;
+    const int status = redis_link_call(link, 0, words, 3, &reply);
+    struct reader values = reader_of(slice_of(reply.data, status == 0 ? reply.size : 0));
+    for (struct reply_value value; values.left > 0 && reply_value_next(&values, &value);) {
+        estimate->is_enforced = slice_is_word(value.bytes, "enforce");
+    }
+    return status;
+}
+
+/* Only the keys of database 0 move, and they are taken to be of average size. */
+static enum exit_status ask_parent(const struct split_job *job, struct estimate *estimate)
+{
+    struct redis_link *link = redis_link_new(job->clients[job->parent], NULL, 0);
+    struct kvapp_reply info;
+    int status = ask_setting(link, estimate);
+    if (status == 0 && !info_ask(link, "everything", &info)) {
+        status = info.status;
+    }
+    if (status == 0) {
+        struct amount *whole = &estimate->whole;
+        estimate->needs = member_needs_of(&info);
+        whole->bytes = estimate->needs.memory;
+        whole->keys = info_number(&info, "etcd_keys");
+        for (unsigned database = 0; database < REDIS_DATABASES; database++) {
+            whole->keys += keys_of_database(&info, database);
+        }
+        estimate->moved.keys = keys_of_database(&info, 0) *
+                               shard_directory_count_slots(&job->plan.after, job->child) /
+                               shard_directory_count_slots(&job->plan.before, job->parent);
+        estimate->moved.bytes = (uint64_t)((double)whole->bytes * (double)estimate->moved.keys /
+                                           (double)larger(whole->keys, 1));
+    }
+    redis_link_free(link);
+    return status == 0 ? EXIT_DONE : cli_show_error(job->cli, status);
+}
+
+/* ---- the preview ---- */
+
+/* Adds a shard to the table, and returns it for --json. */
+static json_t *add_side(const struct split_job *job, unsigned shard, struct amount amount,
+                        struct text_table *table)
+{
+    struct buf text = {0};
+    json_t *slots = json_array();
+    char size[SIZE_TEXT];
+    for (struct slot_range range = {0}; shard_directory_next_range(&job->plan.after, &range);) {
+        if (range.shard == shard) {
+            buf_print(&text, "%s%u-%u", text.size == 0 ? "" : ",", range.first, range.end - 1);
+            output_add(slots, json_pack("[i, i]", (int)range.first, (int)range.end - 1));
+        }
+    }
+    buf_put_u8(&text, 0);
+    text_table_add_number(table, shard);
+    text_table_add(table, (const char *)text.data);
+    text_table_add_number(table, amount.keys);
+    text_table_add(table, overview_describe_size(amount.bytes, size));
+    buf_done(&text);
+    return json_pack("{s:i, s:o, s:I, s:I}", "shard", (int)shard, "slots", slots, "keys",
+                     (json_int_t)amount.keys, "memory_bytes", (json_int_t)amount.bytes);
+}
+
+static json_t *add_server(const struct split_job *job, const struct shard_member *member,
+                          struct member_needs needs, struct text_table *table)
+{
+    char size[SIZE_TEXT];
+    /* Servers keep a tenth of the memory free. */
+    const uint64_t bytes = BASE_MEMORY + (member->is_witness ? 0 : needs.memory + needs.memory / 9);
+    text_table_add_number(table, member->id);
+    text_table_add(table, member->address);
+    text_table_add_number(table, host_port(member->address) + job->row.client_port_offset);
+    text_table_add(table, member->is_witness ? "witness" : "data member");
+    text_table_add(table, overview_describe_size(bytes, size));
+    text_table_add(table, overview_describe_size(needs.disk, size));
+    return json_pack("{s:I, s:o, s:b, s:I, s:I}", "id", (json_int_t)member->id, "address",
+                     output_json_text(member->address), "witness", member->is_witness,
+                     "memory_bytes", (json_int_t)bytes, "disk_bytes", (json_int_t)needs.disk);
+}
+
+static void show(struct split_job *job, const struct estimate *estimate)
+{
+    static const char *const side_titles[] = {"SHARD", "SLOTS", "KEYS", "MEMORY"};
+    static const bool side_numbers[] = {true, false, true, true};
+    static const char *const server_titles[] = {"NODE", "ADDRESS", "CLIENT PORT",
+                                                "ROLE", "MEMORY",  "DISK"};
+    static const bool server_numbers[] = {true, false, true, false, true, true};
+    const struct amount kept = {estimate->whole.keys - estimate->moved.keys,
+                                minus(estimate->whole.bytes, estimate->moved.bytes)};
+    struct text_table sides;
+    struct text_table servers;
+    text_table_init(&sides, side_titles, side_numbers, 4);
+    text_table_init(&servers, server_titles, server_numbers, 6);
+    json_t *array = json_array();
+    output_add(array, add_side(job, job->parent, kept, &sides));
+    output_add(array, add_side(job, job->child, estimate->moved, &sides));
+    output_set(job->result, "shards", array);
+    array = json_array();
+    for (size_t i = 0; i < job->row.member_count; i++) {
+        output_add(array, add_server(job, &job->row.members[i], estimate->needs, &servers));
+    }
+    output_set(job->result, "servers", array);
+    if (job->cli->output.json) {
+        buf_done(&sides.cells);
+        buf_done(&servers.cells);
+        return;
+    }
+    FILE *out = job->cli->output.out;
+    if (job->reports[0].directory == NULL) {
+        (void)fputs("The cluster becomes shard 0, and its applications then need a Redis Cluster "
+                    "client.\nDatabases 1 to 15 and etcd's keys stay there.\n",
+                    out);
+    }
+    (void)fprintf(out, "Splitting shard %u creates shard %u. If the keys are spread evenly:\n\n",
+                  job->parent, job->child);
+    text_table_print(&sides, out);
+    (void)fprintf(out,
+                  "\nThe new servers hold all of shard %u until the split ends, so they need:\n\n",
+                  job->parent);
+    text_table_print(&servers, out);
+    (void)fputc('\n', out);
+    (void)fflush(out);
+}
+
+/* ---- checks ---- */
+
+/* Only a machine with running members can be checked here. The leader checks every new server. */
+static enum exit_status check_room(const struct split_job *job, const char *address,
+                                   struct member_needs needs)
+{
+    struct machine_guests guests = {.address = address, .needs = needs};
+    bool is_known = false;
+    for (size_t i = 0; i < job->row.member_count; i++) {
+        const struct shard_member *member = &job->row.members[i];
+        if (host_is_same(member->address, address)) {
+            guests.count++;
+            guests.witness_count += member->is_witness;
+        }
+    }
+    return machine_room_check(job->cli, &job->plan.before, &guests, &is_known);
+}
+
+static enum exit_status check_clients(const struct split_job *job)
+{
+    return shard_check_admit_split(job->cli, job->clients[job->parent],
+                                   job->reports[0].directory != NULL,
+                                   options_string(job->options, OPTION_ACCEPT));
+}
+
+enum exit_status split_preview(struct split_job *job)
+{
+    const char *program = output_program(&job->cli->output);
+    struct estimate estimate = {0};
+    enum exit_status exit_status = ask_parent(job, &estimate);
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
+    }
+    show(job, &estimate);
+    exit_status = check_clients(job);
+    if (exit_status != EXIT_DONE || split_has_flag(job, OPTION_FORCE)) {
+        return exit_status;
+    }
+    if (job->reports[0].directory == NULL && !estimate.is_enforced) {
+        return split_refuse(job,
+                            "the first split needs the setting `check-slots enforce`, because "
+                            "requests that span slots fail afterwards. Run '%sshard check' for the "
+                            "steps, or add --force",
+                            program);
+    }
+    for (size_t i = 0; i < job->row.member_count && exit_status == EXIT_DONE; i++) {
+        exit_status = check_room(job, job->row.members[i].address, estimate.needs);
+    }
+    return exit_status;
+}
+
+enum exit_status split_confirm(const struct split_job *job)
+{
+    struct cli *cli = job->cli;
+    if (split_has_flag(job, OPTION_YES)) {
+        return EXIT_DONE;
+    }
+    if (cli->output.json || !question_is_possible()) {
+        return output_refusal(&cli->output, "cancelled",
+                              "shards never merge, so a split needs a confirmation: add --yes");
+    }
+    /* The servers have continued to count while the question was open. */
+    return question_ask("Shards never merge. Split shard %u?", job->parent)
+               ? check_clients(job)
+               : output_refusal(&cli->output, "cancelled", "not confirmed, so nothing was changed");
+}

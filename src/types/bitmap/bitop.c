@@ -1,0 +1,251 @@
+/* BITOP: combines the bits of several strings, block by block. */
+#include "types/bitmap/bitmap.h"
+
+#include "base/limits.h"
+#include "base/memory.h"
+#include "base/pause.h"
+#include "store/commands/arguments.h"
+
+#include <stdlib.h>
+
+enum bit_operation {
+    BITS_AND,
+    BITS_OR,
+    BITS_XOR,
+    BITS_NOT,
+    /* The rest need the newer call. */
+    BITS_ONE,   /* in exactly one source */
+    BITS_DIFF,  /* in the first source and in no other */
+    BITS_DIFF1, /* in another source, but not in the first */
+    BITS_ANDOR, /* in the first source and in another */
+    BIT_OPERATIONS,
+};
+
+/* Returns BIT_OPERATIONS for an unknown word. */
+static enum bit_operation operation_named(struct slice word)
+{
+    static const char *const words[BIT_OPERATIONS] = {"and", "or",   "xor",   "not",
+                                                      "one", "diff", "diff1", "andor"};
+    enum bit_operation operation = 0;
+    while (operation < BIT_OPERATIONS && !slice_is_word(word, words[operation])) {
+        operation++;
+    }
+    return operation;
+}
+
+bool bitop_has_newer_operation(struct reader arguments)
+{
+    const enum bit_operation operation = operation_named(reader_sized(&arguments));
+    return operation > BITS_NOT && operation < BIT_OPERATIONS;
+}
+
+static bool check_operation(struct store *store, enum bit_operation operation, size_t source_count)
+{
+    if (operation == BIT_OPERATIONS || (operation > BITS_NOT && !store->is_newer)) {
+        return fail_syntax(store);
+    }
+    if (operation == BITS_NOT && source_count != 1) {
+        return fail(store, "ERR BITOP NOT must be called with a single source key.");
+    }
+    return operation < BITS_DIFF || source_count >= 2 ||
+           fail_with(store, "ERR BITOP %s must be called with at least two source keys.",
+                     operation == BITS_DIFF    ? "DIFF"
+                     : operation == BITS_DIFF1 ? "DIFF1"
+                                               : "ANDOR");
+}
+
+/* What a BITOP combines. Zeros follow each source, up to the size of the largest one. */
+struct sources {
+    enum bit_operation operation;
+    struct string_value *strings;
+    size_t count;
+    size_t size;
+};
+
+/* Puts an error and returns false if a key has another type. */
+static bool read_sources(struct store *store, struct reader keys, struct sources *sources)
+{
+    for (size_t i = 0; i < sources->count; i++) {
+        struct item room;
+        const struct item *item = map_find(&store->map, reader_sized(&keys), &room);
+        if (!fits_type(store, item == NULL || item_is_string(item))) {
+            return false;
+        }
+        sources->strings[i] = string_value_of(item);
+        const size_t size = sources->strings[i].size;
+        sources->size = size > sources->size ? size : sources->size;
+    }
+    return true;
+}
+
+/* Whether no source has a bit that is 1 in the block that begins at `from`. */
+static bool is_gap(const struct sources *sources, size_t from)
+{
+    for (size_t i = 0; i < sources->count; i++) {
+        const struct string_value *string = &sources->strings[i];
+        if (from < string->size &&
+            !string_value_is_gap(string_value_piece(string, from, from + 1))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+enum { BLOCK_WORDS = STRING_BLOCK_SIZE / sizeof(uint64_t) };
+
+/* The newer operations, which depend on the first source, and on how many others have a bit. */
+static void combine_with_first(const struct sources *sources, size_t from, size_t words,
+                               uint64_t first[BLOCK_WORDS])
+{
+    const enum bit_operation operation = sources->operation;
+    uint64_t other[BLOCK_WORDS];
+    uint64_t any[BLOCK_WORDS];
+    uint64_t several[BLOCK_WORDS];
+    memset(any, 0, words * 8);
+    memset(several, 0, words * 8);
+    for (size_t source = 1; source < sources->count; source++) {
+        pause_point(words);
+        string_value_read(&sources->strings[source], from, words * 8, (uint8_t *)other);
+        for (size_t i = 0; i < words; i++) {
+            several[i] |= any[i] & other[i];
+            any[i] |= other[i];
+        }
+    }
+    for (size_t i = 0; i < words; i++) {
+        first[i] = operation == BITS_ONE     ? (first[i] ^ any[i]) & ~several[i]
+                   : operation == BITS_DIFF  ? first[i] & ~any[i]
+                   : operation == BITS_DIFF1 ? ~first[i] & any[i]
+                                             : first[i] & any[i];
+    }
+}
+
+/* Computes the block of the result that begins at `from`, and returns its bytes. */
+static struct slice combine(const struct sources *sources, size_t from,
+                            uint64_t result[BLOCK_WORDS])
+{
+    const enum bit_operation operation = sources->operation;
+    const size_t size =
+        sources->size - from < STRING_BLOCK_SIZE ? sources->size - from : STRING_BLOCK_SIZE;
+    const size_t words = (size + 7) / 8;
+    uint64_t other[BLOCK_WORDS];
+    string_value_read(&sources->strings[0], from, words * 8, (uint8_t *)result);
+    if (operation > BITS_NOT) {
+        combine_with_first(sources, from, words, result);
+        return slice_of(result, size);
+    }
+    for (size_t source = 1; source < sources->count; source++) {
+        pause_point(words);
+        string_value_read(&sources->strings[source], from, words * 8, (uint8_t *)other);
+        for (size_t i = 0; i < words; i++) {
+            result[i] = operation == BITS_AND  ? result[i] & other[i]
+                        : operation == BITS_OR ? result[i] | other[i]
+                                               : result[i] ^ other[i];
+        }
+    }
+    for (size_t i = 0; i < words && operation == BITS_NOT; i++) {
+        result[i] = ~result[i];
+    }
+    return slice_of(result, size);
+}
+
+static void note_overwrite(struct store *store, const struct item *before)
+{
+    if (before != NULL) {
+        event_overwritten(&store->map, before->key, before->type, TYPE_STRING);
+    }
+}
+
+static void store_small(struct store *store, const struct sources *sources,
+                        struct slice destination)
+{
+    uint64_t block[BLOCK_WORDS];
+    buf_clear(&store->value);
+    for (size_t from = 0; from < sources->size; from += STRING_BLOCK_SIZE) {
+        buf_append_slice(&store->value, combine(sources, from, block));
+    }
+    struct item_place place;
+    const struct item *item = map_locate(&store->map, destination, &place);
+    if (sources->size > 0) {
+        note_overwrite(store, item);
+        map_put(&store->map, &place, destination, buf_slice(&store->value), 0);
+    } else if (item != NULL) {
+        map_delete(&store->map, item);
+    }
+}
+
+static bool is_computed(const struct sources *sources, size_t from)
+{
+    return sources->operation == BITS_NOT || !is_gap(sources, from);
+}
+
+static uint64_t computed_size(const struct sources *sources)
+{
+    uint64_t size = 0;
+    for (size_t from = 0; from < sources->size; from += STRING_BLOCK_SIZE) {
+        size += is_computed(sources, from) ? STRING_BLOCK_SIZE : 0;
+    }
+    return size;
+}
+
+/* Only sets the status if the result exceeds the memory budget. */
+static void store_large(struct store *store, const struct sources *sources,
+                        struct slice destination, struct reply *reply)
+{
+    uint64_t block[BLOCK_WORDS];
+    struct string_value result = {0};
+    /* The leader predicts the size for an entry (growth.h), and this does so for a script. */
+    if (store->notes != NULL && !growth_fits(store, computed_size(sources), reply)) {
+        return;
+    }
+    string_value_write(&result, sources->size, slice_of(NULL, 0));
+    for (size_t from = 0; from < sources->size; from += STRING_BLOCK_SIZE) {
+        if (is_computed(sources, from)) {
+            string_value_write(&result, from, combine(sources, from, block));
+            if (!growth_fits(store, string_value_weight(&result), reply)) {
+                string_value_drop(&result, &store->map.garbage);
+                return;
+            }
+        }
+    }
+    struct item_place place;
+    note_overwrite(store, map_locate(&store->map, destination, &place));
+    string_value_store(&store->map, &place, destination, &result, 0);
+}
+
+/* Entries without a budget count gaps like stored bytes, although BITOP skips them. */
+static uint64_t bitop_work(const struct store *store, const struct sources *sources)
+{
+    uint64_t size = sources->size;
+    uint64_t gaps_work = 0;
+    if (executor_logs_budget(store) && sources->operation != BITS_NOT) {
+        uint64_t stored = 0;
+        for (size_t i = 0; i < sources->count; i++) {
+            stored += string_read_size(&sources->strings[i], sources->strings[i].size);
+        }
+        gaps_work = size / STRING_BLOCK_SIZE * WORK_ELEMENT_READ * sources->count;
+        size = stored < size ? stored : size;
+    }
+    const uint64_t work = value_rewrite_work(0, size) + size * sources->count;
+    return work_estimate(store, work / 6, work) + gaps_work;
+}
+
+void execute_bitop(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    struct sources sources = {.operation = operation_named(reader_sized(arguments))};
+    const struct slice destination = reader_sized(arguments);
+    sources.count = reader_count_sized(*arguments);
+    if (!check_operation(store, sources.operation, sources.count)) {
+        return;
+    }
+    sources.strings = memory_new(sources.count, sizeof *sources.strings);
+    if (read_sources(store, *arguments, &sources) &&
+        spend_work(store, bitop_work(store, &sources), reply)) {
+        if (sources.size > VALUE_SIZE_MAX) {
+            store_large(store, &sources, destination, reply);
+        } else {
+            store_small(store, &sources, destination);
+        }
+        reply_put_integer(&store->page, (int64_t)sources.size);
+    }
+    free(sources.strings);
+}

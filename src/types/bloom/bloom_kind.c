@@ -1,0 +1,51 @@
+#include "types/bloom/bloom_kind.h"
+
+/* Returns the number of items, as BF.CARD does. */
+static uint64_t length(const struct collection *collection)
+{
+    const struct bloom bloom = bloom_of(&collection->elements);
+    return bloom_totals(&bloom).items;
+}
+
+static const char *encoding(const struct item *item, uint8_t rdb_type)
+{
+    (void)item;
+    (void)rdb_type;
+    return "raw";
+}
+
+/* A filter does not store its items, so the console shows the header and the blocks. */
+static struct shown_element show(const struct element *element)
+{
+    return (struct shown_element){
+        .content = string_value_of_bytes(element->value),
+        .has_name = true,
+        .name = slice_of_string(words_number(element) == 0 ? "header" : "bits"),
+    };
+}
+
+const struct value_kind bloom_kind = {
+    .name = "MBbloom--",
+    .noun = "a Bloom filter",
+    .group = "bloom",
+    .read_command = "bf.scandump",
+    .read_arguments = " 1",
+    .level = LEVEL_MODULE_TYPES,
+    .shape = {.is_sorted = true, .has_values = true, .has_words = true},
+    .length = ON_SERVER(length),
+    .is_sound = ON_SERVER(bloom_is_sound),
+    .module = "MBbloom--",
+    .module_version = BLOOM_RDB_VERSION,
+    .module_name = "bf",
+    .read_module = ON_SERVER(bloom_read_module),
+    .dump = ON_SERVER(bloom_dump),
+    .dump_size = ON_SERVER(bloom_dump_size),
+    .fingerprint = ON_SERVER(bloom_part_fingerprint),
+    .encoding = ON_SERVER(encoding),
+    .forms = {{.word = "mbbloom--",
+               .width = 1,
+               .prepare = ON_SERVER(bloom_prepare_load),
+               .load = ON_SERVER(bloom_load)}},
+    .emit_diff = ON_SERVER(bloom_emit_diff),
+    .show = ON_SERVER(show),
+};

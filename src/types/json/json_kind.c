@@ -1,0 +1,48 @@
+#include "types/json/json_kind.h"
+
+#include "types/json/comparison.h"
+#include "types/json/document.h"
+
+/* Returns the number of the root's children, or 1 for a scalar. */
+static uint64_t length(const struct collection *collection)
+{
+    struct document document = {.collection = *collection};
+    const uint8_t *root = document_root(&document);
+    return packed_is_container(root) ? container_length(&document, root) : 1;
+}
+
+static const char *encoding(const struct item *item, uint8_t rdb_type)
+{
+    (void)item;
+    (void)rdb_type;
+    return "raw";
+}
+
+const struct value_kind json_kind = {
+    .name = "ReJSON-RL",
+    .noun = "a JSON document",
+    .group = "json",
+    .read_command = "json.get",
+    .read_arguments = "",
+    .level = LEVEL_MODULE_TYPES,
+    .event_class = EVENT_MODULE,
+    .shape = {.is_sorted = true, .has_values = true},
+    .length = ON_SERVER(length),
+    .is_sound = ON_SERVER(document_is_sound),
+    .module = "ReJSON-RL",
+    .module_version = JSON_RDB_TEXT,
+    .module_name = "ReJSON",
+    .read_module = ON_SERVER(document_read_module),
+    .dump = ON_SERVER(document_dump),
+    .dump_size = ON_SERVER(document_dump_size),
+    .fingerprint = ON_SERVER(document_fingerprint),
+    .emit_diff = ON_SERVER(document_emit_diff),
+    .encoding = ON_SERVER(encoding),
+    .forms = {{.word = "rejson-rl",
+               .width = 1,
+               .is_single = true,
+               .large = 1,
+               .prepare = ON_SERVER(document_prepare_load),
+               .load = ON_SERVER(document_load)}},
+    .repair = SERVER_OBJECT(document_repair),
+};

@@ -1,0 +1,31 @@
+/*
+ *     ReportRequest     tag u64
+ *     ReportResponse    tag u64 │ report (size u32, bytes)
+ */
+#include "wire/peer_frames/report.h"
+
+#include "wire/native_frames/message.h"
+
+void report_request_encode(uint64_t tag, struct buf *out)
+{
+    frame_encode_number(FRAME_REPORT_REQUEST, tag, out);
+}
+
+int report_request_decode(struct slice payload, uint64_t *ret_tag)
+{
+    uint64_t tag = 0;
+    if (frame_decode_number(payload, &tag) != 0 || tag == 0) {
+        return KV_ERR_MALFORMED;
+    }
+    *ret_tag = tag;
+    return 0;
+}
+
+static void report_response_fields(struct codec *codec, struct report_response *response)
+{
+    codec_u64(codec, &response->tag);
+    codec_sized(codec, &response->report);
+    codec_require(codec, response->tag != 0 && response->report.size > 0);
+}
+
+DEFINE_MESSAGE(report_response, FRAME_REPORT_RESPONSE)
