@@ -70,7 +70,13 @@ foreach name : [
     subdir('src' / name)
 endforeach
 
+# These two bind the core to the features. They are always optimized, so that the compiler drops what
+# they do not use of a feature.h, and the linker does not look for it.
+features_store_lib = static_library('features_store', 'src/features_store.c', c_args: ['-O2'] + sections, kwargs: part)
+features_server_lib = static_library('features_server', 'src/features_cluster.c', 'src/features_server.c', c_args: '-O2', kwargs: part)
+
 server_libs = [
+    features_store_lib, features_server_lib,
     base_lib, io_lib, raft_lib, log_lib, store_lib, wire_lib, option_table_lib, cluster_lib, server_lib,
     native_lib, types_lib, redis_state_lib, redis_lib, etcd_state_lib, etcd_lib, shards_lib,
     search_state_lib, search_lib, scripts_state_lib, console_lib,

@@ -12,7 +12,7 @@
 #include "redis/client_state/pause.h"
 #include "redis/client_state/tracking.h"
 #include "redis/client_state/watched_keys.h"
-#include "redis/feature.h"
+#include "redis/hooks.h"
 #include "redis/pubsub/pubsub.h"
 #include "redis/sentinel.h"
 #include "redis/server_stats.h"

@@ -145,6 +145,8 @@ def room_of(name):
 
 def folder_of(path):
     top, _, name = path.partition("/")
+    if name == "types/feature.h":  # It is the only file of types that is not deterministic.
+        return ""
     return PUBLIC.get(name, "") if top == "include" else room_of(name)
 
 

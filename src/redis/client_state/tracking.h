@@ -33,7 +33,7 @@
 #include "cluster/requests/request.h"
 #include "redis/client_state/tracked_keys.h"
 #include "redis/client_state/tracked_prefixes.h"
-#include "redis/feature.h"
+#include "redis/hooks.h"
 #include "store/commands/command_table.h"
 
 struct client_connection;

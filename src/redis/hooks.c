@@ -1,5 +1,5 @@
 /* The table of features (feature.h). They check a request in this order. */
-#include "redis/feature.h"
+#include "redis/hooks.h"
 
 extern const struct redis_feature rights_feature;
 extern const struct redis_feature uploads_feature;
@@ -16,7 +16,7 @@ extern const struct redis_feature tracking_feature;
 extern const struct redis_feature transactions_feature;
 extern const struct redis_feature pubsub_feature;
 extern const struct redis_feature login_feature;
-extern const struct redis_feature scripts_feature;
+extern const struct redis_feature script_hooks;
 extern const struct redis_feature replicas_feature;
 extern const struct redis_feature slowlog_feature;
 extern const struct redis_feature stats_feature;
@@ -41,7 +41,7 @@ const struct redis_feature *const redis_features[FEATURES_MAX + 1] = {
     &transactions_feature,   /* MULTI; the features behind it check no request that is queued */
     &pubsub_feature,         /* its step also sends the earlier features' messages */
     &login_feature,          /* AUTH, HELLO, and what shows users */
-    &scripts_feature,        /* SCRIPT KILL */
+    &script_hooks,           /* SCRIPT KILL */
     &replicas_feature,       /* WAIT */
     &slowlog_feature,        /* SLOWLOG and LATENCY */
     &stats_feature,          /* the rates in INFO */

@@ -1,0 +1,94 @@
+/*
+ * A feature, such as MONITOR or logins, is a set of hooks into the life cycle of a connection. Each
+ * hook may be NULL. hooks.c has the table of all features, and the connection calls them in that
+ * order:
+ *
+ *     opened ─► before ─► taken ─► may_use_batch ─► before_replies ─► after_replies ─► closed
+ *               └── a request ──┘  └───────────────── its batch ─────────────────┘
+ */
+#ifndef REDIS_HOOKS_H
+#define REDIS_HOOKS_H
+
+#include "redis/pipeline_batch.h"
+
+struct account;
+struct handler_call;
+struct client_connection;
+struct front;
+struct redis_connection;
+struct request;
+
+/* What became of a request. */
+enum redis_taken {
+    REDIS_NOT_HANDLED, /* The next feature looks at it, and after the last one it is executed. */
+    REDIS_TAKEN,       /* Its record is filled in, or the writer has its reply. */
+    REDIS_REJECTED,    /* It is not executed, and the writer has the error. */
+    REDIS_NEXT_BATCH,  /* The batch cannot take it: take it again for the next one. */
+};
+
+/* The requests of a batch that are being replied to. */
+struct redis_answered {
+    struct client_connection *connection;
+    struct redis_request *requests;
+    size_t count;
+    const struct reply *reply;     /* of the store; NULL: it has executed nothing */
+    const struct request *request; /* to the store, which is ending; NULL: none */
+    uint64_t now_us;
+    uint64_t duration_us; /* of the batch, excluding the waits that the client asked for */
+};
+
+struct redis_feature {
+    /* ---- the server ---- */
+    void (*init)(struct front *front);
+    void (*step)(struct front *front); /* once a turn */
+    void (*done)(struct front *front);
+
+    /* ---- a connection ---- */
+    void (*opened)(struct client_connection *connection);
+    void (*reset)(struct client_connection *connection); /* RESET */
+    void (*closed)(struct client_connection *connection);
+    /* Returns the feature's CLIENT LIST flag if it pushes messages to the client, else 0. */
+    char (*listens)(const struct redis_connection *redis);
+    /* Whether the client may still receive those messages with the permissions of `account`. */
+    bool (*may_listen)(const struct redis_connection *redis, const struct account *account);
+
+    /* ---- a request, whose record is redis->request ---- */
+    /* Whether `before` and `taken` are also called for the connection's store requests, so that a
+     * plain SET normally costs no call. While a batch is being filled, only non-store requests may
+     * change the result. */
+    bool (*watches)(const struct redis_connection *redis);
+    /* The request has passed redis_check. The function may call redis_substitute. */
+    enum redis_taken (*before)(struct handler_call *call);
+    /* The request was rejected, executed, queued or translated, and is about to enter the batch.
+     * `request` is as it was received; the writer has the reply if that is ready. */
+    void (*taken)(const struct handler_call *call);
+
+    /* ---- a batch ---- */
+    /* Called before the batch's commands are sent, or its reads are replied to. Returns false if it
+     * has changed the batch or begun a wait; the batch is then submitted again later. */
+    bool (*may_use_batch)(struct client_connection *connection);
+    void (*before_replies)(const struct redis_answered *answered);
+    void (*after_replies)(const struct redis_answered *answered);
+};
+
+enum { FEATURES_MAX = 24 };
+
+/* All features, terminated by NULL. */
+extern const struct redis_feature *const redis_features[];
+
+/* Calls a function of each feature that has it. */
+#define FEATURES_CALL(function, ...)                                                               \
+    for (const struct redis_feature *const *each = redis_features; *each != NULL; each++) {        \
+        if ((*each)->function != NULL) {                                                           \
+            (*each)->function(__VA_ARGS__);                                                        \
+        }                                                                                          \
+    }
+
+/* Writes the `listens` flags of all features as a string. Returns its length. */
+size_t features_listened(const struct redis_connection *redis, char ret_letters[FEATURES_MAX]);
+
+/* These return whether all features agree. */
+bool features_may_listen(const struct redis_connection *redis, const struct account *account);
+bool features_may_use_batch(struct client_connection *connection);
+
+#endif
