@@ -160,7 +160,7 @@ static void done(struct front *front)
     slowlog_clear(complete_log(front));
 }
 
-const struct redis_feature slowlog_feature = {.done = done, .after_replies = after_replies};
+const struct redis_hooks slowlog_hooks = {.done = done, .after_replies = after_replies};
 
 /* ---- rows ---- */
 

@@ -533,7 +533,7 @@ static void closed(struct client_connection *connection)
     watched_keys_clear(&transaction_of(connection)->watched);
 }
 
-const struct redis_feature transactions_feature = {
+const struct redis_hooks transactions_hooks = {
     .reset = reset, .closed = closed, .watches = watches, .before = before, .taken = taken};
 
 /* ---- rows ---- */

@@ -246,7 +246,7 @@ bool wait_unblock(struct client_connection *connection, bool is_error)
     return true;
 }
 
-const struct redis_feature replicas_feature = {.init = init, .done = done};
+const struct redis_hooks replicas_hooks = {.init = init, .done = done};
 
 /* ---- rows ---- */
 

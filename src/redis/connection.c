@@ -13,7 +13,7 @@
  *
  * connection_requests.c fills the batch, gather.c waits for the rest of a long pipeline, submit.c
  * sends the batch, and replies.c writes the replies. Each separate concern, such as logins or
- * subscriptions, is a feature (feature.h).
+ * subscriptions, is a set of hooks (hooks.h).
  */
 #include "redis/connection.h"
 
@@ -56,7 +56,7 @@ static void open_state(struct client_connection *connection)
     redis->active_us = io_now_us(front->io);
     connection->state = redis;
     connection->caller.keeps_writes = true; /* in the batch */
-    FEATURES_CALL(opened, connection)
+    HOOKS_CALL(opened, connection)
 }
 
 static void close_state(struct client_connection *connection)
@@ -64,7 +64,7 @@ static void close_state(struct client_connection *connection)
     struct redis_connection *redis = redis_of(connection);
     list_remove(&redis->waiting);
     list_remove(&redis->ready);
-    FEATURES_CALL(closed, connection)
+    HOOKS_CALL(closed, connection)
     redis->wait = NULL;
     redis_update_size(redis);
     resp_decoder_done(&redis->decoder);
@@ -332,7 +332,7 @@ void redis_mark_ready(struct client_connection *connection)
 void redis_resume(struct kvapp_node *node)
 {
     struct front *front = front_of(node);
-    FEATURES_CALL(step, front)
+    HOOKS_CALL(step, front)
     front->redis->gather_ms = 0;
     front->redis->local_bytes = 0;
     end_waits(front->redis, front_now_ms(front));
@@ -503,14 +503,14 @@ void redis_server_init(struct front *front)
     redis_index_init(&server->index, redis_front_rows);
     front->redis = server;
     login_init(front, &server->index);
-    FEATURES_CALL(init, front)
+    HOOKS_CALL(init, front)
     port_add_protocol(front->clients, &redis_protocol);
 }
 
 void redis_server_done(struct front *front)
 {
     struct redis_server *server = front->redis;
-    FEATURES_CALL(done, front)
+    HOOKS_CALL(done, front)
     login_done(front);
     hash_table_done(&server->absent_keys.table);
     buf_done(&server->prepared);

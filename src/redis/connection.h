@@ -140,7 +140,7 @@ struct redis_connection {
     bool reply_off;
     unsigned reply_skip; /* requests without a reply, the current one included */
 
-    /* The per-connection state of features. */
+    /* The per-connection state of the hook sets. */
     struct redis_transaction transaction;
     struct replicas_wait replicas;
     struct large_reply *large_reply;     /* NULL: no reply waits for a large string */

@@ -1,7 +1,7 @@
 /*
  * Decodes received bytes into requests, and puts a record of each into the pipeline batch:
  *
- *     bytes ─► redis->request ─► features: before ─► executed, or translated ─► features: taken
+ *     bytes ─► redis->request ─► hooks: before ─► executed, or translated ─► hooks: taken
  */
 #include "redis/connection.h"
 
@@ -279,8 +279,8 @@ static struct handler_call call_of(struct client_connection *connection,
 
 /* Checks a request, and executes or translates it. */
 static enum redis_taken handle(struct client_connection *connection,
-                               const struct redis_feature *const *features,
-                               struct resp_request request, const struct resp_writer *writer)
+                               const struct redis_hooks *const *hooks, struct resp_request request,
+                               const struct resp_writer *writer)
 {
     const struct reply_form *form = &redis_of(connection)->request.form;
     if (!redis_check(redis_index_of(connection->front), form->row, &request, writer)) {
@@ -307,12 +307,12 @@ static enum redis_taken handle(struct client_connection *connection,
     if (must_wait(connection, form->row)) {
         return REDIS_NEXT_BATCH;
     }
-    for (; *features != NULL; features++) {
-        if ((*features)->before == NULL) {
+    for (; *hooks != NULL; hooks++) {
+        if ((*hooks)->before == NULL) {
             continue;
         }
         struct handler_call call = call_of(connection, &request, writer);
-        const enum redis_taken taken = (*features)->before(&call);
+        const enum redis_taken taken = (*hooks)->before(&call);
         request = *call.request;
         if (taken != REDIS_NOT_HANDLED) {
             return taken;
@@ -341,17 +341,17 @@ static void begin_request(struct redis_connection *redis, const struct command_r
 
 /* Puts the record into the batch, with what the writer has. */
 static void end_request(struct client_connection *connection,
-                        const struct redis_feature *const *features,
-                        const struct resp_request *request, const struct resp_writer *writer)
+                        const struct redis_hooks *const *hooks, const struct resp_request *request,
+                        const struct resp_writer *writer)
 {
     struct redis_connection *redis = redis_of(connection);
     struct redis_request *record = &redis->request;
     record->version = (uint8_t)redis->version;
     record->is_silent = redis->reply_off || redis->reply_skip > 0;
-    for (; *features != NULL; features++) {
-        if ((*features)->taken != NULL) {
+    for (; *hooks != NULL; hooks++) {
+        if ((*hooks)->taken != NULL) {
             const struct handler_call call = call_of(connection, request, writer);
-            (*features)->taken(&call);
+            (*hooks)->taken(&call);
         }
     }
     pipeline_batch_add(&redis->batch, record, redis->request_text, buf_slice(writer->out));
@@ -366,24 +366,24 @@ static void end_request(struct client_connection *connection,
     redis->reply_skip -= redis->reply_skip > 0;
 }
 
-/* The features that want a connection's requests for the store, and behind them NULL. */
+/* The hook sets that want a connection's store requests, terminated by NULL. */
 struct watchers {
     bool are_known;
-    const struct redis_feature *all[FEATURES_MAX + 1];
+    const struct redis_hooks *all[HOOK_SETS_MAX + 1];
 };
 
-/* Returns the features that are asked about a request. */
-static const struct redis_feature *const *features_for(const struct redis_connection *redis,
-                                                       struct watchers *watchers)
+/* Returns the hook sets that are asked about a request. */
+static const struct redis_hooks *const *hooks_for(const struct redis_connection *redis,
+                                                  struct watchers *watchers)
 {
     const struct command_row *row = redis->request.form.row;
     if (row == NULL || !redis_needs_store(row)) {
         watchers->are_known = false;
-        return redis_features;
+        return redis_hook_sets;
     }
     if (!watchers->are_known) {
         size_t count = 0;
-        for (const struct redis_feature *const *at = redis_features; *at != NULL; at++) {
+        for (const struct redis_hooks *const *at = redis_hook_sets; *at != NULL; at++) {
             if ((*at)->watches != NULL && (*at)->watches(redis)) {
                 watchers->all[count++] = *at;
             }
@@ -412,14 +412,14 @@ static bool take_request(struct client_connection *connection, const struct resp
         return true;
     }
     begin_request(redis, row, text);
-    const struct redis_feature *const *features = features_for(redis, watchers);
-    const enum redis_taken taken = handle(connection, features, *request, &writer);
+    const struct redis_hooks *const *hooks = hooks_for(redis, watchers);
+    const enum redis_taken taken = handle(connection, hooks, *request, &writer);
     if (taken == REDIS_NEXT_BATCH) {
         return false;
     }
     redis->request.is_rejected = taken == REDIS_REJECTED;
     redis->expanded_size = 0;
-    end_request(connection, features, request, &writer);
+    end_request(connection, hooks, request, &writer);
     return true;
 }
 
@@ -453,7 +453,7 @@ static void refuse_request(struct client_connection *connection, const struct re
     }
     redis->lacks_room = false;
     redis->request.is_rejected = true;
-    end_request(connection, redis_features, &(struct resp_request){0}, &writer);
+    end_request(connection, redis_hook_sets, &(struct resp_request){0}, &writer);
 }
 
 static bool is_batch_complete(const struct redis_connection *redis, struct slice rest)

@@ -61,7 +61,7 @@ void refuse_subcommand(const struct resp_request *request, const char *command,
 /* Appends a number as a string, as Redis does in some replies. */
 void put_number_string(const struct resp_writer *writer, uint64_t number);
 
-/* For a feature's `before`: replaces the client's request with another one. */
+/* For a `before` hook: replaces the client's request with another one. */
 void redis_substitute(struct handler_call *call, struct resp_request request);
 
 /* Builds a request from the `count` words in `first` and the size-prefixed words in `rest`. It is

@@ -1,7 +1,7 @@
 /*
- * A feature, such as MONITOR or logins, is a set of hooks into the life cycle of a connection. Each
- * hook may be NULL. hooks.c has the table of all features, and the connection calls them in that
- * order:
+ * Each separate concern, such as MONITOR or logins, is a set of hooks into the life cycle of a
+ * connection. Each hook may be NULL. hooks.c has the table of all sets, and the connection calls
+ * them in that order:
  *
  *     opened ─► before ─► taken ─► may_use_batch ─► before_replies ─► after_replies ─► closed
  *               └── a request ──┘  └───────────────── its batch ─────────────────┘
@@ -20,7 +20,7 @@ struct request;
 
 /* What became of a request. */
 enum redis_taken {
-    REDIS_NOT_HANDLED, /* The next feature looks at it, and after the last one it is executed. */
+    REDIS_NOT_HANDLED, /* The next set looks at it, and after the last one it is executed. */
     REDIS_TAKEN,       /* Its record is filled in, or the writer has its reply. */
     REDIS_REJECTED,    /* It is not executed, and the writer has the error. */
     REDIS_NEXT_BATCH,  /* The batch cannot take it: take it again for the next one. */
@@ -37,7 +37,7 @@ struct redis_answered {
     uint64_t duration_us; /* of the batch, excluding the waits that the client asked for */
 };
 
-struct redis_feature {
+struct redis_hooks {
     /* ---- the server ---- */
     void (*init)(struct front *front);
     void (*step)(struct front *front); /* once a turn */
@@ -47,7 +47,7 @@ struct redis_feature {
     void (*opened)(struct client_connection *connection);
     void (*reset)(struct client_connection *connection); /* RESET */
     void (*closed)(struct client_connection *connection);
-    /* Returns the feature's CLIENT LIST flag if it pushes messages to the client, else 0. */
+    /* Returns the set's CLIENT LIST flag if it pushes messages to the client, else 0. */
     char (*listens)(const struct redis_connection *redis);
     /* Whether the client may still receive those messages with the permissions of `account`. */
     bool (*may_listen)(const struct redis_connection *redis, const struct account *account);
@@ -71,24 +71,24 @@ struct redis_feature {
     void (*after_replies)(const struct redis_answered *answered);
 };
 
-enum { FEATURES_MAX = 24 };
+enum { HOOK_SETS_MAX = 24 };
 
-/* All features, terminated by NULL. */
-extern const struct redis_feature *const redis_features[];
+/* All hook sets, terminated by NULL. */
+extern const struct redis_hooks *const redis_hook_sets[];
 
-/* Calls a function of each feature that has it. */
-#define FEATURES_CALL(function, ...)                                                               \
-    for (const struct redis_feature *const *each = redis_features; *each != NULL; each++) {        \
+/* Calls a hook of each set that has it. */
+#define HOOKS_CALL(function, ...)                                                                  \
+    for (const struct redis_hooks *const *each = redis_hook_sets; *each != NULL; each++) {         \
         if ((*each)->function != NULL) {                                                           \
             (*each)->function(__VA_ARGS__);                                                        \
         }                                                                                          \
     }
 
-/* Writes the `listens` flags of all features as a string. Returns its length. */
-size_t features_listened(const struct redis_connection *redis, char ret_letters[FEATURES_MAX]);
+/* Writes the `listens` flags of all sets as a string. Returns its length. */
+size_t hooks_listened(const struct redis_connection *redis, char ret_letters[HOOK_SETS_MAX]);
 
-/* These return whether all features agree. */
-bool features_may_listen(const struct redis_connection *redis, const struct account *account);
-bool features_may_use_batch(struct client_connection *connection);
+/* These return whether all sets agree. */
+bool hooks_may_listen(const struct redis_connection *redis, const struct account *account);
+bool hooks_may_use_batch(struct client_connection *connection);
 
 #endif

@@ -352,7 +352,7 @@ void login_redis_renew(struct client_connection *connection, bool has_new_rules,
 {
     struct redis_connection *redis = redis_of(connection);
     redis->batch.has_old_rights = !pipeline_batch_is_empty(&redis->batch);
-    if (is_gone || (has_new_rules && !features_may_listen(redis, connection->account))) {
+    if (is_gone || (has_new_rules && !hooks_may_listen(redis, connection->account))) {
         redis->is_ending = true;
         connection_end(connection);
     } else if (has_new_rules) {
@@ -368,7 +368,7 @@ static bool needs_checks(const struct redis_connection *redis)
            whole_state_needs_login(connection);
 }
 
-const struct redis_feature rights_feature = {
+const struct redis_hooks rights_hooks = {
     .step = login_update,
     .opened = login_reset,
     .reset = login_reset,
@@ -455,4 +455,4 @@ static enum redis_taken take(struct handler_call *call)
                : REDIS_NOT_HANDLED;
 }
 
-const struct redis_feature login_feature = {.before = take};
+const struct redis_hooks login_hooks = {.before = take};

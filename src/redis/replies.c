@@ -254,7 +254,7 @@ static void put_batch(struct client_connection *connection, struct writing *writ
     writing->batch = &redis->batch;
     writing->now_ms = view_time_ms(front->node);
     redis->active_us = io_now_us(front->io);
-    FEATURES_CALL(before_replies, answered)
+    HOOKS_CALL(before_replies, answered)
     struct buf *out = send_buffer_begin(&connection->out);
     const bool is_redis_8 = view_is_redis_8(front->node);
     bool is_stream_silent = false;
@@ -285,7 +285,7 @@ static void put_batch(struct client_connection *connection, struct writing *writ
     }
     buf_done(&writing->gaps);
     send_buffer_end(&connection->out);
-    FEATURES_CALL(after_replies, answered)
+    HOOKS_CALL(after_replies, answered)
     /* If the batch's reply had no room even for the first request, that one is sent alone. */
     const size_t alone_left = redis->sent.alone_count - (redis->sent.alone_count > 0);
     pipeline_batch_advance(&redis->batch, end);

@@ -236,7 +236,7 @@ static void run_job(struct task *task)
     resp_decoder_done(&job->decoder);
 }
 
-/* ---- the feature ---- */
+/* ---- hooks ---- */
 
 static size_t limit_lua(void *memory, size_t held, size_t wanted)
 {
@@ -340,9 +340,9 @@ static void done(struct front *front)
     free(front->redis->job_runner);
 }
 
-const struct redis_feature request_job_feature = {.init = init,
-                                                  .step = step,
-                                                  .done = done,
-                                                  .closed = request_job_drop,
-                                                  .watches = watches,
-                                                  .taken = taken};
+const struct redis_hooks request_job_hooks = {.init = init,
+                                              .step = step,
+                                              .done = done,
+                                              .closed = request_job_drop,
+                                              .watches = watches,
+                                              .taken = taken};

@@ -78,4 +78,4 @@ static void step(struct front *front)
     node_wake(front->node); /* pubsub_step hands out the messages. */
 }
 
-const struct redis_feature sentinel_feature = {.step = step};
+const struct redis_hooks sentinel_hooks = {.step = step};

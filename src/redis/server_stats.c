@@ -173,4 +173,4 @@ static void done(struct front *front)
     command_stats_done(&front->redis->stats.scripts);
 }
 
-const struct redis_feature stats_feature = {.init = init, .step = server_stats_step, .done = done};
+const struct redis_hooks stats_hooks = {.init = init, .step = server_stats_step, .done = done};

@@ -108,7 +108,7 @@ static void on_result(struct client_connection *connection, const struct request
          * quadratic time. */
         redis->sent.alone_count = 1 + redis->batch.answered;
     } else if (redis_sent_write(redis) || !redis_is_from_store(status) ||
-               features_may_use_batch(connection)) {
+               hooks_may_use_batch(connection)) {
         redis_reply(connection, request, for_client);
     }
     redis_update_size(redis);
@@ -233,7 +233,7 @@ static void send_batch(struct client_connection *connection)
     struct redis_connection *redis = redis_of(connection);
     redis->sent.users_digest = connection->front->users->accounts.digest;
     redis->sent.was_refused = false;
-    if (!features_may_use_batch(connection)) {
+    if (!hooks_may_use_batch(connection)) {
         return;
     }
     /* A blocked command has no log entry, so the store cannot report that its key has moved. */

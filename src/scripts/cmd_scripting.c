@@ -362,7 +362,7 @@ static void done(struct front *front)
     lua_interpreter_done(&server->compiler);
 }
 
-const struct redis_feature script_hooks = {.init = init, .done = done, .before = take_kill};
+const struct redis_hooks script_hooks = {.init = init, .done = done, .before = take_kill};
 
 /* ---- rows ---- */
 

@@ -17,14 +17,14 @@ enum { CHECK_MS = 100 };
 static bool is_idle(const struct client_connection *connection, uint64_t now_us)
 {
     const struct redis_connection *redis = redis_of(connection);
-    char letters[FEATURES_MAX];
+    char letters[HOOK_SETS_MAX];
     const uint64_t timeout_ms = connection->front->options->client_timeout_ms;
     const uint64_t active_us =
         connection->ahead.size > 0 && connection->active_us > redis->active_us
             ? connection->active_us
             : redis->active_us;
     return timeout_ms != 0 && now_us - active_us >= timeout_ms * 1000 && redis->wait == NULL &&
-           features_listened(redis, letters) == 0;
+           hooks_listened(redis, letters) == 0;
 }
 
 static size_t buffers_size(const struct redis_connection *redis)
@@ -121,4 +121,4 @@ static void done(struct front *front)
     kept_done(&front->redis->kept);
 }
 
-const struct redis_feature client_limits_feature = {.init = kept_init, .step = step, .done = done};
+const struct redis_hooks client_limits_hooks = {.init = kept_init, .step = step, .done = done};

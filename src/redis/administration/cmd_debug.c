@@ -308,7 +308,7 @@ static bool is_asleep(const struct redis_connection *redis)
     return redis->connection->front->redis->asleep_until_ms != 0;
 }
 
-const struct redis_feature debug_feature = {.watches = is_asleep, .before = before};
+const struct redis_hooks debug_hooks = {.watches = is_asleep, .before = before};
 
 bool debug_owns_script(struct slice text)
 {

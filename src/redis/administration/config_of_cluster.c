@@ -221,4 +221,4 @@ static enum redis_taken before(struct handler_call *call)
     return REDIS_NOT_HANDLED;
 }
 
-const struct redis_feature cluster_config_feature = {.before = before};
+const struct redis_hooks cluster_config_hooks = {.before = before};

@@ -64,7 +64,7 @@ static unsigned subscription_count(const struct redis_connection *redis, enum ch
     return redis->pubsub == NULL ? 0 : redis->pubsub->subscriber.counts[kind];
 }
 
-enum { FLAGS_MAX = FEATURES_MAX + 8 };
+enum { FLAGS_MAX = HOOK_SETS_MAX + 8 };
 
 /* Writes a letter for each fact about the client, in the order of redis-server. */
 static const char *flags_of(const struct redis_connection *redis, char ret_flags[FLAGS_MAX])
@@ -82,7 +82,7 @@ static const char *flags_of(const struct redis_connection *redis, char ret_flags
         {'e', redis->is_never_evicted},
         {'T', redis->is_no_touch},
     };
-    size_t count = features_listened(redis, ret_flags);
+    size_t count = hooks_listened(redis, ret_flags);
     for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
         if (flags[i].is_set) {
             ret_flags[count++] = flags[i].letter;
@@ -163,7 +163,7 @@ static void describe(const struct client_connection *connection,
     }
 }
 
-/* A connection of another protocol appears as a Redis connection that uses no feature, with the
+/* A connection of another protocol appears as a Redis connection in its initial state, with the
  * protocol as its library. */
 void client_describe(const struct client_connection *connection, struct buf *out)
 {

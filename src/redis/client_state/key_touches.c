@@ -16,7 +16,7 @@ static void taken(const struct handler_call *call)
     }
 }
 
-const struct redis_feature key_touches_feature = {
+const struct redis_hooks key_touches_hooks = {
     .watches = watches,
     .taken = taken,
 };

@@ -320,7 +320,7 @@ static void ask(struct large_replies *all, struct large_reply *reply,
     buf_done(&bytes);
 }
 
-/* ---- the feature ---- */
+/* ---- hooks ---- */
 
 /* Does what is due for one connection. Returns false if that is nothing. */
 static bool serve(struct large_replies *all, struct large_reply *reply, uint64_t now_ms)
@@ -386,5 +386,5 @@ static void done(struct front *front)
     free(front->redis->large_replies);
 }
 
-const struct redis_feature large_replies_feature = {
+const struct redis_hooks large_replies_hooks = {
     .init = init, .step = step, .done = done, .closed = forget};

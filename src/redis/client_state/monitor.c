@@ -262,7 +262,7 @@ static void done(struct front *front)
     free(monitors_of(front));
 }
 
-const struct redis_feature monitor_feature = {
+const struct redis_hooks monitor_hooks = {
     .init = init,
     .done = done,
     .opened = opened,

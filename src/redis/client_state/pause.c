@@ -87,7 +87,7 @@ static bool is_paused(const struct redis_connection *redis)
     return pause_of(redis->connection)->until_ms != 0;
 }
 
-const struct redis_feature pause_feature = {.watches = is_paused, .before = before};
+const struct redis_hooks pause_hooks = {.watches = is_paused, .before = before};
 
 /* ---- CLIENT PAUSE, CLIENT UNPAUSE ---- */
 

@@ -467,7 +467,7 @@ static bool may_use_batch(struct client_connection *connection)
     return true;
 }
 
-const struct redis_feature tracking_feature = {
+const struct redis_hooks tracking_hooks = {
     .init = init,
     .step = step,
     .done = done,

@@ -109,7 +109,7 @@ void tracking_tell_readers(struct front *front, const struct caller *writer);
 /* Returns the client with this id if the keys that it reads are tracked, or NULL. */
 struct tracking_client *tracking_find_reader(const struct front *front, uint64_t id);
 
-/* ---- tracking_reads.c: see struct redis_feature ---- */
+/* ---- tracking_reads.c: see struct redis_hooks ---- */
 
 enum redis_taken tracking_before(struct handler_call *call);
 void tracking_taken(const struct handler_call *call);

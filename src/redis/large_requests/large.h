@@ -81,7 +81,7 @@ size_t large_value_begin(struct client_connection *connection, const struct resp
  * slice. */
 struct slice large_value_refer(struct redis_uploads *uploads, struct resp_request *request);
 
-/* These are the functions of the feature. */
+/* These functions are hooks (redis/hooks.h). */
 enum redis_taken large_value_check(struct handler_call *call);
 void large_value_taken(const struct handler_call *call);
 

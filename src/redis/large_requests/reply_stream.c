@@ -291,5 +291,5 @@ static void done(struct front *front)
     }
 }
 
-const struct redis_feature reply_streams_feature = {
+const struct redis_hooks reply_streams_hooks = {
     .init = init, .step = step, .done = done, .closed = cancel};

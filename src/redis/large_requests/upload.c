@@ -182,7 +182,7 @@ static void after_replies(const struct redis_answered *answered)
     }
 }
 
-/* ---- the feature ---- */
+/* ---- hooks ---- */
 
 static bool watches(const struct redis_connection *redis)
 {
@@ -201,7 +201,7 @@ static void done(struct front *front)
     buf_done(&front->redis->dropped_uploads);
 }
 
-const struct redis_feature uploads_feature = {
+const struct redis_hooks uploads_hooks = {
     .init = init,
     .step = step,
     .done = done,

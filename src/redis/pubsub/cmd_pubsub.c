@@ -295,7 +295,7 @@ static void closed(struct client_connection *connection)
     large_publish_free(redis_of(connection));
 }
 
-const struct redis_feature pubsub_feature = {
+const struct redis_hooks pubsub_hooks = {
     .init = pubsub_init,
     .step = pubsub_step,
     .done = pubsub_done,

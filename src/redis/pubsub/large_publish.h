@@ -31,7 +31,7 @@ void large_publish_resolve(struct redis_connection *redis, struct pubsub_message
 size_t large_publish_partial_size(const struct redis_connection *redis);
 size_t large_publish_memory(const struct redis_connection *redis);
 
-/* Hooks of the publish/subscribe feature. */
+/* Hooks of publish/subscribe. */
 void large_publish_taken(struct redis_connection *redis);
 void large_publish_answered(const struct redis_answered *answered);
 void large_publish_free(struct redis_connection *redis);

@@ -45,7 +45,7 @@ static void begin(struct replica *replica, const struct resp_writer *writer)
     struct redis_connection *redis = redis_of(connection);
     const struct slice name = slice_of_string(redis->request.form.row->name);
     const bool wants_takeover = replica->handshake.wants_takeover;
-    char letters[FEATURES_MAX];
+    char letters[HOOK_SETS_MAX];
     if (connection->limits != NULL && !replica_is_permitted(replica, connection->account)) {
         resp_error(writer,
                    "NOPERM a replica's user needs +psync +sync%s and read access to all keys",
@@ -53,7 +53,7 @@ static void begin(struct replica *replica, const struct resp_writer *writer)
         audit_refusal(connection, "command", name);
         return;
     }
-    if (features_listened(redis, letters) > 0 || redis->tracking != NULL) {
+    if (hooks_listened(redis, letters) > 0 || redis->tracking != NULL) {
         resp_error(writer, "ERR a connection that subscribes, monitors or tracks keys cannot "
                            "become a replica");
         return;

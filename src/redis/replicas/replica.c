@@ -304,7 +304,7 @@ static void step_replicas(struct front *front)
     replication->stream.needed_offset = needed_offset;
 }
 
-/* ---- the feature ---- */
+/* ---- hooks ---- */
 
 static void step(struct front *front)
 {
@@ -369,7 +369,7 @@ static void done(struct front *front)
     free(replication);
 }
 
-const struct redis_feature replication_feature = {
+const struct redis_hooks replication_hooks = {
     .init = init,
     .step = step,
     .done = done,

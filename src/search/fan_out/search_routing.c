@@ -45,5 +45,5 @@ static void taken(const struct handler_call *call)
     }
 }
 
-const struct redis_feature shard_search_feature = {
+const struct redis_hooks shard_search_hooks = {
     .watches = watches, .before = before, .taken = taken};

@@ -149,11 +149,11 @@ static void reset(struct client_connection *connection)
     redis_of(connection)->may_span_slots = false;
 }
 
-const struct redis_feature shard_routing_feature = {.step = moved_step,
-                                                    .reset = reset,
-                                                    .watches = watches,
-                                                    .before = before,
-                                                    .taken = slot_report_taken};
+const struct redis_hooks shard_routing_hooks = {.step = moved_step,
+                                                .reset = reset,
+                                                .watches = watches,
+                                                .before = before,
+                                                .taken = slot_report_taken};
 
 /* ---- rows ---- */
 
