@@ -38,10 +38,10 @@
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
 #include "log/entry.h"
-#include "scripts/state/script.h"
 #include "store/commands/call.h"
 #include "store/encoding/command_iterator.h"
 #include "wire/peer_frames/forward.h"
+#include "wire/peer_frames/script_request.h"
 
 #include <stdio.h>
 #include <stdlib.h>

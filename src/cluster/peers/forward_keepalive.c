@@ -3,9 +3,9 @@
 
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
-#include "scripts/state/script.h"
 #include "store/commands/call.h"
 #include "wire/peer_frames/forward.h"
+#include "wire/peer_frames/script_request.h"
 
 enum { TIMEOUT_MS = 10 * 1000, KEEPALIVE_MS = 1000 };
 

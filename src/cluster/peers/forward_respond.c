@@ -4,12 +4,12 @@
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
 #include "redis/state/resp/resp_write.h"
-#include "scripts/state/script.h"
 #include "store/commands/check.h"
 #include "store/commands/internal_call.h"
 #include "store/encoding/command_row.h"
 #include "store/executor/continuation.h"
 #include "wire/peer_frames/forward.h"
+#include "wire/peer_frames/script_request.h"
 
 void forward_respond(struct caller *caller, const struct request *request,
                      const struct result *result)

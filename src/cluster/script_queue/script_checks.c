@@ -2,10 +2,10 @@
 
 #include "cluster/node.h"
 #include "cluster/script_queue/runner.h"
-#include "scripts/state/script.h"
 #include "store/commands/absolute_expiry.h"
 #include "store/commands/call.h"
 #include "store/executor/executor.h"
+#include "wire/peer_frames/script_request.h"
 
 bool script_needs_level(struct kvapp_node *node, struct slice entries)
 {

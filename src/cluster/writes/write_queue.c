@@ -1,7 +1,7 @@
 #include "cluster/writes/write_queue.h"
 
 #include "cluster/node.h"
-#include "scripts/state/script.h"
+#include "wire/peer_frames/script_request.h"
 
 void submit_here(const struct request *request, struct slice command)
 {

@@ -81,7 +81,7 @@ struct script_state {
     enum script_stop stop;
     struct buf limit_text;
     const char *limit_code; /* "ERR" or "OOM": the first word of the error for `limit_text` */
-    struct slice running;   /* the request of the script that runs (script.h); empty: none */
+    struct slice running;   /* the request of the script that runs; empty: none */
     uint64_t begun_us;      /* when it began */
     uint64_t (*clock_us)(const struct script_state *state); /* times calls; may be NULL */
     /* Called after each permitted request of the script, with `database` as it is then. May be

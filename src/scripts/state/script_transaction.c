@@ -20,51 +20,10 @@ enum {
 
 /* ---- the parts of a request ---- */
 
-static bool has_parts(struct slice request)
-{
-    return request.data[0] == SCRIPT_PIPELINE || request.data[0] == SCRIPT_TRANSACTION;
-}
-
-static struct reader parts_of(struct slice request)
-{
-    return reader_of(slice_of(request.data + 1, request.size - 1));
-}
-
 /* The parts of a transaction are encoded like the commands of a batch, but may be scripts. */
 static struct command_iterator transaction_parts(struct slice request)
 {
     return command_iterator_of_batch(slice_of(request.data + 1, request.size - 1));
-}
-
-/* Returns a part with its size in front, which is the content of a batch with one command. */
-static struct slice as_batch(struct slice part)
-{
-    return slice_of(part.data - sizeof(uint32_t), part.size + sizeof(uint32_t));
-}
-
-struct script_parts script_parts_of(struct slice request)
-{
-    if (has_parts(request)) {
-        return (struct script_parts){.outer = parts_of(request)};
-    }
-    return (struct script_parts){.single = request};
-}
-
-bool script_parts_next(struct script_parts *parts, struct slice *ret_part)
-{
-    struct slice part = parts->single;
-    parts->single = slice_of(NULL, 0);
-    if (parts->inner.left == 0 && parts->outer.left > 0) {
-        part = reader_sized(&parts->outer);
-        if (part.size > 1 && part.data[0] == SCRIPT_TRANSACTION) {
-            parts->inner = parts_of(part);
-        }
-    }
-    if (parts->inner.left > 0) {
-        part = reader_sized(&parts->inner);
-    }
-    *ret_part = part;
-    return part.size > 0;
 }
 
 static bool contains_script(struct slice request)
@@ -93,42 +52,6 @@ static bool is_plain(struct slice request)
     return true;
 }
 
-int script_transaction_check(struct slice request)
-{
-    struct script_parts parts = script_parts_of(request);
-    struct slice part;
-    int err = 0;
-    do {
-        if (!script_parts_next(&parts, &part) ||
-            (script_is_request(part) && part.data[0] != SCRIPT_REQUEST) ||
-            (parts.inner.at != NULL && request.data[0] != SCRIPT_PIPELINE)) {
-            return KV_ERR_MALFORMED;
-        }
-        const struct command command = command_batch(as_batch(part), true);
-        err = script_is_request(part) ? script_part_check(part, request.size)
-                                      : command_check_large(&command);
-    } while (err == 0 && parts.outer.left + parts.inner.left > 0);
-    return err;
-}
-
-uint32_t script_transaction_level(struct slice request)
-{
-    struct script_parts parts = script_parts_of(request);
-    uint32_t level = 0;
-    for (struct slice part; script_parts_next(&parts, &part);) {
-        const bool is_mixed = request.data[0] == SCRIPT_PIPELINE &&
-                              (!script_is_request(part) || parts.inner.at != NULL);
-        const uint32_t own =
-            script_is_request(part) ? script_request_level(part) : commands_level(as_batch(part));
-        level = own > level ? own : level;
-        level = !script_is_request(part) && command_needs_parts(part, 1) && level < LEVEL_UPLOADS
-                    ? LEVEL_UPLOADS
-                    : level;
-        level = is_mixed && level < LEVEL_MIXED ? LEVEL_MIXED : level;
-    }
-    return level;
-}
-
 /* ---- replies ---- */
 
 /* Every command gets the status as its reply, except command `number` if a script was stopped: that
@@ -151,7 +74,7 @@ static void refuse(struct slice request, int status, struct slice stopped, size_
 
 void script_transaction_refuse(struct slice request, int status, struct buf *replies)
 {
-    struct reader requests = parts_of(request);
+    struct reader requests = script_outer_parts(request);
     refuse(request.data[0] == SCRIPT_PIPELINE ? reader_sized(&requests) : request, status,
            slice_of(NULL, 0), 0, replies);
 }
@@ -200,7 +123,7 @@ static bool execute(struct execution *execution, struct command_iterator *parts)
     state->work = 0;
     /* A request without a script can get a large reply from the log, which needs less memory. */
     state->reply_room = execution->has_script ? reply_room(execution) : REPLY_SIZE_MAX;
-    script_state_execute(state, as_batch(part), false, &reply);
+    script_state_execute(state, script_part_as_batch(part), false, &reply);
     state->steps += state->work / WORK_PER_STEP;
     buf_prefault(execution->replies, reply.data.size);
     buf_append_slice(execution->replies, reply.data);
@@ -252,7 +175,7 @@ static bool run_transaction(struct execution *execution, struct slice request)
         const size_t at = replies->size;
         if (!execute(execution, &parts)) {
             buf_append(&stopped, replies->data + at, replies->size - at);
-            number = reader_count_sized(parts_of(request)) -
+            number = reader_count_sized(script_outer_parts(request)) -
                      command_batch_count(command_iterator_rest(&parts)) - 1;
             status = KV_ERR_REFUSED;
         } else if (execution->lacks_upload) {
@@ -303,7 +226,7 @@ static bool run_pipeline(struct execution *execution, struct slice pipeline)
     const size_t begin = replies->size;
     const uint64_t steps = state->steps;
     bool is_full = false;
-    for (struct reader requests = parts_of(pipeline); requests.left > 0 && !is_full;) {
+    for (struct reader requests = script_outer_parts(pipeline); requests.left > 0 && !is_full;) {
         const struct slice request = reader_sized(&requests);
         const size_t before = replies->size;
         const size_t messages = state->messages.size;
@@ -316,9 +239,9 @@ static bool run_pipeline(struct execution *execution, struct slice pipeline)
         if (before > begin) { /* A request that does more would run again anyway. */
             state->time.steps_end = least(state->time.steps_end, steps + PIPELINE_STEPS);
         }
-        struct command_iterator alone = command_iterator_of_batch(as_batch(request));
-        const bool has_run =
-            has_parts(request) ? run_transaction(execution, request) : execute(execution, &alone);
+        struct command_iterator alone = command_iterator_of_batch(script_part_as_batch(request));
+        const bool has_run = script_has_parts(request) ? run_transaction(execution, request)
+                                                       : execute(execution, &alone);
         const bool done = has_run && kv_fork_check_growth(state->kv);
         const bool is_for_log =
             !execution->has_script && (!done || kv_fork_refusal(state->kv) != NULL);

@@ -1,7 +1,7 @@
 /*
- * Requests that mix scripts and commands (script.h). A command batch of the store cannot have
- * scripts. So the leader runs such a request on a script state, and logs its changes as one entry,
- * as for a single script:
+ * Requests that mix scripts and commands (script_request.h). A command batch of the store cannot
+ * have scripts. So the leader runs such a request on a script state, and logs its changes as one
+ * entry, as for a single script:
  *
  *     GET a │ EVAL ... │ INCR b         what the client has sent
  *     SET x ...  │ INCR b               what is logged
@@ -21,12 +21,6 @@
 #define SCRIPTS_STATE_SCRIPT_TRANSACTION_H
 
 #include "scripts/state/lua_interpreter.h"
-
-/* Returns 0 or KV_ERR_MALFORMED. */
-int script_transaction_check(struct slice request);
-
-/* See script_request_level. */
-uint32_t script_transaction_level(struct slice request);
 
 /* Executes a transaction or a pipeline, and appends the replies. Returns false if its first request
  * took too much work or has replies that are too large. The replies then report that, and the state
