@@ -7,11 +7,11 @@
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/checks/server_checks.h"
+#include "sim/faults/crash_faults.h"
 #include "sim/faults/memory_faults.h"
 #include "sim/internals.h"
 #include "sim/logged_branches.h"
 #include "sim/memory/ceiling.h"
-#include "sim/scenarios/crash_faults.h"
 #include "sim/shape.h"
 
 #include <inttypes.h>

@@ -8,6 +8,7 @@
  */
 #include "sim/sim.h"
 
+#include "sim/accidents.h"
 #include "sim/archive/archive_client.h"
 #include "sim/checks/liveness.h"
 #include "sim/checks/reference_log.h"
@@ -16,14 +17,13 @@
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/faults/clocks.h"
+#include "sim/faults/crash_faults.h"
 #include "sim/faults/faults.h"
 #include "sim/faults/memory_faults.h"
 #include "sim/faults/operator.h"
 #include "sim/memory/ceiling.h"
-#include "sim/memory/pressure.h"
-#include "sim/scenarios/accidents.h"
-#include "sim/scenarios/crash_faults.h"
-#include "sim/scenarios/migration_client.h"
+#include "sim/redis/migration_client.h"
+#include "sim/redis/pressure/pressure.h"
 #include "sim/shards/sharded.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "sim/archive/rewind_check.h"
 
 #include "sim/checks/reference_log.h"
-#include "sim/scenarios/document_client.h"
+#include "sim/types/document_client.h"
 #include "store/kv/kv.h"
 #include "tools/history/moment.h"
 

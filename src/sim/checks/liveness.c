@@ -6,8 +6,8 @@
 #include "sim/checks/reference_log.h"
 #include "sim/checks/service.h"
 #include "sim/checks/troubles.h"
+#include "sim/checks/witness.h"
 #include "sim/clients/client_kinds.h"
-#include "sim/clients/redis_clients.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/faults/clocks.h"
@@ -15,7 +15,7 @@
 #include "sim/faults/memory_faults.h"
 #include "sim/faults/operator.h"
 #include "sim/internals.h"
-#include "sim/witness/checks.h"
+#include "sim/redis/clients.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,13 +3,13 @@
 #include "base/memory.h"
 #include "cluster/script_queue/runner.h"
 #include "raft/membership.h"
-#include "sim/catch_up.h"
+#include "sim/checks/catch_up.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
+#include "sim/checks/witness.h"
 #include "sim/cluster.h"
+#include "sim/faults/crash_faults.h"
 #include "sim/internals.h"
-#include "sim/scenarios/crash_faults.h"
-#include "sim/witness/checks.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

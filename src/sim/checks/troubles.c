@@ -4,14 +4,14 @@
 #include "sim/checks/liveness.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/redis_clients.h"
 #include "sim/clients/redis_link.h"
 #include "sim/clients/workload.h"
+#include "sim/faults/crash_faults.h"
 #include "sim/faults/faults.h"
 #include "sim/faults/memory_faults.h"
 #include "sim/faults/network_faults.h"
 #include "sim/faults/operator.h"
-#include "sim/scenarios/crash_faults.h"
+#include "sim/redis/clients.h"
 
 enum {
     RECOVERY_US = 4 * 1000 * 1000,   /* for servers to reconnect and to catch up */

@@ -4,8 +4,8 @@
 #include "redis/connection.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"
-#include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
+#include "sim/redis/replies.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -5,10 +5,10 @@
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"
-#include "sim/clients/redis_clients.h"
 #include "sim/clients/redis_link.h"
-#include "sim/clients/redis_pipeline.h"
 #include "sim/cluster.h"
+#include "sim/redis/clients.h"
+#include "sim/redis/pipeline.h"
 #include "store/encoding/command_row.h"
 
 #include <inttypes.h>

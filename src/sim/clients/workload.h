@@ -4,16 +4,16 @@
  *
  * An actor is a simulated client process that uses the client library. It has its own host and
  * several requests in flight. There are few keys, so that clients often write the same ones. Each
- * value contains the number of the request that wrote it. The Redis clients (redis_clients.h) have
+ * value contains the number of the request that wrote it. The Redis clients (redis/clients.h) have
  * actor numbers starting at ACTORS_MAX.
  */
 #ifndef SIM_CLIENTS_WORKLOAD_H
 #define SIM_CLIENTS_WORKLOAD_H
 
 #include "client/client.h"
-#include "sim/clients/redis_scripts.h"
 #include "sim/faults/clocks.h"
 #include "sim/model/model.h"
+#include "sim/redis/pipeline_scripts.h"
 #include "sim/run.h"
 
 enum {

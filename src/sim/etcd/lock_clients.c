@@ -15,10 +15,10 @@
 #include "base/assert.h"
 #include "etcd/state/calls.h"
 #include "sim/clients/client_kinds.h"
-#include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
 #include "sim/etcd/api.h"
 #include "sim/etcd/grpc_link.h"
+#include "sim/redis/replies.h"
 
 #include <inttypes.h>
 #include <stdio.h>

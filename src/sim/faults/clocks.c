@@ -3,8 +3,8 @@
 #include "base/memory.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/redis_scripts.h"
 #include "sim/cluster.h"
+#include "sim/redis/pipeline_scripts.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

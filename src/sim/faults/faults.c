@@ -13,9 +13,9 @@
 #include "sim/faults/copies.h"
 #include "sim/faults/network_faults.h"
 #include "sim/faults/operator.h"
+#include "sim/faults/roles.h"
 #include "sim/faults/rot.h"
-#include "sim/scenarios/unmounted.h"
-#include "sim/witness/roles.h"
+#include "sim/faults/unmounted.h"
 
 #include <stdlib.h>
 

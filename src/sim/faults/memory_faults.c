@@ -11,10 +11,10 @@
 #include "sim/faults/memory_faults.h"
 
 #include "base/memory.h"
-#include "sim/cache/cache_client.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
+#include "sim/redis/cache_client.h"
 #include "store/encoding/command_row.h"
 
 #include <inttypes.h>

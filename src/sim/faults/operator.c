@@ -10,8 +10,8 @@
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/etcd/lock_clients.h"
+#include "sim/faults/roles.h"
 #include "sim/internals.h"
-#include "sim/witness/roles.h"
 #include "wire/native_frames/admin.h"
 
 #include <inttypes.h>

@@ -2,10 +2,10 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "sim/cache/model_cache.h"
+#include "sim/model/model_cache.h"
 #include "sim/model/model_sessions.h"
+#include "sim/model/model_uploads.h"
 #include "sim/types/model_collections.h"
-#include "sim/uploads/model_uploads.h"
 #include "store/encoding/command_iterator.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
 
 #include "base/amounts.h"
 #include "base/number.h"
-#include "sim/clients/redis_replies.h"
+#include "sim/redis/replies.h"
 #include "sim/search/writes.h"
 
 #include <limits.h>

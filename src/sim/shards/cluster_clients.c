@@ -7,7 +7,7 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "sim/clients/redis_link.h"
-#include "sim/clients/redis_replies.h"
+#include "sim/redis/replies.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "sim/clients/redis_link.h"
-#include "sim/clients/redis_replies.h"
+#include "sim/redis/replies.h"
 
 #include <inttypes.h>
 #include <stdio.h>
