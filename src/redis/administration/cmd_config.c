@@ -234,9 +234,12 @@ static const char *change_parameter(const struct front *front, const struct para
         return "can't set immutable config";
     }
     const char *problem = parameter->parse(value, text);
-    return problem != NULL ? problem
-                           : add_change(changes, changes->settings, &changes->count,
-                                        parameter->option, slice_of_string(text));
+    if (problem != NULL) {
+        text_copy(changes->problem, sizeof changes->problem, slice_of_string(problem));
+        return changes->problem;
+    }
+    return add_change(changes, changes->settings, &changes->count, parameter->option,
+                      slice_of_string(text));
 }
 
 /* Checks the new value of a parameter that is only kept. Returns NULL, or what is wrong. */

@@ -25,12 +25,10 @@ typedef bool check_function(const struct check *check);
 
 struct kept_row {
     const char *name;
-    const char *old_name;
     const char *initial;
-    check_function *check;
-    int64_t min;
-    int64_t max;
-    const char *choices; /* "a, b, c" */
+    const char *old_name;
+    struct setting_syntax syntax;
+    check_function *check; /* NULL: has_syntax */
     void (*apply)(struct front *front, const char *value);
 };
 
@@ -41,31 +39,14 @@ static bool fail(const struct check *check, const char *sentence)
     return EXPLAINED(false, check->problem, KEPT_PROBLEM_SIZE, "%s", sentence);
 }
 
-static bool check_range(const struct check *check, int64_t number)
+static bool has_syntax(const struct check *check)
 {
-    if (number < check->row->min || number > check->row->max) {
-        return EXPLAINED(false, check->problem, KEPT_PROBLEM_SIZE,
-                         "argument must be between %" PRId64 " and %" PRId64 " inclusive",
-                         check->row->min, check->row->max);
+    struct setting setting;
+    if (!setting_parse_as(&check->row->syntax, check->value, &setting, check->problem)) {
+        return false;
     }
-    (void)snprintf(check->text, KEPT_SIZE_MAX, "%" PRId64, number);
+    (void)snprintf(check->text, KEPT_SIZE_MAX, "%s", setting.text);
     return true;
-}
-
-static bool is_number(const struct check *check)
-{
-    int64_t number = 0;
-    return number_parse(check->value, &number)
-               ? check_range(check, number)
-               : fail(check, "argument couldn't be parsed into an integer");
-}
-
-static bool is_size(const struct check *check)
-{
-    uint64_t bytes = 0;
-    return setting_parse_memory(check->value, &bytes) && bytes <= INT64_MAX
-               ? check_range(check, (int64_t)bytes)
-               : fail(check, "argument must be a memory value");
 }
 
 static bool is_size_or_share(const struct check *check)
@@ -74,7 +55,7 @@ static bool is_size_or_share(const struct check *check)
     int64_t share = 0;
     if (value.size == 0 || value.data[value.size - 1] != '%' ||
         !number_parse(slice_of(value.data, value.size - 1), &share) || share < 0) {
-        return is_size(check) || fail(check, "argument must be a memory or percent value");
+        return has_syntax(check) || fail(check, "argument must be a memory or percent value");
     }
     if (share > 100) {
         return fail(check, "percentage argument must be less or equal to 100");
@@ -88,22 +69,6 @@ static bool is_secret(const struct check *check)
 {
     (void)snprintf(check->text, KEPT_SIZE_MAX, "%s", check->value.size == 0 ? "" : "(redacted)");
     return true;
-}
-
-static bool is_choice(const struct check *check)
-{
-    for (const char *at = check->row->choices; *at != '\0';) {
-        const size_t size = strcspn(at, ",");
-        char choice[32];
-        (void)snprintf(choice, sizeof choice, "%.*s", (int)size, at);
-        if (redis_argument_is(check->value, choice)) {
-            (void)snprintf(check->text, KEPT_SIZE_MAX, "%s", choice);
-            return true;
-        }
-        at += size + strspn(at + size, ", ");
-    }
-    return EXPLAINED(false, check->problem, KEPT_PROBLEM_SIZE,
-                     "argument(s) must be one of the following: %s", check->row->choices);
 }
 
 static bool is_yes_or_no(const struct check *check)
@@ -177,7 +142,7 @@ static bool is_percentiles(const struct check *check)
 static bool is_replicas(const struct check *check)
 {
     const size_t voters = view_members(check->front->node).voter_count;
-    if (!is_number(check)) {
+    if (!has_syntax(check)) {
         return false;
     }
     if (strtoull(check->text, NULL, 10) <= voters / 2) {
@@ -191,7 +156,7 @@ static bool is_replicas(const struct check *check)
 
 static bool is_priority(const struct check *check)
 {
-    return is_number(check) &&
+    return has_syntax(check) &&
            (strcmp(check->text, check->row->initial) == 0 ||
             fail(check, "any voter can be elected. Use FAILOVER TO to choose the leader, or a "
                         "learner (`kvapp client member`) for a server that never leads"));
@@ -207,14 +172,14 @@ static bool is_never_stale(const struct check *check)
 
 static bool is_bulk_size(const struct check *check)
 {
-    return is_size(check) && (strtoull(check->text, NULL, 10) <= RESP_ARGUMENT_SIZE_MAX ||
-                              fail(check, "the maximum is 512 MiB"));
+    return has_syntax(check) && (strtoull(check->text, NULL, 10) <= RESP_ARGUMENT_SIZE_MAX ||
+                                 fail(check, "the maximum is 512 MiB"));
 }
 
 static bool is_keepalive(const struct check *check)
 {
     enum { PROBE_S = 60 }; /* io/posix.c */
-    return is_number(check) &&
+    return has_syntax(check) &&
            (strcmp(check->text, "0") == 0 || strtoull(check->text, NULL, 10) >= PROBE_S ||
             fail(check, "idle connections are probed every 60 seconds. Set `timeout` to close them "
                         "earlier"));
@@ -350,156 +315,87 @@ static void apply_acl_log(struct front *front, const char *value)
 
 /* ---- the parameters ---- */
 
-#define YES_NO(called, first) {.name = (called), .initial = (first), .check = is_yes_or_no}
-#define NUMBER(called, first, lowest, highest)                                                     \
-    {                                                                                              \
-        .name = (called),                                                                          \
-        .initial = (first),                                                                        \
-        .check = is_number,                                                                        \
-        .min = (lowest),                                                                           \
-        .max = (highest),                                                                          \
-    }
-#define PACKED(called, former, first)                                                              \
-    {                                                                                              \
-        .name = (called),                                                                          \
-        .old_name = (former),                                                                      \
-        .initial = (first),                                                                        \
-        .check = is_number,                                                                        \
-        .max = INT64_MAX,                                                                          \
-    }
-#define SIZE(called, first, lowest)                                                                \
-    {                                                                                              \
-        .name = (called),                                                                          \
-        .initial = (first),                                                                        \
-        .check = is_size,                                                                          \
-        .min = (lowest),                                                                           \
-        .max = INT64_MAX,                                                                          \
-    }
-
 STATIC_CHECK(RESP_ARGUMENT_SIZE_MAX == 536870912, "that is the value of proto-max-bulk-len");
 
 static const struct kept_row rows[] = {
-    {.name = "acllog-max-len",
-     .initial = "128",
-     .check = is_number,
-     .max = 10000,
-     .apply = apply_acl_log},
-    NUMBER("active-expire-effort", "1", 1, 10),
-    YES_NO("activedefrag", "no"),
-    YES_NO("activerehashing", "yes"),
-    YES_NO("aof-load-truncated", "yes"),
-    YES_NO("aof-rewrite-incremental-fsync", "yes"),
-    YES_NO("aof-use-rdb-preamble", "yes"),
-    {.name = "appendfsync",
-     .initial = "always",
-     .check = is_choice,
-     .choices = "everysec, always, no"},
-    YES_NO("appendonly", "yes"),
-    SIZE("auto-aof-rewrite-min-size", "67108864", 0),
-    NUMBER("auto-aof-rewrite-percentage", "100", 0, INT32_MAX),
-    {.name = "busy-reply-threshold",
-     .old_name = "lua-time-limit",
-     .initial = "5000",
-     .check = is_number,
-     .max = INT64_MAX},
-    {.name = "client-output-buffer-limit",
-     .initial = "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60",
-     .check = is_buffer_limits,
-     .apply = apply_buffer_limits},
-    YES_NO("crash-log-enabled", "yes"),
-    YES_NO("dynamic-hz", "yes"),
-    PACKED("hash-max-listpack-entries", "hash-max-ziplist-entries", "512"),
-    PACKED("hash-max-listpack-value", "hash-max-ziplist-value", "64"),
-    PACKED("hll-sparse-max-bytes", NULL, "3000"),
-    NUMBER("hz", "10", 0, INT32_MAX),
-    YES_NO("jemalloc-bg-thread", "yes"),
-    {.name = "latency-tracking",
-     .initial = "yes",
-     .check = is_yes_or_no,
-     .apply = apply_latency_tracking},
-    {.name = "latency-tracking-info-percentiles",
-     .initial = "50 99 99.9",
-     .check = is_percentiles,
+    {"acllog-max-len", "128", ACCEPTS_NUMBER(0, 10000), .apply = apply_acl_log},
+    {"active-expire-effort", "1", ACCEPTS_NUMBER(1, 10)},
+    {"activedefrag", "no", .check = is_yes_or_no},
+    {"activerehashing", "yes", .check = is_yes_or_no},
+    {"aof-load-truncated", "yes", .check = is_yes_or_no},
+    {"aof-rewrite-incremental-fsync", "yes", .check = is_yes_or_no},
+    {"aof-use-rdb-preamble", "yes", .check = is_yes_or_no},
+    {"appendfsync", "always", ACCEPTS_CHOICE("everysec, always, no")},
+    {"appendonly", "yes", .check = is_yes_or_no},
+    {"auto-aof-rewrite-min-size", "67108864", ACCEPTS_MEMORY(0)},
+    {"auto-aof-rewrite-percentage", "100", ACCEPTS_NUMBER(0, INT32_MAX)},
+    {"busy-reply-threshold", "5000", ACCEPTS_NUMBER(0, INT64_MAX), .old_name = "lua-time-limit"},
+    {"client-output-buffer-limit",
+     "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60",
+     .check = is_buffer_limits, .apply = apply_buffer_limits},
+    {"crash-log-enabled", "yes", .check = is_yes_or_no},
+    {"dynamic-hz", "yes", .check = is_yes_or_no},
+    {"hash-max-listpack-entries", "512", ACCEPTS_NUMBER(0, INT64_MAX),
+     .old_name = "hash-max-ziplist-entries"},
+    {"hash-max-listpack-value", "64", ACCEPTS_NUMBER(0, INT64_MAX),
+     .old_name = "hash-max-ziplist-value"},
+    {"hll-sparse-max-bytes", "3000", ACCEPTS_NUMBER(0, INT64_MAX)},
+    {"hz", "10", ACCEPTS_NUMBER(0, INT32_MAX)},
+    {"jemalloc-bg-thread", "yes", .check = is_yes_or_no},
+    {"latency-tracking", "yes", .check = is_yes_or_no, .apply = apply_latency_tracking},
+    {"latency-tracking-info-percentiles", "50 99 99.9", .check = is_percentiles,
      .apply = apply_percentiles},
-    YES_NO("lazyfree-lazy-eviction", "no"),
-    YES_NO("lazyfree-lazy-expire", "no"),
-    YES_NO("lazyfree-lazy-server-del", "no"),
-    YES_NO("lazyfree-lazy-user-del", "no"),
-    YES_NO("lazyfree-lazy-user-flush", "no"),
-    NUMBER("list-compress-depth", "0", 0, INT32_MAX),
-    {.name = "list-max-listpack-size",
-     .old_name = "list-max-ziplist-size",
-     .initial = "-2",
-     .check = is_number,
-     .min = INT32_MIN,
-     .max = INT32_MAX},
-    NUMBER("lookahead", "16", 1, INT32_MAX),
-    {.name = "masterauth", .initial = "", .check = is_secret},
-    {.name = "masteruser", .initial = "", .check = is_secret},
-    NUMBER("max-new-connections-per-cycle", "10", 1, INT32_MAX),
-    NUMBER("max-new-tls-connections-per-cycle", "1", 1, INT32_MAX),
-    {.name = "maxmemory-clients",
-     .initial = "0",
-     .check = is_size_or_share,
-     .max = INT64_MAX,
+    {"lazyfree-lazy-eviction", "no", .check = is_yes_or_no},
+    {"lazyfree-lazy-expire", "no", .check = is_yes_or_no},
+    {"lazyfree-lazy-server-del", "no", .check = is_yes_or_no},
+    {"lazyfree-lazy-user-del", "no", .check = is_yes_or_no},
+    {"lazyfree-lazy-user-flush", "no", .check = is_yes_or_no},
+    {"list-compress-depth", "0", ACCEPTS_NUMBER(0, INT32_MAX)},
+    {"list-max-listpack-size", "-2", ACCEPTS_NUMBER(INT32_MIN, INT32_MAX),
+     .old_name = "list-max-ziplist-size"},
+    {"lookahead", "16", ACCEPTS_NUMBER(1, INT32_MAX)},
+    {"masterauth", "", .check = is_secret},
+    {"masteruser", "", .check = is_secret},
+    {"max-new-connections-per-cycle", "10", ACCEPTS_NUMBER(1, INT32_MAX)},
+    {"max-new-tls-connections-per-cycle", "1", ACCEPTS_NUMBER(1, INT32_MAX)},
+    {"maxmemory-clients", "0", ACCEPTS_MEMORY(0), .check = is_size_or_share,
      .apply = apply_clients_memory},
-    NUMBER("maxmemory-eviction-tenacity", "10", 0, 100),
-    {.name = "min-replicas-max-lag",
-     .old_name = "min-slaves-max-lag",
-     .initial = "10",
-     .check = is_number,
-     .max = INT32_MAX},
-    {.name = "min-replicas-to-write",
-     .old_name = "min-slaves-to-write",
-     .initial = "0",
-     .check = is_replicas,
-     .max = INT32_MAX},
-    YES_NO("no-appendfsync-on-rewrite", "no"),
-    {.name = "proto-max-bulk-len",
-     .initial = "536870912",
-     .check = is_bulk_size,
-     .min = 1024 * 1024,
-     .max = INT64_MAX,
+    {"maxmemory-eviction-tenacity", "10", ACCEPTS_NUMBER(0, 100)},
+    {"min-replicas-max-lag", "10", ACCEPTS_NUMBER(0, INT32_MAX), .old_name = "min-slaves-max-lag"},
+    {"min-replicas-to-write", "0", ACCEPTS_NUMBER(0, INT32_MAX), .check = is_replicas,
+     .old_name = "min-slaves-to-write"},
+    {"no-appendfsync-on-rewrite", "no", .check = is_yes_or_no},
+    {"proto-max-bulk-len", "536870912", ACCEPTS_MEMORY(1024 * 1024), .check = is_bulk_size,
      .apply = apply_bulk_size},
-    YES_NO("rdb-save-incremental-fsync", "yes"),
-    YES_NO("rdbchecksum", "yes"),
-    YES_NO("rdbcompression", "yes"),
-    NUMBER("repl-backlog-ttl", "3600", 0, INT64_MAX),
-    YES_NO("repl-disable-tcp-nodelay", "no"),
-    YES_NO("repl-diskless-sync", "yes"),
-    NUMBER("repl-diskless-sync-delay", "5", 0, INT32_MAX),
-    {.name = "repl-ping-replica-period",
-     .old_name = "repl-ping-slave-period",
-     .initial = "10",
-     .check = is_number,
-     .min = 1,
-     .max = INT32_MAX},
-    NUMBER("repl-timeout", "60", 1, INT32_MAX),
-    SIZE("replica-full-sync-buffer-limit", "0", 0),
-    {.name = "replica-priority",
-     .old_name = "slave-priority",
-     .initial = "100",
-     .check = is_priority,
-     .max = INT32_MAX},
-    {.name = "replica-read-only",
-     .old_name = "slave-read-only",
-     .initial = "yes",
-     .check = is_yes_or_no},
-    {.name = "replica-serve-stale-data",
-     .old_name = "slave-serve-stale-data",
-     .initial = "no",
-     .check = is_never_stale},
-    {.name = "save", .initial = "", .check = is_save_points},
-    PACKED("set-max-intset-entries", NULL, "512"),
-    PACKED("set-max-listpack-entries", NULL, "128"),
-    PACKED("set-max-listpack-value", NULL, "64"),
-    NUMBER("shutdown-timeout", "10", 0, INT32_MAX),
-    YES_NO("stop-writes-on-bgsave-error", "yes"),
-    SIZE("stream-node-max-bytes", "4096", 0),
-    NUMBER("stream-node-max-entries", "100", 0, INT64_MAX),
-    {.name = "tcp-keepalive", .initial = "60", .check = is_keepalive, .max = INT32_MAX},
-    PACKED("zset-max-listpack-entries", "zset-max-ziplist-entries", "128"),
-    PACKED("zset-max-listpack-value", "zset-max-ziplist-value", "64"),
+    {"rdb-save-incremental-fsync", "yes", .check = is_yes_or_no},
+    {"rdbchecksum", "yes", .check = is_yes_or_no},
+    {"rdbcompression", "yes", .check = is_yes_or_no},
+    {"repl-backlog-ttl", "3600", ACCEPTS_NUMBER(0, INT64_MAX)},
+    {"repl-disable-tcp-nodelay", "no", .check = is_yes_or_no},
+    {"repl-diskless-sync", "yes", .check = is_yes_or_no},
+    {"repl-diskless-sync-delay", "5", ACCEPTS_NUMBER(0, INT32_MAX)},
+    {"repl-ping-replica-period", "10", ACCEPTS_NUMBER(1, INT32_MAX),
+     .old_name = "repl-ping-slave-period"},
+    {"repl-timeout", "60", ACCEPTS_NUMBER(1, INT32_MAX)},
+    {"replica-full-sync-buffer-limit", "0", ACCEPTS_MEMORY(0)},
+    {"replica-priority", "100", ACCEPTS_NUMBER(0, INT32_MAX), .check = is_priority,
+     .old_name = "slave-priority"},
+    {"replica-read-only", "yes", .check = is_yes_or_no, .old_name = "slave-read-only"},
+    {"replica-serve-stale-data", "no", .check = is_never_stale,
+     .old_name = "slave-serve-stale-data"},
+    {"save", "", .check = is_save_points},
+    {"set-max-intset-entries", "512", ACCEPTS_NUMBER(0, INT64_MAX)},
+    {"set-max-listpack-entries", "128", ACCEPTS_NUMBER(0, INT64_MAX)},
+    {"set-max-listpack-value", "64", ACCEPTS_NUMBER(0, INT64_MAX)},
+    {"shutdown-timeout", "10", ACCEPTS_NUMBER(0, INT32_MAX)},
+    {"stop-writes-on-bgsave-error", "yes", .check = is_yes_or_no},
+    {"stream-node-max-bytes", "4096", ACCEPTS_MEMORY(0)},
+    {"stream-node-max-entries", "100", ACCEPTS_NUMBER(0, INT64_MAX)},
+    {"tcp-keepalive", "60", ACCEPTS_NUMBER(0, INT32_MAX), .check = is_keepalive},
+    {"zset-max-listpack-entries", "128", ACCEPTS_NUMBER(0, INT64_MAX),
+     .old_name = "zset-max-ziplist-entries"},
+    {"zset-max-listpack-value", "64", ACCEPTS_NUMBER(0, INT64_MAX),
+     .old_name = "zset-max-ziplist-value"},
 };
 
 enum { ROWS = sizeof rows / sizeof rows[0] };
@@ -563,7 +459,7 @@ bool kept_check(const struct front *front, size_t place, struct slice value,
         .text = ret_value,
         .problem = ret_problem,
     };
-    return rows[place].check(&check);
+    return rows[place].check != NULL ? rows[place].check(&check) : has_syntax(&check);
 }
 
 void kept_set(struct front *front, size_t place, const char *value)

@@ -3,7 +3,6 @@
 #include "redis/large_requests/large.h"
 #include "server/connections/front.h"
 
-#include "base/number.h"
 #include "store/values/events.h"
 
 #include <inttypes.h>
@@ -87,34 +86,31 @@ static void format_slowlog_time(const struct front *front, char ret_value[PARAME
     (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRId64, front->options->slowlog_us);
 }
 
-static const char *parse_integer(struct slice value, int64_t min,
+static const char *parse_integer(struct slice value, int64_t min, int64_t max, int64_t factor,
                                  char ret_value[PARAMETER_SIZE_MAX])
 {
-    int64_t number = 0;
-    if (!number_parse(value, &number)) {
-        return "argument couldn't be parsed into an integer";
+    const struct setting_syntax syntax = {SYNTAX_NUMBER, .min = min, .max = max};
+    struct setting setting;
+    if (!setting_parse_as(&syntax, value, &setting, ret_value)) {
+        return ret_value;
     }
-    if (number < min) {
-        return min < 0 ? "argument must be between -1 and 9223372036854775807 inclusive"
-                       : "argument must be between 0 and 9223372036854775807 inclusive";
-    }
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRId64, number);
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRId64, setting.number * factor);
     return NULL;
 }
 
 static const char *parse_number(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
 {
-    return parse_integer(value, 0, ret_value);
+    return parse_integer(value, 0, INT64_MAX, 1, ret_value);
 }
 
 static const char *parse_number_or_minus_one(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
 {
-    return parse_integer(value, -1, ret_value);
+    return parse_integer(value, -1, INT64_MAX, 1, ret_value);
 }
 
 static const char *parse_clients_max(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
 {
-    const char *problem = parse_integer(value, 0, ret_value);
+    const char *problem = parse_integer(value, 0, INT64_MAX, 1, ret_value);
     return problem != NULL || strcmp(ret_value, "0") != 0
                ? problem
                : "argument must be between 1 and 4294967295 inclusive";
@@ -133,15 +129,7 @@ static void format_client_timeout(const struct front *front, char ret_value[PARA
 
 static const char *parse_client_timeout(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
 {
-    int64_t seconds = 0;
-    if (!number_parse(value, &seconds)) {
-        return "argument couldn't be parsed into an integer";
-    }
-    if (seconds < 0 || seconds > INT32_MAX) {
-        return "argument must be between 0 and 2147483647 inclusive";
-    }
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRId64, seconds * 1000);
-    return NULL;
+    return parse_integer(value, 0, INT32_MAX, 1000, ret_value);
 }
 
 static const char *parse_text(struct slice value, char ret_value[PARAMETER_SIZE_MAX])

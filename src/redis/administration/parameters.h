@@ -20,7 +20,7 @@ struct parameter {
     /* The server's option that the parameter stands for; NULL: it cannot be changed. */
     const char *option;
     /* Turns the client's value into the option's. Returns NULL, or an error message in Redis's
-     * wording. */
+     * wording, which may be in `ret_value`. */
     const char *(*parse)(struct slice value, char ret_value[PARAMETER_SIZE_MAX]);
 };
 

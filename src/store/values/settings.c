@@ -7,40 +7,33 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum setting_kind { KIND_NUMBER, KIND_MEMORY, KIND_CHOICE, KIND_TEXT };
-
 static const struct setting_row {
     const char *name;
     const char *initial;
-    enum setting_kind kind;
-    int64_t min; /* of a number */
-    int64_t max;
-    const char *choices; /* "a, b, c" */
+    struct setting_syntax syntax;
     uint32_t level;      /* the feature level that added it, if later than LEVEL_SETTINGS */
     bool stores_initial; /* It has an item once it was set, even to the initial value. */
 } rows[SETTINGS] = {
-    [SETTING_CHANGES_STREAM] = {"changes-stream", "", .kind = KIND_TEXT},
-    [SETTING_CHANGES_STREAM_LENGTH] = {"changes-stream-length", "100000", KIND_NUMBER, .min = 1,
-                                       .max = INT64_MAX},
-    [SETTING_LFU_DECAY_TIME] = {"lfu-decay-time", "1", KIND_NUMBER, .max = INT32_MAX},
-    [SETTING_LFU_LOG_FACTOR] = {"lfu-log-factor", "10", KIND_NUMBER, .max = INT32_MAX},
-    [SETTING_MAXMEMORY] = {"maxmemory", "0", KIND_MEMORY, .max = INT64_MAX},
-    [SETTING_MAXMEMORY_POLICY] = {"maxmemory-policy", "noeviction", KIND_CHOICE,
-                                  .choices = "volatile-lru, volatile-lfu, volatile-random, "
-                                             "volatile-ttl, allkeys-lru, allkeys-lfu, "
-                                             "allkeys-random, noeviction"},
-    [SETTING_MAXMEMORY_SAMPLES] = {"maxmemory-samples", "5", KIND_NUMBER, .min = 1,
-                                   .max = INT32_MAX},
-    [SETTING_SEARCH_DIALECT] = {"search-default-dialect", "1", KIND_NUMBER, .min = 1, .max = 4,
+    [SETTING_CHANGES_STREAM] = {"changes-stream", "", .syntax.kind = SYNTAX_TEXT},
+    [SETTING_CHANGES_STREAM_LENGTH] = {"changes-stream-length", "100000",
+                                       ACCEPTS_NUMBER(1, INT64_MAX)},
+    [SETTING_LFU_DECAY_TIME] = {"lfu-decay-time", "1", ACCEPTS_NUMBER(0, INT32_MAX)},
+    [SETTING_LFU_LOG_FACTOR] = {"lfu-log-factor", "10", ACCEPTS_NUMBER(0, INT32_MAX)},
+    [SETTING_MAXMEMORY] = {"maxmemory", "0", ACCEPTS_MEMORY(0)},
+    [SETTING_MAXMEMORY_POLICY] = {"maxmemory-policy", "noeviction",
+                                  ACCEPTS_CHOICE("volatile-lru, volatile-lfu, volatile-random, "
+                                                 "volatile-ttl, allkeys-lru, allkeys-lfu, "
+                                                 "allkeys-random, noeviction")},
+    [SETTING_MAXMEMORY_SAMPLES] = {"maxmemory-samples", "5", ACCEPTS_NUMBER(1, INT32_MAX)},
+    [SETTING_SEARCH_DIALECT] = {"search-default-dialect", "1", ACCEPTS_NUMBER(1, 4),
                                 .level = LEVEL_SEARCH_SETTINGS},
-    [SETTING_SEARCH_TIMEOUT] = {"search-timeout", "5000", KIND_NUMBER, .max = INT32_MAX,
+    [SETTING_SEARCH_TIMEOUT] = {"search-timeout", "5000", ACCEPTS_NUMBER(0, INT32_MAX),
                                 .level = LEVEL_SEARCH_SETTINGS},
-    [SETTING_REDIS_COMPATIBILITY] = {"redis-compatibility", "7.0", KIND_CHOICE,
-                                     .choices = "7.0, 8.4", .level = LEVEL_REDIS_8,
-                                     .stores_initial = true},
-    [SETTING_JSON_EMPTY_DOCUMENTS] = {"json-empty-documents", "delete", KIND_CHOICE,
-                                      .choices = "delete, keep", .level = LEVEL_EMPTY_JSON},
-    [SETTING_CHECK_SLOTS] = {"check-slots", "off", KIND_CHOICE, .choices = "off, count, enforce",
+    [SETTING_REDIS_COMPATIBILITY] = {"redis-compatibility", "7.0", ACCEPTS_CHOICE("7.0, 8.4"),
+                                     .level = LEVEL_REDIS_8, .stores_initial = true},
+    [SETTING_JSON_EMPTY_DOCUMENTS] = {"json-empty-documents", "delete",
+                                      ACCEPTS_CHOICE("delete, keep"), .level = LEVEL_EMPTY_JSON},
+    [SETTING_CHECK_SLOTS] = {"check-slots", "off", ACCEPTS_CHOICE("off, count, enforce"),
                              .level = LEVEL_SHARDS},
 };
 
@@ -98,23 +91,23 @@ bool setting_parse_memory(struct slice text, uint64_t *ret_bytes)
 
 #define refuse(problem, ...) ((void)snprintf(problem, SETTING_PROBLEM_SIZE, __VA_ARGS__), false)
 
-static bool take_number(const struct setting_row *row, int64_t number, struct setting *setting,
-                        char *problem)
+static bool take_number(const struct setting_syntax *syntax, int64_t number,
+                        struct setting *setting, char *problem)
 {
-    if (number < row->min || number > row->max) {
+    if (number < syntax->min || number > syntax->max) {
         return refuse(problem, "argument must be between %" PRId64 " and %" PRId64 " inclusive",
-                      row->min, row->max);
+                      syntax->min, syntax->max);
     }
     setting->number = number;
     (void)snprintf(setting->text, sizeof setting->text, "%" PRId64, number);
     return true;
 }
 
-static bool take_choice(const struct setting_row *row, struct slice text, struct setting *setting,
-                        char *problem)
+static bool take_choice(const struct setting_syntax *syntax, struct slice text,
+                        struct setting *setting, char *problem)
 {
     setting->number = 0;
-    for (const char *at = row->choices; *at != '\0'; setting->number++) {
+    for (const char *at = syntax->choices; *at != '\0'; setting->number++) {
         const size_t size = strcspn(at, ",");
         (void)snprintf(setting->text, sizeof setting->text, "%.*s", (int)size, at);
         if (slice_is_word(text, setting->text)) {
@@ -122,7 +115,7 @@ static bool take_choice(const struct setting_row *row, struct slice text, struct
         }
         at += size + strspn(at + size, ", ");
     }
-    return refuse(problem, "argument(s) must be one of the following: %s", row->choices);
+    return refuse(problem, "argument(s) must be one of the following: %s", syntax->choices);
 }
 
 static bool take_text(struct slice text, struct setting *setting, char *problem)
@@ -141,26 +134,31 @@ static bool take_text(struct slice text, struct setting *setting, char *problem)
     return true;
 }
 
-bool setting_parse(enum setting_id id, struct slice text, struct setting *ret_setting,
-                   char ret_problem[SETTING_PROBLEM_SIZE])
+bool setting_parse_as(const struct setting_syntax *syntax, struct slice text,
+                      struct setting *ret_setting, char ret_problem[SETTING_PROBLEM_SIZE])
 {
-    const struct setting_row *row = &rows[id];
     int64_t number = 0;
     uint64_t bytes = 0;
-    switch (row->kind) {
-    case KIND_NUMBER:
+    switch (syntax->kind) {
+    case SYNTAX_NUMBER:
         return number_parse(text, &number)
-                   ? take_number(row, number, ret_setting, ret_problem)
+                   ? take_number(syntax, number, ret_setting, ret_problem)
                    : refuse(ret_problem, "argument couldn't be parsed into an integer");
-    case KIND_MEMORY:
+    case SYNTAX_MEMORY:
         return setting_parse_memory(text, &bytes) && bytes <= INT64_MAX
-                   ? take_number(row, (int64_t)bytes, ret_setting, ret_problem)
+                   ? take_number(syntax, (int64_t)bytes, ret_setting, ret_problem)
                    : refuse(ret_problem, "argument must be a memory value");
-    case KIND_CHOICE:
-        return take_choice(row, text, ret_setting, ret_problem);
+    case SYNTAX_CHOICE:
+        return take_choice(syntax, text, ret_setting, ret_problem);
     default:
         return take_text(text, ret_setting, ret_problem);
     }
+}
+
+bool setting_parse(enum setting_id id, struct slice text, struct setting *ret_setting,
+                   char ret_problem[SETTING_PROBLEM_SIZE])
+{
+    return setting_parse_as(&rows[id].syntax, text, ret_setting, ret_problem);
 }
 
 /* ---- items ---- */

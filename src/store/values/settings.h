@@ -60,6 +60,18 @@ struct setting {
     bool is_stored;              /* It has an item. Only valid in `map->settings`. */
 };
 
+/* The values that a setting accepts, or another parameter of CONFIG SET. */
+struct setting_syntax {
+    enum { SYNTAX_NUMBER, SYNTAX_MEMORY, SYNTAX_CHOICE, SYNTAX_TEXT } kind;
+    int64_t min; /* of a number or a memory size */
+    int64_t max;
+    const char *choices; /* "a, b, c" */
+};
+
+#define ACCEPTS_NUMBER(low, high) .syntax = {SYNTAX_NUMBER, .min = (low), .max = (high)}
+#define ACCEPTS_MEMORY(low) .syntax = {SYNTAX_MEMORY, .min = (low), .max = INT64_MAX}
+#define ACCEPTS_CHOICE(list) .syntax = {SYNTAX_CHOICE, .choices = (list)}
+
 /* Looks up a setting by name, ignoring case. Returns SETTINGS if there is none. */
 enum setting_id setting_find(struct slice name);
 const char *setting_name(enum setting_id id);
@@ -69,6 +81,9 @@ const char *setting_compatibility_text(bool is_redis_8);
 uint32_t setting_level(struct slice name);
 
 /* Parses a value from a client. If it is invalid, returns false with Redis's error text. */
+bool setting_parse_as(const struct setting_syntax *syntax, struct slice text,
+                      struct setting *ret_setting, char ret_problem[SETTING_PROBLEM_SIZE]);
+/* The same, with the syntax of the setting `id`. */
 bool setting_parse(enum setting_id id, struct slice text, struct setting *ret_setting,
                    char ret_problem[SETTING_PROBLEM_SIZE]);
 
