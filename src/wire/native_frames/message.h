@@ -20,7 +20,19 @@
         name##_fields(&codec, &copy);                                                              \
         frame_end(out, mark);                                                                      \
     }                                                                                              \
-                                                                                                   \
+    DEFINE_DECODER(name)
+
+/* The same for a part of a message, which has no frame of its own. */
+#define DEFINE_MESSAGE_PART(name)                                                                  \
+    void name##_encode(const struct name *message, struct buf *out)                                \
+    {                                                                                              \
+        struct name copy = *message;                                                               \
+        struct codec codec = codec_encoder(out);                                                   \
+        name##_fields(&codec, &copy);                                                              \
+    }                                                                                              \
+    DEFINE_DECODER(name)
+
+#define DEFINE_DECODER(name)                                                                       \
     int name##_decode(struct slice payload, struct name *ret_message)                              \
     {                                                                                              \
         struct name message = {0};                                                                 \

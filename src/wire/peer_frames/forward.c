@@ -1,6 +1,7 @@
 #include "wire/peer_frames/forward.h"
 
 #include "store/encoding/origin.h"
+#include "wire/native_frames/message.h"
 #include "wire/native_frames/timeline.h"
 
 enum { FLAG_TRACED = 1 << 0, FLAG_STREAM = 1 << 1, FLAG_USER = 1 << 2 };
@@ -89,56 +90,34 @@ int forward_response_decode(struct slice payload, struct forward_response *ret_r
     return err;
 }
 
-void loan_question_encode(const struct loan_question *question, struct buf *out)
+static void loan_question_fields(struct codec *codec, struct loan_question *question)
 {
-    buf_put_u8(out, FORWARD_LOAN);
-    buf_put_u64(out, question->number);
-    buf_put_u64(out, question->last);
-    buf_put_u32(out, question->offset);
-    buf_put_u32(out, question->size);
+    uint8_t kind = FORWARD_LOAN;
+    codec_u8(codec, &kind);
+    codec_u64(codec, &question->number);
+    codec_u64(codec, &question->last);
+    codec_u32(codec, &question->offset);
+    codec_u32(codec, &question->size);
+    codec_require(codec, kind == FORWARD_LOAN && question->size <= LOAN_PIECE_MAX);
 }
 
-int loan_question_decode(struct slice command, struct loan_question *ret_question)
+DEFINE_MESSAGE_PART(loan_question)
+
+static void ahead_chunk_fields(struct codec *codec, struct ahead_chunk *chunk)
 {
-    struct reader reader = reader_of(command);
-    const bool is_question = reader_u8(&reader) == FORWARD_LOAN;
-    struct loan_question question = {.number = reader_u64(&reader)};
-    question.last = reader_u64(&reader);
-    question.offset = reader_u32(&reader);
-    question.size = reader_u32(&reader);
-    if (!is_question || !reader_finished(&reader) || question.size > LOAN_PIECE_MAX) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_question = question;
-    return 0;
+    uint8_t kind = FORWARD_AHEAD;
+    codec_u8(codec, &kind);
+    codec_u64(codec, &chunk->tag);
+    codec_u64(codec, &chunk->size);
+    codec_u64(codec, &chunk->offset);
+    codec_u64(codec, &chunk->loan);
+    codec_rest(codec, &chunk->bytes);
+    codec_require(codec, kind == FORWARD_AHEAD && chunk->bytes.size > 0);
+    codec_require(codec,
+                  chunk->offset <= chunk->size && chunk->bytes.size <= chunk->size - chunk->offset);
 }
 
-void ahead_chunk_encode(const struct ahead_chunk *chunk, struct buf *out)
-{
-    buf_put_u8(out, FORWARD_AHEAD);
-    buf_put_u64(out, chunk->tag);
-    buf_put_u64(out, chunk->size);
-    buf_put_u64(out, chunk->offset);
-    buf_put_u64(out, chunk->loan);
-    buf_append_slice(out, chunk->bytes);
-}
-
-int ahead_chunk_decode(struct slice command, struct ahead_chunk *ret_chunk)
-{
-    struct reader reader = reader_of(command);
-    const bool is_chunk = reader_u8(&reader) == FORWARD_AHEAD;
-    struct ahead_chunk chunk = {.tag = reader_u64(&reader)};
-    chunk.size = reader_u64(&reader);
-    chunk.offset = reader_u64(&reader);
-    chunk.loan = reader_u64(&reader);
-    chunk.bytes = reader_bytes(&reader, reader.left);
-    if (!is_chunk || reader.failed || chunk.bytes.size == 0 || chunk.offset > chunk.size ||
-        chunk.bytes.size > chunk.size - chunk.offset) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_chunk = chunk;
-    return 0;
-}
+DEFINE_MESSAGE_PART(ahead_chunk)
 
 bool forward_response_split(struct forward_response *response, struct forward_response *ret_part)
 {
