@@ -55,8 +55,11 @@ bool schema_take_choice(struct schema_parser *parser, const char *option, const 
 
 bool schema_parse_locator(struct schema_parser *parser, struct locator *locator)
 {
-    return parser->schema->key_type != TYPE_JSON || locator->identifier.size == 0 ||
-           path_parse(&locator->path, locator->identifier) ||
-           search_fail(parser->error, "Invalid JSONPath '%.*s': %s",
-                       SLICE_ARGS(locator->identifier), locator->path.error);
+    if (parser->schema->key_type != TYPE_JSON || locator->identifier.size == 0) {
+        return true;
+    }
+    const bool is_valid = path_parse(&locator->path, locator->identifier);
+    parser->schema->has_patterns |= locator->path.pattern_count > 0;
+    return is_valid || search_fail(parser->error, "Invalid JSONPath '%.*s': %s",
+                                   SLICE_ARGS(locator->identifier), locator->path.error);
 }

@@ -68,6 +68,7 @@ struct schema {
     struct slice filter_text;
     struct expression *filter; /* or NULL */
     unsigned language;         /* words.h */
+    bool has_patterns;         /* A path has a regular expression. */
     double score;
     /* Each of these three has an empty identifier if it is not set. */
     struct locator language_field;

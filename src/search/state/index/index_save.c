@@ -35,18 +35,13 @@ struct index_save {
     bool is_complete; /* That block is the last one. */
 };
 
-/* Whether the index has a FILTER, or a regular expression in a path. Version 0.8 evaluated those
- * differently, so such an index gets the next format version and is rebuilt. */
-static bool has_conditions(const struct schema *schema)
-{
-    const struct slice text = schema->definition;
-    return schema->filter != NULL || memmem(text.data, text.size, "=~", 2) != NULL;
-}
-
 uint64_t saved_index_version(const struct search_index *index)
 {
     const struct slice parts[] = {slice_of_string(words_version()), index->schema->definition};
-    return hash_parts(parts, 2, FORMAT_VERSION + has_conditions(index->schema));
+    /* Version 0.8 evaluated a FILTER and regular expressions differently, so an index with either
+     * gets the next format version and is rebuilt. */
+    const bool has_conditions = index->schema->filter != NULL || index->schema->has_patterns;
+    return hash_parts(parts, 2, FORMAT_VERSION + has_conditions);
 }
 
 uint64_t saved_index_stamp(const struct map *map, const struct item *item)
