@@ -302,7 +302,7 @@ def libraries_neither_print_nor_exit(tree):
 
 def there_are_no_mutable_globals(tree):
     wrong = []
-    harmless = re.compile(r"^(typedef|extern|STATIC_CHECK|_Static_assert|static_assert)\b")
+    harmless = re.compile(r"^(typedef|extern|constexpr|STATIC_CHECK|static_assert)\b")
     for path in sources(tree):
         code = code_of(tree[path])
         for line, text in statements(code):

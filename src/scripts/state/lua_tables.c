@@ -55,10 +55,10 @@ static void rehash(lua_State *lua, struct table *table)
 /* Only Lua's own rehash moves such keys to the array part, where pairs() returns them in order. */
 static bool may_be_array_index(const struct tagged_value *key)
 {
-    enum { ARRAY_SIZE_MAX = 1 << 26 };
+    constexpr double ARRAY_SIZE_MAX = 1 << 26;
     double number;
     memcpy(&number, &key->content, sizeof number);
-    return key->type == LUA_TNUMBER && number >= 1 && number <= (double)ARRAY_SIZE_MAX;
+    return key->type == LUA_TNUMBER && number >= 1 && number <= ARRAY_SIZE_MAX;
 }
 
 struct tagged_value *hook_assign(lua_State *lua, struct table *table,

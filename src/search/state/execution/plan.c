@@ -167,7 +167,8 @@ static bool add_geohashes(struct search *search, struct plan *plan, double low, 
 static bool cover_circle(struct search *search, struct plan *plan)
 {
     /* The cells of a larger circle may miss points beyond a pole. */
-    enum { COVERED_RADIUS_M = 300 * 1000, COVERED_LATITUDE = 75 };
+    constexpr double COVERED_RADIUS_M = 300 * 1000;
+    constexpr double COVERED_LATITUDE = 75;
     const struct clause *clause = plan->clause;
     struct geo_area *area = search_allocate(search, 1, sizeof *area);
     plan->spans = search_allocate(search, GEO_CELLS_MAX + 1, sizeof *plan->spans);
@@ -179,8 +180,7 @@ static bool cover_circle(struct search *search, struct plan *plan)
         .width = clause->circle.radius_m,
         .height = clause->circle.radius_m};
     plan->area = area;
-    if (area->width > (double)COVERED_RADIUS_M ||
-        fabs(area->center.latitude) > (double)COVERED_LATITUDE ||
+    if (area->width > COVERED_RADIUS_M || fabs(area->center.latitude) > COVERED_LATITUDE ||
         area->center.longitude == GEO_LONGITUDE_MAX) {
         return add_geohashes(search, plan, 0, INFINITY);
     }

@@ -8,8 +8,9 @@
 enum {
     ADD_OPTIONS_MAX = 3, /* words. Redis, which may be a replica, rejects more. */
     DEFAULT_COUNT = 5,
-    TRIM_RATIO = 10,
 };
+
+constexpr double TRIM_RATIO = 10;
 
 static bool check_text(struct store *store, struct slice text, const char *noun)
 {
@@ -176,8 +177,7 @@ static void execute_get(struct store *store, struct reader *arguments, struct re
            completion_next(&completion, &match);
          count++) {
         best = count == 0 ? match.score : best;
-        if (lookup.is_trimmed && best > 0 &&
-            (double)match.score < (double)best / (double)TRIM_RATIO) {
+        if (lookup.is_trimmed && best > 0 && (double)match.score < (double)best / TRIM_RATIO) {
             break;
         }
         put_match(&store->page, &lookup, &match);

@@ -12,11 +12,13 @@
 #include <math.h>
 
 enum {
-    OUTLIER_FACTOR = 4, /* A precise dimension varies this much more than the average. */
     PACKED_DIMENSIONS_MIN = 256,
-    LIKELY_DEVIATIONS = 3,
     UNIT_EXPONENT_MAX = 400, /* Estimates times the squared unit stay finite. */
 };
+
+/* A precise dimension varies this much more than the average. */
+constexpr double OUTLIER_FACTOR = 4;
+constexpr double LIKELY_DEVIATIONS = 3;
 
 static const double NUMBER_MAX = 1e15;     /* Sums of squares of such numbers fit into a float. */
 static const double SINGLE_MARGIN = 3e-7;  /* relative; covers roundings to float */
@@ -138,7 +140,7 @@ static void choose_precise(struct quantizer *quantizer, double spreads[])
             rest += spreads[i];
         }
         quantizer->precise[count - 1] = widest;
-        if (spread > (double)OUTLIER_FACTOR * rest / (dimensions - count)) {
+        if (spread > OUTLIER_FACTOR * rest / (dimensions - count)) {
             quantizer->precise_count = count;
         }
     }
@@ -403,6 +405,6 @@ double probe_likely_bound(const struct quantizer *quantizer, const struct probe 
                           const struct code *code, double estimate)
 {
     const double cosine =
-        quantizer->is_packed ? (double)LIKELY_DEVIATIONS / sqrt(quantizer->options.dimensions) : 1;
+        quantizer->is_packed ? LIKELY_DEVIATIONS / sqrt(quantizer->options.dimensions) : 1;
     return bound_of(quantizer, probe, code, estimate, cosine);
 }
