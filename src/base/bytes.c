@@ -181,3 +181,13 @@ size_t reader_count_sized(struct reader reader)
     }
     return reader.failed ? 0 : count;
 }
+
+bool reader_take_word(struct reader *reader, const char *word)
+{
+    struct reader ahead = *reader;
+    if (!slice_is_word(reader_sized(&ahead), word)) {
+        return false;
+    }
+    *reader = ahead;
+    return true;
+}

@@ -259,6 +259,9 @@ static inline uint64_t reader_u64(struct reader *reader)
 /* Returns the number of remaining size-prefixed fields (see reader_sized); 0 if the bytes are
  * malformed. */
 size_t reader_count_sized(struct reader reader);
+
+/* Takes the next sized string only if it equals `word`, compared as in slice_is_word. */
+bool reader_take_word(struct reader *reader, const char *word);
 /* Reads a u32 size and returns that many bytes, borrowed from the slice. */
 static inline struct slice reader_sized(struct reader *reader)
 {

@@ -194,8 +194,9 @@ static bool has_gap(const struct stream *stream, struct stream_id from)
            stream_id_compare(stream_first(stream), stream->max_deleted) <= 0;
 }
 
-/* Entries only count from the first one on if none of them was deleted. */
-int64_t stream_count_up_to(const struct stream *stream, struct stream_id id)
+/* Returns how many entries were added up to this one, or ENTRIES_READ_UNKNOWN. Entries only count
+ * from the first one on if none of them was deleted. */
+static int64_t stream_count_up_to(const struct stream *stream, struct stream_id id)
 {
     const int order = stream_id_compare(id, stream->last);
     if (stream->added == 0) {

@@ -57,9 +57,6 @@ void group_put(struct stream *stream, struct slice name, const struct stream_gro
 /* Removes the group with all of its records. */
 void group_remove(struct stream *stream, struct slice name, const struct stream_group *group);
 
-/* Returns how many entries were added up to this one, or ENTRIES_READ_UNKNOWN. */
-int64_t stream_count_up_to(const struct stream *stream, struct stream_id id);
-
 /* Notes that the group has delivered the entry, which is the next one after `last`. */
 void group_advance(const struct stream *stream, struct stream_group *group, struct stream_id id);
 

@@ -278,18 +278,16 @@ static bool parse_filter(struct store *store, struct reader *arguments,
                          struct pending_filter *ret_filter)
 {
     struct pending_filter filter = {0};
-    struct reader rest = *arguments;
-    size_t left = reader_count_sized(rest);
+    size_t left = reader_count_sized(*arguments);
     int64_t number = 0;
     if (left < 3 || left > 6) {
         return fail_syntax(store);
     }
-    if (slice_is_word(reader_sized(&rest), "idle")) {
-        if (!parse_integer(store, reader_sized(&rest), &number)) {
+    if (reader_take_word(arguments, "idle")) {
+        if (!parse_integer(store, reader_sized(arguments), &number)) {
             return false;
         }
         filter.min_idle_ms = number < 0 ? 0 : (uint64_t)number;
-        *arguments = rest;
         left -= 2;
         if (left < 3) {
             return fail_syntax(store);

@@ -381,7 +381,7 @@ bool columns_add_loaded(struct aggregation *aggregation, const struct planned_st
     aggregation->loads_all = aggregation->loads_all || planned->kind == PLANNED_LOAD_ALL;
     for (struct reader list = planned->list; list.left > 0;) {
         const struct slice path = column_name_of(reader_sized(&list));
-        const struct slice name = option_take_word(&list, "as") ? reader_sized(&list) : path;
+        const struct slice name = reader_take_word(&list, "as") ? reader_sized(&list) : path;
         if (list.failed) {
             return search_fail(&search->error, "LOAD path AS name - must be accompanied with NAME");
         }

@@ -17,7 +17,7 @@ struct hybrid_parser {
 
 static bool take(const struct hybrid_parser *parser, struct reader *from, const char *word)
 {
-    return !search_has_failed(parser->error) && option_take_word(from, word);
+    return !search_has_failed(parser->error) && reader_take_word(from, word);
 }
 
 static double take_number(const struct hybrid_parser *parser, struct reader *from, const char *name)

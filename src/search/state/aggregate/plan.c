@@ -19,7 +19,7 @@ struct planner {
 
 static bool take(struct planner *planner, const char *word)
 {
-    return !search_has_failed(planner->error) && option_take_word(&planner->arguments, word);
+    return !search_has_failed(planner->error) && reader_take_word(&planner->arguments, word);
 }
 
 static uint64_t take_count(struct planner *planner, const char *name, int64_t low)

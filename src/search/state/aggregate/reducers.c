@@ -77,13 +77,13 @@ static bool parse_first(struct reducer *reducer, struct reader *arguments)
     if (!parse_property(reducer, arguments)) {
         return false;
     }
-    reducer->by.is_set = option_take_word(arguments, "by");
+    reducer->by.is_set = reader_take_word(arguments, "by");
     if (!reducer->by.is_set) {
         return true;
     }
     const bool exists = take_column(reducer, arguments, &reducer->by.column);
     reducer->by.is_descending =
-        !option_take_word(arguments, "asc") && option_take_word(arguments, "desc");
+        !reader_take_word(arguments, "asc") && reader_take_word(arguments, "desc");
     return exists;
 }
 

@@ -212,7 +212,7 @@ bool sort_step_add(struct aggregation *aggregation, const struct planned_step *p
             return false;
         }
         sort->is_descending[sort->key_count] =
-            !option_take_word(&list, "asc") && option_take_word(&list, "desc");
+            !reader_take_word(&list, "asc") && reader_take_word(&list, "desc");
     }
     sort->step = (struct row_step){.on_row = on_row, .on_yield = on_yield, .on_done = on_done};
     sort->first_column = aggregation->first_column;

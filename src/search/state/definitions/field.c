@@ -67,11 +67,11 @@ static bool take_vector_parameters(struct schema_parser *parser, uint32_t count,
     unsigned type = MISSING;
     unsigned metric = MISSING;
     for (uint32_t i = 0; i < count && !search_has_failed(parser->error); i++) {
-        if (schema_take_word(parser, "type")) {
+        if (reader_take_word(&parser->words, "type")) {
             (void)schema_take_choice(parser, "TYPE", VECTOR_TYPE_NAMES, &type);
-        } else if (schema_take_word(parser, "distance_metric")) {
+        } else if (reader_take_word(&parser->words, "distance_metric")) {
             (void)schema_take_choice(parser, "DISTANCE_METRIC", VECTOR_METRIC_NAMES, &metric);
-        } else if (schema_take_word(parser, "dim")) {
+        } else if (reader_take_word(&parser->words, "dim")) {
             (void)schema_take_integer(parser, "DIM", 1, VECTOR_DIMENSIONS_MAX, &vector->dimensions);
         } else {
             (void)take_vector_tuning(parser, vector);
@@ -90,7 +90,7 @@ static bool take_vector(struct schema_parser *parser, struct vector_options *vec
 {
     unsigned algorithm = 0;
     uint32_t count = 0;
-    if (schema_take_word(parser, "svs-vamana")) {
+    if (reader_take_word(&parser->words, "svs-vamana")) {
         return search_fail(parser->error, "ERR kvapp does not support SVS-VAMANA. Use HNSW");
     }
     if (!schema_take_choice(parser, "vector similarity algorithm", "FLAT HNSW", &algorithm) ||
@@ -139,7 +139,7 @@ static bool take_option(struct schema_parser *parser, struct schema_field *field
     for (size_t i = 0; i < sizeof flag_words / sizeof flag_words[0]; i++) {
         if ((flag_words[i].types >> field->type & 1) != 0 &&
             (!is_ambiguous || is_in_order(field, flag_words[i].flag)) &&
-            schema_take_word(parser, flag_words[i].word)) {
+            reader_take_word(&parser->words, flag_words[i].word)) {
             field->flags |= flag_words[i].flag;
             return true;
         }
@@ -147,14 +147,14 @@ static bool take_option(struct schema_parser *parser, struct schema_field *field
     if (is_ambiguous) {
         return false;
     }
-    if (field->type == FIELD_TEXT && schema_take_word(parser, "weight")) {
+    if (field->type == FIELD_TEXT && reader_take_word(&parser->words, "weight")) {
         return schema_take_number(parser, "WEIGHT", WEIGHT_MAX, &field->weight);
     }
-    if (field->type == FIELD_TEXT && schema_take_word(parser, "phonetic")) {
+    if (field->type == FIELD_TEXT && reader_take_word(&parser->words, "phonetic")) {
         return search_fail(parser->error, "ERR kvapp does not support PHONETIC. Use a fuzzy query, "
                                           "such as %%word%%");
     }
-    return field->type == FIELD_TAG && schema_take_word(parser, "separator") &&
+    return field->type == FIELD_TAG && reader_take_word(&parser->words, "separator") &&
            take_separator(parser, field);
 }
 
@@ -166,12 +166,12 @@ static bool take_type(struct schema_parser *parser, struct schema_field *field)
                                         [FIELD_GEO] = "geo",
                                         [FIELD_VECTOR] = "vector"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (schema_take_word(parser, names[i])) {
+        if (reader_take_word(&parser->words, names[i])) {
             field->type = (enum field_type)i;
             return field->type != FIELD_VECTOR || take_vector(parser, &field->vector);
         }
     }
-    if (schema_take_word(parser, "geoshape")) {
+    if (reader_take_word(&parser->words, "geoshape")) {
         return search_fail(parser->error,
                            "ERR kvapp does not support GEOSHAPE. Use GEO for points");
     }
@@ -183,7 +183,7 @@ bool schema_take_field(struct schema_parser *parser, struct schema_field *field)
 {
     const bool is_json = parser->schema->key_type == TYPE_JSON;
     field->name = field->locator.identifier = reader_sized(&parser->words);
-    if (schema_take_word(parser, "as") && !schema_take_text(parser, "AS", &field->name)) {
+    if (reader_take_word(&parser->words, "as") && !schema_take_text(parser, "AS", &field->name)) {
         return false;
     }
     if (field->name.size == 0 || field->locator.identifier.size == 0) {

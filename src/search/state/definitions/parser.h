@@ -1,5 +1,5 @@
 /* The parser of FT.CREATE's arguments, which schema.c and field.c share. A function that returns
- * false has set the error, unless it only tests for a word. */
+ * false has set the error. */
 #ifndef SEARCH_STATE_DEFINITIONS_PARSER_H
 #define SEARCH_STATE_DEFINITIONS_PARSER_H
 
@@ -11,17 +11,6 @@ struct schema_parser {
     struct search_error *error;
     bool rejects_chinese; /* as FT.CREATE's first number does */
 };
-
-/* Takes the next argument if it is `word`, which is in lower case. */
-static inline bool schema_take_word(struct schema_parser *parser, const char *word)
-{
-    struct reader rest = parser->words;
-    if (!slice_is_word(reader_sized(&rest), word)) {
-        return false;
-    }
-    parser->words = rest;
-    return true;
-}
 
 /* These take the value of an option. The bounds are inclusive. */
 bool schema_take_text(struct schema_parser *parser, const char *option, struct slice *ret_text);

@@ -140,7 +140,7 @@ static bool parse(struct schema_parser *parser)
     struct schema *schema = parser->schema;
     schema->revision_min = reader_u64(&parser->words);
     schema->flags = schema->revision_min != 0 ? SCHEMA_SKIPINITIALSCAN : 0;
-    while (!schema_take_word(parser, "schema")) {
+    while (!reader_take_word(&parser->words, "schema")) {
         if (!take_option(parser)) {
             return false;
         }
@@ -199,9 +199,9 @@ static struct schema *define(struct reader arguments, uint64_t revision, bool re
     struct schema_parser parser = {empty_schema(), arguments, error, rejects_chinese};
     struct buf definition = {0};
     buf_put_u64(&definition, 0);
-    for (; !search_has_failed(error) && !schema_take_word(&parser, "schema");
+    for (; !search_has_failed(error) && !reader_take_word(&parser.words, "schema");
          arguments = parser.words) {
-        if (schema_take_word(&parser, "skipinitialscan")) {
+        if (reader_take_word(&parser.words, "skipinitialscan")) {
             put_u64(definition.data, revision);
         } else if (take_option(&parser)) {
             buf_append(&definition, arguments.at, arguments.left - parser.words.left);

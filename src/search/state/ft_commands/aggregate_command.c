@@ -304,7 +304,7 @@ static bool use_cursor(struct search *search, bool reads, struct reader *argumen
     if (!number_parse_digits(reader_sized(arguments), &id)) {
         return search_fail(error, "Bad cursor ID");
     }
-    const bool has_count = reads && option_take_word(arguments, "count");
+    const bool has_count = reads && reader_take_word(arguments, "count");
     const int64_t count =
         has_count ? option_take_integer("COUNT", 0, INT64_MAX, arguments, error) : 0;
     if (arguments->left > 0 || search_has_failed(error)) {

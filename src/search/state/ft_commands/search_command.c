@@ -33,7 +33,7 @@ static bool take_option(struct search_request *request, struct slice word, struc
         request->is_sorted = true;
         request->sort_name = option_take_value("SORTBY", arguments, error);
         request->is_descending =
-            !option_take_word(arguments, "asc") && option_take_word(arguments, "desc");
+            !reader_take_word(arguments, "asc") && reader_take_word(arguments, "desc");
     } else if (slice_is_word(word, "nocontent")) {
         request->has_content = false;
     } else if (slice_is_word(word, "withscores")) {
@@ -142,12 +142,12 @@ static void answer_explain(struct search *search, struct reader *arguments)
 static void answer_profile(struct search *search, struct reader *arguments)
 {
     struct buf *out = &search->store->page;
-    search_answer *answer = option_take_word(arguments, "search")      ? answer_search
-                            : option_take_word(arguments, "aggregate") ? answer_aggregate
-                            : option_take_word(arguments, "hybrid")    ? answer_hybrid
+    search_answer *answer = reader_take_word(arguments, "search")      ? answer_search
+                            : reader_take_word(arguments, "aggregate") ? answer_aggregate
+                            : reader_take_word(arguments, "hybrid")    ? answer_hybrid
                                                                        : NULL;
-    profile_begin(search, option_take_word(arguments, "limited"));
-    if (answer == NULL || !option_take_word(arguments, "query")) {
+    profile_begin(search, reader_take_word(arguments, "limited"));
+    if (answer == NULL || !reader_take_word(arguments, "query")) {
         search_error_set(&search->error, "ERR the syntax is FT.PROFILE index {SEARCH | AGGREGATE | "
                                          "HYBRID} [LIMITED] QUERY argument...");
         return;

@@ -1,6 +1,7 @@
 /* Parses numeric ranges and circles, both in the query and in the options of FT.SEARCH. */
 #include "base/number.h"
 #include "search/state/query/parser.h"
+#include "types/sorted_set/geo/points.h"
 
 #include <math.h>
 
@@ -74,10 +75,7 @@ static struct clause *new_range(struct query_parser *parser, const struct lexeme
 static struct clause *new_circle(struct query_parser *parser, const struct lexeme *name,
                                  struct geo_position center, double radius, struct slice unit)
 {
-    static const struct {
-        const char *name;
-        double meters;
-    } units[] = {{"m", 1}, {"km", 1000}, {"mi", 1609.34}, {"ft", 0.3048}};
+    const double metres = geo_unit_metres(unit);
     struct clause *clause =
         clause_on_field(parser, CLAUSE_CIRCLE, parser_find_indexed(parser, name, FIELD_GEO));
     if (fabs(center.longitude) > 180 || fabs(center.latitude) > 90) {
@@ -86,14 +84,11 @@ static struct clause *new_circle(struct query_parser *parser, const struct lexem
     if (radius <= 0) {
         parser_fail(parser, "Invalid GeoFilter radius");
     }
-    clause->circle.center = center;
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
-        if (slice_is_word(unit, units[i].name)) {
-            clause->circle.radius_m = radius * units[i].meters;
-            return clause;
-        }
+    if (metres == 0) {
+        parser_fail(parser, "Invalid GeoFilter unit; use m, km, mi or ft");
     }
-    parser_fail(parser, "Invalid GeoFilter unit; use m, km, mi or ft");
+    clause->circle.center = center;
+    clause->circle.radius_m = radius * metres;
     return clause;
 }
 

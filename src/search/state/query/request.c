@@ -6,16 +6,6 @@
 
 #include <inttypes.h>
 
-bool option_take_word(struct reader *arguments, const char *word)
-{
-    struct reader ahead = *arguments;
-    if (!slice_is_word(reader_sized(&ahead), word)) {
-        return false;
-    }
-    *arguments = ahead;
-    return true;
-}
-
 struct slice option_take_value(const char *name, struct reader *arguments,
                                struct search_error *error)
 {

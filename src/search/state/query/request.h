@@ -57,9 +57,6 @@ static inline unsigned query_language(const struct query_options *options,
     return options->has_language ? options->language : schema->language;
 }
 
-/* Takes the next argument if it is this word. */
-bool option_take_word(struct reader *arguments, const char *word);
-
 /* These take the value of the option `name`: any argument, an integer from `low` to `high`, or a
  * count and that many arguments. After an error, they return an empty value or `low`. */
 struct slice option_take_value(const char *name, struct reader *arguments,

@@ -47,7 +47,7 @@ struct fragment {
 
 static struct reader take_fields(struct reader *arguments, struct search_error *error)
 {
-    return option_take_word(arguments, "fields") ? option_take_list("FIELDS", arguments, error)
+    return reader_take_word(arguments, "fields") ? option_take_list("FIELDS", arguments, error)
                                                  : (struct reader){0};
 }
 
@@ -60,7 +60,7 @@ bool highlight_options_take(struct highlight_options *options, struct slice word
         }
         options->has_tags = true;
         options->tagged_fields = take_fields(arguments, error);
-        const bool is_custom = option_take_word(arguments, "tags");
+        const bool is_custom = reader_take_word(arguments, "tags");
         options->open =
             is_custom ? option_take_value("TAGS", arguments, error) : slice_of_string("<b>");
         options->close =
@@ -79,13 +79,13 @@ bool highlight_options_take(struct highlight_options *options, struct slice word
     options->context_words = 20;
     options->separator = slice_of_string("... ");
     for (;;) {
-        if (option_take_word(arguments, "frags")) {
+        if (reader_take_word(arguments, "frags")) {
             options->fragment_count =
                 (size_t)option_take_integer("FRAGS", 1, FRAGMENTS_MAX, arguments, error);
-        } else if (option_take_word(arguments, "len")) {
+        } else if (reader_take_word(arguments, "len")) {
             options->context_words =
                 (size_t)option_take_integer("LEN", 0, INT32_MAX, arguments, error);
-        } else if (option_take_word(arguments, "separator")) {
+        } else if (reader_take_word(arguments, "separator")) {
             options->separator = option_take_value("SEPARATOR", arguments, error);
         } else {
             return true;

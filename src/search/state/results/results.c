@@ -155,7 +155,7 @@ static void choose_columns(struct results *results)
     while (names.left > 0) {
         const struct slice identifier = reader_sized(&names);
         add_column(results, identifier,
-                   option_take_word(&names, "as") ? option_take_value("RETURN", &names, error)
+                   reader_take_word(&names, "as") ? option_take_value("RETURN", &names, error)
                                                   : identifier);
     }
 }

@@ -102,7 +102,9 @@ static int compare_folding(const void *wanted, const void *entry)
     return (character > folding->last) - (character < folding->first);
 }
 
-uint32_t case_fold(uint32_t character)
+/* Returns the first character of the full case folding in Unicode 14.0. Redis also drops the
+ * others, so U+00DF (sharp s) becomes one "s". */
+static uint32_t case_fold(uint32_t character)
 {
     if (character < 0x80) {
         return character >= 'A' && character <= 'Z' ? character - 'A' + 'a' : character;

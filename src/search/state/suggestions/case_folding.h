@@ -7,10 +7,6 @@
 
 #include "base/utf8.h"
 
-/* Returns the first character of the full case folding in Unicode 14.0. Redis also drops the
- * others, so U+00DF (sharp s) becomes one "s". */
-uint32_t case_fold(uint32_t character);
-
 /*
  * Writes the folded text, which needs up to UTF8_SIZE_MAX bytes per character, and returns its
  * size. A NUL or a byte that is not valid UTF-8 counts as one character and becomes a surrogate.

@@ -31,17 +31,9 @@ bool parse_point(struct store *store, struct reader *arguments, struct geo_point
 
 bool parse_unit(struct store *store, struct slice argument, double *ret_metres)
 {
-    static const struct {
-        const char *name;
-        double metres;
-    } units[] = {{"m", 1}, {"km", 1000}, {"ft", 0.3048}, {"mi", 1609.34}};
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
-        if (slice_is_word(argument, units[i].name)) {
-            *ret_metres = units[i].metres;
-            return true;
-        }
-    }
-    return fail(store, "ERR unsupported unit provided. please use M, KM, FT, MI");
+    *ret_metres = geo_unit_metres(argument);
+    return *ret_metres > 0 ||
+           fail(store, "ERR unsupported unit provided. please use M, KM, FT, MI");
 }
 
 void put_distance(struct store *store, double distance)

@@ -148,3 +148,17 @@ double geo_distance(const struct geo_point *a, const struct geo_point *b)
     const double square = u * u + angle_cosine(latitude_a) * angle_cosine(latitude_b) * v * v;
     return 2 * GEO_EARTH_RADIUS_M * angle_of_sine(sqrt(square));
 }
+
+double geo_unit_metres(struct slice unit)
+{
+    static const struct {
+        const char *name;
+        double metres;
+    } units[] = {{"m", 1}, {"km", 1000}, {"ft", 0.3048}, {"mi", 1609.34}};
+    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
+        if (slice_is_word(unit, units[i].name)) {
+            return units[i].metres;
+        }
+    }
+    return 0;
+}

@@ -8,7 +8,7 @@
 #ifndef TYPES_SORTED_SET_GEO_POINTS_H
 #define TYPES_SORTED_SET_GEO_POINTS_H
 
-#include <stdint.h>
+#include "base/bytes.h"
 
 /* In degrees. */
 struct geo_point {
@@ -52,6 +52,9 @@ void geo_hash_of(const struct geo_point *point, char ret_hash[GEO_HASH_SIZE]);
 
 /* Returns the distance in metres on a sphere. */
 double geo_distance(const struct geo_point *a, const struct geo_point *b);
+
+/* Returns the metres of the unit M, KM, FT or MI, ignoring case, or 0 for any other word. */
+double geo_unit_metres(struct slice unit);
 
 #define GEO_EARTH_RADIUS_M 6372797.560856
 
