@@ -89,31 +89,29 @@ static void cmd_memory_malloc_stats(const struct handler_call *call)
 
 /* ---- rows ---- */
 
+#define ROW_DEFAULTS .group = "server"
+
 static const struct command_row rows[] = {
-    {.name = "memory|doctor",
+    {.name = WITH_DEFAULTS("memory|doctor"),
      .arity = 2,
-     .group = "server",
      .since = "4.0.0",
      .complexity = "O(1)",
      .summary = "Reports whether memory is low",
      .redis = HANDLER(.execute = cmd_memory_doctor)},
-    {.name = "memory|malloc-stats",
+    {.name = WITH_DEFAULTS("memory|malloc-stats"),
      .arity = 2,
-     .group = "server",
      .since = "4.0.0",
      .complexity = "O(1)",
      .summary = "Returns how much memory the C library's allocator holds",
      .redis = HANDLER(.execute = cmd_memory_malloc_stats)},
-    {.name = "memory|purge",
+    {.name = WITH_DEFAULTS("memory|purge"),
      .arity = 2,
-     .group = "server",
      .since = "4.0.0",
      .complexity = "O(N), N free chunks",
      .summary = "Returns free memory to the system",
      .redis = HANDLER(.execute = cmd_memory_purge)},
-    {.name = "memory|stats",
+    {.name = WITH_DEFAULTS("memory|stats"),
      .arity = 2,
-     .group = "server",
      .since = "4.0.0",
      .complexity = "O(1)",
      .summary = "Returns a breakdown of the server's memory usage",

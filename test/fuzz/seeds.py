@@ -38,7 +38,8 @@ def resp():
     """The recorded requests, and one for each command about connections or the server."""
     yield from requests_of("protocol/resp/resp.txt")
     for path in sorted(glob.glob(TESTS + "/../src/front/redis/**/*.c", recursive=True)):
-        for name in re.findall(r'\.name = "([a-z._|-]+)",\s+\.arity', text_of(path)):
+        row = r'\.name = (?:WITH_DEFAULTS\()?"([a-z._|-]+)"\)?,\s+\.arity'
+        for name in re.findall(row, text_of(path)):
             yield name.replace("|", " ").encode() + b" 1 a\r\n"
 
 

@@ -536,7 +536,7 @@ def named_commands_exist(tree):
     tables = [path for path in sources(tree) if is_inside(path[4:], ["store", *STATES])]
     tables.append("src/tools/shell/data_commands/commands_redis.c")
     calls = {name for path in tables for name in re.findall(
-        r'^ +\{(?:\.name = |ROW\()"([a-z]+)', tree.get(path, ""), re.MULTILINE)}
+        r'^ +\{(?:\.name = \w*\(?|ROW\()"([a-z]+)', tree.get(path, ""), re.MULTILINE)}
     levels = {"kvapp": names_in(tree, "src/config/subcommand_table.c") | {"help"},
               "client": names_in(tree, "src/tools/shell/commands.c") | calls,
               "member": names_in(tree, "src/tools/shell/commands_member.c"), "leader": {"transfer"}}

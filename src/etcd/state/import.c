@@ -539,35 +539,34 @@ static void execute_info(struct store *store, struct reader *arguments, struct r
     reply_put_bytes(&store->page, receipt != NULL ? receipt->value : slice_of_string(""));
 }
 
+#define ROW_DEFAULTS .group = "server"
+
 static const struct command_row rows[] = {
-    {.name = "kv.etcdimport",
+    {.name = WITH_DEFAULTS("kv.etcdimport"),
      .number = ETCD_IMPORT_NUMBER,
      .level = LEVEL_MIGRATION,
      .arity = -3,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_ADMIN | ROW_NOSCRIPT | ROW_SKIP_SLOWLOG,
-     .group = "server",
      .since = "0.5",
      .complexity = "O(N log N) for N keys, leases or users",
      .summary = "Writes etcd keys with their revisions, for kvapp migrate",
      .syntax = "{BEGIN | LOAD | APPLY | OPEN | LEASES | USERS | SEAL | COMPACT} revision:integer "
                "[chunk...]",
      .execute = ON_SERVER(execute_import)},
-    {.name = "kv.etcdinfo",
+    {.name = WITH_DEFAULTS("kv.etcdinfo"),
      .number = 3103,
      .level = LEVEL_MIGRATION,
      .arity = 1,
      .flags = ROW_READS | ROW_ADMIN | ROW_NOSCRIPT,
-     .group = "server",
      .since = "0.5",
      .complexity = "O(1)",
      .summary = "Describes the etcd keyspace, for kvapp migrate",
      .execute = ON_SERVER(execute_info)},
-    {.name = "kv.etcdscan",
+    {.name = WITH_DEFAULTS("kv.etcdscan"),
      .number = 3102,
      .level = LEVEL_MIGRATION,
      .arity = 3,
      .flags = ROW_READS | ROW_ADMIN | ROW_NOSCRIPT,
-     .group = "server",
      .since = "0.5",
      .complexity = "O(1) for each call, O(N) for a scan of N keys",
      .summary = "Lists etcd keys with their digests, for kvapp migrate",

@@ -186,28 +186,27 @@ static void cmd_replconf(const struct handler_call *call)
 
 /* ---- rows ---- */
 
+#define ROW_DEFAULTS .group = "server"
+
 static const struct command_row rows[] = {
-    {.name = "psync",
+    {.name = WITH_DEFAULTS("psync"),
      .arity = -3,
      .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_NO_MULTI | ROW_BEGINS_BATCH,
-     .group = "server",
      .since = "2.8.0",
      .complexity = "O(N) for N keys if a full sync is needed",
      .summary = "Starts replication on the connection, with a partial resync if possible",
      .syntax = "replicationid offset:integer",
      .redis = HANDLER(.execute = cmd_psync)},
-    {.name = "replconf",
+    {.name = WITH_DEFAULTS("replconf"),
      .arity = -1,
      .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ALLOW_BUSY,
-     .group = "server",
      .since = "3.0.0",
      .complexity = "O(1)",
      .summary = "Sets the options of a replica, or acknowledges an offset",
      .redis = HANDLER(.execute = cmd_replconf)},
-    {.name = "sync",
+    {.name = WITH_DEFAULTS("sync"),
      .arity = 1,
      .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_NO_MULTI | ROW_BEGINS_BATCH,
-     .group = "server",
      .since = "1.0.0",
      .complexity = "O(N) for N keys",
      .summary = "Sends an RDB file, and then all writes",

@@ -274,6 +274,17 @@ static inline struct command command_call(const struct command_row *row, uint8_t
     };
 }
 
+/*
+ * A file defines ROW_DEFAULTS as the fields that its rows have in common. A row gets them with its
+ * name, and then must not set them itself:
+ *
+ *     #define ROW_DEFAULTS .group = "set"
+ *     {.name = WITH_DEFAULTS("sadd"), .number = 401, ...},
+ *
+ * The row still begins with a designator, or the formatter would run its fields together.
+ */
+#define WITH_DEFAULTS(name) name, ROW_DEFAULTS
+
 /* The rows of one file, sorted by name. */
 struct command_rows {
     const struct command_row *rows;

@@ -344,14 +344,15 @@ static void execute_cursor(struct store *store, struct reader *arguments, struct
     search_done(&search);
 }
 
+#define ROW_DEFAULTS .group = "search"
+
 static const struct command_row rows[] = {
-    {.name = "ft.aggregate",
+    {.name = WITH_DEFAULTS("ft.aggregate"),
      .number = 4800,
      .level = LEVEL_SEARCH,
      .arity = -3,
      .flags = ROW_READS,
      .traits = READS_INDEX | USES_USER | USES_PROTOCOL,
-     .group = "search",
      .since = "8.0.0",
      .complexity = "O(n log n) for n matches",
      .summary = "Transforms, groups and sorts the documents that match a query",
@@ -362,25 +363,23 @@ static const struct command_row rows[] = {
                "[WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] [SCORER scorer] "
                "[TIMEOUT milliseconds] [PARAMS count {name value}...] [DIALECT dialect]",
      .execute = ON_SERVER(execute_aggregate)},
-    {.name = "ft.cursor",
+    {.name = WITH_DEFAULTS("ft.cursor"),
      .number = 4801,
      .level = LEVEL_SEARCH,
      .arity = -4,
      .flags = ROW_READS | ROW_NOSCRIPT | ROW_NO_MULTI,
      .traits = READS_INDEX | READS_CURSOR | USES_USER | USES_PROTOCOL,
-     .group = "search",
      .since = "8.0.0",
      .complexity = "O(n) for n rows",
      .summary = "Returns the next rows of an aggregation, or closes its cursor",
      .syntax = "{READ | DEL} index:string cursor [COUNT count]",
      .execute = ON_SERVER(execute_cursor)},
-    {.name = "ft.hybrid",
+    {.name = WITH_DEFAULTS("ft.hybrid"),
      .number = 4802,
      .level = LEVEL_HYBRID,
      .arity = -7,
      .flags = ROW_READS,
      .traits = READS_INDEX | USES_USER | USES_PROTOCOL,
-     .group = "search",
      .since = "8.4.0",
      .complexity = "That of both queries",
      .summary = "Ranks documents by a text query and a vector query together",
