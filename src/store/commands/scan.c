@@ -226,54 +226,46 @@ static void render_scan(struct rendering *rendering)
     put_entries(rendering, &entries, count);
 }
 
+#define LIKE_SCAN                                                                                  \
+    .flags = ROW_READS | ROW_HAS_CURSOR, .operation = OPERATION_MATCH,                             \
+    .translate = translate_scan, .render = render_scan
+
 static const struct command_row rows[] = {
     {.name = "hscan",
      .arity = -3,
-     .flags = ROW_READS | ROW_HAS_CURSOR,
      .group = "hash",
      .since = "2.8.0",
      .complexity = "O(log n) for each call, O(n) for all fields",
      .summary = "Returns a batch of fields with their values, and a cursor for the next batch",
      .syntax = "key cursor [MATCH pattern] [COUNT count] [NOVALUES]",
-     .operation = OPERATION_MATCH,
      .scanned = TYPE_HASH,
-     .translate = translate_scan,
-     .render = render_scan},
+     LIKE_SCAN},
     {.name = "scan",
      .arity = -2,
-     .flags = ROW_READS | ROW_HAS_CURSOR,
      .group = "generic",
      .since = "2.8.0",
      .complexity = "O(1) for each call, O(N) for all N keys",
      .summary = "Returns a batch of keys and a cursor for the next batch",
      .syntax = "cursor [MATCH pattern] [COUNT count] [TYPE type]",
-     .operation = OPERATION_MATCH,
-     .translate = translate_scan,
-     .render = render_scan},
+     LIKE_SCAN},
     {.name = "sscan",
      .arity = -3,
-     .flags = ROW_READS | ROW_HAS_CURSOR,
      .group = "set",
      .since = "2.8.0",
      .complexity = "O(log n) for each call, O(n) for all members",
      .summary = "Returns a batch of members, and a cursor for the next batch",
      .syntax = "key cursor [MATCH pattern] [COUNT count]",
-     .operation = OPERATION_MATCH,
      .scanned = TYPE_SET,
-     .translate = translate_scan,
-     .render = render_scan},
+     LIKE_SCAN},
     {.name = "zscan",
      .arity = -3,
-     .flags = ROW_READS | ROW_HAS_CURSOR,
      .group = "sorted-set",
      .since = "2.8.0",
      .complexity = "O(log n) for each call, O(n) for all members",
      .summary = "Returns a batch of members with their scores, and a cursor for the next batch",
      .syntax = "key cursor [MATCH pattern] [COUNT count] [NOSCORES]",
-     .operation = OPERATION_MATCH,
      .scanned = TYPE_SORTED_SET,
-     .translate = translate_scan,
-     .render = render_scan},
+     LIKE_SCAN},
 };
 
 const struct command_rows scan_rows = COMMAND_ROWS(rows);

@@ -264,6 +264,9 @@ static void execute_hrandfield(struct store *store, struct reader *arguments, st
 }
 
 #define ROW_DEFAULTS .group = "hash"
+#define LIKE_HGETALL                                                                               \
+    .arity = 2, .flags = ROW_READS, .complexity = "O(n)", .syntax = "key",                         \
+    .execute = ON_SERVER(execute_all)
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("hdel"),
@@ -303,14 +306,10 @@ static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("hgetall"),
      .number = 304,
      .level = LEVEL_COLLECTIONS,
-     .arity = 2,
-     .flags = ROW_READS,
      .since = "2.0.0",
-     .complexity = "O(n)",
      .summary = "Returns all fields with their values",
-     .syntax = "key",
-     .execute = ON_SERVER(execute_all),
-     .variant = ALL_PAIRS},
+     .variant = ALL_PAIRS,
+     LIKE_HGETALL},
     {.name = WITH_DEFAULTS("hincrby"),
      .number = 305,
      .level = LEVEL_COLLECTIONS,
@@ -335,14 +334,10 @@ static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("hkeys"),
      .number = 307,
      .level = LEVEL_COLLECTIONS,
-     .arity = 2,
-     .flags = ROW_READS,
      .since = "2.0.0",
-     .complexity = "O(n)",
      .summary = "Returns all fields",
-     .syntax = "key",
-     .execute = ON_SERVER(execute_all),
-     .variant = ALL_FIELDS},
+     .variant = ALL_FIELDS,
+     LIKE_HGETALL},
     {.name = WITH_DEFAULTS("hlen"),
      .number = 308,
      .level = LEVEL_COLLECTIONS,
@@ -430,14 +425,10 @@ static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("hvals"),
      .number = 315,
      .level = LEVEL_COLLECTIONS,
-     .arity = 2,
-     .flags = ROW_READS,
      .since = "2.0.0",
-     .complexity = "O(n)",
      .summary = "Returns all values",
-     .syntax = "key",
-     .execute = ON_SERVER(execute_all),
-     .variant = ALL_VALUES},
+     .variant = ALL_VALUES,
+     LIKE_HGETALL},
 };
 
 const struct command_rows hash_rows = COMMAND_ROWS(rows);

@@ -265,6 +265,10 @@ static void execute_sintercard(struct store *store, struct reader *arguments, st
 }
 
 #define ROW_DEFAULTS .group = "set"
+#define LIKE_SINTERSTORE                                                                           \
+    .arity = -3, .flags = ROW_WRITES | ROW_DENYOOM, .keys = {.first = 1, .last = -1, .step = 1},   \
+    .verbatim.emit = ON_SERVER(verbatim_call), .traits = IS_COSTLY,                                \
+    .syntax = "destination key...", .execute = ON_SERVER(execute_combine_and_store)
 
 static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("sadd"),
@@ -305,18 +309,12 @@ static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("sdiffstore"),
      .number = 404,
      .level = LEVEL_COLLECTIONS,
-     .arity = -3,
-     .flags = ROW_WRITES | ROW_DENYOOM,
-     .keys = {.first = 1, .last = -1, .step = 1},
      .key_uses = {"OW update", "RO access"},
-     .verbatim.emit = ON_SERVER(verbatim_call),
-     .traits = IS_COSTLY,
      .since = "1.0.0",
      .complexity = "same as SDIFF, and O(log n) for each member of the result",
      .summary = "Stores the result of SDIFF, and returns its size",
-     .syntax = "destination key...",
-     .execute = ON_SERVER(execute_combine_and_store),
-     .variant = SET_DIFFERENCE},
+     .variant = SET_DIFFERENCE,
+     LIKE_SINTERSTORE},
     {.name = WITH_DEFAULTS("sinter"),
      .number = 405,
      .level = LEVEL_COLLECTIONS,
@@ -342,18 +340,12 @@ static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("sinterstore"),
      .number = 407,
      .level = LEVEL_COLLECTIONS,
-     .arity = -3,
-     .flags = ROW_WRITES | ROW_DENYOOM,
-     .keys = {.first = 1, .last = -1, .step = 1},
      .key_uses = {"RW update", "RO access"},
-     .verbatim.emit = ON_SERVER(verbatim_call),
-     .traits = IS_COSTLY,
      .since = "1.0.0",
      .complexity = "same as SINTER, and O(log n) for each member of the result",
      .summary = "Stores the result of SINTER, and returns its size",
-     .syntax = "destination key...",
-     .execute = ON_SERVER(execute_combine_and_store),
-     .variant = SET_INTERSECTION},
+     .variant = SET_INTERSECTION,
+     LIKE_SINTERSTORE},
     {.name = WITH_DEFAULTS("sismember"),
      .number = 408,
      .level = LEVEL_COLLECTIONS,
@@ -447,18 +439,12 @@ static const struct command_row rows[] = {
     {.name = WITH_DEFAULTS("sunionstore"),
      .number = 416,
      .level = LEVEL_COLLECTIONS,
-     .arity = -3,
-     .flags = ROW_WRITES | ROW_DENYOOM,
-     .keys = {.first = 1, .last = -1, .step = 1},
      .key_uses = {"OW update", "RO access"},
-     .verbatim.emit = ON_SERVER(verbatim_call),
-     .traits = IS_COSTLY,
      .since = "1.0.0",
      .complexity = "same as SUNION, and O(log n) for each member of the result",
      .summary = "Stores the result of SUNION, and returns its size",
-     .syntax = "destination key...",
-     .execute = ON_SERVER(execute_combine_and_store),
-     .variant = SET_UNION},
+     .variant = SET_UNION,
+     LIKE_SINTERSTORE},
 };
 
 const struct command_rows set_rows = COMMAND_ROWS(rows);
