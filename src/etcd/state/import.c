@@ -351,11 +351,10 @@ static bool parse_revision(struct store *store, struct reader *arguments, int64_
     return true;
 }
 
-static void execute_import(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_import(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice action = reader_sized(arguments);
     int64_t revision;
-    (void)reply;
     if (store->following.state != ENTRY_FOLLOWED || (store->map.followed & FOLLOWED_ETCD) == 0) {
         put_failure(store, "this command is for kvapp migrate: it must follow KV.FOLLOW AT");
         return;
@@ -502,11 +501,10 @@ static void put_scanned(struct store *store, const struct keyspace *keyspace, in
     buf_done(&cursor);
 }
 
-static void execute_scan(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_scan(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct keyspace keyspace = keyspace_of(&store->map);
     int64_t revision;
-    (void)reply;
     if (!parse_revision(store, arguments, &revision)) {
         return;
     }

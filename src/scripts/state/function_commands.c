@@ -158,12 +158,11 @@ static bool fits_limits(struct store *store)
 /* ---- FUNCTION LOAD, RESTORE, DELETE, FLUSH ---- */
 
 /* The server has replaced the text by the library's name and record. */
-static void execute_load(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_load(struct store *store, struct reader *arguments, struct reply *)
 {
     (void)reader_sized(arguments); /* the word LOAD */
     struct slice library = reader_sized(arguments);
     const bool replaces = arguments->left > 0;
-    (void)reply;
     if (replaces) {
         library = reader_sized(arguments);
     }
@@ -214,12 +213,11 @@ static bool restore(struct store *store, enum restore_policy policy, struct read
 }
 
 /* The server has replaced the payload by the policy and the libraries. */
-static void execute_restore(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_restore(struct store *store, struct reader *arguments, struct reply *)
 {
     (void)reader_sized(arguments); /* the word RESTORE */
     const struct slice name = reader_sized(arguments);
     unsigned policy = 0;
-    (void)reply;
     while (policy < RESTORE_POLICIES && !slice_is_word(name, policy_names[policy])) {
         policy++;
     }
@@ -237,10 +235,9 @@ static void execute_restore(struct store *store, struct reader *arguments, struc
     end_change(store, &before, is_restored);
 }
 
-static void execute_delete(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_delete(struct store *store, struct reader *arguments, struct reply *)
 {
     (void)reader_sized(arguments); /* the word DELETE */
-    (void)reply;
     if (delete_library(store, reader_sized(arguments))) {
         reply_put_ok(&store->page);
     } else {
@@ -248,12 +245,11 @@ static void execute_delete(struct store *store, struct reader *arguments, struct
     }
 }
 
-static void execute_flush(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_flush(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice word = reader_sized(arguments);
     const struct slice mode =
         arguments->left > 0 ? reader_sized(arguments) : slice_of_string("sync");
-    (void)reply;
     if (arguments->left > 0) {
         (void)fail_with(store,
                         "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try "
@@ -269,13 +265,11 @@ static void execute_flush(struct store *store, struct reader *arguments, struct 
 
 /* ---- FUNCTION DUMP ---- */
 
-static void execute_dump(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_dump(struct store *store, struct reader *, struct reply *)
 {
     struct buf *dump = &store->value;
     struct slice name = {0};
     struct slice record;
-    (void)arguments;
-    (void)reply;
     buf_clear(dump);
     while (library_next(&store->map, name, &name, &record)) {
         struct reader reader = reader_of(record);
@@ -375,12 +369,11 @@ static struct slice put_lower(struct slice text, struct buf *out)
     return buf_slice(out);
 }
 
-static void execute_list(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_list(struct store *store, struct reader *arguments, struct reply *)
 {
     struct list_request request = {0};
     struct buf pattern = {0};
     (void)reader_sized(arguments); /* the word LIST */
-    (void)reply;
     if (!parse_list(store, arguments, &request)) {
         return;
     }

@@ -47,10 +47,9 @@ bool open_collection(struct store *store, struct slice key, enum value_type type
     return fits_type(store, collection_open(&store->map, key, type, ret_collection));
 }
 
-void execute_element_count(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_element_count(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection collection;
-    (void)reply;
     if (read_collection(store, reader_sized(arguments), store->row->variant, &collection)) {
         reply_put_integer(&store->page, (int64_t)elements_count(&collection.elements));
     }

@@ -105,9 +105,8 @@ static bool translate_flushdb(struct translation *translation)
 /* ---- two databases ---- */
 
 /* Revisions and expiries move with the keys. */
-static void execute_swapdb(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_swapdb(struct store *store, struct reader *arguments, struct reply *)
 {
-    (void)reply;
     static const char *const errors[] = {"ERR invalid first DB index",
                                          "ERR invalid second DB index"};
     int64_t numbers[2];
@@ -134,10 +133,8 @@ static void execute_swapdb(struct store *store, struct reader *arguments, struct
 
 /* ---- the change stream and evictions ---- */
 
-static void execute_kv_changes(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_kv_changes(struct store *store, struct reader *, struct reply *)
 {
-    (void)arguments;
-    (void)reply;
     if (map_has_change_stream(&store->map)) {
         reply_put_bytes(&store->page, changes_name(&store->map));
     } else {
@@ -149,13 +146,12 @@ static void execute_kv_changes(struct store *store, struct reader *arguments, st
 
 /* Entries between the leader's choice and this one may have written the key or changed the policy.
  */
-static void execute_kv_evict(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_kv_evict(struct store *store, struct reader *arguments, struct reply *)
 {
     struct map *map = &store->map;
     struct item_place place;
     int64_t revision;
     const struct item *item = map_locate(map, reader_sized(arguments), &place);
-    (void)reply;
     if (!parse_integer(store, reader_sized(arguments), &revision)) {
         return;
     }

@@ -280,12 +280,11 @@ static void forget(struct store *store)
     reply_put_ok(&store->page);
 }
 
-static void execute_backup(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_backup(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice action = reader_sized(arguments);
     const size_t count = reader_count_sized(*arguments);
     struct backups backups;
-    (void)reply;
     load(&store->map, &backups);
     if (slice_is_word(action, "turn") && count == 3) {
         ask_turn(store, arguments, &backups);

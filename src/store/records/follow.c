@@ -405,11 +405,10 @@ static void finish(struct store *store, struct reader *arguments)
                  slice_of(NULL, 0), REMOVAL_CUT_OVER);
 }
 
-static void execute_follow(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_follow(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice action = reader_sized(arguments);
     const size_t count = reader_count_sized(*arguments);
-    (void)reply;
     if (slice_is_word(action, "at")) {
         const bool is_followed = count == 4 ? advance(store, arguments) : fail_syntax(store);
         store->following.state = is_followed ? ENTRY_FOLLOWED : ENTRY_FENCED;
@@ -468,11 +467,10 @@ static void list_records(struct store *store, struct reader *arguments)
     buf_done(&value);
 }
 
-static void execute_following(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_following(struct store *store, struct reader *arguments, struct reply *)
 {
     enum { FIELDS = 9 };
     struct buf *out = &store->page;
-    (void)reply;
     if (arguments->left > 0) {
         list_records(store, arguments);
         return;

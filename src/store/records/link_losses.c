@@ -133,12 +133,10 @@ static void put_loss(struct buf *out, const char *link, const struct loss *loss)
     reply_put_integer(out, loss->is_accepted);
 }
 
-void link_losses_execute_list(struct store *store, struct reader *arguments, struct reply *reply)
+void link_losses_execute_list(struct store *store, struct reader *, struct reply *)
 {
     const size_t at = reply_open(store, VALUE_ARRAY);
     size_t count = 0;
-    (void)arguments;
-    (void)reply;
     for (struct source_link link = {0}; link_next(&store->map, &link);) {
         struct link_losses losses = losses_of(&store->map, link.name);
         for (size_t i = 0; i < losses.count; i++, count++) {
@@ -170,11 +168,10 @@ static int64_t skip_in_link(struct map *map, const char *link, const char *patte
     return count;
 }
 
-void link_losses_execute_skip(struct store *store, struct reader *arguments, struct reply *reply)
+void link_losses_execute_skip(struct store *store, struct reader *arguments, struct reply *)
 {
     struct link_losses given = {0};
     int64_t count = 0;
-    (void)reply;
     if (arguments->left > NAMES_SIZE_MAX) {
         (void)fail_with(store, "ERR the names have more than %d bytes", NAMES_SIZE_MAX);
         return;

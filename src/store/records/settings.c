@@ -169,9 +169,8 @@ static bool parse_notify(struct store *store, struct slice letters, uint32_t *re
            fail_setting(store, slice_of_string(setting_notify_name), wrong_class);
 }
 
-void execute_kv_notify(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_kv_notify(struct store *store, struct reader *arguments, struct reply *)
 {
-    (void)reply;
     if (parse_notify(store, reader_sized(arguments), &store->map.notify)) {
         reply_put_ok(&store->page);
     }
@@ -217,10 +216,9 @@ static bool name_change_stream(struct store *store, const char *name)
     return true;
 }
 
-void execute_kv_config(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_kv_config(struct store *store, struct reader *arguments, struct reply *)
 {
     struct new_settings settings = {.notify = store->map.notify};
-    (void)reply;
     if (reader_count_sized(*arguments) % 2 != 0) {
         (void)fail_syntax(store);
         return;
@@ -297,12 +295,11 @@ static bool set_value(struct store *store, size_t id, const char *text)
     return true;
 }
 
-static void execute_kv_configure(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_kv_configure(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice word = reader_sized(arguments);
     const size_t id = cluster_setting_find(word);
     char text[SETTING_SIZE_MAX];
-    (void)reply;
     if (id == CLUSTER_SETTINGS || is_too_new(store, word)) {
         (void)fail(store, "ERR no setting of the whole cluster has this name");
         return;
@@ -322,10 +319,8 @@ static void execute_kv_configure(struct store *store, struct reader *arguments, 
 
 /* ---- KV.SETTINGS ---- */
 
-static void execute_kv_settings(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_kv_settings(struct store *store, struct reader *, struct reply *)
 {
-    (void)arguments;
-    (void)reply;
     (void)reply_put_many(&store->page, VALUE_MAP, CLUSTER_SETTINGS);
     for (size_t id = 0; id < CLUSTER_SETTINGS; id++) {
         char text[SETTING_SIZE_MAX];

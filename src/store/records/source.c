@@ -161,12 +161,11 @@ static void stop(struct store *store, struct reader *arguments, const struct sou
     reply_put_integer(&store->page, stops);
 }
 
-static void execute_source(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_source(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice action = reader_sized(arguments);
     const size_t count = reader_count_sized(*arguments);
     const struct source source = source_of(&store->map);
-    (void)reply;
     if (slice_is_word(action, "checkpoint") && count == 3) {
         (void)checkpoint(store, arguments, source);
     } else if (slice_is_word(action, "start") && count == 2) {

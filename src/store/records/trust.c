@@ -383,7 +383,7 @@ static void execute_resetadmin(struct store *store, struct reader arguments)
     reply_put_ok(&store->page);
 }
 
-static void execute_trust(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_trust(struct store *store, struct reader *arguments, struct reply *)
 {
     static const struct {
         const char *word;
@@ -397,7 +397,6 @@ static void execute_trust(struct store *store, struct reader *arguments, struct 
     };
     const struct slice word = reader_sized(arguments);
     size_t count = 0;
-    (void)reply;
     for (struct reader all = *arguments; all.left > 0; count++) {
         (void)reader_sized(&all);
     }
@@ -436,11 +435,10 @@ static void put_certificates(struct store *store, const struct name *prefix)
     }
 }
 
-static void execute_trusted(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_trusted(struct store *store, struct reader *arguments, struct reply *)
 {
     const bool has_user = arguments->left > 0;
     const struct slice user = has_user ? reader_sized(arguments) : slice_of(NULL, 0);
-    (void)reply;
     if (arguments->left > 0 || user.size > USER_NAME_SIZE_MAX) {
         (void)fail_syntax(store);
         return;

@@ -157,11 +157,10 @@ static bool change_user(struct store *store, struct slice name, struct reader ru
     return is_valid;
 }
 
-static void execute_setuser(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_setuser(struct store *store, struct reader *arguments, struct reply *)
 {
     (void)reader_sized(arguments); /* the word SETUSER */
     const struct slice name = reader_sized(arguments);
-    (void)reply;
     if (access_has_blanks(name)) {
         (void)fail(store, "ERR Usernames can't contain spaces or null characters");
         return;
@@ -229,14 +228,13 @@ const char *initial_admin_parse(struct slice text, struct administrator *ret_adm
 }
 
 /* The command stores `default`, which cannot be deleted. So it never applies a second time. */
-static void execute_initadmin(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_initadmin(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice default_name = slice_of_string(user_default_name);
     const struct slice name = reader_sized(arguments);
     const struct slice rule = reader_sized(arguments);
     struct administrator administrator;
     struct stored_user first;
-    (void)reply;
     if (slice_equal(name, default_name)) {
         (void)fail_with(store, "ERR %s", default_is_no_admin);
         return;
@@ -259,11 +257,10 @@ static void execute_initadmin(struct store *store, struct reader *arguments, str
 
 /* ---- ACL DELUSER ---- */
 
-static void execute_deluser(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_deluser(struct store *store, struct reader *arguments, struct reply *)
 {
     (void)reader_sized(arguments); /* the word DELUSER */
     struct reader names = *arguments;
-    (void)reply;
     while (names.left > 0) {
         if (slice_equal(reader_sized(&names), slice_of_string(user_default_name))) {
             (void)fail(store, "ERR The 'default' user cannot be removed");
@@ -294,14 +291,12 @@ static void put_user(struct store *store, struct slice name, struct slice rules)
 }
 
 /* All users in order. The default user may not be stored. */
-static void execute_users(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_users(struct store *store, struct reader *, struct reply *)
 {
     const struct slice default_name = slice_of_string(user_default_name);
     struct stored_user user = {0};
     bool has_default = false;
     int64_t count = 0;
-    (void)arguments;
-    (void)reply;
     for (struct slice after = {0}; user_next(&store->map, after, &user); after = user.name) {
         has_default = has_default || slice_equal(user.name, default_name);
         count++;

@@ -126,13 +126,12 @@ static void take_users(struct store *store, struct reader *arguments)
                           shared_items_take_page(&store->map, (uint64_t)version, after, page));
 }
 
-static void execute_shard(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_shard(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice word = reader_sized(arguments);
     const size_t count = reader_count_sized(*arguments);
     const bool merges = slice_is_word(word, "merge") && count == 1;
     int64_t number;
-    (void)reply;
     if (slice_is_word(word, "assign") && count == 2) {
         if (parse_integer(store, reader_sized(arguments), &number)) {
             take_directory(store, reader_sized(arguments), &number);
@@ -155,11 +154,10 @@ static void execute_shard(struct store *store, struct reader *arguments, struct 
 
 /* Without STORED, an unassembled shard refuses it, since its directory may be that of the cluster
  * from which it was restored: src/shards/admission.c. */
-static void execute_shards(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_shards(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct map *map = &store->map;
     const bool has_word = arguments->left > 0;
-    (void)reply;
     if (has_word && (!slice_is_word(reader_sized(arguments), "stored") || arguments->left > 0)) {
         (void)fail_syntax(store);
         return;

@@ -50,11 +50,10 @@ static uint8_t byte_of(const struct string_value *string, struct bit bit)
     return byte;
 }
 
-static void execute_getbit(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_getbit(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice key = reader_sized(arguments);
     struct bit bit;
-    (void)reply;
     if (!parse_bit(store, reader_sized(arguments), &bit)) {
         return;
     }

@@ -56,14 +56,13 @@ static void put_header(const struct bloom *bloom, struct buf *out)
     }
 }
 
-void bloom_execute_scandump(struct store *store, struct reader *arguments, struct reply *reply)
+void bloom_execute_scandump(struct store *store, struct reader *arguments, struct reply *)
 {
     struct buf *page = &store->page;
     struct collection collection;
     struct bloom bloom;
     struct bloom_position from;
     int64_t iterator;
-    (void)reply;
     if (!read_bloom(store, reader_sized(arguments), &collection, &bloom)) {
         return;
     }

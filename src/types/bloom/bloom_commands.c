@@ -160,12 +160,11 @@ static bool parse_reserve(struct store *store, struct reader *arguments, struct 
     return parse_reserve_options(store, *arguments, creation);
 }
 
-static void execute_reserve(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_reserve(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice key = reader_sized(arguments);
     struct creation creation = default_creation;
     struct collection collection;
-    (void)reply;
     if (!parse_reserve(store, arguments, &creation) ||
         !open_collection(store, key, TYPE_BLOOM, &collection)) {
         return;
@@ -395,10 +394,9 @@ static void execute_exists(struct store *store, struct reader *arguments, struct
     } while (arguments->left > 0 && reply->status == 0 && !reply_is_too_large(store));
 }
 
-static void execute_card(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_card(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection collection;
-    (void)reply;
     if (read_collection(store, reader_sized(arguments), TYPE_BLOOM, &collection)) {
         reply_put_integer(&store->page, (int64_t)bloom_kind.length(&collection));
     }

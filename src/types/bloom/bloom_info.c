@@ -37,12 +37,11 @@ static void put_info(struct store *store, const struct bloom *bloom, enum info_f
     }
 }
 
-void bloom_execute_info(struct store *store, struct reader *arguments, struct reply *reply)
+void bloom_execute_info(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection collection;
     struct bloom bloom;
     enum info_field field = 0;
-    (void)reply;
     if (reader_count_sized(*arguments) > 2) {
         (void)fail_arity(store);
         return;
@@ -69,13 +68,12 @@ void bloom_execute_info(struct store *store, struct reader *arguments, struct re
     put_info(store, &bloom, field, is_resp3(store));
 }
 
-void bloom_execute_debug(struct store *store, struct reader *arguments, struct reply *reply)
+void bloom_execute_debug(struct store *store, struct reader *arguments, struct reply *)
 {
     enum { RATIO_DIGITS = 6 };
     struct buf *line = &store->value;
     struct collection collection;
     struct bloom bloom;
-    (void)reply;
     if (!read_bloom(store, reader_sized(arguments), &collection, &bloom)) {
         return;
     }

@@ -329,12 +329,10 @@ static const struct item *find(struct store *store, struct reader *arguments, st
     return item;
 }
 
-static void execute_object_encoding(struct store *store, struct reader *arguments,
-                                    struct reply *reply)
+static void execute_object_encoding(struct store *store, struct reader *arguments, struct reply *)
 {
     struct item room;
     const struct item *item = find(store, arguments, &room);
-    (void)reply;
     if (item != NULL) {
         reply_put_bytes(&store->page, slice_of_string(dump_encoding(item, store->map.time_ms)));
     }
@@ -344,9 +342,8 @@ enum { USE_IDLE_TIME, USE_FREQUENCY }; /* row->variant */
 
 /* Servers may know different uses. That is safe in a log entry, too: no session stores the reply to
  * a read. */
-static void execute_object_use(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_object_use(struct store *store, struct reader *arguments, struct reply *)
 {
-    (void)reply;
     const bool wants_frequency = store->row->variant == USE_FREQUENCY;
     const struct map *map = &store->map;
     struct item room;
@@ -374,13 +371,11 @@ static void execute_object_use(struct store *store, struct reader *arguments, st
     reply_put_integer(&store->page, wants_frequency ? use.frequency : (int64_t)use.idle_ms / 1000);
 }
 
-static void execute_object_refcount(struct store *store, struct reader *arguments,
-                                    struct reply *reply)
+static void execute_object_refcount(struct store *store, struct reader *arguments, struct reply *)
 {
     struct item room;
     int64_t number;
     const struct item *item = find(store, arguments, &room);
-    (void)reply;
     if (item != NULL) {
         const bool is_shared = item->type == TYPE_STRING && rdb_is_integer(item->value, &number) &&
                                number >= 0 && number <= SHARED_INTEGER_MAX;

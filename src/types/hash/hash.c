@@ -14,12 +14,11 @@
 
 enum { RETURNS_COUNT, RETURNS_OK }; /* row->variant: HSET, HMSET */
 
-static void execute_hset(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_hset(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice key = reader_sized(arguments);
     struct collection hash;
     int64_t count = 0;
-    (void)reply;
     if (reader_count_sized(*arguments) % 2 != 0) {
         (void)fail_arity(store);
         return;
@@ -40,11 +39,10 @@ static void execute_hset(struct store *store, struct reader *arguments, struct r
     }
 }
 
-static void execute_hsetnx(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_hsetnx(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection hash;
     struct element before;
-    (void)reply;
     if (!open_collection(store, reader_sized(arguments), TYPE_HASH, &hash)) {
         return;
     }
@@ -57,15 +55,14 @@ static void execute_hsetnx(struct store *store, struct reader *arguments, struct
     reply_put_integer(&store->page, is_new);
 }
 
-static void execute_hdel(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_hdel(struct store *store, struct reader *arguments, struct reply *)
 {
-    (void)reply;
     change_elements(store, arguments, TYPE_HASH, hash_delete);
 }
 
 /* ---- numbers ---- */
 
-static void execute_hincrby(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_hincrby(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice key = reader_sized(arguments);
     const struct slice field = reader_sized(arguments);
@@ -73,7 +70,6 @@ static void execute_hincrby(struct store *store, struct reader *arguments, struc
     struct element before = {.expires_ms = 0};
     int64_t increment = 0;
     int64_t value = 0;
-    (void)reply;
     if (!parse_integer(store, reader_sized(arguments), &increment) ||
         !open_collection(store, key, TYPE_HASH, &hash)) {
         return;
@@ -158,19 +154,17 @@ static void put_field(struct store *store, const struct collection *hash, struct
     }
 }
 
-static void execute_hget(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_hget(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection hash;
-    (void)reply;
     if (read_hash(store, arguments, &hash)) {
         put_field(store, &hash, reader_sized(arguments));
     }
 }
 
-static void execute_hmget(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_hmget(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection hash;
-    (void)reply;
     if (read_hash(store, arguments, &hash)) {
         (void)reply_put_many(&store->page, VALUE_ARRAY, reader_count_sized(*arguments));
         while (arguments->left > 0 && !reply_is_too_large(store)) {
@@ -179,21 +173,19 @@ static void execute_hmget(struct store *store, struct reader *arguments, struct 
     }
 }
 
-static void execute_hexists(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_hexists(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection hash;
     struct element element;
-    (void)reply;
     if (read_hash(store, arguments, &hash)) {
         reply_put_integer(&store->page, field_find(&hash, reader_sized(arguments), &element));
     }
 }
 
-static void execute_hstrlen(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_hstrlen(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection hash;
     struct element element;
-    (void)reply;
     if (read_hash(store, arguments, &hash)) {
         const bool exists = field_find(&hash, reader_sized(arguments), &element);
         reply_put_integer(&store->page,
@@ -201,10 +193,9 @@ static void execute_hstrlen(struct store *store, struct reader *arguments, struc
     }
 }
 
-static void execute_hlen(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_hlen(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection hash;
-    (void)reply;
     if (read_hash(store, arguments, &hash)) {
         note_expired_fields(store, &hash);
         reply_put_integer(&store->page, (int64_t)fields_count(&hash));
@@ -229,14 +220,13 @@ enum { ALL_PAIRS, ALL_FIELDS, ALL_VALUES }; /* row->variant: HGETALL, HKEYS, HVA
 static put_element_function *const put_parts[] = {
     [ALL_PAIRS] = put_both, [ALL_FIELDS] = put_element_key, [ALL_VALUES] = put_value_of};
 
-static void execute_all(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_all(struct store *store, struct reader *arguments, struct reply *)
 {
     put_element_function *put = put_parts[store->row->variant];
     const enum reply_value_kind kind = store->row->variant == ALL_PAIRS ? VALUE_MAP : VALUE_ARRAY;
     struct collection hash;
     struct elements_place place;
     struct element element;
-    (void)reply;
     if (!read_hash(store, arguments, &hash)) {
         return;
     }

@@ -194,14 +194,13 @@ static void note_set_and_deleted(struct store *store, const struct collection *h
     }
 }
 
-static void execute_hsetex(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_hsetex(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice key = reader_sized(arguments);
     struct collection hash;
     struct field_request request;
     const unsigned taken =
         IF_ABSENT | IF_PRESENT | UNTIL | KEEP | (store->is_newer ? IF_NEW_KEY : 0);
-    (void)reply;
     if (!field_request_parse(store, arguments, taken, 2, &request) ||
         !open_collection(store, key, TYPE_HASH, &hash)) {
         return;

@@ -16,11 +16,10 @@ static bool parse_end(struct store *store, struct slice word, enum list_end *ret
 
 enum { PUSH_LEFT = 1 << 0, PUSH_RIGHT = 1 << 1, PUSH_IF_EXISTS = 1 << 2 }; /* row->variant */
 
-static void execute_push(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_push(struct store *store, struct reader *arguments, struct reply *)
 {
     const enum list_end end = (store->row->variant & PUSH_LEFT) != 0 ? LEFT : RIGHT;
     const bool may_create = (store->row->variant & PUSH_IF_EXISTS) == 0;
-    (void)reply;
     struct collection list;
     if (!open_collection(store, reader_sized(arguments), TYPE_LIST, &list)) {
         return;

@@ -24,11 +24,10 @@ static bool parse_rank(struct store *store, const struct collection *list, struc
     return true;
 }
 
-void execute_lindex(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_lindex(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection list;
     uint64_t rank = 0;
-    (void)reply;
     if (!read_collection(store, reader_sized(arguments), TYPE_LIST, &list)) {
         return;
     }
@@ -44,11 +43,10 @@ void execute_lindex(struct store *store, struct reader *arguments, struct reply 
     put_element_value(store, list_element_value(&element));
 }
 
-void execute_lset(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_lset(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection list;
     uint64_t rank = 0;
-    (void)reply;
     if (!open_collection(store, reader_sized(arguments), TYPE_LIST, &list)) {
         return;
     }
@@ -71,7 +69,7 @@ void execute_lset(struct store *store, struct reader *arguments, struct reply *r
     reply_put_ok(&store->page);
 }
 
-void execute_lrange(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_lrange(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice key = reader_sized(arguments);
     struct collection list;
@@ -79,7 +77,6 @@ void execute_lrange(struct store *store, struct reader *arguments, struct reply 
     int64_t stop = 0;
     uint64_t first = 0;
     uint64_t end = 0;
-    (void)reply;
     if (!parse_integer(store, reader_sized(arguments), &start) ||
         !parse_integer(store, reader_sized(arguments), &stop) ||
         !read_collection(store, key, TYPE_LIST, &list)) {

@@ -34,20 +34,18 @@ static bool remove_member(struct collection *set, struct slice member)
     return elements_delete(&set->elements, member);
 }
 
-static void execute_sadd(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_sadd(struct store *store, struct reader *arguments, struct reply *)
 {
-    (void)reply;
     change_elements(store, arguments, TYPE_SET, add_member);
 }
 
-static void execute_srem(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_srem(struct store *store, struct reader *arguments, struct reply *)
 {
-    (void)reply;
     change_elements(store, arguments, TYPE_SET, remove_member);
 }
 
 /* The destination's type only counts if the source exists. */
-static void execute_smove(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_smove(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice source_key = reader_sized(arguments);
     const struct slice target_key = reader_sized(arguments);
@@ -55,7 +53,6 @@ static void execute_smove(struct store *store, struct reader *arguments, struct 
     const bool is_same = slice_equal(source_key, target_key);
     struct collection source;
     struct collection target;
-    (void)reply;
     if (!open_collection(store, source_key, TYPE_SET, &source)) {
         return;
     }
@@ -97,19 +94,17 @@ static void put_all(struct store *store, const struct collection *set)
     }
 }
 
-static void execute_sismember(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_sismember(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection set;
-    (void)reply;
     if (read_set(store, arguments, &set)) {
         reply_put_integer(&store->page, has_member(&set, reader_sized(arguments)));
     }
 }
 
-static void execute_smismember(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_smismember(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection set;
-    (void)reply;
     if (read_set(store, arguments, &set)) {
         (void)reply_put_many(&store->page, VALUE_ARRAY, reader_count_sized(*arguments));
         while (arguments->left > 0 && !reply_is_too_large(store)) {
@@ -118,10 +113,9 @@ static void execute_smismember(struct store *store, struct reader *arguments, st
     }
 }
 
-static void execute_smembers(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_smembers(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection set;
-    (void)reply;
     if (read_set(store, arguments, &set)) {
         put_all(store, &set);
     }

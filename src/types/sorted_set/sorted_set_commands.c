@@ -168,26 +168,23 @@ static void add_members(struct store *store, struct slice key, unsigned options,
                       counts[ADDED] + ((options & ADD_CHANGED) != 0 ? counts[CHANGED] : 0));
 }
 
-void execute_zadd(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_zadd(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice key = reader_sized(arguments);
     const unsigned options = take_options(arguments);
-    (void)reply;
     add_members(store, key, options, arguments);
 }
 
-static void execute_zincrby(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_zincrby(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice key = reader_sized(arguments);
-    (void)reply;
     add_members(store, key, ADD_INCREMENT, arguments);
 }
 
 /* ---- removing ---- */
 
-static void execute_zrem(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_zrem(struct store *store, struct reader *arguments, struct reply *)
 {
-    (void)reply;
     change_elements(store, arguments, TYPE_SORTED_SET, sorted_set_remove);
 }
 
@@ -266,19 +263,17 @@ static void put_score(struct store *store, const struct collection *set, struct 
     }
 }
 
-static void execute_zscore(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_zscore(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection set;
-    (void)reply;
     if (read_collection(store, reader_sized(arguments), TYPE_SORTED_SET, &set)) {
         put_score(store, &set, reader_sized(arguments));
     }
 }
 
-static void execute_zmscore(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_zmscore(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection set;
-    (void)reply;
     if (read_collection(store, reader_sized(arguments), TYPE_SORTED_SET, &set)) {
         (void)reply_put_many(&store->page, VALUE_ARRAY, reader_count_sized(*arguments));
         while (arguments->left > 0 && !reply_is_too_large(store)) {
@@ -301,10 +296,9 @@ static bool parse_rank_option(struct store *store, struct reader *arguments)
            fail_syntax(store);
 }
 
-static void execute_rank(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_rank(struct store *store, struct reader *arguments, struct reply *)
 {
     const bool is_reverse = store->row->variant == FROM_HIGHEST;
-    (void)reply;
     const struct slice key = reader_sized(arguments);
     const struct slice member = reader_sized(arguments);
     const bool with_score = arguments->left > 0;

@@ -187,12 +187,11 @@ static bool can_set_id(struct store *store, const struct stream *stream, const s
                 "length");
 }
 
-void execute_xsetid(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_xsetid(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice key = reader_sized(arguments);
     struct set_id set = {0};
     struct stream stream;
-    (void)reply;
     if (!may_choose_ids(store, key) || !parse_set_id(store, arguments, &set) ||
         !open_stream(store, key, &stream) || !can_set_id(store, &stream, &set)) {
         return;
@@ -206,10 +205,9 @@ void execute_xsetid(struct store *store, struct reader *arguments, struct reply 
 
 /* ---- reading ---- */
 
-void execute_xlen(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_xlen(struct store *store, struct reader *arguments, struct reply *)
 {
     struct stream stream;
-    (void)reply;
     if (read_stream(store, reader_sized(arguments), &stream)) {
         reply_put_integer(&store->page, (int64_t)stream.length);
     }
@@ -249,14 +247,12 @@ static void put_range(struct store *store, struct reader *arguments, bool is_bac
     }
 }
 
-void execute_xrange(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_xrange(struct store *store, struct reader *arguments, struct reply *)
 {
-    (void)reply;
     put_range(store, arguments, false);
 }
 
-void execute_xrevrange(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_xrevrange(struct store *store, struct reader *arguments, struct reply *)
 {
-    (void)reply;
     put_range(store, arguments, true);
 }

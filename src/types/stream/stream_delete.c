@@ -180,11 +180,10 @@ static bool delete_entry(struct store *store, struct stream *stream, struct stre
     return is_deleted;
 }
 
-void execute_xdel(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_xdel(struct store *store, struct reader *arguments, struct reply *)
 {
     struct stream stream;
     int64_t count = 0;
-    (void)reply;
     if (!open_stream(store, reader_sized(arguments), &stream) ||
         (stream.exists && !check_ids(store, *arguments))) {
         return;

@@ -115,13 +115,12 @@ static int64_t entries_read_of(const struct store *store, const struct stream *s
 
 /* ---- XGROUP ---- */
 
-void execute_xgroup_create(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_xgroup_create(struct store *store, struct reader *arguments, struct reply *)
 {
     struct group_target target = read_target(arguments);
     const struct slice id = reader_sized(arguments);
     struct group_options options;
     struct stream_group group = {0};
-    (void)reply;
     if (!parse_options(store, *arguments, target.subcommand, true, &options) ||
         !open_target(store, &target, options.may_make_stream) ||
         !check_count(store, *arguments, target.subcommand, 3) ||
@@ -139,12 +138,11 @@ void execute_xgroup_create(struct store *store, struct reader *arguments, struct
     reply_put_ok(&store->page);
 }
 
-void execute_xgroup_setid(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_xgroup_setid(struct store *store, struct reader *arguments, struct reply *)
 {
     struct group_target target = read_target(arguments);
     const struct slice id = reader_sized(arguments);
     struct group_options options;
-    (void)reply;
     if (!parse_options(store, *arguments, target.subcommand, false, &options) ||
         !open_group(store, &target) || !check_count(store, *arguments, target.subcommand, 2) ||
         !parse_group_id(store, id, &target.stream, false, &target.group.last)) {
@@ -174,13 +172,11 @@ void execute_xgroup_destroy(struct store *store, struct reader *arguments, struc
     reply_put_integer(&store->page, target.has_group);
 }
 
-void execute_xgroup_createconsumer(struct store *store, struct reader *arguments,
-                                   struct reply *reply)
+void execute_xgroup_createconsumer(struct store *store, struct reader *arguments, struct reply *)
 {
     struct group_target target = read_target(arguments);
     const struct slice name = reader_sized(arguments);
     struct stream_consumer consumer;
-    (void)reply;
     if (!open_group(store, &target)) {
         return;
     }
@@ -216,12 +212,11 @@ void execute_xgroup_delconsumer(struct store *store, struct reader *arguments, s
 
 /* ---- XACK ---- */
 
-void execute_xack(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_xack(struct store *store, struct reader *arguments, struct reply *)
 {
     struct stream stream;
     struct stream_group group;
     int64_t count = 0;
-    (void)reply;
     if (!open_stream(store, reader_sized(arguments), &stream)) {
         return;
     }

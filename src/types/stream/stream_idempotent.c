@@ -225,11 +225,10 @@ static bool parse_window(struct store *store, struct reader *arguments,
     return true;
 }
 
-void execute_xcfgset(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_xcfgset(struct store *store, struct reader *arguments, struct reply *)
 {
     struct stream stream;
     struct message_window window = {0};
-    (void)reply;
     if (!open_existing(store, reader_sized(arguments), &stream) ||
         !parse_window(store, arguments, &window)) {
         return;
@@ -258,14 +257,13 @@ static bool check_record(struct store *store, const struct stream *stream,
     return stream_find(stream, id, &entry) || fail(store, "ERR No such message in stream");
 }
 
-void execute_xidmprecord(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_xidmprecord(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice key = reader_sized(arguments);
     struct idempotence idempotence = {.producer = reader_sized(arguments)};
     struct stream stream;
     struct stream_id id;
     struct stream_id known;
-    (void)reply;
     idempotence.message = reader_sized(arguments);
     if (!open_existing(store, key, &stream) || !parse_id(store, reader_sized(arguments), &id) ||
         !check_record(store, &stream, &idempotence, id)) {

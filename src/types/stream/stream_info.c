@@ -170,14 +170,13 @@ static bool read_existing(struct store *store, struct slice key, struct stream *
            (ret_stream->exists || fail(store, "ERR no such key"));
 }
 
-void execute_xinfo_stream(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_xinfo_stream(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice subcommand = reader_sized(arguments);
     const struct slice key = reader_sized(arguments);
     struct stream stream;
     bool is_full = false;
     int64_t count = 10;
-    (void)reply;
     if (!read_existing(store, key, &stream) ||
         !parse_full(store, arguments, subcommand, &is_full, &count)) {
         return;
@@ -205,12 +204,11 @@ void execute_xinfo_stream(struct store *store, struct reader *arguments, struct 
 
 /* ---- XINFO GROUPS, XINFO CONSUMERS ---- */
 
-void execute_xinfo_groups(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_xinfo_groups(struct store *store, struct reader *arguments, struct reply *)
 {
     struct stream stream;
     struct slice name;
     struct stream_group group;
-    (void)reply;
     (void)reader_sized(arguments); /* the subcommand */
     if (!read_existing(store, reader_sized(arguments), &stream)) {
         return;
@@ -227,12 +225,11 @@ void execute_xinfo_groups(struct store *store, struct reader *arguments, struct 
     }
 }
 
-void execute_xinfo_consumers(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_xinfo_consumers(struct store *store, struct reader *arguments, struct reply *)
 {
     struct stream stream;
     struct stream_group group;
     struct stream_consumer consumer;
-    (void)reply;
     (void)reader_sized(arguments); /* the subcommand */
     const struct slice key = reader_sized(arguments);
     struct slice name = reader_sized(arguments);
@@ -378,7 +375,7 @@ static void put_summary(struct store *store, const struct stream *stream,
     reply_close(store, at, count);
 }
 
-void execute_xpending(struct store *store, struct reader *arguments, struct reply *reply)
+void execute_xpending(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice key = reader_sized(arguments);
     const struct slice name = reader_sized(arguments);
@@ -386,7 +383,6 @@ void execute_xpending(struct store *store, struct reader *arguments, struct repl
     struct pending_filter filter = {0};
     struct stream stream;
     struct stream_group group;
-    (void)reply;
     if ((has_filter && !parse_filter(store, arguments, &filter)) ||
         !read_stream(store, key, &stream) || !require_group(store, &stream, key, name, &group)) {
         return;

@@ -98,9 +98,8 @@ static void create_index(struct catalog_change *change, struct reader arguments)
     }
 }
 
-static void execute_create(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_create(struct store *store, struct reader *arguments, struct reply *)
 {
-    (void)reply;
     struct catalog_change change;
     if (change_begin(&change, store, arguments, WORK_DEFINITION_BYTE)) {
         create_index(&change, *arguments);
@@ -119,9 +118,8 @@ static bool take_schema_add(struct reader *arguments, struct search_error *error
            search_fail(error, "ALTER must be followed by SCHEMA ADD");
 }
 
-static void execute_alter(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_alter(struct store *store, struct reader *arguments, struct reply *)
 {
-    (void)reply;
     struct catalog_change change;
     if (change_begin(&change, store, arguments, WORK_DEFINITION_BYTE) &&
         change_open_index(&change, change.name, KEY_READ) &&
@@ -205,11 +203,10 @@ static size_t put_commands(struct store *store, enum catalog_kind kind, struct c
     return count;
 }
 
-static void execute_indexes(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_indexes(struct store *store, struct reader *, struct reply *reply)
 {
     const size_t mark = reply_open(store, VALUE_ARRAY);
     size_t count = 0;
-    (void)arguments;
     for (enum catalog_kind kind = CATALOG_INDEX; kind <= CATALOG_SYNONYMS; kind++) {
         for (struct catalog_entry entry = {0}; catalog_next_of(&store->map, kind, &entry);) {
             const size_t size =
@@ -227,9 +224,8 @@ static void execute_indexes(struct store *store, struct reader *arguments, struc
     reply_close(store, mark, count);
 }
 
-static void execute_list(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_list(struct store *store, struct reader *, struct reply *reply)
 {
-    (void)arguments;
     reply_put_many(&store->page, VALUE_SET, count_names(&store->map, CATALOG_INDEX));
     for (struct catalog_entry entry = {0};
          catalog_next(&store->map, &entry) && !reply_is_too_large(store);) {
@@ -256,9 +252,8 @@ static void set_alias(struct catalog_change *change, struct slice index)
     }
 }
 
-static void execute_set_alias(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_set_alias(struct store *store, struct reader *arguments, struct reply *)
 {
-    (void)reply;
     struct catalog_change change;
     if (change_begin(&change, store, arguments, WORK_DEFINITION_BYTE)) {
         set_alias(&change, reader_sized(arguments));
@@ -266,9 +261,8 @@ static void execute_set_alias(struct store *store, struct reader *arguments, str
     change_end(&change);
 }
 
-static void execute_delete_alias(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_delete_alias(struct store *store, struct reader *arguments, struct reply *)
 {
-    (void)reply;
     struct catalog_change change;
     if (change_begin(&change, store, arguments, WORK_DEFINITION_BYTE) && may_take_alias(&change)) {
         if (exists(&change, CATALOG_ALIAS)) {

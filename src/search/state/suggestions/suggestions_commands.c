@@ -56,12 +56,11 @@ static bool parse_addition(struct store *store, struct reader *arguments,
     return check_text(store, addition.suggestion.text, "suggestion");
 }
 
-static void execute_add(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_add(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice key = reader_sized(arguments);
     struct addition addition;
     struct collection dictionary;
-    (void)reply;
     if (!parse_addition(store, arguments, &addition) ||
         !open_collection(store, key, TYPE_SUGGESTIONS, &dictionary)) {
         return;
@@ -86,10 +85,9 @@ static void execute_add(struct store *store, struct reader *arguments, struct re
     collection_close(&store->map, &dictionary);
 }
 
-static void execute_delete(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_delete(struct store *store, struct reader *arguments, struct reply *)
 {
     struct collection dictionary;
-    (void)reply;
     if (!open_collection(store, reader_sized(arguments), TYPE_SUGGESTIONS, &dictionary)) {
         return;
     }

@@ -107,14 +107,13 @@ static bool find_point(const struct collection *set, struct slice member,
     return exists;
 }
 
-static void execute_geodist(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_geodist(struct store *store, struct reader *arguments, struct reply *)
 {
     const struct slice key = reader_sized(arguments);
     const struct slice members[2] = {reader_sized(arguments), reader_sized(arguments)};
     struct collection set;
     struct geo_point points[2];
     double unit = 1;
-    (void)reply;
     if (reader_count_sized(*arguments) > 1) {
         (void)fail_syntax(store);
         return;
