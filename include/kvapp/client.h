@@ -380,8 +380,8 @@ typedef void (*kvapp_step_fn)(void *context, const struct kvapp_step *step);
 /*
  * Traces every later get, write and call: `on_step` is called for each step, before the request
  * completes. NULL disables tracing. A follower forwards traced writes to the leader instead of
- * redirecting the client. Tracing has a cost, so use it only to diagnose latency. Servers older
- * than version 0.3 fail traced requests with KV_ERR_VERSION. `on_step` must not call this library.
+ * redirecting the client. Tracing has a cost, so use it only to diagnose latency. `on_step` must
+ * not call this library.
  */
 KVAPP_PUBLIC void kvapp_client_trace(struct kvapp_client *client, kvapp_step_fn on_step,
                                      void *context);
@@ -469,8 +469,7 @@ struct kvapp_peer {
     bool connected;
     uint32_t priority;
     uint64_t match; /* its match index; 0 unless the leader replied */
-    bool witness; /* below feature level 11: false until it has connected to the server that replied
-                   */
+    bool witness;
 };
 
 struct kvapp_peers {
@@ -551,8 +550,7 @@ struct kvapp_levels {
 };
 
 /* Returns the feature levels, after raising the cluster's level if `raise` is set.
- * KV_ERR_REFUSED: kvapp_client_error names a member that must be upgraded first. KV_ERR_VERSION:
- * the leader must be upgraded. */
+ * KV_ERR_REFUSED: kvapp_client_error names a member that must be upgraded first. */
 KVAPP_PUBLIC int kvapp_upgrade(struct kvapp_client *client, bool raise,
                                struct kvapp_levels *ret_levels);
 
@@ -606,7 +604,7 @@ struct kvapp_health {
     uint64_t backup_age_ms; /* how long ago that backup began */
 };
 /* Gets the health report of the server with this address. The leader's report is the most complete.
- * KV_ERR_VERSION: the server is too old for health reports. */
+ */
 KVAPP_PUBLIC int kvapp_health(struct kvapp_client *client, const char *address,
                               struct kvapp_health *ret_health);
 
@@ -621,8 +619,7 @@ struct kvapp_option {
 typedef void (*kvapp_option_fn)(void *context, const struct kvapp_option *option);
 /*
  * Calls `each` for every option of the server with this address, sorted by name. kvapp_client_error
- * explains an error of this call and the next two. KV_ERR_VERSION: the version of the server is too
- * old.
+ * explains an error of this call and the next two.
  */
 KVAPP_PUBLIC int kvapp_config_list(struct kvapp_client *client, const char *address,
                                    kvapp_option_fn each, void *context);

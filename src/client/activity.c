@@ -2,9 +2,6 @@
  * Collects client activity from all members. Each member is queried by a separate client that knows
  * only that server. These clients share the loop, so an unresponsive server does not delay the
  * others.
- *
- * A request is never retried (request_is_write), because an older server closes the connection when
- * it receives one.
  */
 #include "client/client.h"
 
@@ -201,16 +198,11 @@ static struct kvapp_activity_entry *read_entries(const struct activity_response 
 
 static void tell_error(const struct viewed *viewed, kvapp_activity_fn each, void *context)
 {
-    struct kvapp_activity activity = {
+    const struct kvapp_activity activity = {
         .address = viewed->address,
         .status = viewed->is_waiting ? KV_ERR_TIMEOUT : viewed->status,
         .error = viewed->is_waiting ? "no reply yet" : kvapp_client_error(viewed->client),
     };
-    if (activity.status == KV_ERR_OUTCOME_UNKNOWN) {
-        activity.status = KV_ERR_VERSION;
-        activity.error = "closed the connection: it is shutting down, or its version is too old to "
-                         "report client activity";
-    }
     each(context, &activity);
 }
 

@@ -1,6 +1,6 @@
 /*
  * Requests of operators. They are queued, sent and retried like other requests (send.c, replies.c).
- * A membership change, an upgrade or a leadership transfer is not retried after its reply was lost,
+ * A membership change or a leadership transfer is not retried after its reply was lost,
  * because it may have been executed.
  */
 #include "client/snapshot.h"
@@ -275,11 +275,6 @@ int kvapp_upgrade(struct kvapp_client *client, bool raise, struct kvapp_levels *
         return status;
     }
     status = call_admin(client, &request, &response);
-    if (status == KV_ERR_OUTCOME_UNKNOWN && response.id == 0) {
-        client_explain(client, "the leader closed the connection: its version may be too old to "
-                               "support feature levels; upgrade it first");
-        return KV_ERR_VERSION;
-    }
     if (status == 0) {
         struct kvapp_levels levels = {.used = (uint32_t)response.index};
         levels.peers = admin_peers_of(&response);
@@ -412,11 +407,6 @@ int kvapp_health(struct kvapp_client *client, const char *address, struct kvapp_
     int status = call_server(client, address, request, &response, &server_client);
     if (status == 0) {
         fill_health(&response, ret_health);
-    } else if (status == KV_ERR_OUTCOME_UNKNOWN && response.id == 0) {
-        client_explain(client,
-                       "%s closed the connection: its version is too old to report its health",
-                       address);
-        status = KV_ERR_VERSION;
     }
     kvapp_client_free(server_client);
     return status;

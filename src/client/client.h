@@ -39,7 +39,6 @@ struct endpoint {
     bool is_witness;    /* according to its last status */
     bool status_wanted; /* ask for the status with the next send */
     uint64_t status_id; /* id of the status request without a reply; 0: none */
-    bool can_trace;     /* The server's version supports tracing: trace.c. */
     int status_refusal; /* why the status request was refused; 0: it was not */
 };
 
@@ -280,18 +279,6 @@ void login_describe_denial(const struct access *access, char *text, size_t text_
 
 /* ---- trace.c ---- */
 
-/* Whether the endpoint may get requests. If they are traced, the server must first report its
- * version on this connection. */
-static inline bool trace_is_ready(const struct endpoint *endpoint)
-{
-    return endpoint->client->on_step == NULL || endpoint->can_trace ||
-           endpoint->connection.state != CONNECTION_OPEN;
-}
-/* A connection is open: asks for the server's version if requests are traced. */
-void trace_begin(struct endpoint *endpoint);
-/* Handles the server's version, or its refusal to report it (`refusal` is not 0). Then the waiting
- * requests are either sent or failed. */
-void trace_take_version(struct endpoint *endpoint, struct slice version, int refusal);
 /* Handles a Timeline. Returns 0 or KV_ERR_MALFORMED. */
 int trace_received(struct endpoint *endpoint, struct slice payload);
 
@@ -318,8 +305,6 @@ void status_unreachable(struct endpoint *endpoint);
 
 /* Handles a LogResponse. Returns 0 or KV_ERR_MALFORMED. */
 int log_received(struct endpoint *endpoint, struct slice payload);
-/* The server did not understand a frame, as released versions do not understand a LogRequest. */
-void log_rejected(struct endpoint *endpoint);
 
 /* ---- backup.c ---- */
 

@@ -1,7 +1,7 @@
 /*
  * Lists and changes the options of one server. The requests are queued and sent like others
- * (send.c, replies.c), but by a client that knows only this server. They are not retried after the
- * connection was lost: a server of the first release closes it when it receives one.
+ * (send.c, replies.c), but by a client that knows only this server. A change is not retried after
+ * the connection was lost, because a late retry could undo a newer change.
  */
 #include "client/client.h"
 
@@ -30,8 +30,6 @@ struct config_call {
     void *context;
     int status;
     bool is_done;
-    bool lists_all;
-    bool is_partial; /* The list was full, so the server may have more options. */
 };
 
 /* Returns the text with a zero byte after it, which lives until `texts` changes. */
@@ -50,9 +48,7 @@ static void take_response(struct config_call *call, const struct config_response
     if (response->status != 0) {
         client_explain(call->client, "%s", string_of(&value, response->text));
     }
-    call->is_partial = !call->lists_all && response->setting_count == CONFIG_SETTINGS_MAX;
-    for (size_t i = 0; i < response->setting_count && call->each != NULL && !call->is_partial;
-         i++) {
+    for (size_t i = 0; i < response->setting_count && call->each != NULL; i++) {
         const struct config_entry *entry = &response->settings[i];
         const struct kvapp_option option = {.name = string_of(&name, entry->name),
                                             .value = string_of(&value, entry->value),
@@ -90,14 +86,7 @@ static int call_config(struct kvapp_client *client, const char *address,
     while (!call->is_done) {
         client_wait(server_client);
     }
-    if (call->status == KV_ERR_OUTCOME_UNKNOWN) {
-        client_explain(
-            client,
-            "%s closed the connection: its version of kvapp is too old to show or change "
-            "its options",
-            address);
-        call->status = KV_ERR_VERSION;
-    } else if (call->status != 0 && client->error[0] == '\0') {
+    if (call->status != 0 && client->error[0] == '\0') {
         client_explain(client, "%s", kvapp_client_error(server_client));
     }
     kvapp_client_free(server_client);
@@ -107,14 +96,8 @@ static int call_config(struct kvapp_client *client, const char *address,
 int kvapp_config_list(struct kvapp_client *client, const char *address, kvapp_option_fn each,
                       void *context)
 {
-    struct config_request request = {.verb = CONFIG_LIST};
+    const struct config_request request = {.verb = CONFIG_LIST_ALL};
     struct config_call call = {.each = each, .context = context};
-    const int status = call_config(client, address, &request, &call);
-    if (status != 0 || !call.is_partial) {
-        return status;
-    }
-    request.verb = CONFIG_LIST_ALL;
-    call = (struct config_call){.each = each, .context = context, .lists_all = true};
     return call_config(client, address, &request, &call);
 }
 

@@ -41,17 +41,6 @@ int log_received(struct endpoint *endpoint, struct slice payload)
     return 0;
 }
 
-void log_rejected(struct endpoint *endpoint)
-{
-    struct pending_request *pending = requests_oldest(&endpoint->client->requests);
-    if (pending != NULL && pending->sent_to == endpoint && pending->log != NULL) {
-        client_explain(endpoint->client,
-                       "%s runs a version of kvapp that cannot serve its log: upgrade it",
-                       endpoint->connection.address);
-        client_fail(endpoint->client, pending, KV_ERR_VERSION);
-    }
-}
-
 static void on_done(void *context, const struct kvapp_reply *reply)
 {
     struct attempt *attempt = context;
@@ -85,7 +74,7 @@ static int ask(struct attempt *attempt, const struct log_request *request,
                        "the log of %s has a newer feature level than this program supports: "
                        "upgrade kvapp on this machine",
                        attempt->address);
-        return KV_ERR_MALFORMED; /* KV_ERR_VERSION would mean that the server is too old. */
+        return KV_ERR_MALFORMED;
     }
     if (log_response_decode(buf_slice(&attempt->payload), ret_response) != 0 ||
         ret_response->action != request->action) {
@@ -229,8 +218,6 @@ static int significance(int err)
     case KV_ERR_LOGIN:
     case KV_ERR_FORBIDDEN:
         return 2;
-    case KV_ERR_VERSION:
-        return 0;
     default:
         return 1;
     }
@@ -289,7 +276,7 @@ static int try_servers(struct kvapp_client *client, struct log_fetch *fetch, boo
     CHECK(!client->loop->in_callback);
     char error[sizeof client->error] = "";
     bool is_tried[ENDPOINTS_MAX] = {false};
-    int err = KV_ERR_VERSION;
+    int err = KV_ERR_CONNECTION;
     fetch->unreached_count = 0;
     /* An attempt may add endpoints. */
     size_t at = first_choice(client, fetch);
@@ -341,12 +328,5 @@ int client_note_archive(struct kvapp_client *client, const char *place,
         words[WORDS - NUMBERS + i] = (struct kvapp_word){texts[i], (size_t)size};
     }
     struct kvapp_reply reply;
-    const int err = kvapp_call(client, words, WORDS, &reply);
-    if (err != KV_ERR_REFUSED && err != KV_ERR_COMMAND_UNKNOWN && err != KV_ERR_MALFORMED) {
-        return err;
-    }
-    if (err != KV_ERR_REFUSED) {
-        client_explain(client, "the leader's version of kvapp cannot retain its log: upgrade it");
-    }
-    return KV_ERR_VERSION;
+    return kvapp_call(client, words, WORDS, &reply);
 }

@@ -46,7 +46,6 @@ struct log_fetch {
  *                       unreached_count is not 0, a later call may still succeed.
  *     KV_ERR_MISMATCH   `after` belongs to another history: the cluster was restored or recreated.
  *     KV_ERR_STOPPED    on_entries returned false, or the call was interrupted.
- *     KV_ERR_VERSION    The servers are too old to serve their log.
  *     KV_ERR_LOGIN, KV_ERR_FORBIDDEN, KV_ERR_TIMEOUT, KV_ERR_CONNECTION
  *
  * Chunks that were accepted remain valid after any error. `mark` and `note` are also set after the
@@ -63,7 +62,6 @@ int client_log_mark(struct kvapp_client *client, struct log_fetch *fetch);
  * effect, so repeating it is safe. To start a chain, note the index of a mark without a range, so
  * that the log is retained while the base backup is stored. Returns 0, or:
  *
- *     KV_ERR_VERSION  The upgrade to feature level 9 is not finished: archive without retention.
  *     KV_ERR_FULL     The cluster's disks or memory are full: continue, and note again later.
  *
  * or another error of kvapp_call.

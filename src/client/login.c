@@ -79,12 +79,8 @@ int login_received(struct endpoint *endpoint, const struct client_response *resp
             text_copy(endpoint->client->user_name, sizeof endpoint->client->user_name,
                       status == 0 ? response->reply.data : slice_of(NULL, 0));
         }
-    } else if (response->request_id == LOGIN_ID) {
-        refused(endpoint, status, response->error);
     } else {
-        /* The request was not understood. */
-        refused(endpoint, KV_ERR_VERSION,
-                slice_of_string("the server's version is too old to support users"));
+        refused(endpoint, status, response->error);
     }
     loop_mark(endpoint->client->loop, &endpoint->client->user);
     return 0;

@@ -262,9 +262,6 @@ static int on_response(struct endpoint *endpoint, struct slice payload)
         leave(endpoint, response.error);
         return 0;
     }
-    if (response.request_id == 0 && response.reply.status == KV_ERR_MALFORMED) {
-        log_rejected(endpoint);
-    }
     if (endpoint->is_logging_in) {
         return login_received(endpoint, &response);
     }
@@ -272,7 +269,6 @@ static int on_response(struct endpoint *endpoint, struct slice payload)
     struct pending_request *pending = requests_find(&client->requests, response.request_id);
     if (pending == NULL && response.request_id == endpoint->status_id) {
         endpoint->status_refusal = response.reply.status;
-        trace_take_version(endpoint, slice_of(NULL, 0), response.reply.status);
         status_unreachable(endpoint);
     }
     if (pending == NULL || pending->sent_to != endpoint) {
@@ -427,7 +423,6 @@ static void on_opened(struct connection *connection)
 {
     list_push(&endpoint_of(connection)->client->loop->connections, &connection->link);
     login_begin(endpoint_of(connection));
-    trace_begin(endpoint_of(connection));
     on_ready(connection);
 }
 

@@ -163,14 +163,11 @@ struct pending_request *requests_find(const struct requests *requests, uint64_t 
 bool request_is_write(const struct pending_request *pending)
 {
     if (pending->admin != NULL) {
-        /* A server of the first release closes the connection when it receives an upgrade or a
-         * question for its health, so these are not sent twice. */
         const enum admin_verb verb = pending->admin->verb;
-        return verb == ADMIN_TRANSFER || verb == ADMIN_UPGRADE || verb == ADMIN_HEALTH ||
-               (verb == ADMIN_CHANGE && !pending->admin->dry_run);
+        return verb == ADMIN_TRANSFER || (verb == ADMIN_CHANGE && !pending->admin->dry_run);
     }
-    if (pending->config != NULL || pending->asks_activity) {
-        return true; /* Not sent twice, for the same reason. */
+    if (pending->config != NULL) {
+        return pending->config->verb != CONFIG_LIST_ALL;
     }
     if (pending->command.session != 0) {
         return false;

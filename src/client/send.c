@@ -150,8 +150,7 @@ static bool may_send_requests(const struct kvapp_client *client, enum route_kind
 
 static bool has_request_for(const struct endpoint *endpoint, enum route_kind route)
 {
-    return endpoint_is_target(endpoint, route) && trace_is_ready(endpoint) &&
-           may_send_requests(endpoint->client, route);
+    return endpoint_is_target(endpoint, route) && may_send_requests(endpoint->client, route);
 }
 
 /* Returns true if there is something to send to the endpoint. */

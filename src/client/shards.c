@@ -345,10 +345,6 @@ int client_shard_report(struct kvapp_client *client, bool is_for_assembly,
     client->reads = is_for_assembly ? KVAPP_READS_DEFAULT : KVAPP_READS_STALE;
     const int status = client_call(client, &call, NULL, &reply);
     client->reads = usual;
-    if (status == KV_ERR_COMMAND_UNKNOWN) { /* The server is older than shards. */
-        *ret_report = (struct shard_report){0};
-        return 0;
-    }
     if (status == 0 && !shard_report_decode(slice_of(reply.data, reply.size), ret_report)) {
         client_explain(client, "the directory of the shards is malformed");
         return KV_ERR_MALFORMED;

@@ -85,7 +85,6 @@ int status_received(struct endpoint *endpoint, struct slice payload)
     if (status.request_id == endpoint->status_id) {
         endpoint->status_id = 0;
     }
-    trace_take_version(endpoint, status.version, 0);
     leave_silent_leader(endpoint, status.role == ROLE_LEADER);
     return 0;
 }

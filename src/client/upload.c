@@ -110,9 +110,6 @@ int client_upload(struct kvapp_client *client, const struct command *command,
     }
     buf_done(&references);
     buf_done(&arguments);
-    if (status == KV_ERR_COMMAND_UNKNOWN) {
-        client_explain(client, "the server is too old for values above 1 MiB: upgrade it");
-    }
     /* Other clients need the room before the upload expires. */
     if (ret_reply->status == KV_ERR_FULL || ret_reply->status == KV_ERR_REFUSED ||
         ret_reply->status == KV_ERR_WRONG_SHARD) {

@@ -364,8 +364,7 @@ static void on_status_request(struct visit *visit, struct slice payload)
         .digest = kv_digest(world->kv),
         .key_count = kv_key_count(world->kv),
         .io_backend = slice_of_string(io_backend_name(world->io)),
-        .version =
-            slice_of_string(world->version == NULL ? "a version that is too long" : world->version),
+        .version = slice_of_string("a version that is too long"),
     };
     status_response_encode(&status, &visit->out);
 }
@@ -427,10 +426,6 @@ static void on_login(struct visit *visit, struct slice payload)
     struct world *world = visit->server->world;
     struct login_request login;
     visit->server->logins++;
-    if (world->is_old) {
-        respond(visit, 0, &(struct reply){.status = KV_ERR_MALFORMED}, "");
-        return;
-    }
     assert_int_equal(login_request_decode(payload, &login), 0);
     (void)snprintf(world->logged_in, sizeof world->logged_in, "%.*s:%.*s", (int)login.user.size,
                    (const char *)login.user.data, (int)login.password.size,

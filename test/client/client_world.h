@@ -120,12 +120,10 @@ struct world {
     /* The same for requests of operators: FATE_REPLY, FATE_BUSY, FATE_BREAK or FATE_UNKNOWN. */
     enum fate (*admin_fate)(struct world *world, struct server *server,
                             const struct admin_request *request);
-    int login_status;    /* of the answer to a login */
-    int write_refusal;   /* for FATE_REFUSE */
-    int status_refusal;  /* of status requests; 0: they are answered */
-    bool is_old;         /* the servers do not know logins */
-    const char *version; /* that the servers tell; NULL: one that is no version */
-    char logged_in[64];  /* "user:password" of the last login */
+    int login_status;   /* of the answer to a login */
+    int write_refusal;  /* for FATE_REFUSE */
+    int status_refusal; /* of status requests; 0: they are answered */
+    char logged_in[64]; /* "user:password" of the last login */
     struct world_backup backup;
     unsigned puts_applied; /* writes that changed the state */
     struct sighting sightings[256];

@@ -218,27 +218,28 @@ static void a_change_is_not_sent_while_all_servers_are_silent(void **state)
     assert_int_equal(kvapp_transfer(world->client, 2, &leader), KV_ERR_TIMEOUT);
 }
 
-static enum fate know_no_levels(struct world *world, struct server *server,
-                                const struct admin_request *request)
+static enum fate break_first_upgrade(struct world *world, struct server *server,
+                                     const struct admin_request *request)
 {
-    (void)world;
     (void)server;
-    return request->verb == ADMIN_UPGRADE ? FATE_BREAK : FATE_REPLY;
+    if (request->verb != ADMIN_UPGRADE) {
+        return FATE_REPLY;
+    }
+    world->admin_fate = NULL;
+    return FATE_BREAK;
 }
 
-static void an_upgrade_needs_a_leader_with_feature_levels(void **state)
+static void an_upgrade_is_retried_after_a_lost_reply(void **state)
 {
     struct world *world = *state;
     struct kvapp_levels levels;
     start_servers(world, 2);
     start_client(world, &(struct kvapp_client_options){0});
+    world->admin_fate = break_first_upgrade;
     assert_int_equal(kvapp_upgrade(world->client, true, &levels), 0);
     assert_int_equal(levels.used, 9);
     assert_int_equal(levels.peers.count, 2);
     assert_int_equal(levels.understood[1], 101);
-    world->admin_fate = know_no_levels;
-    assert_int_equal(kvapp_upgrade(world->client, true, &levels), KV_ERR_VERSION);
-    assert_mentions(kvapp_client_error(world->client), "upgrade it first");
 }
 
 static void leadership_is_transferred(void **state)
@@ -283,7 +284,7 @@ int main(void)
         cmocka_unit_test(a_member_from_a_list_can_become_the_target),
         cmocka_unit_test(a_change_is_not_sent_to_a_silent_server),
         cmocka_unit_test(a_change_is_not_sent_while_all_servers_are_silent),
-        cmocka_unit_test(an_upgrade_needs_a_leader_with_feature_levels),
+        cmocka_unit_test(an_upgrade_is_retried_after_a_lost_reply),
         cmocka_unit_test(leadership_is_transferred),
         cmocka_unit_test(a_snapshot_is_requested_from_the_named_server),
     };

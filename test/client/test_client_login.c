@@ -73,18 +73,6 @@ static void a_wrong_password_is_sent_once_and_fails_everything(void **state)
     assert_int_equal(put(world, "k", "v", &reply), 0); /* The client can be used again. */
 }
 
-static void a_server_that_does_not_know_logins_is_too_old(void **state)
-{
-    struct world *world = *state;
-    start_servers(world, 1);
-    world->is_old = true;
-    start_client(world, &alice);
-    struct kvapp_reply reply;
-    assert_int_equal(put(world, "k", "v", &reply), KV_ERR_VERSION);
-    assert_int_equal(world->sighting_count, 0);
-    assert_mentions(kvapp_client_error(world->client), "too old");
-}
-
 static void a_server_that_never_answers_the_login_is_left(void **state)
 {
     struct world *world = *state;
@@ -144,7 +132,6 @@ int main(void)
         cmocka_unit_test(a_password_alone_is_that_of_the_default_user),
         cmocka_unit_test(a_client_without_a_user_does_not_log_in),
         cmocka_unit_test(a_wrong_password_is_sent_once_and_fails_everything),
-        cmocka_unit_test(a_server_that_does_not_know_logins_is_too_old),
         cmocka_unit_test(a_server_that_never_answers_the_login_is_left),
         cmocka_unit_test(a_status_that_the_user_may_not_see_is_not_waited_for),
         cmocka_unit_test(a_server_that_refuses_clients_is_left_for_another_one),
