@@ -484,7 +484,7 @@ bool archive_find_position(struct cli *cli, struct backup_place *place, uint64_t
     }
     free(list.at);
     *ret_index = is_archived ? fetch.note.position : 0;
-    return err == 0 || err == KV_ERR_VERSION ||
+    return err == 0 ||
            EXPLAINED(false, place->error, sizeof place->error,
                      "%.200s has an archived log, and the cluster has not said whether it is in "
                      "use, so no old backup was deleted: %.400s",

@@ -261,12 +261,6 @@ int chain_writer_report(struct chain_writer *writer, struct history_point start)
     }
     const struct archive_note note = archive_header_note(tail, start, writer->every_ms);
     const int err = client_note_archive(writer->cli->client, writer->place->identity, &note);
-    if (err == KV_ERR_VERSION && !writer->has_said_no_retention) {
-        writer->has_said_no_retention = true;
-        (void)fputs("Note: until `kvapp client upgrade finish`, the servers do not retain their "
-                    "log for the archive, so an interruption may leave a gap\n",
-                    writer->cli->remarks);
-    }
     /* The next round logs another note. */
-    return err == KV_ERR_VERSION || err == KV_ERR_FULL || err == KV_ERR_OUTCOME_UNKNOWN ? 0 : err;
+    return err == KV_ERR_FULL || err == KV_ERR_OUTCOME_UNKNOWN ? 0 : err;
 }

@@ -33,7 +33,6 @@ struct chain_writer {
     /* When the next entry was first missing from all reachable servers; 0: it is available. */
     uint64_t missing_since_ns;
     uint64_t announced_chain;
-    bool has_said_no_retention;
     struct object_output output;
     bool has_output_failed;
 };

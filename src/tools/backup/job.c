@@ -105,7 +105,7 @@ int backup_find_shards(struct cli *cli, const struct shard_directory **ret_direc
         }
         *ret_directory = has_shards ? *ret_directory : NULL;
     }
-    return err == KV_ERR_MALFORMED || err == KV_ERR_VERSION ? 0 : err; /* from before shards */
+    return err;
 }
 
 /* A request for a backup names no shard, so the servers would not notice that it covers only one

@@ -84,10 +84,7 @@ void backup_notes_done(struct cli *cli, const char *place, uint64_t every_ms, ui
     const struct text took = number_text((clock_now_ns() - began_ns) / NS_PER_MS);
     const char *const arguments[] = {"done", place, every.at, program.at, took.at, by.at, NULL};
     struct kvapp_reply reply;
-    const int status = call(cli, arguments, &reply);
-    /* Older servers know no such call, and their users miss nothing. */
-    if (status != 0 && status != KV_ERR_COMMAND_UNKNOWN && status != KV_ERR_MALFORMED &&
-        !cli->output.quiet) {
+    if (call(cli, arguments, &reply) != 0 && !cli->output.quiet) {
         (void)fprintf(cli->remarks,
                       "Note: the backup succeeded, but could not be recorded for `health`: %s\n",
                       kvapp_client_error(cli->client));

@@ -4,8 +4,7 @@
  *
  * Only the process that takes a backup knows when the file is verified and stored. The cluster
  * decides which process takes the next backup, because not every directory or bucket supports
- * locks. A backup never depends on a note: two concurrent backups only waste work. Notes do not
- * raise the feature level, or a backup during an upgrade would prevent a rollback.
+ * locks. A backup never depends on a note: two concurrent backups only waste work.
  */
 #ifndef TOOLS_BACKUP_NOTES_H
 #define TOOLS_BACKUP_NOTES_H

@@ -91,7 +91,7 @@ const char *advice_for(int status, const char *detail, bool in_shell)
     }
     switch (status) {
     case KV_ERR_KEY_EMPTY:
-        return "use another key, or upgrade the servers";
+        return "use another key";
     case KV_ERR_KEY_TOO_LARGE:
         return "use a shorter key";
     case KV_ERR_VALUE_TOO_LARGE:

@@ -1,7 +1,7 @@
 /*
  * What the command-line client needs beyond the public library: Redis's databases, the commands
  * that only a Redis connection has, and etcd's keyspace. The client port speaks Redis's protocol
- * and gRPC, too, so links use those protocols and work with older servers.
+ * and gRPC, too, so links use those protocols.
  *
  * A link borrows the servers, TLS, login and timeout of its client, and must be freed before it. It
  * connects on first use. All calls block, and return 0 or an error that kvapp_client_error

@@ -12,8 +12,6 @@
 
 enum { WAIT_MS_MAX = 1000, TIMEOUT_PARTS = 4, TURN_MS = 50 };
 
-static const char first_version[] = "0.8"; /* that has shards */
-
 /* The servers of one list. */
 struct listed_shard {
     struct kvapp_client *client;
@@ -87,8 +85,7 @@ static void ask_member(struct search *search, struct listed_shard *list, size_t 
     struct shard_discovery *result = &search->result;
     const struct kvapp_member *member = &list->members[index];
     struct shard_report report = {0};
-    const bool is_old = strverscmp(member->version, first_version) < 0;
-    const int status = is_old ? 0 : ask_endpoint(list->client, index, &report);
+    const int status = ask_endpoint(list->client, index, &report);
     const bool is_unanswered = status == KV_ERR_STOPPED && list->client->last_problem[0] == '\0';
     if (is_unanswered) { /* A server that holds a request also holds those that follow it. */
         endpoint_reconnect(&list->client->endpoints[index], "a request was abandoned");

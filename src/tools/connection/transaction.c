@@ -222,7 +222,7 @@ static int render(const struct transaction *transaction, struct kvapp_client *cl
 }
 
 /* Whether the batch had no effect because of a limit of the native protocol, or because the cluster
- * is below feature level 9. */
+ * has too low a feature level for a command. */
 static bool needs_link(int status)
 {
     return status == KV_ERR_INVALID || status == KV_ERR_MALFORMED || status == KV_ERR_REFUSED ||

@@ -1,8 +1,6 @@
 #include "tools/indexes/index_commands.h"
 
-#include "base/feature_level.h"
 #include "search/state/definitions/synonym_list.h"
-#include "search/state/ft_commands/newer_options.h"
 
 bool index_list_next(struct slice *list, struct index_command *ret_command)
 {
@@ -197,18 +195,6 @@ const char *index_command_noun(const struct index_command *command)
     static const char *const nouns[] = {
         [CATALOG_INDEX] = "index", [CATALOG_ALIAS] = "alias", [CATALOG_SYNONYMS] = "synonym list"};
     return nouns[index_command_kind(command)];
-}
-
-unsigned index_command_level(const struct index_command *command)
-{
-    struct reader arguments = reader_of(command->words);
-    (void)reader_sized(&arguments);
-    if (slice_is_one_of(command->verb, "ft.create ft._createifnx") &&
-        create_has_newer_option(arguments)) {
-        return LEVEL_CHINESE;
-    }
-    return slice_is_one_of(command->verb, "ft.synupdate ft._synreplace") ? LEVEL_SYNONYMS
-                                                                         : LEVEL_SEARCH;
 }
 
 void index_command_put_request(const struct index_command *command, struct buf *out)

@@ -86,9 +86,6 @@ const char *index_command_noun(const struct index_command *command);
 /* Returns the name of the index that the command concerns. */
 struct slice index_command_index(const struct index_command *command);
 
-/* Returns the feature level that a cluster needs for the command. */
-unsigned index_command_level(const struct index_command *command);
-
 /* Appends the command in RESP. */
 void index_command_put_request(const struct index_command *command, struct buf *out);
 

@@ -2,24 +2,15 @@
 
 #include "config/program/interrupt.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
-
 #define RECORD_RECEIPT "cut-over" /* It belongs to no link. */
 
 enum { RETRY_MS = 100 };
 
 /* ---- receipts ---- */
 
-static bool store_receipt(struct target *shard, const char *intent)
-{
-    struct response reply;
-    return target_demand(shard, WORDS("KV.FOLLOW", "RECORD", "", RECORD_RECEIPT, intent), &reply);
-}
-
 bool hand_over_clear_receipt(struct target *shard)
 {
-    return store_receipt(shard, "");
+    return target_record(shard, "", RECORD_RECEIPT, "");
 }
 
 bool hand_over_find_receipt(struct target *shard, bool *ret_has_receipt)
@@ -36,24 +27,20 @@ bool hand_over_find_receipt(struct target *shard, bool *ret_has_receipt)
 
 bool hand_over_record_intent(struct hand_over *hand_over)
 {
-    const uint64_t now_ms = io_wall_ms(hand_over->migration->io);
-    bool is_recorded = false;
+    hand_over->intent = decimal(io_wall_ms(hand_over->migration->io));
     for (size_t i = 0; i < hand_over->part_count; i++) {
         const struct hand_over_part *part = &hand_over->parts[i];
-        if (!target_record(part->target, part->link->name, LINK_RECORD_FENCED, now_ms,
-                           &is_recorded)) {
+        if (!target_record(part->target, part->link->name, LINK_RECORD_FENCED,
+                           hand_over->intent.text)) {
             return migrate_fail_at(part->target);
         }
-    }
-    if (is_recorded) {
-        (void)snprintf(hand_over->intent, sizeof hand_over->intent, "%" PRIu64, now_ms);
     }
     return true;
 }
 
 static bool withdraw(const struct hand_over *hand_over, const struct hand_over_part *part)
 {
-    return target_record(part->target, part->link->name, LINK_RECORD_FENCED, 0, &(bool){false}) &&
+    return target_record(part->target, part->link->name, LINK_RECORD_FENCED, "0") &&
            (!hand_over->covers_shards || hand_over_clear_receipt(part->target));
 }
 
@@ -99,32 +86,6 @@ bool hand_over_abandon(struct hand_over *hand_over)
                         hand_over->name);
 }
 
-/* Below feature level 9. One request removes all links, unless another migration has one. */
-static bool stop_links(const struct hand_over *hand_over, const struct hand_over_part *part)
-{
-    struct target *target = part->target;
-    struct source_link *links;
-    struct response reply;
-    size_t count;
-    const bool is_etcd = part->link->keyspace == FOLLOWED_ETCD;
-    if (!target_list(target, !is_etcd, &links, &count)) {
-        return false;
-    }
-    free(links);
-    if (count == 0 || hand_over->includes_etcd) {
-        return target_demand(target, WORDS("KV.FOLLOW", "STOP"), &reply);
-    }
-    if (!target_list(target, is_etcd, &links, &count)) {
-        return false;
-    }
-    bool is_stopped = true;
-    for (size_t i = 0; i < count && is_stopped; i++) {
-        is_stopped = target_stop(target, links[i].name);
-    }
-    free(links);
-    return is_stopped;
-}
-
 /* Returns whether the outcome is known. */
 static bool remove_part(const struct hand_over *hand_over, const struct hand_over_part *part,
                         bool *ret_is_removed)
@@ -132,13 +93,12 @@ static bool remove_part(const struct hand_over *hand_over, const struct hand_ove
     struct target *target = part->target;
     struct source_link link = *part->link;
     struct response reply;
-    const char *const *finish = WORDS("KV.FOLLOW", "FINISH", link.name, hand_over->intent,
+    const char *const *finish = WORDS("KV.FOLLOW", "FINISH", link.name, hand_over->intent.text,
                                       hand_over->includes_etcd ? "ALL" : NULL);
     interrupt_forget();
-    const bool is_known = (!hand_over->covers_shards || store_receipt(target, hand_over->intent)) &&
-                          (hand_over->intent[0] != '\0' ? target_demand(target, finish, &reply)
-                                                        : stop_links(hand_over, part)) &&
-                          target_find(target, &link);
+    const bool is_known = (!hand_over->covers_shards ||
+                           target_record(target, "", RECORD_RECEIPT, hand_over->intent.text)) &&
+                          target_demand(target, finish, &reply) && target_find(target, &link);
     interrupt_forget();
     if (!is_known) {
         return migrate_fail("%s: %s\nIt has all data and may already accept writes, so %s "

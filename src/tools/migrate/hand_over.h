@@ -50,10 +50,10 @@ struct hand_over {
     struct migration *migration;
     struct hand_over_part parts[SHARDS_MAX];
     size_t part_count;
-    bool covers_shards; /* The parts are shards: all, or those that are not cut over yet. */
-    bool is_committed;  /* Some shard may accept writes already. */
-    bool includes_etcd; /* The etcd link of a standby site is removed, too. */
-    char intent[24];    /* empty: none is recorded, as below feature level 9 */
+    bool covers_shards;    /* The parts are shards: all, or those that are not cut over yet. */
+    bool is_committed;     /* Some shard may accept writes already. */
+    bool includes_etcd;    /* The etcd link of a standby site is removed, too. */
+    struct decimal intent; /* the time at which it was recorded */
 };
 
 /* Makes the cluster accept writes instead of the source. After a failure, prints which side accepts

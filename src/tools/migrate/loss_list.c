@@ -2,8 +2,6 @@
 
 #include <inttypes.h>
 
-enum { RECORDS_LEVEL = 9 };
-
 /* ---- records ---- */
 
 struct record {
@@ -30,9 +28,7 @@ static struct record record_of(const struct loss *loss, bool exists)
 
 static bool write_record(const struct loss_list *list, struct record record)
 {
-    struct response reply;
-    return target_demand(
-        list->target, WORDS("KV.FOLLOW", "RECORD", list->link, record.name, record.value), &reply);
+    return target_record(list->target, list->link, record.name, record.value);
 }
 
 static bool read_records(struct target *target, const char *link, struct link_losses *losses)
@@ -85,15 +81,12 @@ static void report_one(const struct loss *loss, const char *accepted)
 bool loss_list_open(struct loss_list *list, const struct migration *migration,
                     struct target *target, const char *link)
 {
-    struct target_abilities abilities;
     const char *skip = options_string(migration->options, OPTION_SKIP);
     *list = (struct loss_list){.migration = migration, .target = target, .link = link};
-    if (!target_read_abilities(target, &abilities) ||
-        (abilities.level >= RECORDS_LEVEL && !read_records(target, link, &list->stored))) {
+    if (!target_read_level(target, &list->level) || !read_records(target, link, &list->stored)) {
         return false;
     }
     link_losses_accept(&list->stored, slice_of_string(skip == NULL ? "" : skip));
-    list->level = abilities.level;
     list->found.accepted = link_losses_accepted(&list->stored);
     return true;
 }
@@ -150,7 +143,7 @@ static bool remove_others(const struct loss_list *list, unsigned kinds)
 
 bool loss_list_store(struct loss_list *list, unsigned kinds, struct losses *unstored)
 {
-    const bool may_store = list->migration->mode != MIGRATE_CHECK && list->level >= RECORDS_LEVEL;
+    const bool may_store = list->migration->mode != MIGRATE_CHECK;
     if (may_store && write_found(list) && guard(list) && remove_others(list, kinds)) {
         return true;
     }
@@ -185,14 +178,12 @@ bool loss_list_accept(const struct migration *migration, struct target *target, 
 {
     struct loss_list list;
     bool is_done = loss_list_open(&list, migration, target, link);
-    if (is_done && list.level >= RECORDS_LEVEL) {
-        for (size_t i = 0; resets && is_done && i < list.stored.count; i++) {
-            is_done = write_record(&list, record_of(&list.stored.at[i], false));
-        }
-        is_done = is_done && (!resets || write_patterns(&list, list.found.accepted, false)) &&
-                  write_patterns(&list, options_string(migration->options, OPTION_SKIP), true) &&
-                  guard(&list);
+    for (size_t i = 0; resets && is_done && i < list.stored.count; i++) {
+        is_done = write_record(&list, record_of(&list.stored.at[i], false));
     }
+    is_done = is_done && (!resets || write_patterns(&list, list.found.accepted, false)) &&
+              write_patterns(&list, options_string(migration->options, OPTION_SKIP), true) &&
+              guard(&list);
     loss_list_done(&list);
     return is_done;
 }
@@ -208,11 +199,9 @@ struct loss_writer loss_writer_of(const struct migration *migration, struct appl
 
 static void add_record(struct loss_writer *writer, struct record record)
 {
-    if (writer->migration->level >= RECORDS_LEVEL) {
-        request_put(
-            applier_add(writer->applier),
-            WORDS("KV.FOLLOW", "RECORD", writer->applier->link->name, record.name, record.value));
-    }
+    request_put(
+        applier_add(writer->applier),
+        WORDS("KV.FOLLOW", "RECORD", writer->applier->link->name, record.name, record.value));
 }
 
 void loss_writer_flush(struct loss_writer *writer)
@@ -247,7 +236,7 @@ void loss_writer_reset(struct loss_writer *writer)
 {
     struct applier *applier = writer->applier;
     struct link_losses old = {0};
-    if (writer->migration->level >= RECORDS_LEVEL && applier_drain(applier)) {
+    if (applier_drain(applier)) {
         (void)read_records(applier->target, applier->link->name, &old);
     }
     for (size_t i = 0; i < old.count; i++) {

@@ -139,6 +139,23 @@ void migration_close(struct migration *migration)
     io_free(migration->io);
 }
 
+/* A new cluster of version 0.8 starts at a low level, and raises it once it has a leader. */
+bool migration_check_level(struct migration *migration)
+{
+    enum { LEVEL_MIN = 11, POLL_MS = 20, WAIT_US = 3 * 1000 * 1000 };
+    const uint64_t until_us = io_clock_us(migration->io) + WAIT_US;
+    do {
+        if (!target_read_level(&migration->target, &migration->level)) {
+            return migrate_fail_at_target(migration);
+        }
+    } while (migration->level < LEVEL_MIN && io_clock_us(migration->io) < until_us &&
+             channel_sleep(migration->io, POLL_MS));
+    return migration->level >= LEVEL_MIN ||
+           migrate_fail("the cluster needs feature level %d. Upgrade its servers, and run `kvapp "
+                        "client upgrade finish`",
+                        LEVEL_MIN);
+}
+
 bool migration_start_link(const struct migration *migration, struct target *target,
                           struct source_link *link, bool resets)
 {
@@ -148,7 +165,7 @@ bool migration_start_link(const struct migration *migration, struct target *targ
 
 static bool run(struct migration *migration)
 {
-    /* No link has an empty name, so this only tests the feature level and the permission. */
+    /* No link has an empty name, so this only tests the permission. */
     if (migration->mode == MIGRATE_CHECK && !target_stop(&migration->target, "")) {
         return migrate_fail_at_target(migration);
     }

@@ -17,7 +17,7 @@ struct migration {
     const struct options *options;
     enum migrate_mode mode;
     bool replaces;         /* --replace */
-    uint8_t level;         /* the cluster's feature level; 0: unknown */
+    uint64_t level;        /* the cluster's feature level; 0: unknown */
     struct source_url url; /* with the login, wherever it came from */
     struct cli_connection connection;
     struct io *io;
@@ -41,6 +41,10 @@ static inline struct target *migration_target(struct migration *migration, size_
 {
     return shard == 0 ? &migration->target : &migration->other_shards[shard - 1];
 }
+
+/* Sets migration->level. Prints why it fails, as it does for a cluster whose upgrade to version 0.8
+ * is not finished. */
+bool migration_check_level(struct migration *migration);
 
 /* As target_start, with the migration's URL as the link's source. */
 bool migration_start_link(const struct migration *migration, struct target *target,

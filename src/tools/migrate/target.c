@@ -192,13 +192,12 @@ static bool find_leader(struct target *target, char ret_leader[ADDRESS_SIZE_MAX]
         return false;
     }
     const bool is_plain = (reply.type != '*' && reply.type != '-') ||
-                          response_is_error(&reply, "ERR unknown command") ||
                           (is_forbidden && response_is_error(&reply, "NOPERM"));
     return (is_plain && target->shard_count == 0) || find_shard_leader(target, reply, ret_leader);
 }
 
 /* Any server works, but the leader saves a network hop. Without shards, only check-slots needs
- * KV.SPANSLOTS, which older servers lack. */
+ * KV.SPANSLOTS, so a user may lack the permission for it. */
 static bool open_server(struct target *target, const char *address)
 {
     struct channel *channel = &target->channel;
@@ -263,22 +262,13 @@ bool target_demand(struct target *target, const char *const *words, struct respo
            channel_fail(&target->channel, "%s failed: %.*s", words[0], SHOWN(ret_reply->text));
 }
 
-bool target_read_abilities(struct target *target, struct target_abilities *ret_abilities)
+bool target_read_level(struct target *target, uint64_t *ret_level)
 {
     struct response info;
-    if (!target_demand(target, WORDS("INFO", "memory", "migration"), &info)) {
+    if (!target_demand(target, WORDS("INFO", "migration"), &info)) {
         return false;
     }
-    const uint64_t level = response_info_number(info.text, "migration_feature_level");
-    const uint64_t limit = response_info_number(info.text, "maxmemory");
-    ret_abilities->level = level;
-    ret_abilities->has_level_9 = level >= 9;
-    ret_abilities->has_level_10 = level >= 10;
-    /* Version 0.5 reports neither its level nor its free memory. */
-    ret_abilities->free_memory =
-        level != 0   ? response_info_number(info.text, "migration_free_memory")
-        : limit != 0 ? minus(limit, response_info_number(info.text, "used_memory"))
-                     : INT64_MAX;
+    *ret_level = response_info_number(info.text, "migration_feature_level");
     return true;
 }
 
@@ -440,18 +430,10 @@ bool target_note(struct target *target, const struct source_link *link, const ch
         ret_reply);
 }
 
-bool target_record(struct target *target, const char *link, const char *name, uint64_t number,
-                   bool *ret_is_stored)
+bool target_record(struct target *target, const char *link, const char *name, const char *value)
 {
-    struct target_abilities abilities;
     struct response reply;
-    if (!target_read_abilities(target, &abilities)) {
-        return false;
-    }
-    *ret_is_stored = abilities.has_level_9;
-    return !abilities.has_level_9 ||
-           target_demand(target, WORDS("KV.FOLLOW", "RECORD", link, name, decimal(number).text),
-                         &reply);
+    return target_demand(target, WORDS("KV.FOLLOW", "RECORD", link, name, value), &reply);
 }
 
 bool target_read_record(struct target *target, const char *link, const char *name,

@@ -57,14 +57,8 @@ bool target_call(struct target *target, const char *const *words, struct respons
 /* The same, but an error reply is a failure. */
 bool target_demand(struct target *target, const char *const *words, struct response *ret_reply);
 
-struct target_abilities {
-    uint64_t level;       /* the feature level; 0: unknown */
-    bool has_level_9;     /* supports link records and KV.ETCDIMPORT COMPACT */
-    bool has_level_10;    /* supports records that belong to no link */
-    uint64_t free_memory; /* how much the data may grow on the fullest server */
-};
-
-bool target_read_abilities(struct target *target, struct target_abilities *ret_abilities);
+/* Reads the cluster's feature level. */
+bool target_read_level(struct target *target, uint64_t *ret_level);
 
 /* A cut-over stores this in the cluster with etcd's last data, as three u64. */
 struct cut_over_receipt {
@@ -114,9 +108,8 @@ bool target_start(struct target *target, struct source_link *link, bool resets);
 bool target_note(struct target *target, const struct source_link *link, const char *phase,
                  uint64_t lag, struct response *ret_reply);
 
-/* Stores a record. Below feature level 9, succeeds without storing anything. */
-bool target_record(struct target *target, const char *link, const char *name, uint64_t number,
-                   bool *ret_is_stored);
+/* Stores a record of a link, or of no link if `link` is empty. An empty value removes it. */
+bool target_record(struct target *target, const char *link, const char *name, const char *value);
 
 /* Reads a record. The value is empty if there is none, or if the cluster refuses to list them. */
 bool target_read_record(struct target *target, const char *link, const char *name,

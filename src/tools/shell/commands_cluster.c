@@ -156,7 +156,7 @@ enum exit_status commands_cluster_upgrade(struct cli *cli, const struct cli_call
         return cli_show_usage(cli, call->command);
     }
     int status = kvapp_upgrade(cli->client, raise, &levels);
-    if (status == KV_ERR_REFUSED || status == KV_ERR_VERSION) {
+    if (status == KV_ERR_REFUSED) {
         /* The message names the server to upgrade. The usual advice (--force) would not help. */
         (void)output_usage(&cli->output, "Error: %s", kvapp_client_error(cli->client));
         return output_exit_status(status);

@@ -46,20 +46,6 @@ static bool is_plain_name(struct slice name)
            strspn((const char *)name.data, allowed) == name.size;
 }
 
-/* A user's rules depend on the feature level, which a new cluster logs after its first election. */
-static void wait_for_level(struct cli *cli)
-{
-    enum { POLL_MS = 100, POLLS = 30 };
-    const uint32_t needed = command_row_named(slice_of_string("acl|setuser"))->level;
-    struct kvapp_levels levels;
-    for (unsigned polls = 0;
-         polls < POLLS && !cli_is_interrupted(cli) &&
-         kvapp_upgrade(cli->client, false, &levels) == 0 && levels.used < needed;
-         polls++) {
-        (void)kvapp_client_run(cli->client, POLL_MS);
-    }
-}
-
 static int find_servers(struct cli *cli, struct login *login)
 {
     struct kvapp_peers peers;
@@ -159,8 +145,7 @@ static enum exit_status find_certificates(struct cli *cli, struct login *login)
         exit_status = output_refusal(&cli->output, "file", cluster_directory_error(&directory));
     }
     cluster_directory_done(&directory);
-    if (login->certificate.change != CERTIFICATE_KEPT && exit_status == EXIT_DONE &&
-        trust_calls_are_available(cli)) {
+    if (login->certificate.change != CERTIFICATE_KEPT && exit_status == EXIT_DONE) {
         exit_status = trust_calls_certify(cli, login->user, login->certificate.certificate);
     }
     return exit_status;
@@ -255,11 +240,9 @@ static bool lacks_etcd(struct cli *cli, const char *user)
     struct kvapp_reply reply;
     struct kvapp_value value;
     size_t cursor = 0;
-    const bool is_denied =
-        redis_link_call_at(link, REDIS_TO_LEADER, 0, words, trust_calls_are_available(cli) ? 5 : 4,
-                           &reply) == 0 &&
-        kvapp_reply_value(&reply, &cursor, &value) &&
-        !slice_is_word(slice_of(value.bytes, value.size), "ok");
+    const bool is_denied = redis_link_call_at(link, REDIS_TO_LEADER, 0, words, 5, &reply) == 0 &&
+                           kvapp_reply_value(&reply, &cursor, &value) &&
+                           !slice_is_word(slice_of(value.bytes, value.size), "ok");
     redis_link_free(link);
     return is_denied;
 }
@@ -377,12 +360,10 @@ static enum exit_status set_user(struct cli *cli, struct login *login, const cha
 
 static enum exit_status add_user(struct cli *cli, const struct cli_call *call, struct login *login)
 {
-    /* Sentinel clients send ROLE. Both it and etcd's API are in the category @admin. Older servers
-     * have no rule for only etcd's keys. */
-    const char *etcd = trust_calls_are_available(cli) ? "+kv.etcd|keys" : "+kv.etcd";
+    /* Sentinel clients send ROLE. Both it and etcd's API are in the category @admin. */
     const struct slice usual[] = {slice_of_string("~*"),    slice_of_string("&*"),
                                   slice_of_string("+@all"), slice_of_string("-@admin"),
-                                  slice_of_string("+role"), slice_of_string(etcd)};
+                                  slice_of_string("+role"), slice_of_string("+kv.etcd|keys")};
     const bool has_rules = call->count > 2;
     const enum exit_status exit_status =
         has_rules ? set_user(cli, login, "on", call->arguments + 2, call->count - 2)
@@ -474,7 +455,6 @@ enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call
         .wants_example = wants_example,
         .language = (enum example_language)options_number(call->options, OPTION_EXAMPLE),
     };
-    wait_for_level(cli);
     enum exit_status exit_status = commands_users_find(cli, name, &exists);
     if (exit_status == EXIT_DONE && exists == adds) {
         char message[256];
@@ -484,9 +464,8 @@ enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call
                        exists ? "replaces its password" : "creates it");
         return output_refusal(&cli->output, exists ? "exists" : "not_found", message);
     }
-    if (exit_status == EXIT_DONE && (adds || disconnects)) {
-        exit_status = adds ? commands_revoke_predecessor(cli, login.user)
-                           : trust_calls_require(cli, "--disconnect");
+    if (exit_status == EXIT_DONE && adds) {
+        exit_status = commands_revoke_predecessor(cli, login.user);
     }
     if (exit_status != EXIT_DONE) {
         return exit_status;

@@ -246,16 +246,11 @@ enum exit_status commands_revoke_predecessor(struct cli *cli, const char *user)
     }
     enum exit_status exit_status = open_files(&revocation);
     if (exit_status == EXIT_DONE && add_key_of_pair(&revocation, name)) {
-        const bool can_revoke = trust_calls_are_available(cli);
         exit_status = record(&revocation);
-        exit_status =
-            exit_status != EXIT_DONE || !can_revoke ? exit_status : tell_cluster(&revocation);
+        exit_status = exit_status != EXIT_DONE ? exit_status : tell_cluster(&revocation);
         exit_status = exit_status != EXIT_DONE ? exit_status : remove_pair(&revocation, name);
         if (exit_status == EXIT_DONE) {
-            (void)fprintf(stderr, "Note: an earlier certificate of %s %s\n", user,
-                          can_revoke
-                              ? "was revoked"
-                              : "can still log in: after `upgrade finish`, run `revoke reapply`");
+            (void)fprintf(stderr, "Note: an earlier certificate of %s was revoked\n", user);
         }
     }
     revocation_done(&revocation);
@@ -486,8 +481,7 @@ static enum exit_status run(struct revocation *revocation, const struct cli_call
 {
     const struct slice word = call->arguments[0];
     const char *subject = (const char *)call->arguments[call->count - 1].data;
-    enum exit_status exit_status = trust_calls_require(revocation->cli, "revoking a key");
-    exit_status = exit_status != EXIT_DONE ? exit_status : open_files(revocation);
+    enum exit_status exit_status = open_files(revocation);
     exit_status = exit_status != EXIT_DONE
                       ? exit_status
                       : trust_calls_read(revocation->cli, NULL, &revocation->revoked, NULL);

@@ -1,6 +1,5 @@
 #include "tools/shell/trust_calls.h"
 
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "store/records/trust.h"
 #include "tools/cert/pem_keys.h"
@@ -8,23 +7,6 @@
 #include <stdlib.h>
 
 enum { KEYS_AT_ONCE = LIMIT(1000, 16) };
-
-bool trust_calls_are_available(struct cli *cli)
-{
-    struct kvapp_levels levels;
-    /* If the level is not known, the call that follows reports the cause. */
-    return kvapp_upgrade(cli->client, false, &levels) != 0 || levels.used >= LEVEL_TRUST;
-}
-
-enum exit_status trust_calls_require(struct cli *cli, const char *what)
-{
-    char message[256];
-    (void)snprintf(message, sizeof message,
-                   "%s needs feature level %d: upgrade all servers, and run '%supgrade finish'",
-                   what, LEVEL_TRUST, output_program(&cli->output));
-    return trust_calls_are_available(cli) ? EXIT_DONE
-                                          : output_refusal(&cli->output, "refused", message);
-}
 
 /* `arguments` are sized. */
 static enum exit_status call(struct cli *cli, const char *name, struct slice arguments,

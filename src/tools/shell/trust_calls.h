@@ -5,10 +5,6 @@
 
 #include "tools/shell/commands.h"
 
-/* Whether the cluster's feature level has these calls. The second function refuses otherwise. */
-bool trust_calls_are_available(struct cli *cli);
-enum exit_status trust_calls_require(struct cli *cli, const char *what);
-
 /* Adds the revoked keys to one set (base/key_hash.h), and the user's valid keys to another. `user`
  * and `user_keys` may be NULL. */
 enum exit_status trust_calls_read(struct cli *cli, const char *user, struct buf *revoked,

@@ -59,22 +59,6 @@ struct importing {
 
 /* ---- answers ---- */
 
-/* As import_result_of, for a KV.LOAD. An older server takes an unknown type for a syntax error. */
-static enum import_result result_of_load(struct import_keys *keys, const struct kvapp_reply *reply,
-                                         enum rdb_kind kind)
-{
-    const enum import_result result = import_result_of(keys, reply);
-    if (result == IMPORT_REFUSED && kind >= RDB_KIND_KNOWN_MODULE &&
-        strcmp(keys->refusal, "ERR syntax error") == 0) {
-        (void)import_fail(keys,
-                          "the servers are too old for the type %s: upgrade them, and run `kvapp "
-                          "client upgrade finish`",
-                          rdb_kind_name(kind));
-        return IMPORT_FAILED;
-    }
-    return result;
-}
-
 static void count(struct import_keys *keys, enum import_result result, enum rdb_kind kind)
 {
     if (result != IMPORT_FAILED) {
@@ -89,7 +73,7 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
     struct import_keys *keys = slot->keys;
     const bool is_judged =
         slot->guarded.size > 0 && (reply->status == 0 || reply->status == KV_ERR_CONDITION);
-    const enum import_result result = !is_judged ? result_of_load(keys, reply, slot->key.kind)
+    const enum import_result result = !is_judged           ? import_result_of(keys, reply)
                                       : reply->status != 0 ? IMPORT_EXISTS
                                       : reply->count == 2  ? IMPORT_DONE
                                                            : IMPORT_REFUSED;
@@ -270,7 +254,7 @@ static void send_call(struct importing *importing)
         call_of(buf_slice(&importing->load.arguments), importing->key->database);
     struct kvapp_reply reply;
     (void)import_send(importing->keys, &load, &reply);
-    importing->result = result_of_load(importing->keys, &reply, importing->load.kind);
+    importing->result = import_result_of(importing->keys, &reply);
 }
 
 /* Sends the elements so far of a large value. */

@@ -80,15 +80,6 @@ enum import_result import_call(struct import_keys *keys, const char *name, struc
     const struct command_row *row = command_row_named(slice_of_string(name));
     struct command command = command_call(row, 0, arguments);
     command.number = call_number(row, reader_of(arguments), 0);
-    const int status = import_send(keys, &command, ret_reply);
-    /* A cluster that has only the first release of search still gets the rest of the file. */
-    const unsigned level = command.number == row->number ? row->level : row->newer.level;
-    if (level > LEVEL_SEARCH && (status == KV_ERR_REFUSED || status == KV_ERR_COMMAND_UNKNOWN)) {
-        (void)snprintf(keys->refusal, sizeof keys->refusal,
-                       "it needs feature level %u: upgrade the servers, and run `kvapp client "
-                       "upgrade finish`",
-                       level);
-        return IMPORT_REFUSED;
-    }
+    (void)import_send(keys, &command, ret_reply);
     return import_result_of(keys, ret_reply);
 }

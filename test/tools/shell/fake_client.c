@@ -578,13 +578,12 @@ int kvapp_status(struct kvapp_client *client, uint32_t wait_ms, struct kvapp_mem
     return 0;
 }
 
-/* As a server of the first release, which cannot tell. */
 int kvapp_health(struct kvapp_client *client, const char *address, struct kvapp_health *ret_health)
 {
     (void)client;
     (void)address;
-    (void)ret_health;
-    return KV_ERR_VERSION;
+    *ret_health = (struct kvapp_health){0};
+    return 0;
 }
 
 struct kvapp_activity_view *kvapp_activity_new(struct kvapp_client *client)

@@ -196,8 +196,7 @@ static void errors_say_what_went_wrong_and_what_to_do(void **state)
          "Error: outcome unknown: the write may or may not have taken effect "
          "(a:1: refused); read the key to find out\n",
          EXIT_NO_ANSWER},
-        {KV_ERR_KEY_EMPTY, "put \"\" v",
-         "Error: the key is empty; use another key, or upgrade the servers\n", EXIT_USAGE},
+        {KV_ERR_KEY_EMPTY, "put \"\" v", "Error: the key is empty; use another key\n", EXIT_USAGE},
         {KV_ERR_BUSY, "delete k", "Error: the server is busy; try again (a:1: refused)\n",
          EXIT_NO_ANSWER},
         {KV_ERR_CONNECTION, "list",

@@ -59,15 +59,13 @@ static bool survey_keys(struct etcd_source *source, struct survey *survey)
 static bool check_memory(struct etcd_follower *follower, struct survey *survey)
 {
     struct target *target = &follower->migration->target;
-    struct target_abilities abilities;
     struct response info;
-    if (!target_read_abilities(target, &abilities) ||
-        !target_demand(target, WORDS("INFO", "memory"), &info)) {
+    if (!target_demand(target, WORDS("INFO", "memory", "migration"), &info)) {
         return etcd_follower_lose_target(follower);
     }
     const bool is_first_copy = follower->link.epoch == 0 && !follower->migration->replaces;
     const uint64_t room =
-        abilities.free_memory +
+        response_info_number(info.text, "migration_free_memory") +
         (is_first_copy ? 0 : response_info_number(info.text, "used_memory_dataset"));
     if (survey->memory > room) {
         survey->problems++;

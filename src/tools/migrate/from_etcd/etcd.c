@@ -26,8 +26,7 @@ bool etcd_follow(struct etcd_follower *follower)
     if (!is_site && !etcd_leases_announce_cut_over(follower, false)) {
         return false;
     }
-    if (is_site && !target_record(&follower->migration->target, ETCD_LINK, LINK_RECORD_SITE, 0,
-                                  &(bool){false})) {
+    if (is_site && !target_record(&follower->migration->target, ETCD_LINK, LINK_RECORD_SITE, "0")) {
         return etcd_follower_lose_target(follower);
     }
     const enum link_end end = follow_run(&follower->base);
@@ -59,6 +58,10 @@ static bool run_mode(struct etcd_follower *follower)
         return etcd_roll_back(follower);
     }
     if (!check_other_cluster(follower)) {
+        return false;
+    }
+    if (!migration_check_level(follower->migration)) {
+        follower->setback = SETBACK_PRINTED;
         return false;
     }
     switch (follower->migration->mode) {

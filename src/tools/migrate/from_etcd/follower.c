@@ -432,7 +432,6 @@ static bool step(struct etcd_follower *follower)
 /* Drops the history that etcd has dropped, which would otherwise fill the cluster. */
 static bool follow_compactions(struct etcd_follower *follower)
 {
-    struct target_abilities abilities;
     const int64_t before = follower->compacted;
     if (!etcd_source_find_compacted(&follower->source, &follower->compacted, follower->revision)) {
         return false;
@@ -442,12 +441,6 @@ static bool follow_compactions(struct etcd_follower *follower)
     }
     if (!drain(follower)) {
         return false;
-    }
-    if (!target_read_abilities(&follower->migration->target, &abilities)) {
-        return etcd_follower_lose_target(follower);
-    }
-    if (!abilities.has_level_9) {
-        return true;
     }
     struct buf message = {0};
     protobuf_put_number(&message, IMPORT_COMPACTED, (uint64_t)follower->compacted);

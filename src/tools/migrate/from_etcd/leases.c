@@ -31,7 +31,7 @@ struct watch {
 bool etcd_leases_announce_cut_over(struct etcd_follower *follower, bool is_running)
 {
     struct target *target = &follower->migration->target;
-    return target_record(target, ETCD_LINK, RECORD_CUT_OVER, is_running, &(bool){false}) ||
+    return target_record(target, ETCD_LINK, RECORD_CUT_OVER, is_running ? "1" : "0") ||
            target->lacks_link || etcd_follower_lose_target(follower);
 }
 

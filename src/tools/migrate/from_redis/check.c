@@ -34,7 +34,7 @@ struct check {
     uint64_t problem_count;
     uint64_t bad_key_count;
     uint64_t key_count;
-    uint64_t type_counts[VALUE_TYPES];
+    bool has_json;
     uint32_t sampled_types; /* type_bit */
     struct missing_types missing;
     struct memory_estimate memory; /* of the keys for one target */
@@ -116,9 +116,8 @@ static bool check_key(struct check *check, struct slice key, struct buf *noted)
     const struct key_type *type = find_type(reply.text);
     const enum value_type known = value_type_named(reply.text);
     char unknown[128] = "";
-    if (known < VALUE_TYPES) {
-        check->type_counts[known]++;
-    } else if (type == NULL) {
+    check->has_json |= known == TYPE_JSON;
+    if (type == NULL) {
         (void)snprintf(unknown, sizeof unknown, "kvapp does not support the type %s",
                        missing_types_add(&check->missing, reply.text));
     }
@@ -296,8 +295,7 @@ static bool check_recopying(struct check *check)
 {
     struct shard *shard = check->shard;
     const char *commands[] = {"DUMP", check->source->major_version >= 7 ? "PEXPIRETIME" : "PTTL"};
-    for (size_t i = 0; i < 2 && check->type_counts[TYPE_JSON] > 0 && !check->source->is_kvapp;
-         i++) {
+    for (size_t i = 0; i < 2 && check->has_json && !check->source->is_kvapp; i++) {
         struct response reply;
         if (!shard_call(shard, WORDS(commands[i], "kvapp-check"), &reply)) {
             return false;
@@ -340,15 +338,13 @@ static bool check_settings(struct check *check)
 
 static bool check_memory(struct check *check, struct target *target)
 {
-    struct target_abilities abilities;
     struct response info;
-    if (!target_read_abilities(target, &abilities) ||
-        !target_demand(target, WORDS("INFO", "memory"), &info)) {
+    if (!target_demand(target, WORDS("INFO", "memory", "migration"), &info)) {
         return migrate_fail_at(target);
     }
     /* The migration replaces the keys that the cluster has now. */
-    const uint64_t room =
-        abilities.free_memory + response_info_number(info.text, "used_memory_keys");
+    const uint64_t room = response_info_number(info.text, "migration_free_memory") +
+                          response_info_number(info.text, "used_memory_keys");
     const uint64_t needed = memory_estimate_bytes(&check->memory);
     check->memory_size += needed;
     if (needed > room - room / TIGHT_PARTS) {
@@ -358,25 +354,6 @@ static bool check_memory(struct check *check, struct target *target)
             " MiB for them. It evicts nothing during a migration, so raise its memory limit.",
             needed > room ? "Problem" : "Warning", needed / MIB, target_name(target).text,
             room / MIB);
-    }
-    return true;
-}
-
-static bool check_types(struct check *check)
-{
-    struct migration *migration = check->source->migration;
-    struct target_abilities abilities;
-    if (!target_read_abilities(&migration->target, &abilities)) {
-        return migrate_fail_at_target(migration);
-    }
-    scan_report_types(&check->missing);
-    for (unsigned type = LATER_TYPE_FIRST; type < VALUE_TYPES; type++) {
-        if (check->type_counts[type] > 0 && abilities.level < value_kinds[type]->level) {
-            check->problem_count++;
-            migrate_say("Problem: the keys of the type %s need feature level %u. Upgrade the "
-                        "cluster's servers, and run `kvapp client upgrade finish`.",
-                        value_type_name(type), value_kinds[type]->level);
-        }
     }
     return true;
 }
@@ -440,9 +417,11 @@ static bool check_target(struct check *check, struct shard *shards, size_t count
     for (size_t i = 0; i < count && is_checked; i++) {
         is_checked = check_primary(check, &shards[i]);
     }
-    const bool is_last = shards + count == source->shards + source->count;
-    is_checked = is_checked && (!is_last || check_types(check)) &&
-                 check_memory(check, source_target(source, shards)) && check_empty(check, shards);
+    if (is_checked && shards + count == source->shards + source->count) {
+        scan_report_types(&check->missing);
+    }
+    is_checked = is_checked && check_memory(check, source_target(source, shards)) &&
+                 check_empty(check, shards);
     memory_estimate_done(&check->memory);
     return is_checked;
 }
@@ -479,6 +458,6 @@ static bool check_all(struct check *check)
 bool source_check(struct source *source)
 {
     struct check check = {.source = source};
-    return migration_find_search(source->migration) && source_check_no_cycle(source) &&
+    return migration_check_level(source->migration) && source_check_no_cycle(source) &&
            check_all(&check);
 }

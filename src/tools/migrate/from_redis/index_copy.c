@@ -20,11 +20,6 @@ bool index_copy_takes(struct slice name)
 
 enum { SHARDS_LEVEL = 12 }; /* Shard 0 accepts index commands in a migration's transactions. */
 
-static unsigned level_for(const struct index_command *command, bool has_shards)
-{
-    return has_shards ? SHARDS_LEVEL : index_command_level(command);
-}
-
 static bool drops(const struct index_command *command)
 {
     return slice_is_one_of(command->verb, "ft.dropindex ft._dropindexifx ft._dropifx");
@@ -39,11 +34,11 @@ bool index_copy_check(const struct index_command *command, uint64_t level, bool 
                          "kvapp does not support the dictionaries of FT.SPELLCHECK");
         return false;
     }
-    if (level < level_for(command, has_shards)) {
+    if (has_shards && level < SHARDS_LEVEL) {
         search_error_set(&error,
                          "it needs feature level %u. Run `kvapp client upgrade finish`, and start "
                          "again with --replace",
-                         level_for(command, has_shards));
+                         SHARDS_LEVEL);
     } else if (index_command_is_supported(command, &error)) {
         return true;
     }
@@ -65,13 +60,13 @@ void index_copy_add_doubt(const struct index_command *command, struct losses *lo
 }
 
 /* The cluster may have raised its level since the migration began. */
-static uint64_t find_level(const struct loss_writer *writer, unsigned needed)
+static uint64_t find_level(const struct loss_writer *writer, bool has_shards)
 {
-    struct target_abilities abilities = {.level = writer->migration->level};
-    if (abilities.level < needed && applier_drain(writer->applier)) {
-        (void)target_read_abilities(writer->applier->target, &abilities);
+    uint64_t level = writer->migration->level;
+    if (has_shards && level < SHARDS_LEVEL && applier_drain(writer->applier)) {
+        (void)target_read_level(writer->applier->target, &level);
     }
-    return abilities.level;
+    return level;
 }
 
 bool index_copy_add(struct loss_writer *writer, struct index_command command)
@@ -84,8 +79,7 @@ bool index_copy_add(struct loss_writer *writer, struct index_command command)
         loss_writer_remove(writer, LOSS_INDEX, command.name);
         loss_writer_remove(writer, LOSS_COVERAGE, command.name);
     }
-    if (!index_copy_check(&command, find_level(writer, level_for(&command, has_shards)), has_shards,
-                          &writer->losses)) {
+    if (!index_copy_check(&command, find_level(writer, has_shards), has_shards, &writer->losses)) {
         return false;
     }
     if (slice_is_word(verb, "ft.dropindex")) { /* The cluster may have refused the index. */

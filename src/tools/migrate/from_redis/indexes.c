@@ -1,24 +1,6 @@
 #include "tools/migrate/from_redis/indexes.h"
 
-#include "base/feature_level.h"
 #include "tools/migrate/from_redis/index_copy.h"
-
-enum { LEVEL_POLL_MS = 20, LEVEL_WAIT_US = 3 * 1000 * 1000 };
-
-/* A new cluster starts at a low level, and raises it once it has a leader. */
-bool migration_find_search(struct migration *migration)
-{
-    const uint64_t until_us = io_clock_us(migration->io) + LEVEL_WAIT_US;
-    struct target_abilities abilities;
-    do {
-        if (!target_read_abilities(&migration->target, &abilities)) {
-            return migrate_fail_at_target(migration);
-        }
-    } while (abilities.level <= LEVEL_AUTOMATIC_MAX && io_clock_us(migration->io) < until_us &&
-             channel_sleep(migration->io, LEVEL_POLL_MS));
-    migration->level = (uint8_t)abilities.level;
-    return true;
-}
 
 /* ---- listing ---- */
 
@@ -143,12 +125,10 @@ static void both_done(struct both_sides *sides)
 
 /* ---- comparing ---- */
 
-/* A cluster below feature level 10 has no indexes, whatever its error says. */
 static bool add_refusals(const struct both_sides *sides, struct losses *losses)
 {
-    const bool is_of_cluster =
-        sides->source.refusal[0] == '\0' && sides->source.list.size > 0 &&
-        slice_has_prefix(slice_of_string(sides->cluster.refusal), slice_of_string("NOPERM"));
+    const bool is_of_cluster = sides->source.refusal[0] == '\0' && sides->source.list.size > 0 &&
+                               sides->cluster.refusal[0] != '\0';
     const char *refusal = is_of_cluster ? sides->cluster.refusal : sides->source.refusal;
     if (refusal[0] != '\0') {
         (void)losses_add_unnamed(losses, LOSS_INDEX, "the %s does not describe its indexes (%s)",

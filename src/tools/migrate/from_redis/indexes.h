@@ -13,9 +13,6 @@ struct server_indexes {
     bool hides_aliases; /* as Redis does before 8.10 */
 };
 
-/* Sets migration->level, after a new cluster has raised it, or prints why it cannot. */
-bool migration_find_search(struct migration *migration);
-
 /* Fills a zeroed struct. Returns false with channel->error. */
 bool channel_list_indexes(struct channel *channel, bool is_kvapp, struct server_indexes *indexes);
 

@@ -276,7 +276,7 @@ static enum link_end follow_primaries(struct source *source, bool may_replace)
 bool source_follow(struct source *source)
 {
     struct migration *migration = source->migration;
-    if (!migration_find_search(migration)) {
+    if (!migration_check_level(migration)) {
         return false;
     }
     const bool may_replace = migration->replaces || source->link_count == 0;

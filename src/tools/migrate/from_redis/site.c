@@ -61,20 +61,13 @@ static bool record_revision(struct source *source)
 {
     struct shard *shard = &source->shards[0];
     struct response info;
-    bool is_stored = false;
     if (!shard_demand(shard, WORDS("INFO", "migration"), &info)) {
         return false;
     }
     const uint64_t revision = response_info_number(info.text, "migration_revision");
-    if (!target_record(&source->migration->target, shard->link.name, LINK_RECORD_SITE, revision,
-                       &is_stored)) {
-        return migrate_fail_at_target(source->migration);
-    }
-    if (!is_stored) {
-        migrate_say("Warning: after a promotion, fencing tokens may be lower than the source's. To "
-                    "prevent that, run `kvapp client upgrade finish`, and restart this command.");
-    }
-    return true;
+    return target_record(&source->migration->target, shard->link.name, LINK_RECORD_SITE,
+                         decimal(revision).text) ||
+           migrate_fail_at_target(source->migration);
 }
 
 /* ---- following ---- */
@@ -261,9 +254,7 @@ static bool try_fence(struct source *source, const char *address, bool *ret_is_o
     if (is_due) {
         migrate_say("The old site refuses writes now. It keeps its data.");
     }
-    const char *record = RECORD_TAKEOVER REDIS_LINK;
-    return target_demand(&migration->target, WORDS("KV.FOLLOW", "RECORD", "", record, ""),
-                         &reply) ||
+    return target_record(&migration->target, "", RECORD_TAKEOVER REDIS_LINK, "") ||
            migrate_fail_at_target(migration);
 }
 

@@ -13,16 +13,8 @@ static const char *const suffixes[] = {
 
 bool user_records_read(struct user_records *records, struct target *target, const char *link)
 {
-    struct target_abilities abilities;
     struct response map = {0};
     *records = (struct user_records){.target = target, .link = link};
-    if (!target_read_abilities(target, &abilities)) {
-        return false;
-    }
-    records->are_supported = link[0] == '\0' ? abilities.has_level_10 : abilities.has_level_9;
-    if (!records->are_supported) {
-        return true;
-    }
     if (!target_demand(target, WORDS("KV.FOLLOWING", link), &map)) {
         return false;
     }
@@ -55,10 +47,7 @@ struct user_record user_records_find(const struct user_records *records, const c
 
 static bool write_text(const struct user_records *records, const char *name, const char *value)
 {
-    struct response reply;
-    return !records->are_supported ||
-           target_demand(records->target, WORDS("KV.FOLLOW", "RECORD", records->link, name, value),
-                         &reply);
+    return target_record(records->target, records->link, name, value);
 }
 
 bool user_records_write(const struct user_records *records, const char *name,
@@ -168,9 +157,8 @@ static bool store_users(const struct user_records *baseline, const char *link,
 bool baseline_store(struct target *target, const char *link, const struct user_table *at_source)
 {
     struct user_records baseline;
-    const bool is_stored =
-        user_records_read(&baseline, target, BASELINE) &&
-        (!baseline.are_supported || (clear(&baseline) && store_users(&baseline, link, at_source)));
+    const bool is_stored = user_records_read(&baseline, target, BASELINE) && clear(&baseline) &&
+                           store_users(&baseline, link, at_source);
     user_records_done(&baseline);
     return is_stored;
 }
@@ -187,7 +175,7 @@ bool baseline_note_rollback(struct migration *migration)
 bool baseline_hand_to_link(struct migration *migration, const char *link)
 {
     struct target *target = &migration->target;
-    const struct user_records copied = {.target = target, .link = link, .are_supported = true};
+    const struct user_records copied = {.target = target, .link = link};
     struct user_records baseline;
     bool is_done = user_records_read(&baseline, target, BASELINE);
     const bool is_same_source = strcmp(baseline.rolled_back, migration->url.address) == 0;

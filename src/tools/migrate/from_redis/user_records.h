@@ -9,7 +9,7 @@
  * no link. A rollback compares the users with the baseline and updates it. The next link takes over
  * the records of the copied users, and removes the baseline.
  *
- * A baseline needs feature level 10. Errors are in target->channel.error.
+ * Errors are in target->channel.error.
  */
 #ifndef TOOLS_MIGRATE_FROM_REDIS_USER_RECORDS_H
 #define TOOLS_MIGRATE_FROM_REDIS_USER_RECORDS_H
@@ -38,7 +38,6 @@ struct user_record {
 struct user_records {
     struct target *target;
     const char *link;
-    bool are_supported; /* If not, there are none, and writing one does nothing. */
     struct user_table table;
     bool is_complete;                   /* A cut-over has stored this baseline. */
     char rolled_back[ADDRESS_SIZE_MAX]; /* the source of a later rollback; empty: none */

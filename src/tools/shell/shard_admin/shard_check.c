@@ -141,9 +141,6 @@ static void ask(struct kvapp_client *client, const struct kvapp_peer *peer, bool
     const char *error = redis_link_call(link, 0, words, resets ? 2 : 1, &reply) == 0
                             ? take_reply(report, &reply, leads)
                             : kvapp_client_error(client);
-    if (error != NULL && strstr(error, "unknown command") != NULL) {
-        error = "its version has no check-slots; upgrade it";
-    }
     if (error != NULL) {
         output_add(report->missing,
                    json_pack("{s:o, s:o}", "address", output_json_text(peer->address), "error",

@@ -48,7 +48,7 @@ static void ask_for_load(struct cli *cli, const struct kvapp_member *member, str
 {
     struct redis_link *link = redis_link_new(cli->client, member->address, STATUS_WAIT_MS);
     struct kvapp_reply info;
-    if (info_ask(link, "stats", &info) && info_text(&info, "kvapp_commands_per_sec").size > 0) {
+    if (info_ask(link, "stats", &info)) {
         shard->has_load = true;
         shard->commands_per_s += info_number(&info, "kvapp_commands_per_sec");
         if (member == shard->leader) {

@@ -1,6 +1,5 @@
 #include "tools/shell/split_job/split.h"
 
-#include "base/feature_level.h"
 #include "base/memory.h"
 #include "client/client.h"
 #include "config/program/clock.h"
@@ -53,17 +52,6 @@ static void take_split(struct split_job *job, unsigned parent, unsigned child,
     job->row = *row;
 }
 
-/* Leaves kvapp_client_error unchanged. */
-static bool is_too_old(struct kvapp_client *client)
-{
-    char error[SENTENCE_SIZE];
-    struct kvapp_levels levels;
-    (void)snprintf(error, sizeof error, "%s", kvapp_client_error(client));
-    const int status = kvapp_upgrade(client, false, &levels);
-    client_explain(client, "%s", error);
-    return status == KV_ERR_VERSION || (status == 0 && levels.used < LEVEL_SHARDS);
-}
-
 /* Asks all leaders. A split that is under way needs only its parent, so it stops there and sets
  * the fields of the split. */
 static enum exit_status find_split(struct split_job *job, bool *ret_is_found)
@@ -74,13 +62,6 @@ static enum exit_status find_split(struct split_job *job, bool *ret_is_found)
         return output_usage(&job->cli->output, "Error: a split needs all shards; omit --shard");
     }
     int status = kvapp_shard_count(job->cli->client, &count);
-    if (count == 0 && (status == 0 || status == KV_ERR_REFUSED) && is_too_old(job->cli->client)) {
-        return split_refuse(
-            job,
-            "the cluster's feature level is too low for shards: upgrade and start all "
-            "servers, and run '%supgrade finish'",
-            output_program(&job->cli->output));
-    }
     if (status != 0) {
         return cli_show_error(job->cli, status);
     }

@@ -151,7 +151,7 @@ void commands_health_collect(struct cli *cli, const struct kvapp_member *members
 {
     const uint64_t leader = status_leader(members, count);
     *ret_health = (struct cluster_health){
-        /* True of a leader that cannot tell, until a read has failed. */
+        /* If the leader does not send its report, these hold until a read has failed. */
         .serves_reads = leader != 0,
         .serves_writes = leader != 0,
     };
@@ -162,10 +162,8 @@ void commands_health_collect(struct cli *cli, const struct kvapp_member *members
         }
         const int status = kvapp_health(cli->client, members[i].address, &server);
         if (status != 0) {
-            if (status != KV_ERR_VERSION) {
-                add_unchecked(ret_health, members[i].id, members[i].address,
-                              slice_of_string(kvapp_client_error(cli->client)));
-            }
+            add_unchecked(ret_health, members[i].id, members[i].address,
+                          slice_of_string(kvapp_client_error(cli->client)));
             continue;
         }
         for (size_t finding = 0; finding < server.count; finding++) {

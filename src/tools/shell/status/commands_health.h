@@ -24,8 +24,7 @@ struct cluster_health {
 void commands_health_ask_members(struct cli *cli, uint32_t wait_ms, struct kvapp_member *members,
                                  size_t *count);
 
-/* Queries all reachable servers. Ignores servers of the first release, which cannot report
- * health. */
+/* Queries all reachable servers. */
 void commands_health_collect(struct cli *cli, const struct kvapp_member *members, size_t count,
                              struct cluster_health *ret_health);
 

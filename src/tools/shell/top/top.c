@@ -144,8 +144,7 @@ static bool wait_a_period(struct cli *cli)
     return cli_wait_until(cli, clock_now_ns() + (uint64_t)PERIOD_MS * NS_PER_MS);
 }
 
-/* Prints one report when the memory scan is complete, or after --timeout with its progress. Older
- * servers do not say when their scan is complete, so there is no waiting for them. */
+/* Prints one report when the memory scan is complete, or after --timeout with its progress. */
 static enum exit_status report_once(struct cli *cli, struct kvapp_activity_view *view,
                                     struct top_report *report)
 {
@@ -159,7 +158,7 @@ static enum exit_status report_once(struct cli *cli, struct kvapp_activity_view 
         if (exit_status != EXIT_DONE) {
             return exit_status;
         }
-        is_scanning = report->scan.is_known && top_report_is_scanning(report);
+        is_scanning = top_report_is_scanning(report);
     } while (is_scanning && clock_now_ns() < end_ns);
     update_overview(cli, report);
     print_once(cli, report);

@@ -146,9 +146,7 @@ static void print_summary(FILE *out, const struct top_report *report)
     (void)fprintf(out, ", %.0f reads/s, %.0f writes/s, %llu keys", report->reads, report->writes,
                   (unsigned long long)report->keys + report->overview.numbers[OVERVIEW_ETCD_KEYS]);
     if (top_report_is_scanning(report)) {
-        const struct top_scan *scan = &report->scan;
-        const double share = scan->is_known ? (double)scan->scanned / (double)scan->total
-                                            : (double)report->visited / (double)report->keys;
+        const double share = (double)report->scan.scanned / (double)report->scan.total;
         (void)fprintf(out, " (sizes are incomplete: %d%% scanned)", (int)(100 * share));
     }
     (void)fputc('\n', out);

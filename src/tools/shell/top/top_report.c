@@ -117,8 +117,7 @@ static void add_memory(struct top_report *report, const struct kvapp_activity *a
 
 bool top_report_is_scanning(const struct top_report *report)
 {
-    return report->scan.is_known ? report->scan.scanned < report->scan.total
-                                 : report->visited < report->keys;
+    return report->scan.scanned < report->scan.total;
 }
 
 /* ---- commands ---- */

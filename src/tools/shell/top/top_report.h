@@ -57,7 +57,7 @@ struct top_total {
 
 /* The progress of a memory scan, in keys and old versions of etcd keys. */
 struct top_scan {
-    bool is_known; /* Older servers do not report it. */
+    bool is_known; /* A server has reported it. */
     uint64_t scanned;
     uint64_t total;
 };
