@@ -84,9 +84,8 @@ static json_t *votes_json(const struct inspection *inspection)
             output_set_number(object, "record", vote->sequence);
             output_set_number(object, "synced_batch", vote->synced_sequence);
             output_set_number(object, "first_segment", vote->first_segment);
-            bool bounded = vote->lost_until != UINT64_MAX;
             output_set(object, "lost_until",
-                       bounded ? json_integer((json_int_t)vote->lost_until) : json_null());
+                       output_json_number(vote->lost_until != UINT64_MAX, vote->lost_until));
             output_set_number(object, "lost_term", vote->lost_term);
             output_set_number(object, "aside", vote->quarantine);
             output_set(object, "outdated", json_boolean(vote->outdated));

@@ -8,9 +8,9 @@
 
 #include "config/config_file.h"
 #include "config/review.h"
-#include "tools/common/text_table.h"
 #include "tools/shell/output_result.h"
 #include "tools/shell/shard_admin/scope.h"
+#include "tools/shell/table.h"
 
 #include "base/fixed_text.h"
 #include "base/glob.h"
@@ -223,28 +223,31 @@ static void free_table(struct config_table *table)
 static void print_table(FILE *out, const struct config_table *table,
                         const struct kvapp_peers *peers)
 {
-    static const char *const titles[] = {"OPTION", "VALUE", "CHANGES", "NODES"};
-    static const bool is_number[4] = {false};
-    struct text_table text;
-    text_table_init(&text, titles, is_number, 4);
-    for (size_t i = 0; i < table->count; i++) {
-        const struct row *row = &table->rows[i];
+    static const struct column columns[] = {
+        {"OPTION", "name", COLUMN_TEXT},
+        {"VALUE", "value", COLUMN_TEXT},
+        {"CHANGES", "changes", COLUMN_TEXT},
+        {"NODES", "nodes", COLUMN_TEXT},
+        {0},
+    };
+    json_t *rows = json_array();
+    for (const struct row *row = table->rows; row < table->rows + table->count; row++) {
+        const bool is_shared = cluster_setting_find(slice_of_string(row->name)) != CLUSTER_SETTINGS;
         struct buf nodes = {0};
-        for (size_t j = 0; j < peers->count; j++) {
-            if ((row->servers >> j & 1) != 0) {
+        for (size_t i = 0; i < peers->count && !is_shared; i++) {
+            if ((row->servers >> i & 1) != 0) {
                 buf_print(&nodes, "%s%llu", nodes.size == 0 ? "" : " ",
-                          (unsigned long long)peers->at[j].id);
+                          (unsigned long long)peers->at[i].id);
             }
         }
-        buf_put_u8(&nodes, 0);
-        text_table_add(&text, row->name);
-        text_table_add(&text, row->value[0] == '\0' ? "-" : row->value);
-        text_table_add(&text, row->at_run_time ? "at once" : "restart");
-        const bool is_shared = cluster_setting_find(slice_of_string(row->name)) != CLUSTER_SETTINGS;
-        text_table_add(&text, is_shared ? "cluster" : (const char *)nodes.data);
-        buf_done(&nodes);
+        output_add(rows,
+                   json_pack("{s:o, s:o, s:s, s:o}", "name", output_json_text(row->name), "value",
+                             json_string_nocheck(row->value[0] == '\0' ? "-" : row->value),
+                             "changes", row->at_run_time ? "at once" : "restart", "nodes",
+                             is_shared ? json_string("cluster") : table_cell(&nodes)));
     }
-    text_table_print(&text, out);
+    table_print(out, columns, rows);
+    json_decref(rows);
 }
 
 /* One object for each server, so that programs need not look for it in lists. */

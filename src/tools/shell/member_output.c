@@ -1,21 +1,25 @@
 #include "tools/shell/member_output.h"
 
-#include "base/fixed_text.h"
-#include "base/memory.h"
-#include "tools/common/shell_quote.h"
-#include "tools/common/text_table.h"
+#include "tools/shell/table.h"
 
 #include <inttypes.h>
-#include <libgen.h>
-#include <stdlib.h>
-#include <unistd.h>
 
-enum { COLUMN_COUNT = 6, CLIENT_PORT_OFFSET_DEFAULT = 1000 };
+static const struct column member_columns[] = {
+    {"ID", "id", COLUMN_NUMBER},
+    {"ADDRESS", "address", COLUMN_TEXT},
+    {"ROLE", "role", COLUMN_TEXT},
+    {"CONNECTED", "connected", COLUMN_TEXT},
+    {"PRIORITY", "priority", COLUMN_NUMBER},
+    {"STORED", "stored", COLUMN_NUMBER},
+    {0},
+};
 
-static const char *const titles[COLUMN_COUNT] = {"ID",        "ADDRESS",  "ROLE",
-                                                 "CONNECTED", "PRIORITY", "STORED"};
-
-static const bool is_number[COLUMN_COUNT] = {true, false, false, false, true, true};
+static const struct column level_columns[] = {
+    {"ID", "id", COLUMN_NUMBER},
+    {"ADDRESS", "address", COLUMN_TEXT},
+    {"UNDERSTANDS", "understands", COLUMN_NUMBER},
+    {0},
+};
 
 /* Returns the role of a member. A learner that is never promoted is a `permanent_learner`. */
 static const char *role_of(const struct kvapp_peers *peers, const struct kvapp_peer *peer,
@@ -39,7 +43,7 @@ static json_t *peer_object(const struct kvapp_peers *peers, const struct kvapp_p
 {
     json_t *object = json_object();
     output_set_number(object, "id", peer->id);
-    output_set(object, "address", json_string(peer->address));
+    output_set(object, "address", output_json_text(peer->address));
     /* Programs compare the role, so JSON keeps the word of the first release. */
     output_set(object, "role", json_string(role_of(peers, peer, "kept learner")));
     output_set(object, "voter", json_boolean(peer->voter));
@@ -66,8 +70,7 @@ static json_t *peers_object(const struct kvapp_peers *peers)
     json_t *object = json_object();
     output_set(object, "ok", json_true());
     output_set_number(object, "answered", peers->answered);
-    output_set(object, "leader",
-               peers->leader == 0 ? json_null() : json_integer((json_int_t)peers->leader));
+    output_set(object, "leader", output_json_number(peers->leader != 0, peers->leader));
     output_set_number(object, "index", peers->index);
     output_set(object, "joint", json_boolean(peers->joint));
     output_set(object, "members", members_array(peers));
@@ -85,36 +88,24 @@ static json_t *voters_object(const struct kvapp_voters *voters)
 
 /* ---- the members ---- */
 
-static void add_row(struct text_table *table, const struct kvapp_peers *peers,
-                    const struct kvapp_peer *peer)
-{
-    text_table_add_number(table, peer->id);
-    text_table_add(table, peer->address);
-    char role[32];
-    (void)snprintf(role, sizeof role, "%s%s", role_of(peers, peer, "permanent learner"),
-                   peer->witness ? " (witness)" : "");
-    text_table_add(table, role);
-    text_table_add(table, peer->connected ? "yes" : "no");
-    text_table_add_number(table, peer->priority);
-    if (peers->answered == peers->leader) {
-        text_table_add_number(table, peer->match);
-    } else {
-        text_table_add(table, "-");
-    }
-}
-
 void member_output_members(struct output *output, const struct kvapp_peers *peers)
 {
     if (output->json) {
         output_json(output, peers_object(peers));
         return;
     }
-    struct text_table table;
-    text_table_init(&table, titles, is_number, COLUMN_COUNT);
+    json_t *rows = members_array(peers);
     for (size_t i = 0; i < peers->count; i++) {
-        add_row(&table, peers, &peers->at[i]);
+        const struct kvapp_peer *peer = &peers->at[i];
+        json_t *row = json_array_get(rows, i);
+        output_set(row, "role",
+                   json_sprintf("%s%s", role_of(peers, peer, "permanent learner"),
+                                peer->witness ? " (witness)" : ""));
+        output_set(row, "stored",
+                   output_json_number(peers->answered == peers->leader, peer->match));
     }
-    text_table_print(&table, output->out);
+    table_print(output->out, member_columns, rows);
+    json_decref(rows);
     if (peers->answered != peers->leader) {
         (void)fprintf(output->out, "This is the view of node %llu. %s\n",
                       (unsigned long long)peers->answered,
@@ -123,45 +114,26 @@ void member_output_members(struct output *output, const struct kvapp_peers *peer
     }
 }
 
-static void print_levels_json(struct output *output, const struct kvapp_levels *levels)
-{
-    json_t *members = json_array();
-    for (size_t i = 0; i < levels->peers.count; i++) {
-        json_t *member = json_object();
-        output_set_number(member, "id", levels->peers.at[i].id);
-        output_set(member, "address", json_string(levels->peers.at[i].address));
-        output_set(member, "understands",
-                   levels->understood[i] == 0 ? json_null() : json_integer(levels->understood[i]));
-        output_add(members, member);
-    }
-    json_t *object = json_object();
-    output_set(object, "ok", json_true());
-    output_set_number(object, "level", levels->used);
-    output_set(object, "members", members);
-    output_json(output, object);
-}
-
 void member_output_levels(struct output *output, const struct kvapp_levels *levels)
 {
-    static const char *const level_titles[] = {"ID", "ADDRESS", "UNDERSTANDS"};
-    static const bool level_is_number[] = {true, false, true};
-    if (output->json) {
-        print_levels_json(output, levels);
-        return;
-    }
-    struct text_table table;
-    text_table_init(&table, level_titles, level_is_number, 3);
+    json_t *rows = json_array();
     for (size_t i = 0; i < levels->peers.count; i++) {
-        text_table_add_number(&table, levels->peers.at[i].id);
-        text_table_add(&table, levels->peers.at[i].address);
-        if (levels->understood[i] == 0) {
-            text_table_add(&table, "-");
-        } else {
-            text_table_add_number(&table, levels->understood[i]);
-        }
+        json_t *row = json_object();
+        output_set_number(row, "id", levels->peers.at[i].id);
+        output_set(row, "address", output_json_text(levels->peers.at[i].address));
+        output_set(row, "understands",
+                   output_json_number(levels->understood[i] != 0, levels->understood[i]));
+        output_add(rows, row);
     }
-    text_table_print(&table, output->out);
-    (void)fprintf(output->out, "the cluster works at feature level %" PRIu32 "\n", levels->used);
+    if (output->json) {
+        output_json(output, json_pack("{s:b, s:I, s:O}", "ok", true, "level",
+                                      (json_int_t)levels->used, "members", rows));
+    } else {
+        table_print(output->out, level_columns, rows);
+        (void)fprintf(output->out, "the cluster works at feature level %" PRIu32 "\n",
+                      levels->used);
+    }
+    json_decref(rows);
 }
 
 void member_output_finished(struct output *output, const struct kvapp_levels *levels)

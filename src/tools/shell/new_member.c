@@ -348,9 +348,7 @@ static enum exit_status refuse_file(struct cli *cli, const struct new_member *ne
 static void print_notes(struct cli *cli, struct buf *notes)
 {
     (void)fflush(cli->output.out);
-    if (notes->size > 0) {
-        (void)fwrite(notes->data, 1, notes->size, stderr);
-    }
+    output_write(stderr, buf_slice(notes));
     buf_clear(notes);
 }
 

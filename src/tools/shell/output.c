@@ -48,6 +48,14 @@ static bool has_detail(int status)
 
 /* ---- text ---- */
 
+void output_write(FILE *out, struct slice bytes)
+{
+    /* An empty slice may point to NULL, which fwrite does not allow. */
+    if (bytes.size > 0) {
+        (void)fwrite(bytes.data, 1, bytes.size, out);
+    }
+}
+
 void output_bytes(struct output *output, struct slice bytes)
 {
     struct slice shown = bytes;
@@ -57,10 +65,7 @@ void output_bytes(struct output *output, struct slice bytes)
         shown = buf_slice(&output->scratch);
         output->has_escaped = output->has_escaped || !slice_equal(shown, bytes);
     }
-    /* An empty slice may point to NULL, which fwrite does not allow. */
-    if (shown.size > 0) {
-        (void)fwrite(shown.data, 1, shown.size, output->out);
-    }
+    output_write(output->out, shown);
 }
 
 /* Errors name the line of the file with the commands. */
@@ -154,6 +159,11 @@ json_t *output_json_text(const char *text)
         buf_done(&escaped);
     }
     return string;
+}
+
+json_t *output_json_number(bool is_known, uint64_t number)
+{
+    return is_known ? json_integer((json_int_t)number) : json_null();
 }
 
 json_t *output_json_hash(uint64_t hash)
@@ -263,9 +273,8 @@ void output_age(struct output *output, const struct kvapp_reply *reply)
 void output_set_age(json_t *object, const struct kvapp_reply *reply)
 {
     if (is_stale(reply)) {
-        bool known = reply->age_ms != UINT64_MAX;
-        json_t *age = known ? json_integer((json_int_t)reply->age_ms) : json_null();
-        output_set(object, "age_ms", age);
+        output_set(object, "age_ms",
+                   output_json_number(reply->age_ms != UINT64_MAX, reply->age_ms));
         output_set_number(object, "applied_index", reply->applied_index);
     }
 }
@@ -332,8 +341,7 @@ void output_ttl(struct output *output, struct slice key, const struct kvapp_repl
     }
     json_t *object = new_object(true);
     output_set_bytes(output, object, "key", key);
-    json_t *ttl = stays ? json_null() : json_integer((json_int_t)stat->ttl_ms);
-    output_set(object, "ttl_ms", ttl);
+    output_set(object, "ttl_ms", output_json_number(!stays, stat->ttl_ms));
     output_set_number(object, "revision", stat->revision);
     output_set_number(object, "created", stat->created);
     output_set_number(object, "version", stat->version);

@@ -95,6 +95,9 @@ void output_list_age(struct output_list *list, const struct kvapp_reply *page);
 /* Ends a list. `status` is 0, or the error that ended the list early; `detail` explains it. */
 void output_list_end(struct output_list *list, int status, const char *detail);
 
+/* Writes the bytes unchanged. They may be empty. */
+void output_write(FILE *out, struct slice bytes);
+
 /* Prints bytes, escaped or raw depending on the output options. */
 void output_bytes(struct output *output, struct slice bytes);
 
@@ -102,6 +105,9 @@ void output_bytes(struct output *output, struct slice bytes);
 void output_set(json_t *object, const char *name, json_t *value);
 void output_set_number(json_t *object, const char *name, uint64_t number);
 void output_add(json_t *array, json_t *value);
+
+/* Returns the number, or null if it is not known. */
+json_t *output_json_number(bool is_known, uint64_t number);
 
 /* Returns a 64-bit hash or id as a string, because many JSON readers keep only 53 bits. */
 json_t *output_json_hash(uint64_t hash);

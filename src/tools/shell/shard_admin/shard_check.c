@@ -7,8 +7,8 @@
 #include "config/wrap.h"
 #include "redis/state/resp/resp_client.h"
 #include "redis/state/slot_problems.h"
-#include "tools/common/text_table.h"
 #include "tools/shell/shard_admin/scope.h"
+#include "tools/shell/table.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -270,33 +270,49 @@ static enum exit_status advise(const struct cli *cli, const struct report *repor
 
 /* ---- printing ---- */
 
+static const struct column columns[] = {
+    {"COUNT", "count", COLUMN_NUMBER},   {"LAST", "last", COLUMN_TEXT},
+    {"COMMAND", "command", COLUMN_TEXT}, {"NAME", "name", COLUMN_TEXT},
+    {"LIBRARY", "library", COLUMN_TEXT}, {"USER", "user", COLUMN_TEXT},
+    {"HOST", "host", COLUMN_TEXT},       {0},
+};
+
+/* `absent` replaces an empty field. */
+static json_t *finding_json(const struct finding *finding, const char *absent)
+{
+    static const char *const names[FIELDS] = {"command", "name", "library", "user", "host"};
+    const struct slot_problem_row *row = &slot_problem_rows[finding->problem];
+    json_t *object =
+        json_pack("{s:s, s:b}", "reason", row->name, "warning", row->severity == SLOT_DIFFERS);
+    for (size_t field = 0; field < FIELDS; field++) {
+        const char *text = finding->fields[field];
+        output_set(object, names[field], output_json_text(text[0] == '\0' ? absent : text));
+    }
+    output_set_number(object, "count", finding->count);
+    output_set_number(object, "idle_ms", finding->idle_ms);
+    output_set(object, "advice", output_json_text(row->advice));
+    return object;
+}
+
 /* Prints the findings that have the problem of the first one. Returns their number. */
 static size_t print_problem(FILE *out, const struct finding *findings, size_t count)
 {
-    static const char *const titles[] = {"COUNT",   "LAST", "COMMAND", "NAME",
-                                         "LIBRARY", "USER", "HOST"};
-    static const bool is_number[2 + FIELDS] = {true};
     const struct slot_problem_row *row = &slot_problem_rows[findings->problem];
-    struct text_table table;
+    json_t *rows = json_array();
     size_t i = 0;
     const int column =
         fprintf(out, "\n%s%s:", row->name, row->severity == SLOT_DIFFERS ? " (warning)" : "");
     (void)wrap_text(out, row->advice, (size_t)column - 1, 0);
     (void)fputc('\n', out);
-    text_table_init(&table, titles, is_number, 2 + FIELDS);
     for (; i < count && findings[i].problem == findings->problem; i++) {
         char duration[DURATION_TEXT_SIZE];
-        char last[DURATION_TEXT_SIZE + 8];
-        (void)snprintf(last, sizeof last, "%s ago",
-                       number_describe_duration(findings[i].idle_ms, duration));
-        text_table_add_number(&table, findings[i].count);
-        text_table_add(&table, last);
-        for (size_t field = 0; field < FIELDS; field++) {
-            const char *text = findings[i].fields[field];
-            text_table_add(&table, text[0] == '\0' ? "-" : text);
-        }
+        json_t *cells = finding_json(&findings[i], "-");
+        output_set(cells, "last",
+                   json_sprintf("%s ago", number_describe_duration(findings[i].idle_ms, duration)));
+        output_add(rows, cells);
     }
-    text_table_print(&table, out);
+    table_print(out, columns, rows);
+    json_decref(rows);
     return i;
 }
 
@@ -333,21 +349,11 @@ static void print_text(FILE *out, const struct report *report, const char *next_
 
 static json_t *findings_json(const struct report *report)
 {
-    static const char *const names[FIELDS] = {"command", "name", "library", "user", "host"};
     size_t count = 0;
     const struct finding *findings = findings_in(&report->findings, &count);
     json_t *array = json_array();
     for (size_t i = 0; i < count; i++) {
-        const struct slot_problem_row *row = &slot_problem_rows[findings[i].problem];
-        json_t *object =
-            json_pack("{s:s, s:b}", "reason", row->name, "warning", row->severity == SLOT_DIFFERS);
-        for (size_t field = 0; field < FIELDS; field++) {
-            output_set(object, names[field], output_json_text(findings[i].fields[field]));
-        }
-        output_set_number(object, "count", findings[i].count);
-        output_set_number(object, "idle_ms", findings[i].idle_ms);
-        output_set(object, "advice", output_json_text(row->advice));
-        output_add(array, object);
+        output_add(array, finding_json(&findings[i], ""));
     }
     return array;
 }

@@ -2,17 +2,16 @@
 
 #include "base/memory.h"
 #include "client/shards.h"
-#include "tools/common/text_table.h"
 #include "tools/shell/shard_admin/scope.h"
 #include "tools/shell/split_job/progress.h"
 #include "tools/shell/status/info.h"
 #include "tools/shell/status/overview.h"
 #include "tools/shell/status/status.h"
+#include "tools/shell/table.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
-enum { STATUS_WAIT_MS = 1000, COLUMN_COUNT = 9 };
+enum { STATUS_WAIT_MS = 1000 };
 
 enum state { SERVING, UNASSEMBLED, NO_LEADER, UNREACHABLE };
 
@@ -144,6 +143,19 @@ static struct shard *ask_directory_members(struct cli *cli, struct shard *listed
 
 /* ---- printing ---- */
 
+static const struct column columns[] = {
+    {"SHARD", "shard", COLUMN_NUMBER},
+    {"STATE", "state", COLUMN_TEXT},
+    {"SLOTS", "slots", COLUMN_SLOTS},
+    {"KEYS", "keys", COLUMN_NUMBER},
+    {"MEMORY", "memory_bytes", COLUMN_SIZE},
+    {"OPS/S", "commands_per_second", COLUMN_NUMBER},
+    {"CPU", "leader_cpu_percent", COLUMN_PERCENT},
+    {"LEADER", "leader", COLUMN_TEXT},
+    {"MEMBERS", "members", COLUMN_TEXT},
+    {0},
+};
+
 /* Moves to the shard's next range. There is none until a server has confirmed the directory. */
 static bool next_range(const struct cli *cli, unsigned shard, struct slot_range *range)
 {
@@ -154,57 +166,6 @@ static bool next_range(const struct cli *cli, unsigned shard, struct slot_range 
         }
     }
     return false;
-}
-
-/* Frees the text. */
-static void add_list(struct text_table *table, struct buf *text)
-{
-    buf_put_u8(text, 0);
-    text_table_add(table, text->size == 1 ? "-" : (const char *)text->data);
-    buf_done(text);
-}
-
-static void add_row(const struct cli *cli, const struct shard *shard, struct text_table *table)
-{
-    struct buf text = {0};
-    char size[SIZE_TEXT];
-    text_table_add_number(table, shard->number);
-    text_table_add(table, states[shard->state].name);
-    for (struct slot_range range = {0}; next_range(cli, shard->number, &range);) {
-        buf_print(&text, "%s%u-%u", text.size == 0 ? "" : ",", range.first, range.end - 1);
-    }
-    add_list(table, &text);
-    if (shard->newest == NULL) {
-        text_table_add(table, "-");
-    } else {
-        text_table_add_number(table, shard->keys);
-    }
-    text_table_add(table,
-                   !shard->overview.has_info
-                       ? "-"
-                       : overview_describe_size(shard->overview.numbers[OVERVIEW_MEMORY], size));
-    if (shard->has_load) {
-        buf_print(&text, "%" PRIu64, shard->commands_per_s);
-    }
-    add_list(table, &text);
-    if (shard->has_cpu) {
-        buf_print(&text, "%" PRIu64 "%%", shard->cpu_percent);
-    }
-    add_list(table, &text);
-    text_table_add(table, shard->leader == NULL ? "-" : shard->leader->address);
-    for (size_t i = 0; i < shard->member_count; i++) {
-        const struct kvapp_member *member = &shard->members[i];
-        buf_print(&text, "%s%s%s", i == 0 ? "" : ", ", member->address,
-                  !member->reachable ? " (unreachable)"
-                  : member->witness  ? " (witness)"
-                                     : "");
-    }
-    add_list(table, &text);
-}
-
-static json_t *number_or_null(bool is_known, uint64_t number)
-{
-    return is_known ? json_integer((json_int_t)number) : json_null();
 }
 
 static json_t *shard_json(const struct cli *cli, const struct shard *shard)
@@ -226,29 +187,42 @@ static json_t *shard_json(const struct cli *cli, const struct shard *shard)
         "{s:i, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "shard", (int)shard->number, "state",
         states[shard->state].name, "slots", slots, "leader",
         shard->leader == NULL ? json_null() : json_integer((json_int_t)shard->leader->id),
-        "members", members, "keys", number_or_null(shard->newest != NULL, shard->keys),
+        "members", members, "keys", output_json_number(shard->newest != NULL, shard->keys),
         "memory_bytes",
-        number_or_null(shard->overview.has_info, shard->overview.numbers[OVERVIEW_MEMORY]),
-        "commands_per_second", number_or_null(shard->has_load, shard->commands_per_s),
-        "leader_cpu_percent", number_or_null(shard->has_cpu, shard->cpu_percent), "split",
+        output_json_number(shard->overview.has_info, shard->overview.numbers[OVERVIEW_MEMORY]),
+        "commands_per_second", output_json_number(shard->has_load, shard->commands_per_s),
+        "leader_cpu_percent", output_json_number(shard->has_cpu, shard->cpu_percent), "split",
         split_progress_json(&shard->split));
+}
+
+/* The table names servers by their addresses. */
+static json_t *shard_cells(const struct cli *cli, const struct shard *shard)
+{
+    json_t *row = shard_json(cli, shard);
+    struct buf text = {0};
+    for (size_t i = 0; i < shard->member_count; i++) {
+        const struct kvapp_member *member = &shard->members[i];
+        buf_print(&text, "%s%s%s", i == 0 ? "" : ", ", member->address,
+                  !member->reachable ? " (unreachable)"
+                  : member->witness  ? " (witness)"
+                                     : "");
+    }
+    output_set(row, "members", text.size == 0 ? json_null() : table_cell(&text));
+    if (shard->leader != NULL) {
+        output_set(row, "leader", output_json_text(shard->leader->address));
+    }
+    return row;
 }
 
 /* ---- the command ---- */
 
 static enum exit_status list(struct cli *cli, unsigned first, size_t end)
 {
-    static const char *const titles[COLUMN_COUNT] = {"SHARD", "STATE", "SLOTS",  "KEYS",   "MEMORY",
-                                                     "OPS/S", "CPU",   "LEADER", "MEMBERS"};
-    static const bool is_number[COLUMN_COUNT] = {true, false, false, true, true,
-                                                 true, true,  false, false};
     struct kvapp_client *const root = cli->client;
-    struct text_table table;
     json_t *array = json_array();
     enum exit_status worst = EXIT_DONE;
     struct buf problems = {0};
     struct buf splits = {0};
-    text_table_init(&table, titles, is_number, COLUMN_COUNT);
     for (unsigned number = first; number < end; number++) {
         struct shard *shard = memory_new(1, sizeof *shard);
         *shard = (struct shard){.number = number, .state = UNREACHABLE};
@@ -260,25 +234,21 @@ static enum exit_status list(struct cli *cli, unsigned first, size_t end)
         if (shard->state == UNREACHABLE || shard->state == UNASSEMBLED) {
             buf_print(&problems, "Shard %u: %s\n", number, kvapp_client_error(root));
         }
-        add_row(cli, shard, &table);
         split_progress_put_lines(&shard->split, &splits);
-        output_add(array, shard_json(cli, shard));
+        output_add(array, cli->output.json ? shard_json(cli, shard) : shard_cells(cli, shard));
         worst = states[shard->state].exit_status > worst ? states[shard->state].exit_status : worst;
         free(shard);
     }
     if (cli->output.json) {
-        buf_done(&table.cells);
         output_json(&cli->output,
                     json_pack("{s:b, s:O}", "ok", worst == EXIT_DONE, "shards", array));
     } else {
-        text_table_print(&table, cli->output.out);
+        table_print(cli->output.out, columns, array);
         if (splits.size > 0) {
             (void)fprintf(cli->output.out, "\n%.*s", SLICE_ARGS(buf_slice(&splits)));
         }
         (void)fflush(cli->output.out);
-        if (problems.size > 0) {
-            (void)fwrite(problems.data, 1, problems.size, cli->output.complaints);
-        }
+        output_write(cli->output.complaints, buf_slice(&problems));
     }
     json_decref(array);
     buf_done(&problems);

@@ -200,9 +200,7 @@ static enum exit_status prepare_server(struct split_job *job, const struct shard
         start_advice_print(cli, new, false);
     }
     (void)fflush(cli->output.out);
-    if (new->notes.size > 0) {
-        (void)fwrite(new->notes.data, 1, new->notes.size, stderr);
-    }
+    output_write(stderr, buf_slice(&new->notes));
     new_member_done(new);
     free(new);
     return exit_status;

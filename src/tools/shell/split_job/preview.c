@@ -2,15 +2,15 @@
 #include "tools/shell/split_job/job.h"
 
 #include "base/amounts.h"
+#include "base/number.h"
 #include "redis/state/resp/resp_client.h"
 #include "store/encoding/reply_value.h"
 #include "tools/common/question.h"
-#include "tools/common/text_table.h"
 #include "tools/setup/host_list.h"
 #include "tools/shell/shard_admin/machine_room.h"
 #include "tools/shell/shard_admin/shard_check.h"
 #include "tools/shell/status/info.h"
-#include "tools/shell/status/overview.h"
+#include "tools/shell/table.h"
 
 #include <inttypes.h>
 
@@ -87,71 +87,65 @@ static enum exit_status ask_parent(const struct split_job *job, struct estimate 
 
 /* ---- the preview ---- */
 
-/* Adds a shard to the table, and returns it for --json. */
-static json_t *add_side(const struct split_job *job, unsigned shard, struct amount amount,
-                        struct text_table *table)
+static const struct column side_columns[] = {
+    {"SHARD", "shard", COLUMN_NUMBER},
+    {"SLOTS", "slots", COLUMN_SLOTS},
+    {"KEYS", "keys", COLUMN_NUMBER},
+    {"MEMORY", "memory_bytes", COLUMN_SIZE},
+    {0},
+};
+
+static const struct column server_columns[] = {
+    {"NODE", "id", COLUMN_NUMBER},
+    {"ADDRESS", "address", COLUMN_TEXT},
+    {"CLIENT PORT", "port", COLUMN_NUMBER},
+    {"ROLE", "role", COLUMN_TEXT},
+    {"MEMORY", "memory_bytes", COLUMN_SIZE},
+    {"DISK", "disk_bytes", COLUMN_SIZE},
+    {0},
+};
+
+static json_t *side_json(const struct split_job *job, unsigned shard, struct amount amount)
 {
-    struct buf text = {0};
     json_t *slots = json_array();
-    char size[SIZE_TEXT];
     for (struct slot_range range = {0}; shard_directory_next_range(&job->plan.after, &range);) {
         if (range.shard == shard) {
-            buf_print(&text, "%s%u-%u", text.size == 0 ? "" : ",", range.first, range.end - 1);
             output_add(slots, json_pack("[i, i]", (int)range.first, (int)range.end - 1));
         }
     }
-    buf_put_u8(&text, 0);
-    text_table_add_number(table, shard);
-    text_table_add(table, (const char *)text.data);
-    text_table_add_number(table, amount.keys);
-    text_table_add(table, overview_describe_size(amount.bytes, size));
-    buf_done(&text);
     return json_pack("{s:i, s:o, s:I, s:I}", "shard", (int)shard, "slots", slots, "keys",
                      (json_int_t)amount.keys, "memory_bytes", (json_int_t)amount.bytes);
 }
 
-static json_t *add_server(const struct split_job *job, const struct shard_member *member,
-                          struct member_needs needs, struct text_table *table)
+static json_t *server_json(const struct split_job *job, const struct shard_member *member,
+                           struct member_needs needs)
 {
-    char size[SIZE_TEXT];
     /* Servers keep a tenth of the memory free. */
     const uint64_t bytes = BASE_MEMORY + (member->is_witness ? 0 : needs.memory + needs.memory / 9);
-    text_table_add_number(table, member->id);
-    text_table_add(table, member->address);
-    text_table_add_number(table, host_port(member->address) + job->row.client_port_offset);
-    text_table_add(table, member->is_witness ? "witness" : "data member");
-    text_table_add(table, overview_describe_size(bytes, size));
-    text_table_add(table, overview_describe_size(needs.disk, size));
-    return json_pack("{s:I, s:o, s:b, s:I, s:I}", "id", (json_int_t)member->id, "address",
-                     output_json_text(member->address), "witness", member->is_witness,
-                     "memory_bytes", (json_int_t)bytes, "disk_bytes", (json_int_t)needs.disk);
+    json_t *object =
+        json_pack("{s:I, s:o, s:b, s:I, s:I}", "id", (json_int_t)member->id, "address",
+                  output_json_text(member->address), "witness", member->is_witness, "memory_bytes",
+                  (json_int_t)bytes, "disk_bytes", (json_int_t)needs.disk);
+    if (!job->cli->output.json) {
+        output_set_number(object, "port", host_port(member->address) + job->row.client_port_offset);
+        output_set(object, "role", json_string(member->is_witness ? "witness" : "data member"));
+    }
+    return object;
 }
 
 static void show(struct split_job *job, const struct estimate *estimate)
 {
-    static const char *const side_titles[] = {"SHARD", "SLOTS", "KEYS", "MEMORY"};
-    static const bool side_numbers[] = {true, false, true, true};
-    static const char *const server_titles[] = {"NODE", "ADDRESS", "CLIENT PORT",
-                                                "ROLE", "MEMORY",  "DISK"};
-    static const bool server_numbers[] = {true, false, true, false, true, true};
     const struct amount kept = {estimate->whole.keys - estimate->moved.keys,
                                 minus(estimate->whole.bytes, estimate->moved.bytes)};
-    struct text_table sides;
-    struct text_table servers;
-    text_table_init(&sides, side_titles, side_numbers, 4);
-    text_table_init(&servers, server_titles, server_numbers, 6);
-    json_t *array = json_array();
-    output_add(array, add_side(job, job->parent, kept, &sides));
-    output_add(array, add_side(job, job->child, estimate->moved, &sides));
-    output_set(job->result, "shards", array);
-    array = json_array();
+    json_t *sides = json_pack("[o, o]", side_json(job, job->parent, kept),
+                              side_json(job, job->child, estimate->moved));
+    json_t *servers = json_array();
     for (size_t i = 0; i < job->row.member_count; i++) {
-        output_add(array, add_server(job, &job->row.members[i], estimate->needs, &servers));
+        output_add(servers, server_json(job, &job->row.members[i], estimate->needs));
     }
-    output_set(job->result, "servers", array);
+    output_set(job->result, "shards", sides);
+    output_set(job->result, "servers", servers);
     if (job->cli->output.json) {
-        buf_done(&sides.cells);
-        buf_done(&servers.cells);
         return;
     }
     FILE *out = job->cli->output.out;
@@ -162,11 +156,11 @@ static void show(struct split_job *job, const struct estimate *estimate)
     }
     (void)fprintf(out, "Splitting shard %u creates shard %u. If the keys are spread evenly:\n\n",
                   job->parent, job->child);
-    text_table_print(&sides, out);
+    table_print(out, side_columns, sides);
     (void)fprintf(out,
                   "\nThe new servers hold all of shard %u until the split ends, so they need:\n\n",
                   job->parent);
-    text_table_print(&servers, out);
+    table_print(out, server_columns, servers);
     (void)fputc('\n', out);
     (void)fflush(out);
 }

@@ -3,28 +3,36 @@
 #include "client/shards.h"
 #include "tools/common/advice.h"
 #include "tools/common/cli.h"
-#include "tools/common/text_table.h"
 #include "tools/setup/host_list.h"
 #include "tools/shell/data_commands/notes.h"
 #include "tools/shell/shard_admin/scope.h"
 #include "tools/shell/split_job/progress.h"
 #include "tools/shell/status/commands_health.h"
 #include "tools/shell/status/overview.h"
+#include "tools/shell/table.h"
 
 #include "base/limits.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { ROLE_COLUMN = 3, APPLIED_COLUMN = 8, COLUMN_COUNT = 12, SECOND_WAIT_MS = 300 };
+enum { SECOND_WAIT_MS = 300 };
 
-static const char *const titles[COLUMN_COUNT] = {
-    "ID",         "ADDRESS", "REACHABLE", "ROLE", "TERM", "LEADER",
-    "LAST INDEX", "COMMIT",  "APPLIED",   "KEYS", "IO",   "DIGEST",
+static const struct column columns[] = {
+    {"ID", "id", COLUMN_NUMBER},
+    {"ADDRESS", "address", COLUMN_TEXT},
+    {"REACHABLE", "reachable", COLUMN_TEXT},
+    {"ROLE", "role", COLUMN_TEXT},
+    {"TERM", "term", COLUMN_NUMBER},
+    {"LEADER", "leader", COLUMN_NUMBER},
+    {"LAST INDEX", "last_index", COLUMN_NUMBER},
+    {"COMMIT", "commit", COLUMN_NUMBER},
+    {"APPLIED", "applied", COLUMN_NUMBER},
+    {"KEYS", "keys", COLUMN_NUMBER},
+    {"IO", "io", COLUMN_TEXT},
+    {"DIGEST", "digest", COLUMN_TEXT},
+    {0},
 };
-
-static const bool is_number[COLUMN_COUNT] = {true, false, false, false, true,  true,
-                                             true, true,  true,  true,  false, false};
 
 uint64_t status_leader(const struct kvapp_member *members, size_t count)
 {
@@ -74,63 +82,6 @@ static bool explain_denial(const struct cli *cli, const struct kvapp_member *mem
     }
     kvapp_client_free(client);
     return is_denied;
-}
-
-static void add_dashes(struct text_table *table, size_t first_column)
-{
-    for (size_t column = first_column; column < COLUMN_COUNT; column++) {
-        text_table_add(table, "-");
-    }
-}
-
-static void add_row(struct text_table *table, const struct kvapp_member *member, uint64_t etcd_keys,
-                    bool is_denied)
-{
-    text_table_add_number(table, member->id);
-    text_table_add(table, member->address);
-    text_table_add(table, member->reachable ? "yes" : is_denied ? "denied" : "no");
-    if (!member->reachable) {
-        add_dashes(table, ROLE_COLUMN);
-        return;
-    }
-    const bool leads = strcmp(member->role, "leader") == 0;
-    text_table_add(table, !member->witness ? member->role : leads ? "witness-leader" : "witness");
-    text_table_add_number(table, member->term);
-    if (member->leader == 0) {
-        text_table_add(table, "-");
-    } else {
-        text_table_add_number(table, member->leader);
-    }
-    text_table_add_number(table, member->last_index);
-    text_table_add_number(table, member->commit_index);
-    if (member->witness) {
-        add_dashes(table, APPLIED_COLUMN);
-        return;
-    }
-    text_table_add_number(table, member->applied_index);
-    text_table_add_number(table, member->key_count + etcd_keys);
-    text_table_add(table, member->io_backend);
-    char digest[20];
-    (void)snprintf(digest, sizeof digest, "%016llx", (unsigned long long)member->digest);
-    text_table_add(table, digest);
-}
-
-static void print_table(struct cli *cli, const struct kvapp_member *members, size_t count,
-                        const uint64_t *etcd_keys, bool any)
-{
-    struct buf denials = {0};
-    struct text_table table;
-    text_table_init(&table, titles, is_number, COLUMN_COUNT);
-    for (size_t i = 0; i < count; i++) {
-        add_row(&table, &members[i], etcd_keys[i],
-                any && !members[i].reachable && explain_denial(cli, &members[i], &denials));
-    }
-    text_table_print(&table, cli->output.out);
-    (void)fflush(cli->output.out);
-    if (denials.size > 0) {
-        (void)fwrite(denials.data, 1, denials.size, cli->output.complaints);
-    }
-    buf_done(&denials);
 }
 
 /* A value of NULL becomes null in JSON, for members that did not reply. */
@@ -185,6 +136,33 @@ static json_t *member_object(const struct kvapp_member *member, uint64_t etcd_ke
         set(object, "witness", json_true());
     }
     return object;
+}
+
+/* Unlike JSON, the table has the keys of both keyspaces in one number. */
+static void print_table(struct cli *cli, const struct kvapp_member *members, size_t count,
+                        const uint64_t *etcd_keys, bool any)
+{
+    struct buf denials = {0};
+    json_t *rows = json_array();
+    for (size_t i = 0; i < count; i++) {
+        const struct kvapp_member *member = &members[i];
+        json_t *row = member_object(member, etcd_keys[i]);
+        if (member->witness) {
+            const bool leads = strcmp(member->role, "leader") == 0;
+            set(row, "role", text_of(member, leads ? "witness-leader" : "witness"));
+        } else {
+            set(row, "keys", number_of(member, member->key_count + etcd_keys[i]));
+        }
+        if (any && !member->reachable && explain_denial(cli, member, &denials)) {
+            set(row, "reachable", json_string("denied"));
+        }
+        output_add(rows, row);
+    }
+    table_print(cli->output.out, columns, rows);
+    json_decref(rows);
+    (void)fflush(cli->output.out);
+    output_write(cli->output.complaints, buf_slice(&denials));
+    buf_done(&denials);
 }
 
 static void print_json(struct output *output, const struct kvapp_member *members, size_t count,
@@ -266,9 +244,7 @@ static void print_split(FILE *out, const struct split_progress *progress)
 {
     struct buf lines = {0};
     split_progress_put_lines(progress, &lines);
-    if (lines.size > 0) {
-        (void)fwrite(lines.data, 1, lines.size, out);
-    }
+    output_write(out, buf_slice(&lines));
     buf_done(&lines);
 }
 

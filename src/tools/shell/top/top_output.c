@@ -2,22 +2,35 @@
 
 #include "base/escape.h"
 #include "store/values/value_kind.h"
-#include "tools/common/text_table.h"
+#include "tools/shell/table.h"
 
 enum {
-    COLUMNS_MAX = 4,
     ROWS_MAX = 10,   /* of each table */
     TABLE_LINES = 2, /* an empty line and the titles */
     TABLES = TOP_TYPE_MEMORY,
 };
 
-static const char *const titles[TABLES][COLUMNS_MAX] = {
-    [TOP_KEYS] = {"READS/S", "WRITES/S", "KEY"},
-    [TOP_PREFIXES] = {"READS/S", "WRITES/S", "KEYS WITH PREFIX"},
-    [TOP_CLIENTS] = {"READS/S", "WRITES/S", "CLIENT"},
-    [TOP_LARGE_KEYS] = {"BYTES", "TYPE", "LARGEST KEYS"},
-    [TOP_PREFIX_MEMORY] = {"MEMORY", "SHARE", "KEYS", "LARGEST PREFIXES"},
-    [TOP_COMMANDS] = {"CALLS/S", "MS EACH", "TIME", "COMMAND"},
+#define RATES                                                                                      \
+    {"READS/S", "reads_per_second", COLUMN_NUMBER},                                                \
+    {                                                                                              \
+        "WRITES/S", "writes_per_second", COLUMN_NUMBER                                             \
+    }
+
+static const struct column columns[TABLES][5] = {
+    [TOP_KEYS] = {RATES, {"KEY", "label", COLUMN_TEXT}},
+    [TOP_PREFIXES] = {RATES, {"KEYS WITH PREFIX", "label", COLUMN_TEXT}},
+    [TOP_CLIENTS] = {RATES, {"CLIENT", "label", COLUMN_TEXT}},
+    [TOP_LARGE_KEYS] = {{"BYTES", "bytes", COLUMN_NUMBER},
+                        {"TYPE", "type", COLUMN_NUMBER},
+                        {"LARGEST KEYS", "label", COLUMN_TEXT}},
+    [TOP_PREFIX_MEMORY] = {{"MEMORY", "bytes", COLUMN_SIZE},
+                           {"SHARE", "share", COLUMN_PERCENT},
+                           {"KEYS", "keys", COLUMN_NUMBER},
+                           {"LARGEST PREFIXES", "label", COLUMN_TEXT}},
+    [TOP_COMMANDS] = {{"CALLS/S", "calls_per_second", COLUMN_NUMBER},
+                      {"MS EACH", "ms_each", COLUMN_NUMBER},
+                      {"TIME", "share", COLUMN_PERCENT},
+                      {"COMMAND", "label", COLUMN_TEXT}},
 };
 
 static const char *type_name(const struct top_row *row)
@@ -34,173 +47,6 @@ static bool is_etcd(const struct top_row *row)
 static double ms_each(const struct top_row *row)
 {
     return row->numbers[1] * 1000 / row->numbers[0];
-}
-
-/* ---- text ---- */
-
-static void add_number(struct text_table *text, double number, const char *unit)
-{
-    char digits[40];
-    (void)snprintf(digits, sizeof digits, "%.*f%s", number > 0 && number < 10 ? 1 : 0, number,
-                   unit);
-    text_table_add(text, digits);
-}
-
-static double sum_of(const struct top_table *table, size_t number)
-{
-    double sum = 0;
-    for (size_t i = 0; i < table->count; i++) {
-        sum += table->rows[i].numbers[number];
-    }
-    return sum;
-}
-
-static void add_name(struct text_table *text, const struct top_row *row)
-{
-    struct buf name = {0};
-    escape_text(buf_slice(&row->name), &name);
-    if (is_etcd(row)) {
-        buf_print(&name, "  (etcd)");
-    } else if (row->database != 0) {
-        buf_print(&name, "  (database %u)", row->database);
-    }
-    if (row->is_native) {
-        buf_print(&name, "  (native)");
-    }
-    buf_put_u8(&name, 0);
-    text_table_add(text, (const char *)name.data);
-    buf_done(&name);
-}
-
-/* `whole` is the sum that a share refers to. */
-static void add_row(struct text_table *text, enum top_kind kind, const struct top_row *row,
-                    double whole)
-{
-    if (kind == TOP_LARGE_KEYS) {
-        text_table_add_number(text, (uint64_t)row->numbers[0]);
-        text_table_add(text, type_name(row));
-    } else if (kind == TOP_PREFIX_MEMORY) {
-        char size[SIZE_TEXT];
-        text_table_add(text, overview_describe_size((uint64_t)row->numbers[0], size));
-        add_number(text, whole > 0 ? 100 * row->numbers[0] / whole : 0, "%");
-        text_table_add_number(text, (uint64_t)row->numbers[1]);
-    } else if (kind == TOP_COMMANDS) {
-        char ms[40];
-        (void)snprintf(ms, sizeof ms, "%.3f", ms_each(row));
-        add_number(text, row->numbers[0], "");
-        text_table_add(text, ms);
-        add_number(text, whole > 0 ? 100 * row->numbers[1] / whole : 0, "%");
-    } else {
-        add_number(text, row->numbers[0], "");
-        add_number(text, row->numbers[1], "");
-    }
-    add_name(text, row);
-}
-
-static void print_table(FILE *out, enum top_kind kind, const struct top_report *report, size_t rows)
-{
-    const struct top_table *table = &report->tables[kind];
-    static const bool is_number[COLUMNS_MAX] = {true, true, true, false};
-    const size_t columns = titles[kind][COLUMNS_MAX - 1] == NULL ? COLUMNS_MAX - 1 : COLUMNS_MAX;
-    /* The last column has the names. */
-    const bool *aligned = is_number + COLUMNS_MAX - columns;
-    const double whole =
-        kind == TOP_COMMANDS ? sum_of(table, 1) : sum_of(&report->tables[TOP_TYPE_MEMORY], 0);
-    struct text_table text;
-    text_table_init(&text, titles[kind], aligned, columns);
-    for (size_t i = 0; i < rows; i++) {
-        add_row(&text, kind, &table->rows[i], whole);
-    }
-    (void)fputc('\n', out);
-    text_table_print(&text, out);
-}
-
-/* Gives each table a row in turn, until all have what they need or the lines are used up. */
-static void share_lines(const struct top_report *report, size_t used, size_t lines,
-                        size_t ret_rows[TABLES])
-{
-    for (size_t i = 0; i < TABLES; i++) {
-        const size_t count = report->tables[i].count;
-        ret_rows[i] = count > 0 ? 1 : 0;
-        used += count > 0 ? TABLE_LINES + 1 : 0;
-    }
-    for (bool has_grown = true; has_grown && used < lines;) {
-        has_grown = false;
-        for (size_t i = 0; i < TABLES && used < lines; i++) {
-            if (ret_rows[i] < report->tables[i].count && ret_rows[i] < ROWS_MAX) {
-                ret_rows[i]++;
-                used++;
-                has_grown = true;
-            }
-        }
-    }
-}
-
-static void print_summary(FILE *out, const struct top_report *report)
-{
-    (void)fprintf(out, "%zu of %zu servers", report->counted, report->server_count);
-    if (report->witnesses > 0) {
-        (void)fprintf(out, " and %u witness%s", (unsigned)report->witnesses,
-                      report->witnesses == 1 ? "" : "es");
-    }
-    (void)fprintf(out, ", %.0f reads/s, %.0f writes/s, %llu keys", report->reads, report->writes,
-                  (unsigned long long)report->keys + report->overview.numbers[OVERVIEW_ETCD_KEYS]);
-    if (top_report_is_scanning(report)) {
-        const double share = (double)report->scan.scanned / (double)report->scan.total;
-        (void)fprintf(out, " (sizes are incomplete: %d%% scanned)", (int)(100 * share));
-    }
-    (void)fputc('\n', out);
-}
-
-static void print_types(FILE *out, const struct top_table *types)
-{
-    struct buf line = {0};
-    for (size_t i = 0; i < types->count; i++) {
-        const struct top_row *row = &types->rows[i];
-        char size[SIZE_TEXT];
-        buf_print(&line, "%s", i == 0 ? "Memory by type: " : ", ");
-        escape_text(buf_slice(&row->name), &line);
-        if (row->database != 0 && !is_etcd(row)) {
-            buf_print(&line, " (database %u)", row->database);
-        }
-        buf_print(&line, " %s", overview_describe_size((uint64_t)row->numbers[0], size));
-    }
-    (void)fprintf(out, "%.*s\n", (int)line.size, (const char *)line.data);
-    buf_done(&line);
-}
-
-/* Returns the number of lines, which fit 80 columns. */
-static size_t print_omissions(FILE *out, const struct top_report *report)
-{
-    size_t lines = 0;
-    if (report->omits_databases) {
-        (void)fputs("Some databases are omitted: they need +select.\n", out);
-        lines++;
-    }
-    if (report->omits_etcd) {
-        (void)fputs("etcd keys are omitted: they need +kv.etcd, and +sync after `auth enable`.\n"
-                    "etcd users can see their keys on the console's Memory tab.\n",
-                    out);
-        lines += 2;
-    }
-    return lines;
-}
-
-void top_output_text(FILE *out, const struct top_report *report, size_t lines)
-{
-    const struct top_table *types = &report->tables[TOP_TYPE_MEMORY];
-    size_t rows[TABLES];
-    print_summary(out, report);
-    const size_t used = print_omissions(out, report) + (types->count > 0 ? 2 : 1);
-    share_lines(report, used, lines, rows);
-    if (types->count > 0) {
-        print_types(out, types);
-    }
-    for (size_t i = 0; i < TABLES; i++) {
-        if (rows[i] > 0) {
-            print_table(out, (enum top_kind)i, report, rows[i]);
-        }
-    }
 }
 
 /* ---- JSON ---- */
@@ -323,4 +169,143 @@ json_t *top_output_json(struct output *output, const struct top_report *report)
     }
     overview_set_json(object, &report->overview);
     return object;
+}
+
+/* ---- text ---- */
+
+static double sum_of(const struct top_table *table, size_t number)
+{
+    double sum = 0;
+    for (size_t i = 0; i < table->count; i++) {
+        sum += table->rows[i].numbers[number];
+    }
+    return sum;
+}
+
+static json_t *label_of(const struct top_row *row)
+{
+    struct buf name = {0};
+    escape_text(buf_slice(&row->name), &name);
+    if (is_etcd(row)) {
+        buf_print(&name, "  (etcd)");
+    } else if (row->database != 0) {
+        buf_print(&name, "  (database %u)", row->database);
+    }
+    if (row->is_native) {
+        buf_print(&name, "  (native)");
+    }
+    return table_cell(&name);
+}
+
+static void print_table(FILE *out, enum top_kind kind, const struct top_report *report,
+                        size_t count)
+{
+    const struct top_table *table = &report->tables[kind];
+    /* A command has a share of the time, and a prefix a share of the memory. */
+    const size_t part = kind == TOP_COMMANDS ? 1 : 0;
+    const double whole =
+        sum_of(kind == TOP_COMMANDS ? table : &report->tables[TOP_TYPE_MEMORY], part);
+    struct output output = {0};
+    json_t *rows = json_array();
+    for (const struct top_row *row = table->rows; row < table->rows + count; row++) {
+        json_t *cells = row_json(&output, kind, row);
+        output_set(cells, "label", label_of(row));
+        output_set(cells, "share", json_real(whole > 0 ? 100 * row->numbers[part] / whole : 0));
+        if (kind == TOP_COMMANDS) {
+            output_set(cells, "ms_each", json_sprintf("%.3f", ms_each(row)));
+        }
+        output_add(rows, cells);
+    }
+    (void)fputc('\n', out);
+    table_print(out, columns[kind], rows);
+    json_decref(rows);
+    output_done(&output);
+}
+
+/* Gives each table a row in turn, until all have what they need or the lines are used up. */
+static void share_lines(const struct top_report *report, size_t used, size_t lines,
+                        size_t ret_rows[TABLES])
+{
+    for (size_t i = 0; i < TABLES; i++) {
+        const size_t count = report->tables[i].count;
+        ret_rows[i] = count > 0 ? 1 : 0;
+        used += count > 0 ? TABLE_LINES + 1 : 0;
+    }
+    for (bool has_grown = true; has_grown && used < lines;) {
+        has_grown = false;
+        for (size_t i = 0; i < TABLES && used < lines; i++) {
+            if (ret_rows[i] < report->tables[i].count && ret_rows[i] < ROWS_MAX) {
+                ret_rows[i]++;
+                used++;
+                has_grown = true;
+            }
+        }
+    }
+}
+
+static void print_summary(FILE *out, const struct top_report *report)
+{
+    (void)fprintf(out, "%zu of %zu servers", report->counted, report->server_count);
+    if (report->witnesses > 0) {
+        (void)fprintf(out, " and %u witness%s", (unsigned)report->witnesses,
+                      report->witnesses == 1 ? "" : "es");
+    }
+    (void)fprintf(out, ", %.0f reads/s, %.0f writes/s, %llu keys", report->reads, report->writes,
+                  (unsigned long long)report->keys + report->overview.numbers[OVERVIEW_ETCD_KEYS]);
+    if (top_report_is_scanning(report)) {
+        const double share = (double)report->scan.scanned / (double)report->scan.total;
+        (void)fprintf(out, " (sizes are incomplete: %d%% scanned)", (int)(100 * share));
+    }
+    (void)fputc('\n', out);
+}
+
+static void print_types(FILE *out, const struct top_table *types)
+{
+    struct buf line = {0};
+    for (size_t i = 0; i < types->count; i++) {
+        const struct top_row *row = &types->rows[i];
+        char size[SIZE_TEXT];
+        buf_print(&line, "%s", i == 0 ? "Memory by type: " : ", ");
+        escape_text(buf_slice(&row->name), &line);
+        if (row->database != 0 && !is_etcd(row)) {
+            buf_print(&line, " (database %u)", row->database);
+        }
+        buf_print(&line, " %s", overview_describe_size((uint64_t)row->numbers[0], size));
+    }
+    (void)fprintf(out, "%.*s\n", (int)line.size, (const char *)line.data);
+    buf_done(&line);
+}
+
+/* Returns the number of lines, which fit 80 columns. */
+static size_t print_omissions(FILE *out, const struct top_report *report)
+{
+    size_t lines = 0;
+    if (report->omits_databases) {
+        (void)fputs("Some databases are omitted: they need +select.\n", out);
+        lines++;
+    }
+    if (report->omits_etcd) {
+        (void)fputs("etcd keys are omitted: they need +kv.etcd, and +sync after `auth enable`.\n"
+                    "etcd users can see their keys on the console's Memory tab.\n",
+                    out);
+        lines += 2;
+    }
+    return lines;
+}
+
+void top_output_text(FILE *out, const struct top_report *report, size_t lines)
+{
+    const struct top_table *types = &report->tables[TOP_TYPE_MEMORY];
+    size_t rows[TABLES];
+    print_summary(out, report);
+    const size_t used = print_omissions(out, report) + (types->count > 0 ? 2 : 1);
+    share_lines(report, used, lines, rows);
+    if (types->count > 0) {
+        print_types(out, types);
+    }
+    for (size_t i = 0; i < TABLES; i++) {
+        if (rows[i] > 0) {
+            print_table(out, (enum top_kind)i, report, rows[i]);
+        }
+    }
 }
