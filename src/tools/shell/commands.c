@@ -23,6 +23,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "tools/shell/shard_admin/commands_shard.h"
+#include "tools/shell/status/cluster_map.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -107,7 +108,7 @@ bool cli_get_status(struct cli *cli, struct kvapp_member *members, size_t *ret_c
         return false;
     }
     if (members[0].reachable) {
-        commands_health_ask_members(cli, wait_ms, members, &count);
+        cluster_map_expand(cli, wait_ms, members, &count);
     }
     CHECK(count <= MEMBERS_MAX);
     /* A witness checks no login, so its reply must not hide that the data members deny access. */

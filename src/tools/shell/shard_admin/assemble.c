@@ -5,6 +5,7 @@
 #include "client/client.h"
 #include "config/program/clock.h"
 #include "tools/connection/found.h"
+#include "tools/shell/status/cluster_map.h"
 
 #include <stdlib.h>
 
@@ -108,32 +109,17 @@ static enum exit_status describe_all(struct assembling *assembling)
 
 /* ---- what needs --force ---- */
 
-/* Returns the number of members. */
-static size_t ask_row(struct cli *cli, const struct shard_row *row,
-                      struct kvapp_member members[MEMBERS_MAX])
-{
-    struct kvapp_client *client = NULL;
-    struct buf list = {0};
-    size_t count = 0;
-    shard_row_put_cluster(row, &list);
-    if (row->member_count > 0 &&
-        client_new_for_server(cli->client, (const char *)list.data, &client) == 0) {
-        (void)kvapp_status(client, STATUS_WAIT_MS, members, &count);
-    }
-    kvapp_client_free(client);
-    buf_done(&list);
-    return count;
-}
-
 /* Whether the cluster that has had a row still has a leader. */
 static bool is_running(struct cli *cli, const struct shard_row *row, uint64_t successor)
 {
-    struct kvapp_member members[MEMBERS_MAX];
-    const size_t count = row->cluster_id == successor ? 0 : ask_row(cli, row, members);
+    if (row->cluster_id == successor) {
+        return false;
+    }
+    const struct server_poll poll = cluster_map_poll_shard(cli->client, row, STATUS_WAIT_MS);
     bool has_leader = false;
-    for (size_t i = 0; i < count; i++) {
-        has_leader |= members[i].reachable && members[i].cluster_id == row->cluster_id &&
-                      members[i].leader != 0;
+    for (const struct kvapp_member *member = poll.at; member < poll.at + poll.count; member++) {
+        has_leader |=
+            member->reachable && member->cluster_id == row->cluster_id && member->leader != 0;
     }
     return has_leader;
 }
@@ -161,11 +147,11 @@ static enum exit_status check_child(const struct assembling *assembling, size_t 
         return EXIT_DONE;
     }
     const struct shard_row *row = &report->child_row;
-    struct kvapp_member members[MEMBERS_MAX];
-    const size_t count = ask_row(assembling->cli, row, members);
+    const struct server_poll poll =
+        cluster_map_poll_shard(assembling->cli->client, row, STATUS_WAIT_MS);
     const uint64_t generation = find_generation(assembling->clients[shard]);
-    const char *doubtful = count == 0 ? row->members[0].address : NULL;
-    for (const struct kvapp_member *member = members; member < members + count; member++) {
+    const char *doubtful = poll.count == 0 ? row->members[0].address : NULL;
+    for (const struct kvapp_member *member = poll.at; member < poll.at + poll.count; member++) {
         const bool is_new_server = member->reachable && member->cluster_id == row->cluster_id;
         if (is_new_server && member->term >> RAFT_GENERATION_SHIFT > generation) {
             return output_refuse(

@@ -1,6 +1,7 @@
 #include "tools/shell/split_job/progress.h"
 
 #include "base/amounts.h"
+#include "tools/shell/status/cluster_map.h"
 #include "tools/shell/status/info.h"
 #include "tools/shell/status/status.h"
 
@@ -20,23 +21,9 @@ static const char *const stage_names[] = {
 /* Returns whether all of them have replied. */
 static bool ask_new_servers(struct kvapp_client *shard, struct split_progress *progress)
 {
-    struct kvapp_member members[MEMBERS_MAX];
-    struct kvapp_client *client = NULL;
-    struct buf list = {0};
-    size_t count = 0;
+    const struct server_poll poll = cluster_map_poll_shard(shard, &progress->row, STATUS_WAIT_MS);
     size_t reached = 0;
-    shard_row_put_cluster(&progress->row, &list);
-    const struct kvapp_client_options options = {
-        .cluster = (const char *)list.data,
-        .client_port_offset = progress->row.client_port_offset,
-        .share_loop_with = shard,
-    };
-    if (kvapp_client_new(&options, &client) == 0) {
-        (void)kvapp_status(client, STATUS_WAIT_MS, members, &count);
-        kvapp_client_free(client);
-    }
-    buf_done(&list);
-    for (const struct kvapp_member *member = members; member < members + count; member++) {
+    for (const struct kvapp_member *member = poll.at; member < poll.at + poll.count; member++) {
         const struct shard_member *listed = shard_row_member(&progress->row, member->id);
         if (member->reachable && listed != NULL) {
             const size_t place = (size_t)(listed - progress->row.members);

@@ -4,11 +4,10 @@
 #include "config/program/clock.h"
 #include "tools/common/advice.h"
 #include "tools/common/cli.h"
+#include "tools/shell/status/cluster_map.h"
 #include "tools/shell/status/overview.h"
 #include "tools/shell/status/status.h"
-#include "tools/shell/status/unlisted.h"
 
-#include "base/address_list.h"
 #include "base/limits.h"
 #include "base/number.h"
 
@@ -21,38 +20,6 @@
 #define UNCHECKED "member_unchecked"
 
 /* ---- collecting ---- */
-
-void commands_health_ask_members(struct cli *cli, uint32_t wait_ms, struct kvapp_member *members,
-                                 size_t *count)
-{
-    struct kvapp_peers peers;
-    const struct cli_connection *connection = cli->connection;
-    const bool has_list = connection == NULL || connection->options.cluster != connection->address;
-    /* A witness can only redirect the request to a leader. */
-    if (has_list || (members[0].witness && members[0].leader == 0) ||
-        kvapp_members(cli->client, &peers) != 0 || peers.count < 2) {
-        return;
-    }
-    struct address_list listed = {0};
-    struct buf list = {0};
-    bool has_own = false;
-    for (size_t i = 0; i < peers.count; i++) {
-        /* The address that has worked stays, since that for other machines may not work here. */
-        const bool is_own = peers.at[i].id == members[0].id;
-        has_own = has_own || is_own;
-        address_list_add(&listed, peers.at[i].id,
-                         is_own ? members[0].address : peers.at[i].address);
-    }
-    address_list_write(&listed, &list);
-    struct kvapp_client_options options = connection->options;
-    struct kvapp_client *client = NULL;
-    options.cluster = (const char *)list.data;
-    if (has_own && kvapp_client_new(&options, &client) == 0) {
-        (void)kvapp_status(client, wait_ms, members, count);
-        kvapp_client_free(client);
-    }
-    buf_done(&list);
-}
 
 static struct kvapp_finding *find(struct cluster_health *health, uint64_t member,
                                   const char *problem)
@@ -188,7 +155,7 @@ void commands_health_collect(struct cli *cli, const struct kvapp_member *members
 
 /* Reports the members that have not replied, unless the leader has already reported them as down.
  */
-static void add_silent_members(struct cli *cli, const struct known_servers *servers,
+static void add_silent_members(struct cli *cli, const struct cluster_map *servers,
                                struct cluster_health *health)
 {
     if (servers->unanswered != NULL) {
@@ -198,10 +165,10 @@ static void add_silent_members(struct cli *cli, const struct known_servers *serv
     }
     for (size_t i = 0; i < servers->membership.count; i++) {
         const struct kvapp_peer *member = &servers->membership.at[i];
-        if (unlisted_find(servers, member->id) == NULL &&
+        if (cluster_map_find(servers, member->id) == NULL &&
             find(health, member->id, "member_away") == NULL) {
             struct buf reason = {0};
-            unlisted_explain(cli, member, &reason);
+            cluster_map_explain(cli, member, &reason);
             add_unchecked(health, member->id, member->address, buf_slice(&reason));
             buf_done(&reason);
         }
@@ -329,12 +296,12 @@ static json_t *migration_json(const struct overview *overview)
                            output_json_text(overview->source));
 }
 
-static json_t *members_json(const struct known_servers *servers, struct cluster_health *health)
+static json_t *members_json(const struct cluster_map *servers, struct cluster_health *health)
 {
     json_t *array = json_array();
     for (size_t i = 0; i < servers->membership.count; i++) {
         const struct kvapp_peer *member = &servers->membership.at[i];
-        const bool is_checked = unlisted_find(servers, member->id) != NULL &&
+        const bool is_checked = cluster_map_find(servers, member->id) != NULL &&
                                 find(health, member->id, UNCHECKED) == NULL;
         output_add(array, json_pack("{s:I, s:o, s:b}", "id", (json_int_t)member->id, "address",
                                     output_json_text(member->address), "checked", is_checked));
@@ -345,12 +312,12 @@ static json_t *members_json(const struct known_servers *servers, struct cluster_
 enum exit_status commands_health_run(struct cli *cli, const struct cli_call *call)
 {
     (void)call;
-    struct known_servers servers = {0};
+    struct cluster_map servers = {0};
     if (!cli_get_status(cli, servers.at, &servers.count)) {
         cli_show_unreachable(cli);
         return EXIT_NO_ANSWER;
     }
-    unlisted_add(cli, &servers);
+    cluster_map_add_unlisted(cli, &servers);
     struct cluster_health health;
     commands_health_collect(cli, servers.at, servers.count, &health);
     add_silent_members(cli, &servers, &health);

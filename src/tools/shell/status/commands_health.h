@@ -19,11 +19,6 @@ struct cluster_health {
     struct kvapp_finding findings[CLUSTER_FINDINGS_MAX];
 };
 
-/* If the user gave a single server instead of a list, replaces that server's status with the status
- * of all members. */
-void commands_health_ask_members(struct cli *cli, uint32_t wait_ms, struct kvapp_member *members,
-                                 size_t *count);
-
 /* Queries all reachable servers. */
 void commands_health_collect(struct cli *cli, const struct kvapp_member *members, size_t count,
                              struct cluster_health *ret_health);

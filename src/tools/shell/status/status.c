@@ -12,11 +12,10 @@
 #include "tools/shell/table.h"
 
 #include "base/limits.h"
+#include "tools/shell/status/cluster_map.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-
-enum { SECOND_WAIT_MS = 300 };
 
 static const struct column columns[] = {
     {"ID", "id", COLUMN_NUMBER},
@@ -52,36 +51,6 @@ uint64_t status_leader(const struct kvapp_member *members, size_t count)
 static bool is_denial(const char *error)
 {
     return advice_for(0, error, false) != NULL;
-}
-
-/* The client explains a failure only if no server replies. So this asks one member alone, and
- * appends a line to `out` if the member denies access, as during a rolling change of TLS options.
- */
-static bool explain_denial(const struct cli *cli, const struct kvapp_member *member,
-                           struct buf *out)
-{
-    if (cli->connection == NULL) {
-        return false;
-    }
-    struct kvapp_client_options options = cli->connection->options;
-    struct kvapp_client *client = NULL;
-    struct kvapp_member alone[MEMBERS_MAX];
-    size_t count = 0;
-    options.cluster = member->address;
-    if (kvapp_client_new(&options, &client) != 0) {
-        return false;
-    }
-    const bool is_denied = kvapp_status(client, SECOND_WAIT_MS, alone, &count) == 0 &&
-                           !alone[0].reachable && is_denial(kvapp_client_error(client));
-    if (is_denied) {
-        const char *error = kvapp_client_error(client);
-        const char *reason = strchr(error, '(');
-        buf_print(out, "node %llu denies this client access %s; %s\n",
-                  (unsigned long long)member->id, reason == NULL ? error : reason,
-                  advice_for(0, error, false));
-    }
-    kvapp_client_free(client);
-    return is_denied;
 }
 
 /* A value of NULL becomes null in JSON, for members that did not reply. */
@@ -153,7 +122,7 @@ static void print_table(struct cli *cli, const struct kvapp_member *members, siz
         } else {
             set(row, "keys", number_of(member, member->key_count + etcd_keys[i]));
         }
-        if (any && !member->reachable && explain_denial(cli, member, &denials)) {
+        if (any && !member->reachable && cluster_map_explain_denial(cli, member, &denials)) {
             set(row, "reachable", json_string("denied"));
         }
         output_add(rows, row);
