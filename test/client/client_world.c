@@ -325,7 +325,8 @@ static void on_admin_request(struct visit *visit, struct slice payload)
     server->admin_requests++;
     enum fate fate =
         world->admin_fate == NULL ? FATE_REPLY : world->admin_fate(world, server, &request);
-    bool is_for_leader = request.verb == ADMIN_CHANGE || request.verb == ADMIN_TRANSFER;
+    bool is_for_leader = request.verb == ADMIN_CHANGE || request.verb == ADMIN_TRANSFER ||
+                         request.verb == ADMIN_UPGRADE;
     if (fate == FATE_BREAK) {
         close_visit(visit);
     } else if (fate == FATE_BUSY) {

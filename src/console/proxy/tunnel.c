@@ -22,12 +22,7 @@ void tunnel_close(struct tunnel *tunnel)
 
 static void explain_refusal(struct slice reply, char ret_error[TUNNEL_ERROR_SIZE])
 {
-    /* Servers that know the command need no login for it. */
-    if (slice_starts_with_word(reply, "-err unknown command") ||
-        slice_starts_with_word(reply, "-noauth")) {
-        reply = slice_of_string("the server is too old for kvapp console; upgrade it, or open its "
-                                "HTTP port in a browser");
-    } else if (slice_starts_with_word(reply, "-err ")) {
+    if (slice_starts_with_word(reply, "-err ")) {
         reply = slice_of(reply.data + strlen("-err "), reply.size - strlen("-err "));
     }
     text_copy_printable(ret_error, TUNNEL_ERROR_SIZE, reply);
