@@ -26,7 +26,6 @@ struct inquiry {
     struct channel server; /* of the source */
     struct origin origin;
     struct scan scan; /* of the cluster */
-    struct buf change_stream;
     uint64_t different_count;
 };
 
@@ -149,10 +148,8 @@ static bool compare_page(struct scan *scan, struct response keys)
                          read_states(inquiry, scan->channel, keys, now_ms, &copies);
     for (size_t i = 0; is_read && keys.text.size > 0; i++) {
         const struct slice key = response_next(&keys).text;
-        const struct slice change_stream = buf_slice(&inquiry->change_stream);
-        const bool is_skipped = copies[i].kind == KEY_ABSENT ||
-                                originals[i].kind == KEY_OF_OTHER_SHARD ||
-                                (change_stream.size > 0 && slice_equal(key, change_stream));
+        const bool is_skipped =
+            copies[i].kind == KEY_ABSENT || originals[i].kind == KEY_OF_OTHER_SHARD;
         const bool is_equal =
             copies[i].kind == KEY_PRESENT && key_states_equal(&originals[i], &copies[i]);
         if (!is_skipped && !is_equal && inquiry->different_count++ < REPORTED_MAX) {
@@ -181,15 +178,13 @@ static bool compare_keys(struct inquiry *inquiry)
     struct response reply;
     migrate_say("%s may have restarted, so its keys are compared with the cluster's",
                 follower->name);
-    inquiry->scan = (struct scan){.channel = &cluster, .on_page = compare_page};
+    inquiry->scan = (struct scan){.channel = &cluster, .on_page = compare_page, .is_kvapp = true};
     const bool is_open = (channel_open(&cluster, target->address) &&
-                          channel_demand(&cluster, WORDS("KV.FOLLOWING"), &reply) &&
-                          channel_find_change_stream(&cluster, &inquiry->change_stream)) ||
+                          channel_demand(&cluster, WORDS("KV.FOLLOWING"), &reply)) ||
                          migrate_fail("%s", cluster.error);
     const bool is_compared = is_open && scan_all(&inquiry->scan);
     const bool is_refused = cluster.is_refused;
     channel_close(&cluster);
-    buf_done(&inquiry->change_stream);
     if (!is_compared) {
         return is_refused && follow_refuse_rewind(follower, "the keys cannot be compared");
     }

@@ -17,9 +17,8 @@ enum { REPORTED_MAX = 20, COUNT_ATTEMPTS = 5 };
 struct search {
     struct scan scan;
     struct source *source;
-    struct channel *other;    /* the side that should have the same keys; NULL: not compared */
-    const char *absence;      /* the finding if it lacks one */
-    struct buf change_stream; /* its name, if the scanned side has one */
+    struct channel *other; /* the side that should have the same keys; NULL: not compared */
+    const char *absence;   /* the finding if it lacks one */
     struct missing_types missing;
     uint64_t unsupported_count;
     uint64_t absent_count;
@@ -35,8 +34,7 @@ static void report(struct search *search, struct slice key, const char *finding,
 
 static bool read_reply(struct channel *channel, struct response *ret_reply)
 {
-    return channel_read(channel, ret_reply) ||
-           migrate_fail("%s: %s", channel->address, channel->error);
+    return channel_read(channel, ret_reply) || migrate_fail("%s", channel->error);
 }
 
 /* Returns whether the reply to TYPE names a type that kvapp lacks. */
@@ -72,10 +70,7 @@ static bool check_key(struct search *search, struct slice key, struct buf *suspe
         return migrate_fail("the keys of both sides cannot be compared: %.*s",
                             SHOWN((reply.type == '-' ? reply : exists).text));
     }
-    const bool is_change_stream = search->change_stream.size > 0 &&
-                                  strcmp(search->scan.database, "0") == 0 &&
-                                  slice_equal(key, buf_slice(&search->change_stream));
-    if (is_reported || is_change_stream || reply.number != -1 || exists.number != 0) {
+    if (is_reported || reply.number != -1 || exists.number != 0) {
         return true;
     }
     if (suspects != NULL) {
@@ -92,7 +87,7 @@ static bool check_keys(struct search *search, struct response keys, struct buf *
     struct channel *other = search->other;
     struct response reply;
     if (other != NULL && !channel_demand(other, WORDS("SELECT", scan->database), &reply)) {
-        return migrate_fail("%s: %s", other->address, other->error);
+        return migrate_fail("%s", other->error);
     }
     for (struct response rest = keys; rest.text.size > 0;) {
         const struct slice key = response_next(&rest).text;
@@ -135,13 +130,8 @@ static bool on_page(struct scan *scan, struct response keys)
 
 static bool scan_side(struct search *search, struct channel *channel, bool is_kvapp)
 {
-    search->scan = (struct scan){.channel = channel, .on_page = on_page};
-    const bool is_complete =
-        (!is_kvapp || channel_find_change_stream(channel, &search->change_stream) ||
-         migrate_fail("%s: %s", channel->address, channel->error)) &&
-        scan_all(&search->scan);
-    buf_done(&search->change_stream);
-    return is_complete;
+    search->scan = (struct scan){.channel = channel, .on_page = on_page, .is_kvapp = is_kvapp};
+    return scan_all(&search->scan);
 }
 
 static bool conclude(const struct search *search)
@@ -181,7 +171,7 @@ static bool count_keys(struct channel *channel, bool is_kvapp, uint64_t *ret_cou
     }
     *ret_count = minus(count, change_stream.size > 0);
     buf_done(&change_stream);
-    return is_read || migrate_fail("%s: %s", channel->address, channel->error);
+    return is_read || migrate_fail("%s", channel->error);
 }
 
 /* The drain has read the link from this server of the cluster, so its INFO is up to date. */

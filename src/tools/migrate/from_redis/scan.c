@@ -29,7 +29,22 @@ static bool demand(struct scan *scan, const char *const *words, struct response 
            migrate_fail("%s", scan->channel->error);
 }
 
-static bool scan_database(struct scan *scan, struct buf *page)
+/* Copies the keys to `page`, because on_page may read further replies. */
+static struct response copy_page(struct response keys, struct slice skipped, struct buf *page)
+{
+    int64_t count = 0;
+    buf_clear(page);
+    while (keys.text.size > 0) {
+        const struct slice key = response_next(&keys).text;
+        if (skipped.size == 0 || !slice_equal(key, skipped)) {
+            request_add(page, key);
+            count++;
+        }
+    }
+    return (struct response){.type = '*', .number = count, .text = buf_slice(page)};
+}
+
+static bool scan_database(struct scan *scan, struct slice skipped, struct buf *page)
 {
     struct buf cursor = {0};
     struct response reply;
@@ -47,10 +62,7 @@ static bool scan_database(struct scan *scan, struct buf *page)
         buf_clear(&cursor);
         buf_append_slice(&cursor, response_next(&reply).text);
         buf_put_u8(&cursor, 0);
-        struct response keys = response_next(&reply);
-        buf_clear(page);
-        buf_append_slice(page, keys.text);
-        keys.text = buf_slice(page);
+        const struct response keys = copy_page(response_next(&reply), skipped, page);
         continues = keys.text.size == 0 || scan->on_page(scan, keys);
         if (strcmp((const char *)cursor.data, "0") == 0) {
             break;
@@ -65,7 +77,11 @@ bool scan_all(struct scan *scan)
     struct response info;
     struct buf keyspace = {0};
     struct buf page = {0};
-    bool continues = demand(scan, WORDS("INFO", "keyspace"), &info);
+    struct buf change_stream = {0};
+    bool continues =
+        (!scan->is_kvapp || channel_find_change_stream(scan->channel, &change_stream) ||
+         migrate_fail("%s", scan->channel->error)) &&
+        demand(scan, WORDS("INFO", "keyspace"), &info);
     if (continues) {
         buf_append_slice(&keyspace, info.text);
     }
@@ -75,9 +91,12 @@ bool scan_all(struct scan *scan)
         if (slice_has_prefix(name, slice_of_string("db"))) {
             (void)snprintf(scan->database, sizeof scan->database, "%.*s", (int)name.size - 2,
                            (const char *)name.data + 2);
-            continues = scan_database(scan, &page);
+            const bool is_first = strcmp(scan->database, "0") == 0;
+            continues = scan_database(
+                scan, is_first ? buf_slice(&change_stream) : slice_of(NULL, 0), &page);
         }
     }
+    buf_done(&change_stream);
     buf_done(&keyspace);
     buf_done(&page);
     return continues;

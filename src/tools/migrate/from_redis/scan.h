@@ -12,6 +12,7 @@ struct scan {
      * requests on it. */
     bool (*on_page)(struct scan *scan, struct response keys);
     const char *type; /* Only keys of this type are visited. NULL: all keys */
+    bool is_kvapp;    /* The server's change stream is skipped, because it is not replicated. */
     char database[24];
 };
 

@@ -35,8 +35,7 @@ struct verification {
     struct scan scan;
     struct source *source;
     struct shard *shard;
-    struct loss_list losses;  /* of its link */
-    struct buf change_stream; /* the key to skip because it is not replicated; may be empty */
+    struct loss_list losses; /* of its link */
     struct suspect *suspects;
     size_t suspect_count;
     uint64_t key_count;
@@ -149,22 +148,13 @@ static bool compare_suspects(struct verification *verification)
     return true;
 }
 
-static bool is_change_stream(const struct verification *verification, struct slice key)
-{
-    return key.size > 0 && slice_equal(key, buf_slice(&verification->change_stream)) &&
-           strcmp(verification->scan.database, "0") == 0;
-}
-
 static void suspect_all(struct verification *verification, struct response keys)
 {
     free(verification->suspects);
     verification->suspects = memory_new((size_t)keys.number + 1, sizeof *verification->suspects);
     verification->suspect_count = 0;
     while (keys.text.size > 0) {
-        const struct slice key = response_next(&keys).text;
-        if (!is_change_stream(verification, key)) {
-            verification->suspects[verification->suspect_count++].key = key;
-        }
+        verification->suspects[verification->suspect_count++].key = response_next(&keys).text;
     }
 }
 
@@ -202,17 +192,6 @@ static bool on_cluster_page(struct scan *scan, struct response keys)
     return compare_suspects(verification);
 }
 
-static bool scan_side(struct verification *verification, bool is_kvapp)
-{
-    struct channel *channel = verification->scan.channel;
-    const bool is_complete =
-        (!is_kvapp || channel_find_change_stream(channel, &verification->change_stream) ||
-         migrate_fail("%s", channel->error)) &&
-        scan_all(&verification->scan);
-    buf_clear(&verification->change_stream);
-    return is_complete;
-}
-
 static bool verify_shard(struct verification *verification)
 {
     struct shard *shard = verification->shard;
@@ -221,14 +200,17 @@ static bool verify_shard(struct verification *verification)
         (shard->link.epoch != 0 && !shard_await_all(verification->source, shard))) {
         return false;
     }
-    verification->scan = (struct scan){.channel = &shard->channel, .on_page = on_source_page};
-    if (!scan_side(verification, verification->source->is_kvapp)) {
+    verification->scan = (struct scan){.channel = &shard->channel,
+                                       .on_page = on_source_page,
+                                       .is_kvapp = verification->source->is_kvapp};
+    if (!scan_all(&verification->scan)) {
         return false;
     }
     verification->scan =
         (struct scan){.channel = &source_target(verification->source, shard)->channel,
-                      .on_page = on_cluster_page};
-    return scan_side(verification, true);
+                      .on_page = on_cluster_page,
+                      .is_kvapp = true};
+    return scan_all(&verification->scan);
 }
 
 /* Replaces the losses of each link's keys with those that `compare` finds. */
@@ -248,7 +230,6 @@ static bool visit_shards(struct verification *verification,
         is_complete = source_close_losses(source, &verification->losses, KEY_KINDS, is_complete);
     }
     free(verification->suspects);
-    buf_done(&verification->change_stream);
     return is_complete;
 }
 
