@@ -201,7 +201,7 @@ static int fill_and_store(struct chain_writer *writer)
     fetch->on_entries = on_entries;
     fetch->after = archive_header_cursor(tail);
     writer->has_output_failed = false;
-    const uint64_t asked_ms = time_text_now_ms();
+    const uint64_t asked_ms = clock_wall_ms();
     const int err = client_log_fetch(writer->cli->client, fetch);
     if (err == KV_ERR_MISMATCH ||
         ((err == 0 || err == KV_ERR_NOT_FOUND) && !may_continue(tail, &fetch->mark))) {
@@ -221,7 +221,7 @@ static int fill_and_store(struct chain_writer *writer)
         return end_chain(writer, "entries that were already archived have been voided");
     }
     archive_header_set_mark(header, &fetch->mark);
-    archive_header_set_clock(header, &fetch->mark, asked_ms, time_text_now_ms());
+    archive_header_set_clock(header, &fetch->mark, asked_ms, clock_wall_ms());
     const enum object_result result = object_output_store(&writer->output);
     if (result != OBJECT_DONE) {
         return result == OBJECT_EXISTS ? AGAIN : KV_ERR_IO;

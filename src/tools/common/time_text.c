@@ -50,13 +50,6 @@ struct time_text time_text_local(uint64_t ms)
     return format(localtime_r(&seconds, &parts), ms);
 }
 
-uint64_t time_text_now_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 /* ---- tokens: each function advances *at only if it returns true ---- */
 
 static void skip_spaces(const char **at)

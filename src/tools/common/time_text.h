@@ -32,6 +32,4 @@ struct time_text {
 struct time_text time_text_utc(uint64_t ms);
 struct time_text time_text_local(uint64_t ms);
 
-uint64_t time_text_now_ms(void);
-
 #endif

@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "base/number.h"
+#include "config/program/clock.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/common/time_text.h"
@@ -82,7 +83,7 @@ static struct history *open_place(const char *word, enum archive_check check, ch
 static void warn_if_ahead(const struct history *history)
 {
     const uint64_t end_ms = history->ranges[history->range_count - 1].last.time_ms;
-    const uint64_t lead_ms = minus(end_ms, time_text_now_ms());
+    const uint64_t lead_ms = minus(end_ms, clock_wall_ms());
     char text[DURATION_TEXT_SIZE];
     if (lead_ms > HISTORY_CLOCK_ERROR_MS) {
         (void)fflush(stdout);
@@ -184,7 +185,7 @@ bool history_option_time(const struct options *options, enum option_id id, const
 {
     char error[OPTIONS_ERROR_SIZE];
     const char *text = options_string(options, id);
-    if (!time_text_parse(text, time_text_now_ms(), ret_ms, error, sizeof error)) {
+    if (!time_text_parse(text, clock_wall_ms(), ret_ms, error, sizeof error)) {
         (void)tool_error(subcommand, EXIT_USAGE, "--%s '%s': %s", option_table[id].name, text,
                          error);
         return false;

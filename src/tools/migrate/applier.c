@@ -58,7 +58,8 @@ bool applier_fail(struct applier *applier, const char *format, ...)
     return applier_end(applier, LINK_FAILED);
 }
 
-bool applier_check_shard(struct applier *applier, const struct response *error)
+/* Ends the link if the error says that the source has sent a key of another shard. */
+static bool applier_check_shard(struct applier *applier, const struct response *error)
 {
     return !target_is_wrong_shard(applier->target, error) ||
            applier_fail(applier,

@@ -109,9 +109,6 @@ bool applier_drain(struct applier *applier);
     "Move it back and start again with --replace, or migrate into new shards after `kvapp client " \
     "shard assemble --like`."
 
-/* Ends the link if the error says that the source has sent a key of another shard. */
-bool applier_check_shard(struct applier *applier, const struct response *error);
-
 /* Both set `end` and return false. */
 bool applier_end(struct applier *applier, enum link_end end);
 bool applier_fail(struct applier *applier, const char *format, ...)

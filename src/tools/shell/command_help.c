@@ -57,7 +57,9 @@ static void print_groups(FILE *out)
     }
 }
 
-void command_help_print_list(FILE *out, const char *program)
+/* Prints the list of all commands. `program` goes before the command in an example: "kvapp client "
+ * or "". */
+static void command_help_print_list(FILE *out, const char *program)
 {
     (void)fputs("Available commands:\n", out);
     struct cli_row_command scratch;

@@ -7,10 +7,6 @@
 /* What precedes a command on the command line. */
 #define CLIENT_PROGRAM "kvapp client "
 
-/* Prints the list of all commands. `program` goes before the command in an example: "kvapp client "
- * or "". */
-void command_help_print_list(FILE *out, const char *program);
-
 /* Prints the usage, the options and the details of a command. */
 void command_help_print(FILE *out, const struct cli_command *command, const char *program);
 

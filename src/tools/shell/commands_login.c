@@ -142,7 +142,8 @@ static enum exit_status find_certificates(struct cli *cli, struct login *login)
         (cluster_directory_init(&directory, path, 0, NULL) != 0 ||
          cluster_directory_open(&directory) != 0 ||
          signer_add_client(&directory.signer, login->user, &login->certificate) != 0)) {
-        exit_status = output_refusal(&cli->output, "file", cluster_directory_error(&directory));
+        exit_status =
+            output_refusal(&cli->output, "file", "%s", cluster_directory_error(&directory));
     }
     cluster_directory_done(&directory);
     if (login->certificate.change != CERTIFICATE_KEPT && exit_status == EXIT_DONE) {
@@ -389,7 +390,7 @@ static enum exit_status replace_own_password(struct cli *cli, struct login *logi
                                          .value = slice_of_string(login->password)};
     enum exit_status exit_status = set_user(cli, login, "on", NULL, 0);
     if (exit_status == EXIT_DONE && config_save(path, &change, 1, error, sizeof error) != 0) {
-        return output_refusal(&cli->output, "file", error);
+        return output_refusal(&cli->output, "file", "%s", error);
     }
     if (exit_status == EXIT_DONE) {
         exit_status = cli_use_password(cli, change.value);
@@ -457,12 +458,11 @@ enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call
     };
     enum exit_status exit_status = commands_users_find(cli, name, &exists);
     if (exit_status == EXIT_DONE && exists == adds) {
-        char message[256];
-        (void)snprintf(message, sizeof message, "the user %s %s; '%suser %s %s' %s", login.user,
-                       exists ? "already exists" : "does not exist", output_program(&cli->output),
-                       exists ? "password" : "add", login.user,
-                       exists ? "replaces its password" : "creates it");
-        return output_refusal(&cli->output, exists ? "exists" : "not_found", message);
+        return output_refusal(&cli->output, exists ? "exists" : "not_found",
+                              "the user %s %s; '%suser %s %s' %s", login.user,
+                              exists ? "already exists" : "does not exist",
+                              output_program(&cli->output), exists ? "password" : "add", login.user,
+                              exists ? "replaces its password" : "creates it");
     }
     if (exit_status == EXIT_DONE && adds) {
         exit_status = commands_revoke_predecessor(cli, login.user);

@@ -33,20 +33,10 @@ struct revocation {
     struct instructions servers; /* those with new certificates */
 };
 
-__attribute__((format(printf, 3, 4))) static enum exit_status
-refuse(struct revocation *revocation, const char *name, const char *format, ...)
-{
-    char message[1024];
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(message, sizeof message, format, arguments);
-    va_end(arguments);
-    return output_refusal(&revocation->cli->output, name, message);
-}
-
 static enum exit_status refuse_directory(struct revocation *revocation)
 {
-    return refuse(revocation, "file", "%s", cluster_directory_error(&revocation->directory));
+    return output_refusal(&revocation->cli->output, "file", "%s",
+                          cluster_directory_error(&revocation->directory));
 }
 
 /* ---- the steps ---- */
@@ -64,7 +54,7 @@ static enum exit_status open_files(struct revocation *revocation)
     }
     return config == NULL || revoked_file_open(&revocation->file, config)
                ? EXIT_DONE
-               : refuse(revocation, "file", "%s", revocation->file.error);
+               : output_refusal(&revocation->cli->output, "file", "%s", revocation->file.error);
 }
 
 static void revocation_done(struct revocation *revocation)
@@ -104,7 +94,9 @@ static enum exit_status record(struct revocation *revocation)
     const bool is_saved = !revocation->has_file ||
                           (revoked_file_add(&revocation->file, buf_slice(&revocation->keys)) &&
                            revoked_file_add(&revocation->file, buf_slice(&revocation->revoked)));
-    return is_saved ? EXIT_DONE : refuse(revocation, "file", "%s", revocation->file.error);
+    return is_saved
+               ? EXIT_DONE
+               : output_refusal(&revocation->cli->output, "file", "%s", revocation->file.error);
 }
 
 /* Gives a server's or the administrator's file the certificate that is now in the directory. */
@@ -115,7 +107,7 @@ static enum exit_status refresh(struct revocation *revocation, const char *path)
     bool has_changed;
     const enum exit_status exit_status =
         config_file_read_first(path, error, sizeof error, &file) > 0
-            ? refuse(revocation, "file", "%s", error)
+            ? output_refusal(&revocation->cli->output, "file", "%s", error)
         : cluster_directory_refresh(&revocation->directory, file, &has_changed) != 0
             ? refuse_directory(revocation)
             : EXIT_DONE;
@@ -215,10 +207,11 @@ static enum exit_status revoke_user(struct revocation *revocation, const char *u
     enum exit_status exit_status =
         trust_calls_read(cli, user, &revocation->revoked, &revocation->keys);
     if (exit_status == EXIT_DONE && revocation->keys.size == 0) {
-        return refuse(revocation, "not_found",
-                      "no valid certificate of %.100s has been issued here or used in the cluster; "
-                      "'%srevoke file CERTIFICATE' revokes any other",
-                      user, output_program(&cli->output));
+        return output_refusal(
+            &revocation->cli->output, "not_found",
+            "no valid certificate of %.100s has been issued here or used in the cluster; "
+            "'%srevoke file CERTIFICATE' revokes any other",
+            user, output_program(&cli->output));
     }
     exit_status = exit_status != EXIT_DONE
                       ? exit_status
@@ -350,11 +343,12 @@ static enum exit_status read_members(struct revocation *revocation, struct shard
         if (status != 0) {
             return !revocation->directory.has_shard
                        ? cli_show_error(cli, status)
-                       : refuse(revocation, "refused",
-                                "the members of shard %u cannot be read: %s; '%srevoke file "
-                                "CERTIFICATE' does not need them",
-                                i, kvapp_client_error(shards->clients[i]),
-                                output_program(&cli->output));
+                       : output_refusal(
+                             &revocation->cli->output, "refused",
+                             "the members of shard %u cannot be read: %s; '%srevoke file "
+                             "CERTIFICATE' does not need them",
+                             i, kvapp_client_error(shards->clients[i]),
+                             output_program(&cli->output));
         }
     }
     return EXIT_DONE;
@@ -372,15 +366,17 @@ static enum exit_status find_host(struct revocation *revocation, const struct sh
     }
     enum exit_status exit_status = EXIT_DONE;
     if (machine.host_count > 1) {
-        exit_status = refuse(revocation, "refused",
-                             "%.100s is ambiguous, so nothing was revoked: %.*s. Name the host: "
-                             "'%srevoke server HOST'",
-                             word, SLICE_ARGS(buf_slice(&machine.meanings)), program);
+        exit_status =
+            output_refusal(&revocation->cli->output, "refused",
+                           "%.100s is ambiguous, so nothing was revoked: %.*s. Name the host: "
+                           "'%srevoke server HOST'",
+                           word, SLICE_ARGS(buf_slice(&machine.meanings)), program);
     } else if (machine.files.size == 0) {
-        exit_status = refuse(revocation, "not_found",
-                             "there is no file of `kvapp init` for %s%.100s here; '%srevoke file "
-                             "CERTIFICATE' revokes any certificate",
-                             revocation->server.id != 0 ? "node " : "", word, program);
+        exit_status =
+            output_refusal(&revocation->cli->output, "not_found",
+                           "there is no file of `kvapp init` for %s%.100s here; '%srevoke file "
+                           "CERTIFICATE' revokes any certificate",
+                           revocation->server.id != 0 ? "node " : "", word, program);
     }
     for (struct reader numbers = reader_of(buf_slice(&machine.files));
          exit_status == EXIT_DONE && numbers.left > 0;) {
@@ -425,10 +421,11 @@ static enum exit_status revoke_host(struct revocation *revocation,
         instructions_print_update(&revocation->servers);
         (void)fflush(cli->output.out);
     }
-    return refuse(revocation, "refused",
-                  "the old key is still valid, because the cluster has no quorum without %s: "
-                  "install the new certificate, then run '%srevoke reapply'",
-                  host, output_program(&cli->output));
+    return output_refusal(
+        &revocation->cli->output, "refused",
+        "the old key is still valid, because the cluster has no quorum without %s: "
+        "install the new certificate, then run '%srevoke reapply'",
+        host, output_program(&cli->output));
 }
 
 static enum exit_status revoke_server(struct revocation *revocation, const char *word)
@@ -445,11 +442,12 @@ static enum exit_status revoke_server(struct revocation *revocation, const char 
 static enum exit_status revoke_file(struct revocation *revocation, const char *path)
 {
     if (!add_keys_of_file(revocation, path)) {
-        return refuse(revocation, "file", "%.500s cannot be read: %s", path, strerror(errno));
+        return output_refusal(&revocation->cli->output, "file", "%.500s cannot be read: %s", path,
+                              strerror(errno));
     }
     if (revocation->keys.size == 0) {
-        return refuse(
-            revocation, "file",
+        return output_refusal(
+            &revocation->cli->output, "file",
             "%.500s has no certificate of a server or user, in PEM or DER format; a CA is "
             "not revoked, but removed from tls-ca",
             path);
@@ -462,9 +460,9 @@ static enum exit_status reapply(struct revocation *revocation)
 {
     const struct buf *listed = &revocation->file.keys;
     if (!revocation->has_file) {
-        return refuse(revocation, "file",
-                      REVOKED_FILE_NAME
-                      " is next to the administrator's file: pass that as --config");
+        return output_refusal(&revocation->cli->output, "file",
+                              REVOKED_FILE_NAME
+                              " is next to the administrator's file: pass that as --config");
     }
     for (size_t at = 0; at < listed->size; at += KEY_HASH_SIZE) {
         const struct slice key = slice_of(listed->data + at, KEY_HASH_SIZE);

@@ -84,5 +84,5 @@ enum exit_status confirmation_get(struct cli *cli, const struct cli_call *call)
         return EXIT_DONE;
     }
     cli->quit = !question_is_possible();
-    return output_refusal(&cli->output, "cancelled", error);
+    return output_refusal(&cli->output, "cancelled", "%s", error);
 }

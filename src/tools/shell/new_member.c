@@ -167,7 +167,7 @@ static enum exit_status open_directory(struct cli *cli, struct new_member *new, 
     char file[CLUSTER_FILE_SIZE];
     if (cluster_directory_init(&new->directory, path, 0, NULL) != 0 ||
         cluster_directory_open(&new->directory) != 0) {
-        return output_refusal(&cli->output, "file", cluster_directory_error(&new->directory));
+        return output_refusal(&cli->output, "file", "%s", cluster_directory_error(&new->directory));
     }
     address_host(new->member.address, host);
     if (!signer_accepts_host(host)) {
@@ -340,7 +340,7 @@ static int update_file(struct new_member *new, const struct kvapp_peers *peers, 
 
 static enum exit_status refuse_file(struct cli *cli, const struct new_member *new)
 {
-    (void)output_refusal(&cli->output, "file", cluster_directory_error(&new->directory));
+    (void)output_refusal(&cli->output, "file", "%s", cluster_directory_error(&new->directory));
     (void)fputs("The membership has changed; fix this, and run the same command again\n", stderr);
     return EXIT_FAILED;
 }

@@ -437,9 +437,14 @@ enum exit_status output_error(struct output *output, int status, const char *det
 
 /* ---- other errors ---- */
 
-static void print_message(struct output *output, const char *name, const char *prefix,
-                          const char *message)
+__attribute__((format(printf, 4, 0))) static void
+print_message(struct output *output, const char *name, const char *prefix, const char *format,
+              va_list arguments)
 {
+    struct buf text = {0};
+    buf_vprint(&text, format, arguments);
+    buf_put_u8(&text, 0);
+    const char *message = (const char *)text.data;
     if (output->json) {
         json_t *object = new_object(false);
         set_error(object, name, message);
@@ -449,35 +454,25 @@ static void print_message(struct output *output, const char *name, const char *p
         print_line_number(output);
         (void)fprintf(output->complaints, "%s%s\n", prefix, message);
     }
+    buf_done(&text);
 }
 
 enum exit_status output_usage(struct output *output, const char *format, ...)
 {
-    struct buf sentence = {0};
     va_list arguments;
     va_start(arguments, format);
-    buf_vprint(&sentence, format, arguments);
+    print_message(output, "usage", "", format, arguments);
     va_end(arguments);
-    buf_put_u8(&sentence, 0);
-    print_message(output, "usage", "", (const char *)sentence.data);
-    buf_done(&sentence);
     return EXIT_USAGE;
 }
 
-enum exit_status output_refusal(struct output *output, const char *name, const char *message)
+enum exit_status output_refusal(struct output *output, const char *name, const char *format, ...)
 {
-    print_message(output, name, "Error: ", message);
-    return EXIT_NOT;
-}
-
-enum exit_status output_refuse(struct output *output, const char *format, ...)
-{
-    char message[1400];
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(message, sizeof message, format, arguments);
+    print_message(output, name, "Error: ", format, arguments);
     va_end(arguments);
-    return output_refusal(output, "refused", message);
+    return EXIT_NOT;
 }
 
 /* ---- lists ---- */

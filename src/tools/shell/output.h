@@ -70,11 +70,11 @@ void output_failure(struct output *output, struct slice key, const struct kvapp_
 enum exit_status output_error(struct output *output, int status, const char *detail);
 
 /* Prints an error that has no status; `name` is its name in JSON. Returns EXIT_NOT. */
-enum exit_status output_refusal(struct output *output, const char *name, const char *message);
+__attribute__((format(printf, 3, 4))) enum exit_status
+output_refusal(struct output *output, const char *name, const char *format, ...);
 
 /* The same, with the name "refused". */
-__attribute__((format(printf, 2, 3))) enum exit_status output_refuse(struct output *output,
-                                                                     const char *format, ...);
+#define output_refuse(output, ...) output_refusal(output, "refused", __VA_ARGS__)
 
 /* Prints a usage error. Returns EXIT_USAGE. */
 __attribute__((format(printf, 2, 3))) enum exit_status output_usage(struct output *output,

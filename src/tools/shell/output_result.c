@@ -283,7 +283,7 @@ static void add_error(struct output *output, size_t index, const struct kvapp_va
     output_add(errors, json_pack("{s:I, s:o}", "index", (json_int_t)index, "message",
                                  output_json_text(message)));
     if (!output->json) {
-        (void)output_refusal(output, "invalid", message);
+        (void)output_refusal(output, "invalid", "%s", message);
     }
     buf_done(&text);
 }

@@ -169,7 +169,7 @@ enum exit_status withdrawals_reapply(struct cli *cli)
     struct buf users = {0};
     enum exit_status exit_status = withdrawn_file_open(&file, cli_config_path(cli))
                                        ? EXIT_DONE
-                                       : output_refusal(&cli->output, "file", file.error);
+                                       : output_refusal(&cli->output, "file", "%s", file.error);
     const int status = exit_status != EXIT_DONE || file.count == 0 ? 0 : read_users(cli, &users);
     exit_status = status != 0 ? cli_show_error(cli, status) : exit_status;
     for (size_t i = 0; i < file.count && exit_status == EXIT_DONE; i++) {

@@ -15,6 +15,7 @@
 #include "base/amounts.h"
 #include "base/escape.h"
 #include "base/memory.h"
+#include "config/program/clock.h"
 #include "config/program/interrupt.h"
 #include "io/io.h"
 #include "log/snapshot_format.h"
@@ -442,7 +443,7 @@ static const char *explain_other_format(struct slice begin)
 
 static int import_all(struct import *import, struct slice begin)
 {
-    import->keys.now_ms = import_wall_ms();
+    import->keys.now_ms = clock_wall_ms();
     import->visitor = (struct rdb_visitor){.key = on_key,
                                            .function = on_function,
                                            .fact = on_fact,

@@ -79,7 +79,7 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
                                                            : IMPORT_REFUSED;
     count(keys, result, slot->key.kind);
     if (result == IMPORT_EXISTS && keys->losses != NULL) {
-        struct hashing hashing = {.kind = slot->key.kind, .now_ms = import_wall_ms()};
+        struct hashing hashing = {.kind = slot->key.kind, .now_ms = clock_wall_ms()};
         fingerprint_add_load(&hashing, buf_slice(&slot->arguments));
         import_compare_existing(keys, &slot->key, &hashing);
     } else if (result == IMPORT_EXISTS || result == IMPORT_REFUSED) {
@@ -314,7 +314,7 @@ static bool end_large(struct importing *importing)
     }
     importing->has_parts = status != 0 || reply.count != (is_guarded ? 3 : 2);
     if (importing->has_parts) {
-        const bool has_expired = key->expires_ms != 0 && key->expires_ms <= import_wall_ms();
+        const bool has_expired = key->expires_ms != 0 && key->expires_ms <= clock_wall_ms();
         importing->result = has_expired ? IMPORT_EXPIRED : IMPORT_EXISTS;
     }
     return true;
@@ -458,7 +458,7 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
         .keys = keys,
         .input = input,
         .key = key,
-        .hashing = {.kind = key->kind, .now_ms = import_wall_ms()},
+        .hashing = {.kind = key->kind, .now_ms = clock_wall_ms()},
     };
     load_arguments_begin(&importing.load);
     const bool may_be_large = key->kind == RDB_KIND_STRING || load_has_large_elements(key->kind);

@@ -119,9 +119,6 @@ enum import_result import_result_of(struct import_keys *keys, const struct kvapp
 enum import_result import_call(struct import_keys *keys, const char *name, struct slice arguments,
                                struct kvapp_reply *ret_reply);
 
-/* Returns the milliseconds since 1970. */
-uint64_t import_wall_ms(void);
-
 /* Records the first error, and returns false. */
 bool import_fail(struct import_keys *keys, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

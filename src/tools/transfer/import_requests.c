@@ -1,18 +1,10 @@
 /* The requests of an import that wait for their reply, and the errors that end it. */
 #include "tools/transfer/import_keys.h"
 
-#include "config/program/clock.h"
 #include "config/program/interrupt.h"
 #include "store/commands/call.h"
 
 #include <stdio.h>
-
-uint64_t import_wall_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 bool import_fail(struct import_keys *keys, const char *format, ...)
 {

@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/number.h"
 #include "client/client.h"
+#include "config/program/clock.h"
 #include "config/program/interrupt.h"
 #include "store/values/tombstones.h"
 #include "store/values/value_kind.h"
@@ -211,7 +212,7 @@ static void write_keys(struct repair *repair, enum phase phase, bool only_correc
 /* Writes the first phase that has anything left, and returns whether there was one. */
 static bool run_round(struct repair *repair, bool only_corrects)
 {
-    repair->plan->now_ms = time_text_now_ms();
+    repair->plan->now_ms = clock_wall_ms();
     repair->growth = 0;
     repair->count = 0;
     repair->is_full = false;

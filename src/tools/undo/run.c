@@ -3,6 +3,7 @@
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
+#include "config/program/clock.h"
 #include "config/program/interrupt.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/shard_facts.h"
@@ -172,7 +173,7 @@ static void track_all_keys(struct undo *undo)
 {
     struct tracker *tracker = &undo->tracker;
     const struct history_point moment = undo->replay.moment_point;
-    tracker->shift_to_ms = undo->request->shifts_ttls ? time_text_now_ms() : 0;
+    tracker->shift_to_ms = undo->request->shifts_ttls ? clock_wall_ms() : 0;
     tracker_restart(tracker, kv_map(undo->replay.moment), &undo->nothing, moment.index,
                     larger(tracker->found.time_ms, moment.time_ms));
 }
@@ -277,7 +278,7 @@ static int carry_out(struct undo *undo)
         .tracker = &undo->tracker,
         .present = request->is_foreign ? &undo->nothing : kv_map(undo_replay_state(&undo->replay)),
         .moved = &undo->moved,
-        .now_ms = time_text_now_ms(),
+        .now_ms = clock_wall_ms(),
         .settled = request->settled,
         .replaces = request->replaces,
         .is_part = request->is_part,

@@ -4,6 +4,7 @@
 #include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "client/client.h"
+#include "config/program/clock.h"
 #include "config/program/interrupt.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/time_text.h"
@@ -142,7 +143,7 @@ static int run_shards(const struct undo_request *request, const struct shard_pla
                       const struct cli_connection *connection,
                       const struct shard_directory *directory)
 {
-    const uint64_t began_ms = time_text_now_ms();
+    const uint64_t began_ms = clock_wall_ms();
     struct undo_totals totals = {0};
     size_t failures = 0;
     const bool writes = options_number(request->options, OPTION_YES) != 0;

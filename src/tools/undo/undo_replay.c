@@ -1,6 +1,7 @@
 #include "tools/undo/undo_replay.h"
 
 #include "base/fixed_text.h"
+#include "config/program/clock.h"
 #include "tools/common/time_text.h"
 #include "tools/history/history_place.h"
 #include "tools/undo/writers.h"
@@ -17,7 +18,7 @@ static bool apply(struct moment *moment, const struct entry *entry, struct slice
     const struct kv *kv = moment->state.kv;
     const bool guesses = replay->is_guessing && guess_is_open(&replay->guess);
     if (replay->request->shifts_ttls) {
-        tracker->shift_to_ms = time_text_now_ms();
+        tracker->shift_to_ms = clock_wall_ms();
     }
     if (guesses) {
         guess_before_entry(&replay->guess, kv_map(kv));

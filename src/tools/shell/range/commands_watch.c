@@ -217,17 +217,6 @@ static void print_backlog(struct watch *watch, size_t count_max)
 }
 
 /* Says why the changes cannot be followed. `error` is the word for programs. */
-__attribute__((format(printf, 3, 4))) static enum exit_status
-give_up(struct output *output, const char *error, const char *format, ...)
-{
-    char message[512];
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(message, sizeof message, format, arguments);
-    va_end(arguments);
-    return output_refusal(output, error, message);
-}
-
 static void remark(const struct output *output, const char *sentence)
 {
     if (!output->json && !output->quiet) {
@@ -238,9 +227,9 @@ static void remark(const struct output *output, const char *sentence)
 static enum exit_status show_error(struct watch *watch, int status)
 {
     if (status == KV_ERR_WRONG_TYPE) {
-        return give_up(&watch->cli->output, "wrong_type",
-                       "the change stream's key holds another type of value, so changes "
-                       "are not recorded; delete it ('kv.changes' prints its name)");
+        return output_refusal(&watch->cli->output, "wrong_type",
+                              "the change stream's key holds another type of value, so changes "
+                              "are not recorded; delete it ('kv.changes' prints its name)");
     }
     return cli_show_error(watch->cli, status);
 }
@@ -257,12 +246,13 @@ static enum exit_status take_page(struct watch *watch, const struct kvapp_reply 
         if (i == 0 && watch->place.revision != 0 && is_before(watch->place, change.id) &&
             !slice_is_word(change.event, "reset")) {
             print_backlog(watch, SIZE_MAX);
-            return give_up(output, "trimmed",
-                           "the change stream has been trimmed past revision %" PRIu64
-                           ", and is complete from revision %" PRIu64
-                           " onward; read the keys again, or keep more changes: kvapp client "
-                           "config set changes-stream-length N",
-                           watch->next.revision, change.id.revision + (change.id.number > 0));
+            return output_refusal(
+                output, "trimmed",
+                "the change stream has been trimmed past revision %" PRIu64
+                ", and is complete from revision %" PRIu64
+                " onward; read the keys again, or keep more changes: kvapp client "
+                "config set changes-stream-length N",
+                watch->next.revision, change.id.revision + (change.id.number > 0));
         }
         watch->place = change.id;
         watch->is_stopped = slice_is_word(change.event, "stop");
@@ -324,8 +314,8 @@ static enum exit_status step(struct watch *watch, uint64_t *pause_ms)
     const bool has_moved = is_before(before, watch->place);
     if (exit_status == EXIT_DONE && !has_moved && watch->is_stopped) {
         print_backlog(watch, SIZE_MAX);
-        return give_up(&cli->output, "off", "the change stream was disabled or renamed; %s",
-                       remedy);
+        return output_refusal(&cli->output, "off", "the change stream was disabled or renamed; %s",
+                              remedy);
     }
     const uint64_t longer_ms = *pause_ms == 0 ? PAUSE_MS_MIN : 2 * *pause_ms;
     const bool is_busy = has_moved || watch->backlog.size > 0;
@@ -372,7 +362,7 @@ static enum exit_status run(struct watch *watch, uint64_t from)
     struct output *output = &watch->cli->output;
     int status = ask_name(watch->cli, &watch->stream);
     if (status == 0 && watch->stream.size == 0) {
-        return give_up(output, "off", "the change stream is disabled; %s", remedy);
+        return output_refusal(output, "off", "the change stream is disabled; %s", remedy);
     }
     status = status != 0 ? status : find_place(watch, from);
     if (status != 0) {

@@ -99,5 +99,5 @@ enum exit_status shards_assemble_like(struct cli *cli, const struct options *opt
     }
     slot_map_free(like.map);
     return is_read ? shards_assemble(cli, owners, options_number(options, OPTION_FORCE) != 0)
-                   : output_refusal(&cli->output, "refused", like.error);
+                   : output_refusal(&cli->output, "refused", "%s", like.error);
 }

@@ -417,26 +417,21 @@ static enum exit_status refuse_findings(struct cli *cli, struct report *report,
         return EXIT_DONE;
     }
     const char *program = output_program(&cli->output);
-    struct buf text = {0};
     if (!cli->output.json) {
         print_findings(cli->output.out, report);
         (void)fflush(cli->output.out);
     }
-    buf_print(&text,
-              "'%sshard check' %s, and shards never merge. %s To split regardless, add "
-              "--accept %s%s%s",
-              program,
-              report->findings.size > 0 ? "has found requests that would fail after the split"
-                                        : "lacks the report of a member",
-              report->findings.size > 0
-                  ? "Fix the applications, run `shard check reset`, and check again later."
-                  : "Start that member.",
-              accepted == NULL ? "" : accepted, accepted == NULL ? "" : ",",
-              (const char *)names.data);
-    buf_put_u8(&text, '\0');
-    const enum exit_status exit_status =
-        output_refusal(&cli->output, "refused", (const char *)text.data);
-    buf_done(&text);
+    const enum exit_status exit_status = output_refuse(
+        &cli->output,
+        "'%sshard check' %s, and shards never merge. %s To split regardless, add "
+        "--accept %s%s%s",
+        program,
+        report->findings.size > 0 ? "has found requests that would fail after the split"
+                                  : "lacks the report of a member",
+        report->findings.size > 0
+            ? "Fix the applications, run `shard check reset`, and check again later."
+            : "Start that member.",
+        accepted == NULL ? "" : accepted, accepted == NULL ? "" : ",", (const char *)names.data);
     buf_done(&names);
     return exit_status;
 }

@@ -408,7 +408,7 @@ static enum exit_status open_files(struct cli *cli, struct move *move)
         return EXIT_DONE;
     }
     if (cluster_directory_init(&move->files, path, 0, NULL) != 0) {
-        return output_refusal(&cli->output, "file", cluster_directory_error(&move->files));
+        return output_refusal(&cli->output, "file", "%s", cluster_directory_error(&move->files));
     }
     move->files.has_shard = true;
     move->files.shard = move->shard;

@@ -31,7 +31,8 @@ enum exit_status split_files_open(struct split_job *job)
     job->has_files = cluster_directory_find(cli_config_path(job->cli), path);
     if (job->has_files && (cluster_directory_init(&job->files, path, 0, NULL) != 0 ||
                            cluster_directory_open(&job->files) != 0)) {
-        return output_refusal(&job->cli->output, "file", cluster_directory_error(&job->files));
+        return output_refusal(&job->cli->output, "file", "%s",
+                              cluster_directory_error(&job->files));
     }
     job->files.has_shard = true;
     return EXIT_DONE;
