@@ -48,11 +48,6 @@ jobs:
     permissions:
       contents: write
     container: *debian
-    env:
-      GIT_AUTHOR_NAME: kvapp rotation
-      GIT_AUTHOR_EMAIL: rotation@localhost
-      GIT_COMMITTER_NAME: kvapp rotation
-      GIT_COMMITTER_EMAIL: rotation@localhost
     steps:
       - *checkout
       - *python
@@ -61,5 +56,5 @@ jobs:
         with:
           go-version: "1.27"
       # A job may take six hours, and a step that hangs is stopped only after four. On SIGTERM, the
-      # rotation still pushes the results of the finished steps.
+      # rotation still pushes the results of the finished steps, to refs/rotation/record.
       - run: timeout 340m ./dev nightly 4h --push

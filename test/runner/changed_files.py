@@ -1,9 +1,12 @@
 """Asks git which files have changed. All paths are relative to the top of the checkout."""
 
+import fnmatch
+import functools
 import glob
 import os
 import subprocess
 import sys
+from collections.abc import Callable, Iterable
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
@@ -25,6 +28,29 @@ def git(*words: str) -> list[str]:
         sys.exit("dev: `git %s` failed; this command needs a clone with its history"
                  % " ".join(words))
     return done.stdout.splitlines()
+
+
+@functools.cache
+def all_files() -> frozenset[str]:
+    """The files of the working tree that git does not ignore."""
+    return frozenset(path for path in git("ls-files", "--cached", "--others", "--exclude-standard")
+                     if os.path.isfile(os.path.join(ROOT, path)))
+
+
+@functools.cache
+def matching(*patterns: str) -> frozenset[str]:
+    """Those of all_files() that match a pattern, in which * also matches a slash."""
+    return frozenset(path for pattern in patterns for path in fnmatch.filter(all_files(), pattern))
+
+
+def closure(paths: Iterable[str], used_by: Callable[[str], Iterable[str]]) -> set[str]:
+    """The files, and all that they use directly or indirectly."""
+    found, pending = set(), list(paths)
+    while pending:
+        if (path := pending.pop()) not in found:
+            found.add(path)
+            pending += used_by(path)
+    return found
 
 
 def has_commit(commit: str) -> bool:

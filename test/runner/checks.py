@@ -1,5 +1,6 @@
 """The compilers' warnings and the linters, as background jobs."""
 
+import functools
 import json
 import os
 import re
@@ -8,7 +9,7 @@ import sys
 from collections.abc import Iterator
 
 import changed_files
-from changed_files import ROOT, files, git, read
+from changed_files import ROOT, files, git, matching, read
 from parts import Part
 from scheduler import Job
 
@@ -16,7 +17,7 @@ BUILD = os.path.join(ROOT, "build")
 # At idle priority, a job may have to wait for the end of the tests.
 TIMEOUT_S = 2 * 3600
 SHELL_SCRIPTS = ["dev", ".ci/run", "deploy/*.sh", "debian/kvapp.p*",
-                 "src/console/pages/embed.sh", "debian/folders/kvapp-folders"]
+                 "src/**/*.sh", "debian/folders/kvapp-folders"]
 # A change to one of these can produce findings in any file.
 CONFIGURATION = re.compile(r"\.clang-.*|test/tidy/.*\.(cfg|json|txt)|test/runner/checks\.py")
 CPPCHECK = ["cppcheck", "-q", "--std=c11", "-D_GNU_SOURCE", '-DKVAPP_VERSION="0"', "-I", "include",
@@ -24,8 +25,10 @@ CPPCHECK = ["cppcheck", "-q", "--std=c11", "-D_GNU_SOURCE", '-DKVAPP_VERSION="0"
             "--error-exitcode=1", "--suppressions-list=test/tidy/cppcheck.txt"]
 # The analyzer leaves a function after this many steps instead of 225,000, in a fifth of the time.
 CI_ANALYZER = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=30000"]
-# CI runs the slow linters on so many files. A C file takes about 0.7 s of CPU time.
-CI_FILES_MAX = 120
+# CI runs the slow linters on so many files, however many have changed. Tests have a limit of their
+# own, so that they do not displace source files. One of those takes about 0.7 s of CPU time.
+CI_SOURCES_MAX = 120
+CI_OTHERS_MAX = 60
 ESLINT = ["eslint", "--no-eslintrc", "--format", "unix", "--config"]
 ENVIRONMENT = {
     # A Node.js that is not Debian's does not know where Debian keeps the modules of eslint.
@@ -35,6 +38,7 @@ ENVIRONMENT = {
 }
 
 
+@functools.cache
 def source_for(header: str) -> str:
     """A file through which the linters see the header: its own source, or one that includes it."""
     include = re.compile(r'#include ["<](.*/)?%s[">]' % re.escape(os.path.basename(header)))
@@ -60,22 +64,26 @@ def changes() -> Iterator[str]:
         yield from changed_files.of_commit(commit)
 
 
-def recently_changed(candidates: set[str]) -> set[str]:
+def recently_changed(candidates: set[str], count: int) -> set[str]:
     """
-    The CI_FILES_MAX candidates that changed last. CI also runs on main itself, and does not know
-    which commit it saw last, so it has nothing to compare with.
+    The `count` candidates that changed last. CI also runs on main itself, and does not know which
+    commit it saw last, so it has nothing to compare with.
     """
     chosen: set[str] = set()
-    headers = set(files("include/**/*.h", "src/**/*.h", "test/**/*.h"))
     for path in changes():
-        chosen |= {source_for(path) if path in headers else path} & candidates
-        if len(chosen) == CI_FILES_MAX:
+        is_header = path in matching("include/*.h", "src/*.h", "test/*.h")
+        chosen |= {source_for(path) if is_header else path} & candidates
+        if len(chosen) == min(count, len(candidates)):
             break
-    print("analyzing the %d most recently changed files of %d; the rotation analyzes all"
-          % (len(chosen), len(candidates)))
     return chosen
 
 
+def is_in_part(path: str, part: Part) -> bool:
+    """A directory stays together, so that most changes concern only a few parts."""
+    return part.has(os.path.dirname(path))
+
+
+@functools.cache
 def compiler_flags() -> dict[str, list[list[str]]]:
     """
     The flags of each C file in the release build, with assertions and without outputs. A file that
@@ -102,30 +110,38 @@ def job(group: str, command: list[str], name: str = "", directory: str = ROOT) -
                TIMEOUT_S, ENVIRONMENT, directory, background=True)
 
 
+def gcc_job(is_ci: bool) -> Job:
+    # In CI, gcc has already compiled the tests for the sanitizers, with warnings as errors.
+    completion = "src/tools/manual/kvapp"
+    targets = completion if is_ci else "all"
+    return job("gcc", ["sh", "-c", "ninja --quiet -k 0 %s && shellcheck --shell=bash %s"
+                       % (targets, completion)], directory=BUILD)
+
+
 def plan(scope: str, part: Part) -> list[Job]:
-    """The scope is all, changed or ci."""
+    """The scope is all, changed, ci or warnings. A part lacks the jobs that need the whole tree."""
     is_ci = scope == "ci"
+    if scope == "warnings":
+        return [gcc_job(is_ci)]
+    house_rules = job("house rules", [sys.executable, "test/tidy/tidy.py", "--brief"])
+    jobs = [gcc_job(is_ci), house_rules] if part.count == 1 else []
     changed = files_to_check() if scope == "changed" else None
 
     def chosen(paths: list[str]) -> list[str]:
-        return [path for path in paths if part.has(path) and (changed is None or path in changed)]
+        return [path for path in paths
+                if is_in_part(path, part) and (changed is None or path in changed)]
 
     python = chosen(files("test/**/*.py", "deploy/**/*.py"))
     sources = chosen(files("src/**/*.c"))
     flags = compiler_flags()
-    # The files for the slow linters: pylint, cppcheck, clang and clang-tidy.
-    analyzed = {*python, *sources, *chosen(list(flags))}
+    # The other files for the slow linters: pylint, and clang's warnings.
+    others = {*python, *chosen(list(flags))} - set(sources)
     if is_ci:
-        analyzed = recently_changed(analyzed)
-    sources = [path for path in sources if path in analyzed]
-    # In CI, gcc has already compiled the tests for the sanitizers, with warnings as errors.
-    completion = "src/tools/manual/kvapp"
-    targets = completion if is_ci else "all"
-    jobs = [
-        job("gcc", ["sh", "-c", "ninja --quiet -k 0 %s && shellcheck --shell=bash %s"
-                    % (targets, completion)], directory=BUILD),
-        job("house rules", [sys.executable, "test/tidy/tidy.py", "--brief"]),
-    ]
+        sources = sorted(recently_changed(set(sources), CI_SOURCES_MAX))
+        others = recently_changed(others, CI_OTHERS_MAX)
+        print("the slow linters check the %d source files and %d other files that changed last; "
+              "the rotation checks all" % (len(sources), len(others)))
+    analyzed = {*sources, *others}
     jobs += [job(group, command + paths) for group, command, paths in [
         ("pylint", [sys.executable, "-m", "pylint", "--rcfile", "test/tidy/pylint.cfg"],
          [path for path in python if path in analyzed]),
@@ -136,7 +152,7 @@ def plan(scope: str, part: Part) -> list[Job]:
         ("eslint", ESLINT + ["test/tidy/eslint.json"],
          chosen(files("test/**/*.js", "test/**/*.[cm]js"))),
         ("eslint", ESLINT + ["test/tidy/eslint-pages.json"],
-         chosen(files("src/console/pages/**/*.js"))),
+         chosen(files("src/**/*.js"))),
     ] if paths]
     jobs += [job("cppcheck", CPPCHECK + [path], path) for path in sources]
     # clang's warnings come from its front end, so no code needs to be generated. For the product,

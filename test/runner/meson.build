@@ -1,5 +1,5 @@
 # The runner's own tests.
-foreach file : ['test_rotation.py', 'test_same.py', 'test_selection.py']
+foreach file : ['test_inputs.py', 'test_rotation.py', 'test_same.py', 'test_selection.py']
     test(
         'runner-' + fs.stem(file).substring(5),
         python,

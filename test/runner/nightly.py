@@ -1,13 +1,14 @@
 """
 Runs the steps of the rotation that have gone longest without passing, with a new seed, and records
-each result in .ci/rotation.txt. The next run therefore continues where this one stopped.
+each result in the git ref refs/rotation/record. So the next run continues where this one stopped.
 
-A step starts only if its last run would fit into the rest of the budget. The first step always
-starts, and no step is cut short, so that the long steps finish too.
+A step starts only if its last run, or else its estimate, would fit into the rest of the budget. The
+first step always starts, and no step is cut short, so that the long steps finish too.
 """
 
 import argparse
 import collections
+import datetime
 import os
 import random
 import re
@@ -46,7 +47,7 @@ class BudgetScheduler(Scheduler):
         left_s = self.deadline - time.monotonic()
         self.foreground = collections.deque(
             job for job in self.foreground
-            if job is self.first or self.expected_s.get(job.name, 0) < left_s)
+            if job is self.first or self.expected_s[job.name] < left_s)
         return super().next_job()
 
     def start(self, job: Job, idle: bool) -> None:
@@ -93,13 +94,11 @@ def judge(result: Result) -> tuple[str, list[str]]:
 
 
 def record(step: Step, verdict: str, seconds: float, commit: str) -> None:
-    entries = rotation_record.load()
-    entry = entries.setdefault(step.name, Entry())
-    entry.result, entry.commit, entry.seconds = verdict, commit, round(seconds)
+    now = datetime.datetime.now(datetime.UTC).isoformat(timespec="milliseconds")
+    entry = Entry(commit=commit, time=now, seconds=round(seconds), result=verdict)
     if verdict == "ok":
-        entry.passed_commit = commit
-        entry.passed_time = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
-    rotation_record.save(entries, rotation_steps.steps())
+        entry.passed_commit, entry.passed_time = commit, now
+    rotation_record.add({step.name: entry})
 
 
 def run_steps(steps: list[Step], budget_s: int, seed: int) -> dict[str, str]:
@@ -107,7 +106,8 @@ def run_steps(steps: list[Step], budget_s: int, seed: int) -> dict[str, str]:
     commit = git("rev-parse", "--short=10", "HEAD")[0]
     uncommitted = changed_files.since(commit)
     by_name = {step.name: step for step in steps}
-    expected_s = {name: entry.seconds for name, entry in rotation_record.load().items()}
+    expected_s = ({step.name: step.estimate_s for step in steps}
+                  | {name: entry.seconds for name, entry in rotation_record.load().items()})
     scheduler = BudgetScheduler([job_of(step, seed) for step in steps], budget_s, expected_s)
     verdicts = {}
     try:
@@ -126,14 +126,6 @@ def run_steps(steps: list[Step], budget_s: int, seed: int) -> dict[str, str]:
     return verdicts
 
 
-def push_record() -> None:
-    if git("status", "--short", rotation_record.PATH):
-        git("add", rotation_record.PATH)
-        git("commit", "--message", "ci: record the results of the rotation", rotation_record.PATH)
-        git("pull", "--rebase")
-        git("push")
-
-
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="./dev nightly", description=__doc__,
                                      epilog="The exit status is 1 if a step failed.")
@@ -141,7 +133,8 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("names", nargs="*", metavar="NAME",
                         help="only the step NAME, or else the steps whose name contains NAME")
     parser.add_argument("--seed", type=int, default=random.randrange(1, 2**31))
-    parser.add_argument("--push", action="store_true", help="commit and push the record afterwards")
+    parser.add_argument("--push", action="store_true",
+                        help="fetch the record from origin first, and push it afterwards")
     return parser.parse_intermixed_args()
 
 
@@ -162,6 +155,8 @@ def main() -> int:
     os.chdir(ROOT)
     os.makedirs(LOGS, exist_ok=True)
     steps = select(rotation_steps.steps(options.seed), options.names)
+    if options.push:
+        rotation_record.fetch()
     print("seed %d; the output of each step is in %s" % (options.seed, log_of("STEP")))
     verdicts = run_steps(rotation_record.in_order(steps, rotation_record.load()), options.budget,
                          options.seed)
@@ -170,7 +165,7 @@ def main() -> int:
         if names := [name for name, found in verdicts.items() if found == verdict]:
             print("%s: %s" % (verdict, " ".join(names)))
     if options.push:
-        push_record()
+        rotation_record.push()
     return int("failed" in verdicts.values())
 
 

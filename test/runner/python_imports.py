@@ -5,7 +5,7 @@ import functools
 import os
 import re
 
-from changed_files import files, read
+from changed_files import closure, files, read
 
 
 @functools.cache
@@ -20,7 +20,7 @@ def modules() -> dict[str, list[str]]:
 def direct_imports(path: str) -> list[str]:
     """Tests extend sys.path, so a name can mean any such module, unless one is next to `path`."""
     found = []
-    for name in re.findall(r"^(?:from|import) (\w+)", read(path), re.MULTILINE):
+    for name in re.findall(r"^ *(?:from|import) (\w+)", read(path), re.MULTILINE):
         neighbor = os.path.join(os.path.dirname(path), name + ".py")
         candidates = modules().get(name, [])
         found += [neighbor] if neighbor in candidates else candidates
@@ -29,10 +29,4 @@ def direct_imports(path: str) -> list[str]:
 
 def with_imports(script: str) -> set[str]:
     """The script, and the modules that it imports directly or indirectly."""
-    found, pending = set(), [script]
-    while pending:
-        path = pending.pop()
-        if path not in found:
-            found.add(path)
-            pending += direct_imports(path)
-    return found
+    return closure([script], direct_imports)

@@ -21,7 +21,10 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev status", description=__doc__,
                                      epilog="The exit status is 0 only if every step is ok.")
     parser.add_argument("--all", action="store_true", help="also show the steps that are ok")
+    parser.add_argument("--fetch", action="store_true", help="first fetch the record from origin")
     options = parser.parse_args()
+    if options.fetch:
+        rotation_record.fetch()
     entries = rotation_record.load()
     counts: collections.Counter[str] = collections.Counter()
     for step in rotation_record.in_order(rotation_steps.steps(), entries):
@@ -30,6 +33,8 @@ def main() -> int:
         counts[state] += 1
         if options.all or state != "ok":
             print("%-26s %-8s %s" % (step.name, state, describe(state, entry)))
+    if not entries:
+        print("this clone has no results; `./dev status --fetch` fetches those of origin")
     print("%d steps: %s" % (counts.total(), ", ".join("%d %s" % (counts[state], state)
                                                       for state in STATES if counts[state])))
     return int(counts["ok"] != counts.total())

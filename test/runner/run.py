@@ -35,7 +35,8 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--list", action="store_true", help="print the jobs instead of running")
     parser.add_argument("--build", default=suite.BUILD, metavar="DIR",
                         help="another build directory, which must be built already")
-    parser.add_argument("--check", choices=["all", "changed", "ci"], help=argparse.SUPPRESS)
+    parser.add_argument("--check", choices=["all", "changed", "ci", "warnings"],
+                        help=argparse.SUPPRESS)
     parser.add_argument("--print-targets", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--no-tests", action="store_true", help=argparse.SUPPRESS)
     return parser.parse_intermixed_args()
@@ -50,7 +51,9 @@ def test_jobs(options: argparse.Namespace) -> list[Job]:
         chosen = changed_tests.patterns(changed_files.since_main(), programs)
         print("the tests of the changed files: " + " ".join(chosen))
         patterns = chosen + [pattern for pattern in patterns if pattern != "changed"]
-    jobs = [job for job in suite.plan(patterns, settings) if options.part.has(job.name)]
+    # A program's file decides its part, so that a change to the file concerns only that part.
+    in_part = {program.name for program in programs if options.part.has(program.main_source)}
+    jobs = [job for job in suite.plan(patterns, settings) if job.group in in_part]
     need_releases = {program.name for program in programs if "releases" in program.suites}
     if not options.list and any(job.group in need_releases for job in jobs):
         print("building the released versions, unless they are cached")

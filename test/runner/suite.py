@@ -69,6 +69,11 @@ class Program:
     def directory(self) -> str:
         return os.path.dirname(self.sources[0])
 
+    @property
+    def main_source(self) -> str:
+        return next((path for path in self.sources if os.path.basename(path).startswith("test_")),
+                    self.sources[0])
+
 
 def introspect(build: str, subject: str) -> list[dict]:
     with open(os.path.join(build, "meson-info", "intro-%s.json" % subject), "rb") as file:

@@ -1,5 +1,6 @@
 """`./dev nightly` and `./dev status`, in a small repository whose ./dev is a mock."""
 
+import copy
 import sys
 
 from mock_repository import MockRepository
@@ -18,10 +19,14 @@ class Repository(MockRepository):
     """Has the steps accept_a, accept_b and accept_c, which pass unless `scripts` says otherwise."""
 
     def __init__(self, env: Environment, **scripts: str) -> None:
-        empty = (".ci/run", "src/main.c", "README.md", "test/soak/soak.py", "test/lib/help.py",
-                 "test/scale/at_scale.py", "test/accept/test_threads.py")
+        empty = ("src/main.c", "src/README.md", "README.md", "test/lib/help.py")
         tests = {f"test/accept/test_{name}.py": scripts.get(name, "true") for name in "abc"}
         super().__init__(env, dict.fromkeys(empty, "") | tests | {"dev": MOCK_DEV})
+
+    def at(self, clone: str) -> Repository:
+        other = copy.copy(self)
+        other.path = self.path.with_name(clone)
+        return other
 
     def nightly(self, arguments: str = "1h", names: str = "abc", status: int = 0) -> str:
         steps = " ".join("accept_" + name for name in names)
@@ -32,9 +37,10 @@ class Repository(MockRepository):
         """The steps of the last run."""
         return {call[len("test_")] for call in self.shell("cat build-nightly/calls").split()}
 
-    def status(self) -> dict[str, str]:
+    def status(self, options: str = "") -> dict[str, str]:
         """The state of the three steps, in the order in which they will run."""
-        lines = self.shell(f"{sys.executable} test/runner/rotation_status.py --all", 1).splitlines()
+        lines = self.shell(f"{sys.executable} test/runner/rotation_status.py --all {options}",
+                           status=1).splitlines()
         return {name[-1]: state for name, state, *_ in map(str.split, lines)
                 if name in ("accept_a", "accept_b", "accept_c")}
 
@@ -44,7 +50,7 @@ def a_pass_lasts_until_the_product_or_the_files_of_the_step_change(env: Environm
     repository = Repository(env, b=": <<END\nimport help\nEND\n")
     expect_equal(repository.status(), {"a": "stale", "b": "stale", "c": "stale"})
     repository.nightly()
-    repository.commit("README.md")
+    repository.commit("README.md", "src/README.md")
     expect_equal(repository.status(), {"a": "ok", "b": "ok", "c": "ok"})
     repository.commit("test/accept/test_a.py")
     expect_equal(repository.status(), {"a": "stale", "b": "ok", "c": "ok"})
@@ -74,14 +80,15 @@ def a_failure_overrides_an_earlier_pass_and_waits_for_the_stale_steps(env: Envir
 
 @case(only="portable")
 def runs_with_a_small_budget_continue_until_every_step_has_passed(env: Environment) -> None:
-    """Each step is longer than the budget, and two run at a time."""
-    repository = Repository(env, a="sleep 2", b="sleep 2", c="sleep 2")
-    repository.nightly("1s")
-    expect_equal(repository.started(), {"a", "b"})
+    """The budget is below the estimate for a step that has never run. Only a is really longer."""
+    repository = Repository(env, a="sleep 4")
+    for name in "ab":
+        repository.nightly("3s")
+        expect_equal(repository.started(), {name})
     repository.commit("src/main.c")
-    repository.nightly("1s")
-    expect_equal(repository.started(), {"c"}, "the oldest step, and none that is known not to fit")
-    expect_equal(repository.status(), {"a": "stale", "b": "stale", "c": "ok"})
+    repository.nightly("3s")
+    expect_equal(repository.started(), {"c", "b"}, "the oldest step, and those that fit")
+    expect_equal(repository.status(), {"a": "stale", "b": "ok", "c": "ok"})
 
 
 @case(only="portable")
@@ -94,22 +101,43 @@ def a_result_is_not_recorded_for_a_commit_that_was_not_tested(env: Environment) 
 
 
 @case(only="portable")
+def a_deleted_file_makes_its_users_stale(env: Environment) -> None:
+    repository = Repository(env, b=": <<END\nimport help\nEND\n")
+    repository.nightly()
+    repository.shell("rm test/lib/help.py")
+    expect_equal(repository.status()["b"], "stale")
+
+
+@case(only="portable")
 def a_pass_at_an_unknown_commit_is_stale(env: Environment) -> None:
     repository = Repository(env)
     repository.nightly()
-    repository.shell('sed -i "s/$(git rev-parse --short=10 HEAD)/0123456789/g" .ci/rotation.txt')
+    repository.shell("git commit --amend --message other && git reflog expire --expire=now --all "
+                     "&& git gc --prune=now")
     expect_equal(set(repository.status().values()), {"stale"})
 
 
 @case(only="portable")
-def the_record_is_pushed_after_a_failure_and_on_top_of_newer_commits(env: Environment) -> None:
+def the_record_changes_neither_the_branch_nor_the_working_tree(env: Environment) -> None:
+    repository = Repository(env)
+    repository.shell("git clone --bare . ../origin && git remote add origin ../origin")
+    state = "git status --short; git rev-parse main; git -C ../origin for-each-ref refs/heads"
+    before = repository.shell(state)
+    repository.nightly("1h --push")
+    expect_equal(repository.shell(state), before)
+
+
+@case(only="portable")
+def the_results_of_two_clones_are_merged_even_after_a_failure(env: Environment) -> None:
     repository = Repository(env, a="false")
-    repository.commit("README.md")
-    repository.shell("git init --bare ../origin && git remote add origin ../origin && "
-                     "git push --set-upstream origin main && git reset --hard HEAD~")
-    repository.nightly("1h --push", status=1)
-    pushed = repository.shell("git -C ../origin show main:.ci/rotation.txt")
-    expect("failed" in pushed and "accept_c" in pushed, "the record was pushed:", pushed)
+    repository.shell("git clone --bare . ../origin && git remote add origin ../origin && "
+                     "git clone ../origin ../second && git clone ../origin ../third")
+    second, third = repository.at("second"), repository.at("third")
+    second.nightly(names="b")
+    repository.nightly("1h --push", names="a", status=1)
+    second.nightly("1h --push", names="c")
+    expect_equal(set(third.status().values()), {"stale"})
+    expect_equal(third.status("--fetch"), {"a": "failed", "b": "ok", "c": "ok"})
 
 
 if __name__ == "__main__":

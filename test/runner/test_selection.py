@@ -54,7 +54,7 @@ def a_complete_name_does_not_select_a_longer_one(_env: Environment) -> None:
 
 @case(only="portable")
 def each_program_is_in_exactly_one_part(env: Environment) -> None:
-    names = [program.name for program in suite.registered(os.path.dirname(env.binary))]
+    names = [program.main_source for program in suite.registered(os.path.dirname(env.binary))]
     split = [list(filter(Part(number, 5).has, names)) for number in range(1, 6)]
     expect_equal(sorted(sum(split, [])), sorted(names))
     expect(all(split), "no part is empty")
