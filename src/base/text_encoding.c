@@ -1,104 +1,83 @@
 #include "base/text_encoding.h"
 
-#include "base/utf8.h"
+#include <errno.h>
+#include <iconv.h>
 
-enum text_encoding text_encoding_of(struct slice bytes, size_t *ret_mark_size)
+/* glibc loads UTF-16 from a shared library, which the static program cannot rely on. UCS-2 is built
+ * in, and is the same without surrogate pairs. UCS-4, which is UTF-32, is built in too. */
+#ifdef KVAPP_STATIC
+#define UTF16 "UCS-2"
+#define INVALID_TEXT                                                                               \
+    "the text is damaged, or has a character such as an emoji, which the static binary cannot "    \
+    "read in UTF-16; save it as UTF-8"
+#else
+#define UTF16 "UTF-16"
+#define INVALID_TEXT                                                                               \
+    "the text is not valid in the encoding of its byte order mark; save it as UTF-8"
+#endif
+
+static const char *take_mark(struct text_decoder *decoder, struct slice *bytes)
 {
     static const struct {
-        struct slice mark;
-        enum text_encoding encoding;
+        const char *bytes;
+        size_t size;
+        const char *charset;
     } marks[] = {
-        {{(const uint8_t *)"\xff\xfe\0\0", 4}, TEXT_UNKNOWN},
-        {{(const uint8_t *)"\0\0\xfe\xff", 4}, TEXT_UNKNOWN},
-        {{(const uint8_t *)"\xff\xfe", 2}, TEXT_UTF16_LITTLE},
-        {{(const uint8_t *)"\xfe\xff", 2}, TEXT_UTF16_BIG},
-        {{(const uint8_t *)"\xef\xbb\xbf", 3}, TEXT_UTF8},
+        {"\xff\xfe\0\0", 4, "UCS-4LE"}, {"\0\0\xfe\xff", 4, "UCS-4BE"}, {"\xff\xfe", 2, UTF16 "LE"},
+        {"\xfe\xff", 2, UTF16 "BE"},    {TEXT_UTF8_MARK, 3, NULL},
     };
+    decoder->has_begun = true;
     for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
-        if (slice_has_prefix(bytes, marks[i].mark)) {
-            *ret_mark_size = marks[i].mark.size;
-            return marks[i].encoding;
+        if (slice_has_prefix(*bytes, slice_of(marks[i].bytes, marks[i].size))) {
+            decoder->charset = marks[i].charset;
+            *bytes = slice_of(bytes->data + marks[i].size, bytes->size - marks[i].size);
+            return NULL;
         }
     }
-    *ret_mark_size = 0;
-    /* One half of the first character is a zero byte. */
-    const bool has_half = bytes.size >= 2 && (bytes.data[0] == 0) != (bytes.data[1] == 0);
-    return has_half ? TEXT_UNKNOWN : TEXT_UTF8;
+    if (bytes->size >= 2 && (bytes->data[0] == 0 || bytes->data[1] == 0)) {
+        return "the text is in UTF-16 or UTF-32 without a byte order mark; save it as UTF-8, or "
+               "convert it: iconv -f UTF-16 -t UTF-8";
+    }
+    return NULL;
 }
 
-static void put_utf8(uint32_t character, struct buf *out)
+static const char *convert(const char *charset, struct slice *bytes, bool is_last, struct buf *out)
 {
-    uint8_t bytes[UTF8_SIZE_MAX] = {0};
-    const size_t size = utf8_from_character(character, bytes);
-    buf_append(out, bytes, size);
+    iconv_t converter = iconv_open("UTF-8", charset);
+    if (converter == (iconv_t)-1) {
+        return "this system's iconv cannot convert UTF-16; save the text as UTF-8";
+    }
+    const size_t capacity = bytes->size / 2 * 3 + 1; /* Two bytes become at most three. */
+    size_t room = capacity;
+    char *from = (char *)bytes->data;
+    char *to = (char *)buf_reserve(out, capacity);
+    const int err = iconv(converter, &from, &bytes->size, &to, &room) == (size_t)-1 ? errno : 0;
+    (void)iconv_close(converter);
+    bytes->data = (const uint8_t *)from;
+    out->size += capacity - room;
+    if (err == EINVAL) {
+        return is_last ? "the text ends in the middle of a character; save it again, as UTF-8"
+                       : NULL;
+    }
+    return err == 0 ? NULL : INVALID_TEXT;
 }
 
-size_t text_decode_utf16(struct slice bytes, enum text_encoding encoding, struct buf *out)
+const char *text_decode_chunk(struct text_decoder *decoder, struct slice *bytes, bool is_last,
+                              struct buf *out)
 {
-    const size_t low = encoding == TEXT_UTF16_BIG ? 1 : 0;
-    size_t at = 0;
-    while (at + 2 <= bytes.size) {
-        const uint8_t *unit = bytes.data + at;
-        uint32_t character = (uint32_t)unit[1 - low] << 8 | unit[low];
-        size_t size = 2;
-        if (character >= 0xd800 && character < 0xdc00) {
-            if (at + 4 > bytes.size) {
-                break;
-            }
-            const uint32_t second = (uint32_t)unit[3 - low] << 8 | unit[2 + low];
-            const bool is_pair = second >= 0xdc00 && second < 0xe000;
-            character = is_pair ? 0x10000 + ((character - 0xd800) << 10) + second - 0xdc00 : 0xfffd;
-            size = is_pair ? 4 : 2;
-        } else if (character >= 0xdc00 && character < 0xe000) {
-            character = 0xfffd;
-        }
-        put_utf8(character, out);
-        at += size;
+    const char *problem = decoder->has_begun ? NULL : take_mark(decoder, bytes);
+    if (problem != NULL) {
+        return problem;
     }
-    return at;
-}
-
-/* `rest` follows the byte order mark. */
-static const char *decode_as(enum text_encoding encoding, struct slice rest, struct buf *out)
-{
-    if (encoding == TEXT_UNKNOWN) {
-        return "this looks like UTF-16 or UTF-32 text; save the file as UTF-8";
+    if (decoder->charset != NULL) {
+        return convert(decoder->charset, bytes, is_last, out);
     }
-    if (encoding == TEXT_UTF8) {
-        buf_append_slice(out, rest);
-        return NULL;
-    }
-    return text_decode_utf16(rest, encoding, out) == rest.size
-               ? NULL
-               : "this is UTF-16 text that ends in the middle of a character; save the file again, "
-                 "preferably as UTF-8";
+    buf_append_slice(out, *bytes);
+    bytes->size = 0;
+    return NULL;
 }
 
 const char *text_decode(struct slice bytes, struct buf *out)
 {
-    size_t mark_size = 0;
-    const enum text_encoding encoding = text_encoding_of(bytes, &mark_size);
-    return decode_as(encoding, slice_of(bytes.data + mark_size, bytes.size - mark_size), out);
-}
-
-const char *text_decode_json(struct buf *text)
-{
-    size_t mark_size = 0;
-    enum text_encoding encoding = text_encoding_of(buf_slice(text), &mark_size);
-    const uint8_t *bytes = text->data;
-    if (text->size >= TEXT_MARK_SIZE_MAX &&
-        ((bytes[0] == 0 && bytes[1] == 0) || (bytes[2] == 0 && bytes[3] == 0))) {
-        encoding = TEXT_UNKNOWN; /* UTF-32, since JSON has no NUL */
-    } else if (encoding == TEXT_UNKNOWN) {
-        encoding = bytes[0] == 0 ? TEXT_UTF16_BIG : TEXT_UTF16_LITTLE;
-    }
-    if (encoding == TEXT_UTF8 && mark_size == 0) {
-        return NULL;
-    }
-    struct buf encoded = *text;
-    *text = (struct buf){0};
-    const char *problem =
-        decode_as(encoding, slice_of(bytes + mark_size, encoded.size - mark_size), text);
-    buf_done(&encoded);
-    return problem;
+    return text_decode_chunk(&(struct text_decoder){0}, &bytes, true, out);
 }

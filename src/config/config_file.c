@@ -379,7 +379,6 @@ size_t config_file_parse(const char *path, struct slice bytes, config_mistake_fn
         return parser.mistake_count;
     }
     struct buf text = {0};
-    size_t mark_size = 0;
     const char *wrong = text_decode(bytes, &text);
     if (wrong == NULL && text.size > 0 && memchr(text.data, 0, text.size) != NULL) {
         wrong = "the file contains NUL bytes; save it as UTF-8 text";
@@ -394,7 +393,7 @@ size_t config_file_parse(const char *path, struct slice bytes, config_mistake_fn
         buf_done(&text);
         return parser.mistake_count;
     }
-    if (text_encoding_of(bytes, &mark_size) == TEXT_UTF8) {
+    if (slice_has_prefix(bytes, slice_of_string(TEXT_UTF8_MARK))) {
         buf_clear(&text);
         buf_append_slice(&text, bytes); /* An edited file keeps its byte order mark. */
     }

@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/secret.h"
+#include "base/text_encoding.h"
 #include "io/io.h"
 
 #include <ctype.h>
@@ -74,17 +75,22 @@ static bool read_bytes(const char *path, struct tls_file *file, struct buf *out)
     return out->size > 0 || explain(file, "it is empty");
 }
 
-/* PowerShell writes UTF-16, where each of the characters that matter has a zero byte beside it. */
-static void drop_zeros_of_utf16(struct buf *bytes)
+static void wipe(struct buf *secret)
 {
-    const bool is_utf16 = bytes->size >= 2 && ((bytes->data[0] == 0xff && bytes->data[1] == 0xfe) ||
-                                               (bytes->data[0] == 0xfe && bytes->data[1] == 0xff));
-    size_t kept = 0;
-    for (size_t i = 0; i < bytes->size && is_utf16; i++) {
-        bytes->data[kept] = bytes->data[i];
-        kept += bytes->data[i] != 0 ? 1 : 0;
+    if (secret->capacity > 0) {
+        OPENSSL_cleanse(secret->data, secret->capacity);
     }
-    bytes->size = is_utf16 ? kept : bytes->size;
+    buf_done(secret);
+}
+
+/* DER has no byte order mark, so it stays unchanged. */
+static bool read_text(const char *path, struct tls_file *file, struct buf *out)
+{
+    struct buf bytes = {0};
+    const bool is_read = read_bytes(path, file, &bytes);
+    const char *problem = is_read ? text_decode(buf_slice(&bytes), out) : NULL;
+    wipe(&bytes);
+    return is_read && (problem == NULL || explain(file, "%s", problem));
 }
 
 /* ---- what a block is ---- */
@@ -310,20 +316,16 @@ bool tls_file_read(const char *path, OSSL_LIB_CTX *library, struct tls_file *ret
     struct buf bytes = {0};
     size_t at;
     *ret_file = (struct tls_file){.certificates = sk_X509_new_null()};
-    bool is_read = read_bytes(path, ret_file, &bytes);
+    bool is_read = read_text(path, ret_file, &bytes);
     if (is_read) {
         (void)explain(ret_file, "none was found in PEM format");
-        drop_zeros_of_utf16(&bytes);
         if (find(buf_slice(&bytes), "-----BEGIN ", &at)) {
             is_read = take_blocks(path, buf_slice(&bytes), library, ret_file);
         } else {
             take_der(path, buf_slice(&bytes), library, ret_file);
         }
     }
-    if (bytes.capacity > 0) {
-        OPENSSL_cleanse(bytes.data, bytes.capacity);
-    }
-    buf_done(&bytes);
+    wipe(&bytes);
     ERR_clear_error();
     return is_read;
 }

@@ -223,9 +223,11 @@ static void files_that_are_not_text_are_explained(void **state)
         size_t size;
         const char *mistake;
     } cases[] = {
-        {"a\0=\0b\0", 6, "0: this looks like UTF-16 or UTF-32 text; save the file as UTF-8\n"},
-        {"\xff\xfe\0\0a\0\0\0", 8,
-         "0: this looks like UTF-16 or UTF-32 text; save the file as UTF-8\n"},
+        {"a\0=\0b\0", 6,
+         "0: the text is in UTF-16 or UTF-32 without a byte order mark; save it as UTF-8, or "
+         "convert it: iconv -f UTF-16 -t UTF-8\n"},
+        {"\xff\xfe\x3d\xd8=\0", 6,
+         "0: the text is not valid in the encoding of its byte order mark; save it as UTF-8\n"},
         {"verbose = yes\0", 14, "0: the file contains NUL bytes; save it as UTF-8 text\n"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {

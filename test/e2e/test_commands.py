@@ -91,7 +91,7 @@ def a_file_of_commands_may_begin_with_a_byte_order_mark(env):
 @case()
 def a_file_of_commands_in_utf_16_without_a_mark_is_rejected_with_the_reason(env):
     cluster = env.cluster(size=1)
-    for encoding in ("utf-16-le", "utf-16-be", "utf-32"):
+    for encoding in ("utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"):
         done = env.client(cluster, "-q", stdin="put k v\nput k w\n".encode(encoding))
         expect_equal(done.returncode, 2, "exit status with " + encoding)
         expect_equal(done.stdout.count(b"\n"), 1, "one message for " + encoding)

@@ -83,6 +83,12 @@ def a_file_of_commands_may_come_from_any_editor(env):
             done = run_file(env, cluster, (mark + text.replace("\n", end)).encode(encoding))
             expect_equal((done.returncode, done.stdout.decode().splitlines()[2:]),
                          (0, ["OK", "wört"]), "%s with %r" % (encoding, end))
+    # Every read of a multiple of four bytes ends between the halves of a surrogate pair.
+    long = "\U0001f600" * 40000
+    done = run_file(env, cluster, f"put k {long}\nget k\n".encode("utf-16"))
+    expect(done.stdout.decode().endswith(long + "\n"), "a character that spans two reads")
+    done = run_file(env, cluster, "put k 12".encode("utf-16")[:-1])
+    expect(done.returncode == 2 and b"OK" not in done.stdout, "a truncated file", done.stdout)
     done = run_file(env, cluster, text.encode("utf-16-le"))
     expect_equal(done.returncode, 2, "UTF-16 without a byte order mark")
     expect(b"iconv" in done.stdout, "it says what to do", done.stdout)

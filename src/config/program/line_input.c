@@ -61,29 +61,20 @@ static size_t find_old_end(struct slice text)
 static void decode(struct line_input *input)
 {
     struct buf *raw = &input->raw;
-    size_t used = 0;
     const bool is_enough = raw->size >= TEXT_MARK_SIZE_MAX || input->has_ended ||
                            (raw->size > 0 && memchr(raw->data, '\n', raw->size) != NULL);
-    if (!input->has_begun && !is_enough) {
+    if (!input->decoder.has_begun && !is_enough) {
         return;
     }
-    if (!input->has_begun) {
-        input->encoding = text_encoding_of(buf_slice(raw), &used);
-        input->has_begun = true;
-    }
-    const struct slice rest = slice_of(raw->data + used, raw->size - used);
-    if (input->encoding == TEXT_UNKNOWN) {
-        input->mistake = "the text is in UTF-16 or UTF-32 without a byte order mark; save it "
-                         "as UTF-8, or convert it: iconv -f UTF-16 -t UTF-8";
+    struct slice rest = buf_slice(raw);
+    const char *problem = text_decode_chunk(&input->decoder, &rest, input->has_ended, &input->text);
+    if (problem != NULL && input->mistake == NULL) {
+        input->mistake = problem;
+        input->is_misencoded = true;
         input->has_ended = true;
-    } else if (input->encoding == TEXT_UTF8) {
-        buf_append_slice(&input->text, rest);
-        used = raw->size;
-    } else {
-        used += text_decode_utf16(rest, input->encoding, &input->text);
     }
-    memmove(raw->data, raw->data + used, raw->size - used);
-    raw->size -= used;
+    memmove(raw->data, rest.data, rest.size);
+    raw->size = rest.size;
 }
 
 static void read_more(struct line_input *input)

@@ -13,12 +13,12 @@ struct line_input {
     int file;
     size_t number;       /* of the last line returned, starting at 1 */
     const char *mistake; /* the error that ended the input; NULL: end of file */
-    enum text_encoding encoding;
+    bool is_misencoded;  /* the mistake is in the text, not in reading it */
+    struct text_decoder decoder;
     struct buf raw;  /* bytes that are not decoded yet */
     struct buf text; /* decoded text */
     size_t at;       /* where the next line begins in `text` */
     size_t searched; /* `text` has no line end between `at` and this offset */
-    bool has_begun;  /* the encoding is known */
     bool has_ended;  /* everything was read */
     bool has_feeds;  /* some line ended with a line feed */
 };

@@ -216,14 +216,13 @@ static enum exit_status run_with_input(struct cli *cli, const struct options *op
         input.size += size;
     }
     interrupt_hold();
-    struct buf text = {0};
-    if (has_lines && text_decode(buf_slice(&input), &text) == NULL) {
-        buf_clear(&input);
-        buf_append_slice(&input, buf_slice(&text));
+    const char *problem = NULL;
+    if (form != INPUT_BYTES && input.size <= STRING_SIZE_MAX) {
+        struct buf encoded = input;
+        input = (struct buf){0};
+        problem = text_decode(buf_slice(&encoded), &input);
+        buf_done(&encoded);
     }
-    buf_done(&text);
-    const char *problem =
-        form == INPUT_JSON && input.size <= STRING_SIZE_MAX ? text_decode_json(&input) : NULL;
     *buf_reserve(&input, 1) = 0; /* Commands expect a zero byte after every argument. */
     const struct slice all = buf_slice(&input);
     struct buf words = {0};

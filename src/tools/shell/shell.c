@@ -352,7 +352,7 @@ static enum exit_status run_pipe(struct shell *shell)
     }
     if (input.mistake != NULL) {
         (void)output_usage(output, "Error: %s", input.mistake);
-        worst = input.encoding == TEXT_UNKNOWN ? EXIT_USAGE : EXIT_NO_ANSWER;
+        worst = input.is_misencoded ? EXIT_USAGE : EXIT_NO_ANSWER;
     }
     line_input_done(&input);
     return worst;

@@ -300,20 +300,24 @@ def the_client_reads_json_files_in_utf_8_and_utf_16(env: Environment) -> None:
     cluster = env.cluster(size=1)
     document = ["\u4e00 Zo\u00eb \U0001f600 \ufeff"]
     text = json.dumps(document, ensure_ascii=False, indent=1).replace("\n", "\r\n")
-    for encoding in "utf-8", "utf-16-le", "utf-16-be":
-        for mark in "", "\ufeff":
-            for words in ("JSON.SET", "doc", "$"), ("json.arrappend", "doc", "$"):
-                done = env.client(cluster, *words, "-x", stdin=(mark + text).encode(encoding))
-                expect_equal(done.returncode, 0, str(done))
-            expect_equal(resp.ask(cluster.client_addresses[0], "JSON.GET", "doc"),
-                         text_of([*document, document]), encoding)
+    for mark, encoding in (("", "utf-8"), ("\ufeff", "utf-8"), ("\ufeff", "utf-16-le"),
+                           ("\ufeff", "utf-16-be"), ("\ufeff", "utf-32-le"),
+                           ("\ufeff", "utf-32-be")):
+        for words in ("JSON.SET", "doc", "$"), ("json.arrappend", "doc", "$"):
+            done = env.client(cluster, *words, "-x", stdin=(mark + text).encode(encoding))
+            expect_equal(done.returncode, 0, str(done))
+        expect_equal(resp.ask(cluster.client_addresses[0], "JSON.GET", "doc"),
+                     text_of([*document, document]), encoding)
 
 
 @case()
 def the_client_names_an_encoding_that_it_cannot_read(env: Environment) -> None:
     cluster = env.cluster(size=1)
-    for file, words in (("[1]".encode("utf-32"), b"UTF-32"), ("[1]".encode("utf-32-be"), b"UTF-32"),
-                        ("1".encode("utf-32-le"), b"UTF-32"),
+    for file, words in (("[1]".encode("utf-16-le"), b"without a byte order mark"),
+                        ("[1]".encode("utf-16-be"), b"without a byte order mark"),
+                        ("[1]".encode("utf-32-be"), b"without a byte order mark"),
+                        ("1".encode("utf-32-le"), b"without a byte order mark"),
+                        ('"\ud83d"'.encode("utf-16", "surrogatepass"), b"not valid"),
                         ("12".encode("utf-16")[:-1], b"middle of a character")):
         done = env.client(cluster, "json.set", "doc", "$", "-x", stdin=file)
         expect(done.returncode == 2 and words in done.stderr, "a refusal", done)
