@@ -3,10 +3,12 @@
 # system has all of them in a usable version, and only then installs any.
 
 # Debian's compilers and interpreters are too old, so these are checked, but never installed. Each
-# has the command that prints its version, and the oldest version that works.
+# has the command that prints its version, and the oldest version that works. The tests read
+# this table too (test/lib/libraries.py).
 declare -A toolchain=(
     [gcc]='cc -dumpfullversion 16' [python]='python3 --version 3.15' [node]='node --version 26'
     [java]='javac --version 25' [maven]='mvn --version 3.10' [go]='go version 1.27'
+    [rust]='cargo --version 1.100'
 )
 # For each development package: its name for pkg-config, and the oldest version that works.
 declare -A libraries=(

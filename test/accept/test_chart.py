@@ -330,7 +330,7 @@ def the_witness_has_its_own_resources_and_shares_the_servers_policies(_env: obje
 
 @case(timeout=600)
 def kubernetes_knows_every_field(env):
-    libraries.need(["go", "version"], (1, 27))
+    libraries.need("go")
     folder = os.path.join(env.folder, "check")
     os.mkdir(folder)
     shutil.copy(os.path.join(ROOT, "test", "accept", "check_manifests.go"),

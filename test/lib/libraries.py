@@ -14,6 +14,7 @@ import sys
 
 from tap import Skip, expect
 
+PACKAGES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../deploy/packages.sh")
 TIMEOUT_S = 900
 # For applications that use Debian's Python packages, such as python3-celery.
 DEBIAN_PYTHON = "/usr/bin/python3"
@@ -74,12 +75,20 @@ class Project:
         expect(failure is None, "%s failed:\n%s" % (words[0], failure))
 
 
-def need(words: list[str], oldest: tuple[int, int]) -> None:
-    """`words` print the version of a program."""
-    found = shutil.which(words[0]) and re.search(
-        r"(\d+)\.?(\d*)", subprocess.run(words, capture_output=True, check=False, text=True).stdout)
-    if not found or (int(found[1]), int(found[2] or 0)) < oldest:
-        raise Skip("this needs %s %d.%d or later" % (words[0], *oldest))
+def need(toolchain: str) -> str:
+    """Returns the oldest version that deploy/packages.sh allows, or skips the case without it."""
+    program, option, oldest = subprocess.check_output(
+        ["bash", "-uc", '. "$0"; echo "${toolchain[$1]}"', PACKAGES, toolchain], text=True).split()
+    found = shutil.which(program) and subprocess.run([program, option], capture_output=True,
+                                                     check=False, text=True).stdout
+    if not found or version_in(found) < version_in(oldest):
+        raise Skip(f"this needs {program} {oldest} or later")
+    return oldest
+
+
+def version_in(text: str) -> list[int]:
+    found = re.search(r"\d+(\.\d+)*", text)
+    return [int(number) for number in found[0].split(".")] if found else []
 
 
 def python(env, text, library):
@@ -91,8 +100,8 @@ def python(env, text, library):
 
 def java(env, text, library):
     """`library` is GROUP:ARTIFACT:VERSION, and the program's class is Main."""
-    need(["javac", "--version"], (25, 0))
-    need(["mvn", "--version"], (3, 10))
+    need("java")
+    need("maven")
     project = Project(env, library)
     project.write("pom.xml", POM % (POM_LIBRARY % tuple(library.split(":"))))
     project.fetch("mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies",
@@ -103,11 +112,11 @@ def java(env, text, library):
 
 def golang(env, text, library):
     """`library` is MODULE@VERSION."""
-    need(["go", "version"], (1, 27))
+    version = need("go")
     project = Project(env, library)
     project.write("main.go", text)
     if not os.path.exists(project.path("go.mod")):
-        project.write("go.mod", "module main\n\ngo 1.27\n")
+        project.write("go.mod", f"module main\n\ngo {version}\n")
     project.fetch("go", "get", library)
     project.compile("go", "build", "-buildvcs=false", "-o", "main", ".")
     return [project.path("main")]
@@ -115,7 +124,7 @@ def golang(env, text, library):
 
 def rust(env, text, libraries):
     """`libraries` are lines of Cargo.toml."""
-    need(["cargo", "--version"], (1, 100))
+    need("rust")
     project = Project(env, libraries[0])
     project.write("Cargo.toml", CARGO + "\n".join(libraries))
     project.write("main.rs", text)

@@ -20,7 +20,7 @@ def source(name):
 
 def newest(env, name):
     """The path of the program `server` or `etcdctl`."""
-    libraries.need(["go", "version"], (1, 27))
+    libraries.need("go")
     module = "go.etcd.io/etcd/%s/v3" % name
     project = libraries.Project(env, module + ETCD)
     if not os.path.exists(project.path(name)):
@@ -51,7 +51,7 @@ class Suite(libraries.Project):
     """A copy of a module with its tests, which get their servers from servers.go."""
 
     def __init__(self, env, module):
-        libraries.need(["go", "version"], (1, 27))
+        libraries.need("go")
         super().__init__(env, module)
         self.folder = os.path.realpath(self.folder)
         self.binary = env.binary
