@@ -30,11 +30,6 @@ struct node_callbacks {
     /* Their own headers describe these. */
     void (*submit_own)(struct request request, const struct command *command);
     void (*on_snapshot_failed)(struct kvapp_node *node, int err, const char *sentence);
-    bool (*scripts_share_state)(const struct kvapp_node *node);
-    void (*kill_script)(const struct request *request, struct slice command);
-    void (*await_index)(struct kvapp_node *node); /* script_runner_await_index */
-    /* Whether a member, which may be this server, cannot search yet: indexer_is_rebuilding. */
-    bool (*is_rebuilding)(const struct kvapp_node *node, uint64_t id);
 
     /* ---- peers ---- */
     /* Returns false and an all-zero view if nothing is known of the server. */
@@ -64,8 +59,6 @@ struct node_callbacks {
                                                  const struct reply *reply);
 
     /* ---- clients ---- */
-    /* Leader: may add the server's own writes to the batch that is being staged: submit_now. */
-    void (*stage_duties)(struct kvapp_node *node);
     /* Adds up the memory that clients hold on this server. Changes nothing. */
     struct client_totals (*measure_clients)(const struct kvapp_node *node);
     /* False after a start, until the server has the current users and so can admit any client. */
@@ -73,10 +66,6 @@ struct node_callbacks {
     /* Adds a finding if protected mode denies clients. Returns false if the server must therefore
      * not become ready. */
     bool (*check_protected_mode)(const struct kvapp_node *node, struct health *health);
-    /* Adds a finding if this server refuses a Redis replica. */
-    void (*check_replicas)(const struct kvapp_node *node, struct health *health);
-    /* Adds the findings about shards. Returns false if this server's shard serves no keys. */
-    bool (*check_shards)(const struct kvapp_node *node, struct health *health);
 };
 
 #endif

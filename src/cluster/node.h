@@ -15,6 +15,7 @@
 #include "base/trace.h"
 #include "cluster/admin/admin.h"
 #include "cluster/apply/apply.h"
+#include "cluster/apply/script_results.h"
 #include "cluster/callbacks.h"
 #include "cluster/cluster_clock.h"
 #include "cluster/config.h"
@@ -44,7 +45,6 @@
 #include "cluster/quarantine/quarantine.h"
 #include "cluster/reads/reads.h"
 #include "cluster/requests/user_names.h"
-#include "cluster/script_queue/script_runner.h"
 #include "cluster/shared.h"
 #include "cluster/snapshots/catch_up.h"
 #include "cluster/snapshots/compaction.h"
@@ -67,8 +67,6 @@
 #include "cluster/writes/write_queue.h"
 #include "io/io.h"
 #include "kvapp/node.h"
-#include "search/indexer/searches.h"
-#include "shards/split/split.h"
 #include "store/kv/kv.h"
 
 struct front;
@@ -99,10 +97,13 @@ struct kvapp_node {
     uint64_t started_us;
     uint64_t serving_us; /* when this server began to serve clients */
 
-    /* The node holds these three pointers for higher layers, and never dereferences them. */
+    /* The node holds these pointers for higher layers and features, and never dereferences them. */
     struct server_state *server;
     struct peers *peers;
     struct front *front;
+    struct indexer *indexer;
+    struct linker *linker;
+    struct script_runner *scripts;
 
     struct io *io;
     struct node_tls tls;
@@ -133,6 +134,7 @@ struct kvapp_node {
 
     struct state_machine machine;
     struct apply apply;
+    struct script_results script_results;
     struct replay replay;
     struct quarantine quarantine;
     struct digests digest;
@@ -143,25 +145,20 @@ struct kvapp_node {
     struct eviction eviction;
     struct key_uses uses;
     struct latency_monitor latency;
-    struct indexer *indexer;
-    struct linker *linker;
 
     struct list callers; /* struct caller */
     struct write_queue queue;
     struct proposer proposer;
     struct staging staging;
     struct user_names user_names;
-    struct script_runner *scripts;
     struct pending_writes pending_writes;
     struct commit_stall commit_stall;
     struct orphaned_writes orphaned_writes;
     struct write_phases write_phases;
     struct reads reads;
-    struct searches searches;
     struct waits waits;
     struct user_changes user_changes;
     struct admin admin;
-    struct split split;
 };
 
 /* Returns the newest membership in the log, which may not be committed. */

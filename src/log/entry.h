@@ -64,7 +64,7 @@ struct forwarded_command {
     uint64_t tag;         /* of the request: wire/peer_frames/forward.h */
     struct slice answer;  /* the reply of a script, which only the leader runs; empty: the command's
                              own reply applies, or the reply exceeds ANSWER_SIZE_MAX. With tag 0, a
-                             chunk of a larger reply: cluster/script_queue/script_logging.c */
+                             chunk of a larger reply: scripts/runner/script_logging.c */
     struct slice command; /* one of store/encoding/command.h */
 };
 

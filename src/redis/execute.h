@@ -8,7 +8,6 @@
 #define REDIS_EXECUTE_H
 
 #include "base/pause.h"
-#include "cluster/interface/script_host.h"
 #include "redis/connection.h"
 
 /* What a redis_function gets. It is valid until the function returns. */
@@ -177,10 +176,6 @@ bool script_load_prepare(struct client_connection *connection, const struct resp
 /* Returns the source code in an EVAL or SCRIPT LOAD, and an empty slice for other commands. */
 struct slice script_source_of(const struct command_row *row, const struct resp_request *request);
 bool script_source_is_cached(const struct front *front, struct slice text);
-
-/* ---- script_host.c ---- */
-
-struct script_host script_host_of(struct front *front);
 
 /* ---- cmd_function.c ---- */
 

@@ -2,12 +2,21 @@
 #ifndef REDIS_FEATURE_H
 #define REDIS_FEATURE_H
 
+#include "redis/pubsub/pubsub.h"
+#include "redis/replicas/replication.h"
 #include "server/feature.h"
 #include "store/feature.h"
 
 static const struct store_feature redis_store_feature = {};
 
-static const struct cluster_feature redis_cluster_feature = {};
+static const struct cluster_feature redis_cluster_feature = {
+    .messages = {FRAME_SUBSCRIPTIONS, FRAME_PUBLICATION, FRAME_PUBSUB_PROGRESS},
+    .take_message = pubsub_peers_take_message,
+    .on_peer_connected = pubsub_peers_connected,
+    .on_peer_disconnected = pubsub_peers_disconnected,
+    .on_peer_lost = pubsub_peers_lost,
+    .check_private_health = replication_check_health,
+};
 
 static const struct feature redis_feature = {
     .cluster = &redis_cluster_feature,

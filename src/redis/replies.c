@@ -375,7 +375,7 @@ void redis_reply(struct client_connection *connection, const struct request *req
         .replies = {.reader = reader_of(reply->data),
                     .alone = redis->sent.command.is_list ? NULL : reply},
         .status = result->is_shard_down ? KV_ERR_NO_LEADER : reply->status, /* CLUSTERDOWN */
-        .sentence = resp_error_sentence(result->sentence, result->is_out_of_memory, text),
+        .sentence = result_sentence(result, text),
     };
     if (reply->is_continued) {
         take_continuation(connection, &writing);

@@ -4,9 +4,9 @@
  * knows the running function only on the leader.
  */
 
-#include "cluster/interface/script_host.h"
 #include "redis/execute.h"
 #include "redis/request_job.h"
+#include "scripts/runner/script_runner.h"
 #include "server/connections/front.h"
 
 /* Makes a request of the subcommand, its option unless that is empty, and the loaded libraries. It

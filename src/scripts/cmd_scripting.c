@@ -1,6 +1,6 @@
 /*
  * Redis's "scripting" commands, on the server that the client is connected to. EVAL and its
- * variants become script requests, which the leader runs (cluster/script_queue/script_runner.c).
+ * variants become script requests, which the leader runs (scripts/runner/script_runner.c).
  * SCRIPT manages this server's cache.
  */
 #include "redis/execute.h"

@@ -2,12 +2,24 @@
 #ifndef SCRIPTS_FEATURE_H
 #define SCRIPTS_FEATURE_H
 
+#include "scripts/runner/script_runner.h"
 #include "server/feature.h"
 #include "store/feature.h"
 
 static const struct store_feature scripts_store_feature = {};
 
-static const struct cluster_feature scripts_cluster_feature = {};
+static const struct cluster_feature scripts_cluster_feature = {
+    .runner =
+        {
+            .run = script_runner_batch,
+            .may_continue = script_runner_may_continue,
+            .take_level = script_runner_take_level,
+            .cancel = script_runner_cancel,
+            .kill = script_runner_kill,
+            .is_busy = script_runner_is_busy,
+            .shares_state = script_runner_shares_state,
+        },
+};
 
 static const struct feature scripts_feature = {
     .cluster = &scripts_cluster_feature,

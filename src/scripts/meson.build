@@ -26,7 +26,12 @@ lua_wrap = declare_dependency(
 scripts_sources = files(
     'cmd_function.c',
     'cmd_scripting.c',
-    'script_host.c',
+    'runner/deferred_scripts.c',
+    'runner/script_checks.c',
+    'runner/script_kill.c',
+    'runner/script_logging.c',
+    'runner/script_runner.c',
+    'runner/script_services.c',
     'state/library.c',
     'state/lua_environment.c',
     'state/lua_image.c',

@@ -2,12 +2,23 @@
 #ifndef SEARCH_FEATURE_H
 #define SEARCH_FEATURE_H
 
+#include "search/indexer/index_problems.h"
+#include "search/indexer/indexer.h"
+#include "search/state/index/hold.h"
 #include "server/feature.h"
 #include "store/feature.h"
 
 static const struct store_feature search_store_feature = {};
 
-static const struct cluster_feature search_cluster_feature = {};
+static const struct cluster_feature search_cluster_feature = {
+    .delays_apply = indexer_delays_apply,
+    .claims_read = hold_is_needed,
+    .take_read = searches_take,
+    .read_memory = indexer_cursors_memory,
+    .is_rebuilding = indexer_is_rebuilding,
+    .check_private_health = index_problems_check,
+    .watch_health = index_problems_watch,
+};
 
 static const struct feature search_feature = {
     .cluster = &search_cluster_feature,

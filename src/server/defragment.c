@@ -1,6 +1,7 @@
 #include "server/defragment.h"
 
 #include "base/amounts.h"
+#include "cluster/feature.h"
 #include "server/server.h"
 
 enum {
@@ -141,7 +142,7 @@ void defragment_step(struct kvapp_node *node)
     } else if (!is_active) {
         check(defragment, node);
         node->shared.more_work |= defragment->phase != DEFRAGMENT_IDLE;
-    } else if (!script_runner_shares_state(node)) {
+    } else if (!features_share_state(node)) {
         advance(defragment, node);
     }
 }

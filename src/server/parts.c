@@ -17,6 +17,7 @@
 #include "console/dashboard/history.h"
 #include "etcd/etcd_front.h"
 #include "redis/connection.h"
+#include "scripts/runner/script_runner.h"
 #include "search/indexer/indexer.h"
 #include "search/indexer/linker.h"
 #include "server/connections/activity.h"

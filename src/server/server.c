@@ -3,8 +3,6 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/version.h"
-#include "cluster/health/health.h"
-#include "cluster/interface/script_host.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
 #include "console/dashboard/history.h"
@@ -14,7 +12,7 @@
 #include "native/native.h"
 #include "redis/connection.h"
 #include "redis/execute.h"
-#include "redis/replicas/replication.h"
+#include "scripts/runner/script_runner.h"
 #include "search/indexer/indexer.h"
 #include "search/indexer/linker.h"
 #include "server/connections/front.h"
@@ -22,7 +20,6 @@
 #include "server/metrics/table.h"
 #include "server/options.h"
 #include "server/protected_mode.h"
-#include "shards/shard_health.h"
 #include "shards/shards.h"
 #include "store/commands/check.h"
 #include "store/encoding/command_row.h"
@@ -187,17 +184,6 @@ static struct client_totals measure_clients(const struct kvapp_node *node)
     return totals;
 }
 
-static void check_replicas(const struct kvapp_node *node, struct health *health)
-{
-    struct buf sentence = {0};
-    if (node->shared.state == NODE_SERVING && !node->config.is_witness &&
-        replication_explain_refusal(node->front, &sentence)) {
-        health_add(health, HEALTH_REPLICA_REFUSED, node->config.id, "%.*s",
-                   SLICE_ARGS(buf_slice(&sentence)));
-    }
-    buf_done(&sentence);
-}
-
 static const struct node_callbacks callbacks = {
     .close = server_close,
     .on_leadership_lost = inputs_on_leadership_lost,
@@ -205,10 +191,6 @@ static const struct node_callbacks callbacks = {
     .on_membership_changed = membership_changed,
     .submit_own = submit_own,
     .on_snapshot_failed = admin_snapshot_failed,
-    .scripts_share_state = script_runner_shares_state,
-    .kill_script = script_runner_kill,
-    .await_index = script_runner_await_index,
-    .is_rebuilding = indexer_is_rebuilding,
     .find_peer = peers_find,
     .reconnect = peers_reconnect_to,
     .send = peers_send,
@@ -222,12 +204,9 @@ static const struct node_callbacks callbacks = {
     .release_scripts = forward_release_scripts,
     .has_forwarded = forward_is_pending,
     .on_forwarded_applied = forward_applied,
-    .stage_duties = etcd_duties_stage,
     .measure_clients = measure_clients,
     .admits_clients = login_has_current_users,
     .check_protected_mode = protected_mode_check,
-    .check_replicas = check_replicas,
-    .check_shards = shard_health_check,
 };
 
 static void init_node(struct kvapp_node *node, const struct node_config *config,
@@ -279,16 +258,6 @@ static bool read_free_space(const struct kvapp_node *node, uint64_t *ret_free)
     return io_disk_space(node->config.data_dir, ret_free, &size);
 }
 
-static void accept_link(struct kvapp_node *node, struct io_stream *stream, struct slice hello)
-{
-    shards_accept(node->front->shards, stream, hello);
-}
-
-static const struct shard_directory *shard_directory(const struct kvapp_node *node)
-{
-    return node->front->shards->directory;
-}
-
 static void put_console_url(const struct kvapp_node *node, char ret_url[SHARD_URL_SIZE])
 {
     if (node->config.proxy_host[0] != '\0' && node->front->http_address[0] != '\0') {
@@ -300,8 +269,6 @@ static void put_console_url(const struct kvapp_node *node, char ret_url[SHARD_UR
 
 static struct shards *make_shards(struct kvapp_node *node)
 {
-    node->peers->on_link = accept_link;
-    node->peers->shard_directory = shard_directory;
     return shards_new(&(struct shards_host){.node = node,
                                             .io = node->io,
                                             .config = &node->config,
@@ -339,12 +306,9 @@ static void init_rooms(struct kvapp_node *node)
     redis_server_init(node->front);
     etcd_front_init(node->front);
     indexer_init(node, node->server->owns_io ? io_random(node->io) : io_wall_ms(node->io));
-    script_runner_init(node, script_host_of(node->front),
-                       node->server->owns_io ? io_busy_us : NULL);
+    script_runner_init(node, node->server->owns_io ? io_busy_us : NULL);
     node->shared.checked_users = &node->front->users->accounts.digest;
     observers_add_all(node);
-    node->peers->events = &pubsub_peer_events;
-    node->peers->on_lease_frame = renewals_take_frame;
     node->peers->reports.write_own = http_cluster_write_own;
     node->peers->histories.write_own = history_write_own;
     node->peers->witness_metrics.write_own = statistics_write_metrics;
@@ -365,7 +329,6 @@ static void free_parts(struct kvapp_node *node)
         etcd_front_done(node->front);
         script_runner_done(node);
         linker_done(node);
-        searches_done(&node->searches);
         indexer_done(node);
         redis_server_done(node->front);
         shards_free(node->front->shards);
@@ -376,7 +339,6 @@ static void free_parts(struct kvapp_node *node)
     write_phases_done(&node->write_phases);
     reads_done(&node->reads);
     waits_done(&node->waits);
-    split_done(&node->split);
     eviction_done(&node->eviction);
     key_uses_done(&node->uses);
     latency_monitor_done(&node->latency);

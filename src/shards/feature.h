@@ -3,11 +3,19 @@
 #define SHARDS_FEATURE_H
 
 #include "server/feature.h"
+#include "shards/shard_health.h"
+#include "shards/shards.h"
 #include "store/feature.h"
 
 static const struct store_feature shards_store_feature = {};
 
-static const struct cluster_feature shards_cluster_feature = {};
+static const struct cluster_feature shards_cluster_feature = {
+    .messages = {FRAME_SPLIT_NOTICE},
+    .take_message = split_received,
+    .take_link = shards_accept,
+    .shard_directory = shards_directory,
+    .check_health = shard_health_check,
+};
 
 static const struct feature shards_feature = {
     .cluster = &shards_cluster_feature,

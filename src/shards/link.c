@@ -14,6 +14,7 @@
 #include "base/feature_level.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
+#include "server/connections/front.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -318,9 +319,9 @@ static void refuse(struct link *link, const char *refusal)
     }
 }
 
-void shards_accept(struct shards *shards, struct io_stream *stream, struct slice payload)
+void shards_accept(struct kvapp_node *node, struct io_stream *stream, struct slice payload)
 {
-    struct shard_server *server = server_of(shards);
+    struct shard_server *server = server_of(front_of(node)->shards);
     struct shard_hello hello;
     size_t count = 0;
     size_t refusing = 0; /* Strangers must not use up the links of other shards. */

@@ -1,7 +1,7 @@
 #include "shards/shard_health.h"
 
 #include "base/amounts.h"
-#include "cluster/health/health.h"
+#include "cluster/interface/health.h"
 #include "cluster/node.h"
 #include "redis/replicas/replication.h"
 #include "server/connections/front.h"

@@ -1,5 +1,5 @@
 /*
- * The health problems of a sharded cluster. The node knows nothing of shards, so it calls this.
+ * The health problems of a sharded cluster.
  * Another shard's problem is reported here too, but never makes this server unready.
  */
 #ifndef SHARDS_SHARD_HEALTH_H
@@ -8,7 +8,7 @@
 struct health;
 struct kvapp_node;
 
-/* The callback `check_shards` of cluster/callbacks.h. */
+/* The hook `check_health` of cluster/feature.h. */
 bool shard_health_check(const struct kvapp_node *node, struct health *health);
 
 /* Whether this server belongs to a shard. */

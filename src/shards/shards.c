@@ -5,6 +5,7 @@
 #include "shards/internal.h"
 
 #include "base/memory.h"
+#include "server/connections/front.h"
 
 #include <stdlib.h>
 
@@ -32,8 +33,14 @@ void shards_free(struct shards *shards)
     caller_done(&server->searches.merge_caller);
     caller_done(&server->searches.part_caller);
     caller_done(&server->searches.drop_caller);
+    split_done(&shards->split);
     free(shards->directory);
     free(server);
+}
+
+const struct shard_directory *shards_directory(const struct kvapp_node *node)
+{
+    return front_of(node)->shards->directory;
 }
 
 void shard_server_wake(struct shard_server *server)

@@ -9,6 +9,7 @@
 #include "cluster/config.h"
 #include "cluster/interface/submit.h"
 #include "cluster/tls.h"
+#include "shards/split/split.h"
 #include "store/encoding/shard_directory.h"
 #include "wire/peer_frames/shards.h"
 
@@ -41,6 +42,7 @@ struct shards {
     struct shard_directory *directory;
     bool lacks_users;     /* Another shard has newer users, or may have: user_copy.c */
     uint64_t slot_losses; /* how often a split has taken slots from this shard since the start */
+    struct split split;
 };
 
 /* ---- src/server ---- */
@@ -61,7 +63,8 @@ void shards_flush(struct shards *shards);
 uint64_t shards_next_us(const struct shards *shards);
 
 /* Takes over a connection to the peer port, whose first frame was a FRAME_SHARD_HELLO. */
-void shards_accept(struct shards *shards, struct io_stream *stream, struct slice hello);
+void shards_accept(struct kvapp_node *node, struct io_stream *stream, struct slice hello);
+const struct shard_directory *shards_directory(const struct kvapp_node *node);
 
 /* Whether no client waits for a search or a change of the users. shards_stop ends such requests. */
 bool shards_are_drained(const struct shards *shards);

@@ -1,7 +1,7 @@
 /* A simulated leader whose allocations are counted, and must stay within its memory limit. */
 #include "server_cluster.h"
 
-#include "cluster/script_queue/script_runner.h"
+#include "scripts/runner/script_runner.h"
 #include "scripts/state/script_state.h"
 #include "server/connections/front.h"
 #include "sim/memory/heap.h"

@@ -19,7 +19,6 @@ LAYERS = [
     ["writes"],
     ["waits"],
     ["staging"],
-    ["script_queue"],
     ["propose"],
     ["apply"],
     ["inputs"],

@@ -7,9 +7,9 @@
 #include "cluster/node.h"
 
 #include "base/rules_lease.h"
+#include "cluster/apply/script_results.h"
+#include "cluster/feature.h"
 #include "cluster/memory/ceiling.h"
-#include "cluster/script_queue/script_results.h"
-#include "search/indexer/indexer.h"
 #include "store/commands/internal_call.h"
 #include "store/encoding/command_iterator.h"
 #include "store/executor/executor.h"
@@ -304,8 +304,9 @@ static uint64_t count_changes(const struct entry *entry)
 
 /* Applies the next entries without executing them, if they are those of scripts whose result this
  * server has kept. */
-static bool adopt_entries(struct kvapp_node *node, struct script_results *results)
+static bool adopt_entries(struct kvapp_node *node)
 {
+    struct script_results *results = &node->script_results;
     struct kv *kv = node_kv(node);
     const uint64_t first = kv_applied_index(kv) + 1;
     if (results->queue.size == 0 ||
@@ -344,11 +345,10 @@ void apply_committed(struct kvapp_node *node)
         snapshot_load_again(node, on_loaded);
         return;
     }
-    if (indexer_delays_apply(node)) {
+    if (features_delay_apply(node)) {
         return;
     }
     const int count = entries_max(node);
-    struct script_results *results = script_runner_results(node);
     const bool are_own =
         node->core.role == RAFT_LEADER && node->core.applied_term == node->core.leader_term;
     size_t bytes = 0;
@@ -363,7 +363,7 @@ void apply_committed(struct kvapp_node *node)
             (quarantine_is_active(&node->quarantine) && !quarantine_admits(node))) {
             return;
         }
-        if (adopt_entries(node, results)) {
+        if (adopt_entries(node)) {
             continue;
         }
         if (!next_entry(node, &encoded) ||

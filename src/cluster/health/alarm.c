@@ -16,11 +16,11 @@
 
 #include "base/hash.h"
 #include "base/number.h"
+#include "cluster/feature.h"
 #include "cluster/health/health.h"
 #include "cluster/health/witness_problems.h"
 #include "cluster/node.h"
 #include "cluster/protections/differences.h"
-#include "search/indexer/index_problems.h"
 
 #include <inttypes.h>
 
@@ -243,6 +243,6 @@ void alarm_step(struct kvapp_node *node)
         watch_clock(node, now_ms);
         warn_of_openness(node);
         watch_protections(node, now_ms);
-        index_problems_watch(node);
+        features_watch_health(node);
     }
 }

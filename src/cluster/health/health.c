@@ -3,6 +3,7 @@
 #include "base/fixed_text.h"
 #include "base/mutation.h"
 #include "base/number.h"
+#include "cluster/feature.h"
 #include "cluster/health/backup_problems.h"
 #include "cluster/health/memory_problems.h"
 #include "cluster/health/migration_problems.h"
@@ -12,8 +13,6 @@
 #include "cluster/protections/differences.h"
 #include "cluster/quarantine/explain.h"
 #include "io/address.h"
-#include "search/indexer/index_problems.h"
-#include "search/indexer/indexer.h"
 #include "store/records/users.h"
 
 #include <inttypes.h>
@@ -351,22 +350,6 @@ static void check_lines(const struct shared *shared, struct health *health)
     }
 }
 
-/* As in check_protections, anonymous clients must not see these findings, which name indexes. */
-static void check_indexes(const struct kvapp_node *node, struct health *health)
-{
-    if (node->shared.state != NODE_SERVING || node->shared.fresh_ms == UINT64_MAX) {
-        return;
-    }
-    for (enum health_problem problem = HEALTH_INDEX_MEMORY; problem <= HEALTH_INDEX_KEYS;
-         problem++) {
-        struct buf sentence = {0};
-        if (index_problems_explain(node, problem, &sentence)) {
-            health_add(health, problem, node->config.id, "%.*s", SLICE_ARGS(buf_slice(&sentence)));
-        }
-        buf_done(&sentence);
-    }
-}
-
 static void check_trust(const struct kvapp_node *node, struct health *health)
 {
     const struct trust_problems *problems = &node->trust_problems;
@@ -468,7 +451,7 @@ bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_
         reason = "is not connected to a leader";
     } else if (!node_is_caught_up(node)) {
         reason = "has not caught up with the leader";
-    } else if (indexer_is_rebuilding(node, node->config.id) && !node_leads(node)) {
+    } else if (features_are_rebuilding(node, node->config.id) && !node_leads(node)) {
         reason = "is still rebuilding its search indexes";
     }
     if (reason != NULL) {
@@ -496,12 +479,12 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
     struct health *health = ret_health;
     *health = (struct health){0};
     measure(node, health);
-    bool shard_serves = false;
+    bool serves_keys = false;
     bool denies_clients = false;
     if (node->shared.state == NODE_SERVING) {
         denies_clients = !node->shared.callbacks->check_protected_mode(node, health);
         check_serving(node, health);
-        shard_serves = node->shared.callbacks->check_shards(node, health);
+        serves_keys = features_check_health(node, health);
     } else if (view_waiting(node) != NULL) {
         health_add(health, HEALTH_STARTING, node->config.id, "%s", view_waiting(node));
     } else if (node->shared.state == NODE_STARTING) {
@@ -515,13 +498,12 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
         detail = HEALTH_PUBLIC; /* It has no users, so all its clients are anonymous. */
     }
     if (detail != HEALTH_PUBLIC) {
-        check_indexes(node, health);
-        node->shared.callbacks->check_replicas(node, health);
+        features_check_private_health(node, health);
         check_protections(node, health);
     }
     const bool leads = node->core.role == RAFT_LEADER;
     health->serves_reads = node->shared.state == NODE_SERVING && !node->config.is_witness &&
-                           shard_serves &&
+                           serves_keys &&
                            (reaches_leader(node) || MUTATION(ready_without_leader)) &&
                            !health->has[HEALTH_NO_MEMBER] && !health->has[HEALTH_HELD] &&
                            !health->has[HEALTH_DIVERGED] && !health->has[HEALTH_STARTING] &&

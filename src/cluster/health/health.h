@@ -10,11 +10,6 @@ struct kvapp_unwritten;
 struct node_tls;
 struct kv;
 
-/* Adds a finding about a member. HEALTH_FINDINGS_MAX limits how often a problem may be added. */
-__attribute__((format(printf, 4, 5))) void health_add(struct health *health,
-                                                      enum health_problem problem, uint64_t member,
-                                                      const char *format, ...);
-
 /* Whether this server votes and has caught up to within a few seconds, so that another voter may be
  * stopped. If not, writes the reason. */
 bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE]);

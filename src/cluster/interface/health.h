@@ -58,6 +58,11 @@ struct health {
     struct health_finding findings[HEALTH_FINDINGS_MAX];
 };
 
+/* Adds a finding about a member. HEALTH_FINDINGS_MAX limits how often a problem may be added. */
+__attribute__((format(printf, 4, 5))) void health_add(struct health *health,
+                                                      enum health_problem problem, uint64_t member,
+                                                      const char *format, ...);
+
 enum health_detail {
     HEALTH_WITH_KEYS,
     HEALTH_REDACTED, /* Sentences omit key names. For HTTP, whose clients may not read keys. */

@@ -52,9 +52,9 @@ void submit_here(const struct request *request, struct slice command);
 void submit_own(struct request request, const struct command *command);
 
 /*
- * For callbacks->stage_duties, while submit_now_has_room holds: submits a small write that needs no
- * new feature level. It skips the queue, so nothing can come between the decision to write and the
- * entry. Returns the index of the entry, or 0 if the write was refused.
+ * For a feature's `stage` hook, while submit_now_has_room holds: submits a small write that needs
+ * no new feature level. It skips the queue, so nothing can come between the decision to write and
+ * the entry. Returns the index of the entry, or 0 if the write was refused.
  */
 uint64_t submit_now(struct request request, const struct command *command);
 bool submit_now_has_room(const struct kvapp_node *node);

@@ -17,6 +17,7 @@
  */
 #include "cluster/node.h"
 
+#include "cluster/feature.h"
 #include "raft/transfer.h"
 
 #include <inttypes.h>
@@ -67,7 +68,7 @@ bool leadership_transfer_is_caught_up(const struct kvapp_node *node, uint64_t id
 /* A follower that cannot search yet forwards its searches, but a leader would make them wait. */
 static bool is_rebuilding(const struct kvapp_node *node, uint64_t id)
 {
-    return node->shared.callbacks->is_rebuilding(node, id);
+    return features_are_rebuilding(node, id);
 }
 
 static bool is_better(const struct kvapp_node *node, uint64_t id, uint64_t than)

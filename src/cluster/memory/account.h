@@ -21,6 +21,7 @@ struct kvapp_node;
 enum {
     MEMORY_OVERHEAD = 32 * 1024 * 1024,  /* what a server needs beside its data and clients */
     CLIENT_MEMORY_MIN = 2 * 1024 * 1024, /* Clients may always hold this much. */
+    REQUEST_ROOM_MIN = 2 * 1024 * 1024,  /* A request of this size always has room. */
     MEMORY_INTERVAL_US = 1000 * 1000,    /* the longest time between two readings */
     RESERVE_PARTS = 10,                  /* of the smallest limit */
     /* A reply has copies in the state machine's page, the batch reply and the send buffer. */

@@ -2,7 +2,6 @@
 #include "cluster/memory/account.h"
 
 #include "cluster/node.h"
-#include "redis/state/resp/resp_decode.h"
 #include "store/commands/store.h"
 
 enum {
@@ -68,7 +67,7 @@ bool memory_holds_writes(struct memory_account *memory)
 static size_t within_bounds(const struct memory_account *memory, uint64_t size)
 {
     /* Even a server whose memory is full has its reserve. */
-    return least(larger(larger(size, 2 * memory->share), RESP_REQUEST_SIZE_MAX), STRING_SIZE_MAX);
+    return least(larger(larger(size, 2 * memory->share), REQUEST_ROOM_MIN), STRING_SIZE_MAX);
 }
 
 /* The copies of a request need memory of the system, but only its data count toward `maxmemory`.

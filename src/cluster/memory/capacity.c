@@ -16,9 +16,8 @@
 #include "cluster/memory/account.h"
 
 #include "base/memory.h"
+#include "cluster/feature.h"
 #include "cluster/node.h"
-#include "search/state/aggregate/cursors.h"
-#include "search/state/index/engine.h"
 #include "store/large_values/uploads.h"
 #include "store/values/victims.h"
 
@@ -242,15 +241,14 @@ static uint64_t uploads_size(const struct kvapp_node *node)
 static void find_temporary_memory(struct memory_account *memory)
 {
     struct kvapp_node *node = memory->node;
-    const struct search_engine *engine = node_search(node);
     const uint64_t smallest = smallest_limit(&memory->system, memory->max);
     if (uploads_size(node) > 0 || memory->clients.buffers > smallest / CACHED_REQUEST_PARTS ||
         memory->has_large_fork || state_machine_paused_call(&node->machine) == STATE_CALL_QUERY) {
         memory_note_large_request(memory);
     }
     memory->has_large_request = io_now_us(node->io) < memory->large_until_us;
-    memory->requests_hold = minus(memory->clients.buffers, CLIENT_MEMORY_MIN) +
-                            (engine == NULL ? 0 : cursors_memory(engine->cursors));
+    memory->requests_hold =
+        minus(memory->clients.buffers, CLIENT_MEMORY_MIN) + features_read_memory(node);
 }
 
 /* An upload is part of the state, but belongs to the share. */

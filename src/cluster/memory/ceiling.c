@@ -1,6 +1,7 @@
 #include "cluster/memory/ceiling.h"
 
 #include "base/mutation.h"
+#include "cluster/feature.h"
 #include "cluster/node.h"
 
 enum {
@@ -108,8 +109,7 @@ static uint64_t budgeted_size(const struct kvapp_node *node, struct slice bytes)
 bool memory_awaits_compaction(struct memory_account *memory, struct slice command)
 {
     const struct kvapp_node *node = memory->node;
-    if (memory_compactable(memory) < memory->share ||
-        node->shared.callbacks->scripts_share_state(node)) {
+    if (memory_compactable(memory) < memory->share || features_share_state(node)) {
         return false;
     }
     /* A snapshot hinders compaction, and most entries fit into the holes meanwhile. */

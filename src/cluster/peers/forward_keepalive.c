@@ -1,6 +1,7 @@
 /* How a follower knows that the leader can take a forwarded request, or is still working on it. */
 #include "cluster/peers/forward.h"
 
+#include "cluster/feature.h"
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
 #include "store/commands/call.h"
@@ -57,7 +58,8 @@ void forward_keep_alive(struct kvapp_node *node)
     peers->forwards.keepalive_ms = now_ms + KEEPALIVE_MS;
     for (size_t i = 0; i < peers->outbound_count; i++) {
         struct outbound *outbound = &peers->outbounds[i];
-        const bool is_delayed = script_runner_is_busy(node) || outbound->large_responses.size > 0;
+        const bool is_delayed =
+            features_are_busy_with_scripts(node) || outbound->large_responses.size > 0;
         if (is_delayed && outbound->id != 0 && outbound->state == OUTBOUND_UP &&
             outbound->level >= LEVEL_WORK) {
             const struct forward_response keepalive = {.tag = 0};

@@ -3,7 +3,6 @@
 
 #include "cluster/node.h"
 #include "cluster/peers/peers.h"
-#include "redis/state/resp/resp_write.h"
 #include "store/commands/check.h"
 #include "store/commands/internal_call.h"
 #include "store/encoding/command_row.h"
@@ -31,7 +30,7 @@ void forward_respond(struct caller *caller, const struct request *request,
         reads_announce_commit(node, kv_applied_index(node->machine.kv));
     }
     char text[OUT_OF_MEMORY_SIZE];
-    const char *sentence = resp_error_sentence(result->sentence, result->is_out_of_memory, text);
+    const char *sentence = result_sentence(result, text);
     struct forward_response response = {
         .tag = request->id,
         .reply = result->reply,

@@ -12,6 +12,7 @@
 #include "cluster/peers/wrong_port.h"
 
 #include "base/memory.h"
+#include "cluster/feature.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -51,7 +52,7 @@ static void start_close(struct inbound *inbound)
             waits_lost(inbound->node, inbound->from);
             /* If there is a newer connection, its first message replaces the subscriptions. */
             if (!inbound_is_connected(inbound->node->peers, inbound->from)) {
-                inbound->node->peers->events->on_lost(inbound->node->front, inbound->from);
+                features_on_peer_lost(inbound->node->front, inbound->from);
             }
         }
         io_timer_cancel(inbound->node->io, &inbound->deadline);
@@ -250,8 +251,11 @@ static void hand_over(struct inbound *inbound)
     size_t size;
     CHECK(frame_decode(buf_slice(&inbound->in.unread), &hello, &size) == 0);
     io_timer_cancel(inbound->node->io, &inbound->deadline);
-    inbound->node->peers->on_link(inbound->node, inbound->stream, hello.payload);
-    on_closed(&inbound->close);
+    if (features_take_link(inbound->node, inbound->stream, hello.payload)) {
+        on_closed(&inbound->close);
+    } else {
+        start_close(inbound);
+    }
 }
 
 void inbound_resume(struct kvapp_node *node)

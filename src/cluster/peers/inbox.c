@@ -3,6 +3,7 @@
  */
 #include "cluster/peers/peers.h"
 
+#include "cluster/feature.h"
 #include "cluster/node.h"
 #include "cluster/peers/forward.h"
 
@@ -107,13 +108,12 @@ static int take_raft_message(struct kvapp_node *node, uint64_t from, const struc
 
 typedef int message_taker(struct kvapp_node *node, uint64_t from, struct slice payload);
 
-/* The messages that one function takes. Those of Raft, waits and fronts are in take_message. */
+/* The messages that one function takes. Those of Raft, waits and features are in take_message. */
 static message_taker *const takers[UINT8_MAX + 1] = {
     [FRAME_SNAPSHOT_OFFER] = take_offer,
     [FRAME_COPY_REQUEST] = copies_take_request,
     [FRAME_COPY_RESPONSE] = copies_take_response,
     [FRAME_STATE_DIGEST] = state_digest_receive,
-    [FRAME_SPLIT_NOTICE] = split_received,
     [FRAME_DISPUTE_NOTICE] = dispute_received,
     [FRAME_OBSTACLE_NOTICE] = write_obstacle_received,
     [FRAME_REVOKED_KEYS] = revocations_received,
@@ -140,16 +140,10 @@ static bool is_for_waits(uint8_t type)
     return type == FRAME_WAIT || type == FRAME_WAIT_END || type == FRAME_WAIT_OFFER;
 }
 
-static bool is_for_leases(uint8_t type)
-{
-    return type == FRAME_RENEW_REQUEST || type == FRAME_RENEW_RESPONSE || type == FRAME_RENEWAL_SET;
-}
-
 bool inbox_accepts(uint8_t type)
 {
     return is_for_raft(type) || (takers[type] != NULL && type != FRAME_SNAPSHOT_OFFER) ||
-           is_for_waits(type) || is_for_leases(type) || type == FRAME_SUBSCRIPTIONS ||
-           type == FRAME_PUBLICATION || type == FRAME_PUBSUB_PROGRESS;
+           is_for_waits(type) || features_accept_message(type);
 }
 
 static int take_message(struct kvapp_node *node, uint64_t from, const struct frame *frame)
@@ -166,13 +160,7 @@ static int take_message(struct kvapp_node *node, uint64_t from, const struct fra
     if (is_for_waits(frame->type)) {
         return waits_received(node, from, frame);
     }
-    if (is_for_leases(frame->type)) {
-        return node->peers->on_lease_frame(node->front, from, frame);
-    }
-    /* Subscriptions are void if their connection was lost meanwhile. */
-    const bool is_void =
-        frame->type == FRAME_SUBSCRIPTIONS && !inbound_is_connected(node->peers, from);
-    return is_void ? 0 : node->peers->events->on_frame(node->front, from, frame);
+    return features_take_message(node->front, from, frame);
 }
 
 /* A lost connection ends the waits that its server has told of, and the server tells them again. So

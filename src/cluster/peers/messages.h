@@ -6,8 +6,6 @@
 #include "cluster/requests/request.h"
 #include "io/send_buffer.h"
 
-struct frame;
-struct front;
 struct peers;
 
 enum {
@@ -15,16 +13,8 @@ enum {
     FORWARDED_MAX = 1 << 20,         /* requests without a reply, at a time */
 };
 
-/* Callbacks for a front that exchanges its own peer messages. */
-struct peer_events {
-    /* The connection from this server to the peer has come up, or gone down. */
-    void (*on_connected)(struct front *front, uint64_t id);
-    void (*on_disconnected)(struct front *front, uint64_t id);
-    /* The last connection from the peer is closed. */
-    void (*on_lost)(struct front *front, uint64_t id);
-    /* Takes a received message. Returns an error if it is malformed. */
-    int (*on_frame)(struct front *front, uint64_t from, const struct frame *frame);
-};
+/* Whether the peer has a connection to this server. */
+bool inbound_is_connected(const struct peers *peers, uint64_t from);
 
 /* Returns the buffer for another message to a peer. NULL: the peer is not connected, or has not
  * read earlier messages. */

@@ -17,6 +17,7 @@
 #include "cluster/peers/peers.h"
 
 #include "cluster/copied_directory.h"
+#include "cluster/feature.h"
 #include "cluster/node.h"
 
 #include <inttypes.h>
@@ -91,7 +92,7 @@ void outbound_close(struct outbound *outbound, const char *reason)
     if (outbound->purpose == PEER_MESSAGES) {
         forward_lost(outbound->node, outbound->id);
         waits_lost(outbound->node, outbound->id);
-        outbound->node->peers->events->on_disconnected(outbound->node->front, outbound->id);
+        features_on_peer_disconnected(outbound->node->front, outbound->id);
     }
     outbound_note_end(outbound);
     io_timer_cancel(outbound->node->io, &outbound->retry);
@@ -151,7 +152,7 @@ static void set_up(struct outbound *outbound, const struct peer_welcome *welcome
     revocations_send(outbound);
     outbound->introduced_index = 0;
     introductions_send(outbound);
-    node->peers->events->on_connected(node->front, outbound->id);
+    features_on_peer_connected(node->front, outbound->id);
 }
 
 static int take_frame(void *context, const struct frame *frame)

@@ -25,7 +25,6 @@ struct histogram;
 struct inbound;
 struct kvapp_node;
 struct peers;
-struct shard_directory;
 struct strangers;
 
 enum { REFUSAL_TEXT_SIZE = 400 };
@@ -225,9 +224,6 @@ void snapshot_sends_step(struct kvapp_node *node, uint64_t client_bytes);
 void snapshot_sends_stop(struct peers *peers);
 
 /* ---- inbound.c: a connection on which a peer sends ---- */
-
-/* Whether the peer has a connection to this server. */
-bool inbound_is_connected(const struct peers *peers, uint64_t from);
 
 struct inbound {
     struct list link; /* in peers.inbound */
@@ -452,13 +448,6 @@ void admission_step(struct kvapp_node *node);
 
 struct peers {
     struct kvapp_node *node;
-    const struct peer_events *events; /* pub/sub: src/redis/pubsub */
-    /* Takes a message of wire/peer_frames/leases.h, as `events` takes those of pub/sub. */
-    int (*on_lease_frame)(struct front *front, uint64_t from, const struct frame *frame);
-    /* Takes over a connection from another shard: shards/shards.h. */
-    void (*on_link)(struct kvapp_node *node, struct io_stream *stream, struct slice hello);
-    /* Returns the members of all shards, or NULL. */
-    const struct shard_directory *(*shard_directory)(const struct kvapp_node *node);
     struct strangers *strangers;
     struct outbound outbounds[OUTBOUNDS_MAX];
     struct snapshot_send snapshot_sends[OUTBOUNDS_MAX]; /* to the same servers */

@@ -1,6 +1,6 @@
 /*
  * Collects a forwarded script's large reply, and the strings of its loans. The log has them in
- * chunks, *ahead* of the script's effects (cluster/script_queue/script_logging.c), so the client
+ * chunks, *ahead* of the script's effects (scripts/runner/script_logging.c), so the client
  * gets any data that the script has removed, even if the leader fails.
  *
  * The leader's response has the reply as well, because this server may skip those entries for a

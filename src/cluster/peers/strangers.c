@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "base/memory.h"
+#include "cluster/feature.h"
 #include "cluster/node.h"
 #include "io/address.h"
 #include "io/name_cache.h"
@@ -163,7 +164,7 @@ static void compare_members(struct search *search, const struct kvapp_node *node
     for (size_t i = 0; i < members->count; i++) {
         compare(search, members->members[i].address);
     }
-    const struct shard_directory *directory = node->peers->shard_directory(node);
+    const struct shard_directory *directory = features_shard_directory(node);
     for (size_t shard = 0; directory != NULL && shard < directory->count; shard++) {
         for (size_t i = 0; i < directory->rows[shard].member_count; i++) {
             compare(search, directory->rows[shard].members[i].address);

@@ -12,6 +12,7 @@
 
 #include "base/amounts.h"
 #include "base/mutation.h"
+#include "cluster/feature.h"
 #include "cluster/memory/entry_budget.h"
 #include "store/commands/absolute_expiry.h"
 #include "store/commands/call.h"
@@ -30,7 +31,7 @@ static void fail_scripts(struct kvapp_node *node, int err, const char *sentence)
 {
     struct request request;
     struct slice command;
-    script_runner_cancel(node);
+    features_cancel_scripts(node);
     while (request_queue_peek(write_queue_scripts(&node->queue), &request, &command)) {
         request_queue_take(write_queue_scripts(&node->queue));
         request_fail(&request, err, sentence);
@@ -237,7 +238,7 @@ static uint64_t stage_duties(struct kvapp_node *node, uint64_t first, uint64_t r
     struct proposer *proposer = &node->proposer;
     proposer->duty_room = (struct duty_room){first, first + room, time_ms};
     proposer->was_full = room == 0;
-    node->shared.callbacks->stage_duties(node);
+    features_stage(node);
     proposer->duty_room.end_index = 0;
     return proposer->duty_room.next_index - first;
 }
@@ -333,7 +334,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
         count = stage_duties(node, first, room, time_ms);
     }
     if (count == 0 && may_run_scripts(node)) {
-        count = script_runner_batch(node, first, time_ms, room);
+        count = features_run_scripts(node, first, time_ms, room);
     }
     if (node->shared.is_script_running) {
         return count;
@@ -416,7 +417,7 @@ static void prepare_level(struct kvapp_node *node)
     struct slice command;
     char sentence[LEVEL_SENTENCE_SIZE];
     struct request_queue *scripts = write_queue_scripts(&node->queue);
-    const uint32_t script_level = script_runner_take_level(node);
+    const uint32_t script_level = features_take_script_level(node);
     if (script_level > 0 && request_queue_peek(scripts, &request, &command) &&
         lacks_level(&request, level_prepare(node, script_level, sentence), sentence)) {
         request_queue_take(scripts);
@@ -455,7 +456,7 @@ static void propose(struct kvapp_node *node)
 static bool scripts_see_all(const struct kvapp_node *node)
 {
     return !kv_is_suspended(node_kv(node)) &&
-           (MUTATION(script_early) || script_runner_may_continue(node) ||
+           (MUTATION(script_early) || features_may_continue_scripts(node) ||
             kv_applied_index(node_kv(node)) == raft_last_index(node->core.raft));
 }
 

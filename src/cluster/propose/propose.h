@@ -16,7 +16,7 @@ struct proposer {
     bool waits_for_sizes; /* The first write waits until those before it are applied. */
     /* leader: index of the newest entry that was logged because a key expires */
     uint64_t purge_index;
-    /* Where submit_now stages entries, during callbacks->stage_duties. */
+    /* Where submit_now stages entries, during features_stage. */
     struct duty_room {
         uint64_t next_index;
         uint64_t end_index;

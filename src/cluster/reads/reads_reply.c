@@ -6,8 +6,7 @@
 #include "cluster/node.h"
 
 #include "base/amounts.h"
-#include "search/indexer/searches.h"
-#include "search/state/index/hold.h"
+#include "cluster/feature.h"
 #include "store/commands/call.h"
 #include "store/commands/internal_call.h"
 
@@ -135,8 +134,8 @@ static bool serve(struct kvapp_node *node, const struct request *request, struct
     } else {
         struct command command;
         CHECK(command_decode(bytes, &command) == 0);
-        if (hold_is_needed(&command)) {
-            return searches_take(node, request, bytes, &command);
+        if (features_claim_read(&command)) {
+            return features_take_read(node, request, bytes, &command);
         }
         if (!execute(node, request, &command, &reply)) {
             return false;

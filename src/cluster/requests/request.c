@@ -5,6 +5,7 @@
 #include "cluster/node.h"
 #include "store/executor/executor.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 void caller_init(struct caller *caller, struct kvapp_node *node, request_done *on_done)
@@ -77,6 +78,16 @@ void request_finish(const struct request *request, const struct result *result)
     request->caller->on_done(request->caller, request, &full);
     buf_done(prepared);
     free(prepared);
+}
+
+const char *result_sentence(const struct result *result, char ret_text[OUT_OF_MEMORY_SIZE])
+{
+    if (!result->is_out_of_memory) {
+        return result->sentence;
+    }
+    (void)snprintf(ret_text, OUT_OF_MEMORY_SIZE,
+                   "command not allowed when used memory > 'maxmemory'. %s", result->sentence);
+    return ret_text;
 }
 
 void request_fail(const struct request *request, int err, const char *sentence)

@@ -87,6 +87,11 @@ struct result {
                                            field; NULL: another request */
 };
 
+/* Returns the result's sentence, which may be NULL. If `is_out_of_memory`, returns a copy in
+ * `ret_text` that begins with the text of Redis's OOM error, by which clients recognize it. */
+enum { OUT_OF_MEMORY_SIZE = 256 };
+const char *result_sentence(const struct result *result, char ret_text[OUT_OF_MEMORY_SIZE]);
+
 typedef void request_done(struct caller *caller, const struct request *request,
                           const struct result *result);
 

@@ -2,7 +2,6 @@
 
 #include "cluster/memory/ceiling.h"
 #include "cluster/node.h"
-#include "search/state/index/engine.h"
 #include "store/commands/store.h"
 #include "store/executor/executor.h"
 
@@ -175,11 +174,6 @@ static void query(struct state_machine *machine)
                      &machine->reply);
 }
 
-static void update_indexes(struct state_machine *machine)
-{
-    engine_step(machine->search, kv_store(machine->kv));
-}
-
 /* ---- outside the task ---- */
 
 /* The last resort if a read has ignored its memory limits, which is a bug. It is treated like a
@@ -317,14 +311,15 @@ bool state_machine_query(struct state_machine *machine, const struct command *co
 }
 
 /* A slice has its own budget, so that it neither pauses after many entries nor delays reads. */
-bool state_machine_index(struct state_machine *machine)
+bool state_machine_index(struct state_machine *machine,
+                         void (*update)(struct state_machine *machine))
 {
     struct reply unused;
     const int64_t budget = machine->task.pauser.budget;
     machine->task.pauser.budget =
         budget > 2 * machine->turn_budget ? budget : 2 * machine->turn_budget;
     machine->command = (struct command){.operation = OPERATION_PURGE}; /* no read to blame */
-    const bool has_ended = start(machine, STATE_CALL_INDEX, update_indexes, &unused);
+    const bool has_ended = start(machine, STATE_CALL_INDEX, update, &unused);
     machine->task.pauser.budget = budget;
     return has_ended;
 }

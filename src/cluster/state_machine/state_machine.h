@@ -33,8 +33,8 @@ enum state_call {
 
 struct state_machine {
     struct shared *shared;
-    struct kv *kv; /* NULL until recovered */
-    struct search_engine *search;
+    struct kv *kv;                /* NULL until recovered */
+    struct search_engine *search; /* only passed on to queries; NULL without that feature */
     struct task task;
     struct crash_record *record; /* says which entry is executing, and which one has finished */
     /* Runs in the task before each entry, so that the simulator can inject a crash; or NULL. */
@@ -118,8 +118,10 @@ bool state_machine_apply(struct state_machine *machine, uint64_t index, uint64_t
                          struct slice command, struct reply *ret_reply);
 bool state_machine_query(struct state_machine *machine, const struct command *command,
                          size_t reply_size_max, bool may_lend, struct reply *ret_reply);
-bool state_machine_index(struct state_machine *machine); /* runs engine_step */
 bool state_machine_go_on(struct state_machine *machine, struct reply *ret_reply);
+/* The same for a function that updates the search indexes. */
+bool state_machine_index(struct state_machine *machine,
+                         void (*update)(struct state_machine *machine));
 
 /* As after state_machine_apply, for entries whose result was adopted: clients may see them. */
 void state_machine_note_adopted(struct state_machine *machine, uint64_t last_index);

@@ -1,5 +1,6 @@
 #include "cluster/writes/write_queue.h"
 
+#include "cluster/feature.h"
 #include "cluster/node.h"
 #include "wire/peer_frames/script_request.h"
 
@@ -13,8 +14,12 @@ void submit_here(const struct request *request, struct slice command)
         reads_queue(caller->node, request, command);
         return;
     }
+    if (request->is_script && !features_have_runner()) {
+        request_fail(request, KV_ERR_REFUSED, "this server was built without scripts");
+        return;
+    }
     if (request->is_script && command.data[0] == SCRIPT_KILL) {
-        node->shared.callbacks->kill_script(request, command);
+        features_kill_script(request, command);
         return;
     }
     if (request->is_script) {

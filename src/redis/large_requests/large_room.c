@@ -15,6 +15,8 @@
 #include "server/connections/front.h"
 #include "store/executor/copies.h"
 
+STATIC_CHECK((int)RESP_REQUEST_SIZE_MAX <= (int)REQUEST_ROOM_MIN, "a usual request has room");
+
 enum {
     /* An argument takes up to 128 bytes beside its own: in the decoder, as a command, and as a
      * reply. All arguments of a request may take half of the free memory. */

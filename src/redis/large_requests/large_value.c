@@ -61,8 +61,7 @@ static void on_part(struct client_connection *connection, const struct result *r
     struct redis_uploads *uploads = redis_of(connection)->uploads;
     if (result->reply.status != 0) {
         char text[OUT_OF_MEMORY_SIZE];
-        redis_error_of(result->reply.status,
-                       resp_error_sentence(result->sentence, result->is_out_of_memory, text),
+        redis_error_of(result->reply.status, result_sentence(result, text),
                        &(struct resp_writer){.out = &uploads->error, .version = 2});
         uploads_drop(connection);
     }

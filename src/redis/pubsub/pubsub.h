@@ -158,7 +158,11 @@ void pubsub_clients_step(struct front *front);
 
 /* ---- pubsub_peers.c: the other servers ---- */
 
-extern const struct peer_events pubsub_peer_events;
+/* The hooks of cluster/feature.h. */
+int pubsub_peers_take_message(struct front *front, uint64_t from, const struct frame *frame);
+void pubsub_peers_connected(struct front *front, uint64_t id);
+void pubsub_peers_disconnected(struct front *front, uint64_t id);
+void pubsub_peers_lost(struct front *front, uint64_t id);
 
 /* Sends a message to a server. Returns false if the server is not connected or does not keep up. */
 bool pubsub_peers_send(struct front *front, uint64_t id, const struct pubsub_message *message);

@@ -70,7 +70,7 @@ static struct pubsub_peer *find_peer(struct pubsub *pubsub, uint64_t id)
     return NULL;
 }
 
-static void on_disconnected(struct front *front, uint64_t id)
+void pubsub_peers_disconnected(struct front *front, uint64_t id)
 {
     struct pubsub_peer *peer = id == 0 ? NULL : find_peer(pubsub_of(front), id);
     if (peer != NULL) {
@@ -80,11 +80,11 @@ static void on_disconnected(struct front *front, uint64_t id)
     }
 }
 
-static void on_connected(struct front *front, uint64_t id)
+void pubsub_peers_connected(struct front *front, uint64_t id)
 {
     struct pubsub *pubsub = pubsub_of(front);
     struct subscriptions *subscriptions = &pubsub->subscriptions;
-    on_disconnected(front, id);
+    pubsub_peers_disconnected(front, id);
     struct pubsub_remote *remote = find_remote(pubsub, id);
     if (remote != NULL && remote->progress.position != 0) {
         remote->owes_progress = true; /* The last report may have been lost. */
@@ -112,7 +112,7 @@ static void drop_if_witness(struct front *front, const struct pubsub_peer *peer)
 {
     if (peer->id != 0 && peer->known_version == 0 &&
         view_of_member(front->node, peer->id).is_witness) {
-        on_disconnected(front, peer->id);
+        pubsub_peers_disconnected(front, peer->id);
     }
 }
 
@@ -314,7 +314,7 @@ static void drop_parts(struct pubsub_remote *remote)
     remote->part_position = 0;
 }
 
-static void forget(struct front *front, uint64_t id)
+void pubsub_peers_lost(struct front *front, uint64_t id)
 {
     struct pubsub *pubsub = pubsub_of(front);
     struct pubsub_remote *remote = find_remote(pubsub, id);
@@ -333,15 +333,15 @@ static int take_subscriptions(struct front *front, uint64_t from, struct slice p
         return err;
     }
     if (message.is_first) {
-        forget(front, from);
+        pubsub_peers_lost(front, from);
         struct pubsub_remote *remote = memory_new(1, sizeof *remote);
         remote->id = from;
         remote_server_init(&remote->server);
         list_init(&remote->link);
         list_push(&pubsub->remotes, &remote->link);
         if (find_peer(pubsub, from) == NULL) {
-            on_connected(front,
-                         from); /* drop_if_witness may have seen the role before a restart. */
+            pubsub_peers_connected(
+                front, from); /* drop_if_witness may have seen the role before a restart. */
         }
     }
     struct pubsub_remote *remote = find_remote(pubsub, from);
@@ -421,14 +421,17 @@ static int take_publication(struct front *front, uint64_t from, struct slice pay
     return err;
 }
 
-static int on_frame(struct front *front, uint64_t from, const struct frame *frame)
+int pubsub_peers_take_message(struct front *front, uint64_t from, const struct frame *frame)
 {
     if (front->config->is_witness) {
         return 0;
     }
     switch (frame->type) {
     case FRAME_SUBSCRIPTIONS:
-        return take_subscriptions(front, from, frame->payload);
+        /* Subscriptions are void if their connection was lost meanwhile. */
+        return inbound_is_connected(front->peers, from)
+                   ? take_subscriptions(front, from, frame->payload)
+                   : 0;
     case FRAME_PUBLICATION:
         return take_publication(front, from, frame->payload);
     default:
@@ -509,16 +512,9 @@ void pubsub_peers_done(struct front *front)
 {
     struct pubsub *pubsub = pubsub_of(front);
     for (size_t i = 0; i < pubsub->peer_count; i++) {
-        on_disconnected(front, pubsub->peers[i].id);
+        pubsub_peers_disconnected(front, pubsub->peers[i].id);
     }
     list_move(&pubsub->lost, &pubsub->remotes);
     while (!forget_lost(pubsub)) {
     }
 }
-
-const struct peer_events pubsub_peer_events = {
-    .on_connected = on_connected,
-    .on_disconnected = on_disconnected,
-    .on_lost = forget,
-    .on_frame = on_frame,
-};

@@ -14,6 +14,7 @@
 #include "redis/replicas/replica.h"
 
 #include "base/number.h"
+#include "cluster/interface/health.h"
 #include "store/values/links.h"
 #include "types/dump/index_record.h"
 
@@ -155,16 +156,23 @@ bool replica_was_just_refused(const struct replica *replica)
            front_now_ms(replica->connection->front) < refusal->time_ms + REFUSAL_RETRY_MS;
 }
 
-bool replication_explain_refusal(const struct front *front, struct buf *out)
+void replication_check_health(const struct kvapp_node *node, struct health *health)
 {
+    const struct front *front = front_of(node);
+    if (view_of(node).state != NODE_SERVING || front->config->is_witness) {
+        return;
+    }
     const struct refusal *all = front->redis->replication->refusals;
     for (size_t i = 0; i < REFUSALS_MAX; i++) {
         if (all[i].lacking != 0 && front_now_ms(front) < all[i].time_ms + REFUSAL_SHOWN_MS) {
-            explain(&all[i], out);
-            return true;
+            struct buf sentence = {0};
+            explain(&all[i], &sentence);
+            health_add(health, HEALTH_REPLICA_REFUSED, front->config->id, "%.*s",
+                       SLICE_ARGS(buf_slice(&sentence)));
+            buf_done(&sentence);
+            return;
         }
     }
-    return false;
 }
 
 /* ---- INFO ---- */

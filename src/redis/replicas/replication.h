@@ -2,6 +2,7 @@
 #ifndef REDIS_REPLICAS_REPLICATION_H
 #define REDIS_REPLICAS_REPLICATION_H
 
+#include "cluster/interface/health.h"
 #include "redis/connection.h"
 
 /* Whether the client has sent PSYNC or SYNC. */
@@ -40,8 +41,7 @@ void replication_put_panel(const struct front *front, struct buf *out);
 /* Appends the fields of INFO replication about the keys of modules, if there are any. */
 void replication_put_modules(const struct front *front, struct buf *out);
 
-/* If this server has recently refused a replica, appends the cause and the remedy, which name no
- * key, and returns true. */
-bool replication_explain_refusal(const struct front *front, struct buf *out);
+/* If this server has recently refused a replica, adds a finding, which names no key. */
+void replication_check_health(const struct kvapp_node *node, struct health *health);
 
 #endif

@@ -73,17 +73,29 @@ static void explain(uint64_t id, const struct index_view *index, enum health_pro
     }
 }
 
-bool index_problems_explain(const struct kvapp_node *node, enum health_problem problem,
-                            struct buf *out)
+static void check(const struct kvapp_node *node, enum health_problem problem, struct health *health)
 {
+    struct buf sentence = {0};
     size_t count = 0;
     for (struct index_view index = {0}; view_next_index(node, &index);) {
         if (has_problem(node, &index, problem) && ++count == 1) {
-            explain(node->config.id, &index, problem, out);
+            explain(node->config.id, &index, problem, &sentence);
         }
     }
     if (count > 1) {
-        buf_print(out, " (%zu indexes are affected)", count);
+        buf_print(&sentence, " (%zu indexes are affected)", count);
     }
-    return count > 0;
+    if (count > 0) {
+        health_add(health, problem, node->config.id, "%.*s", SLICE_ARGS(buf_slice(&sentence)));
+    }
+    buf_done(&sentence);
+}
+
+void index_problems_check(const struct kvapp_node *node, struct health *health)
+{
+    if (node->shared.state == NODE_SERVING && node->shared.fresh_ms != UINT64_MAX) {
+        check(node, HEALTH_INDEX_MEMORY, health);
+        check(node, HEALTH_INDEX_BUILDING, health);
+        check(node, HEALTH_INDEX_KEYS, health);
+    }
 }

@@ -8,9 +8,7 @@
 /* Notes since when each index has been building. Call it about once a second. */
 void index_problems_watch(const struct kvapp_node *node);
 
-/* Appends the cause and the remedy for the first index that has the problem. Returns false if no
- * index has it. */
-bool index_problems_explain(const struct kvapp_node *node, enum health_problem problem,
-                            struct buf *out);
+/* Adds a finding for each problem, about the first index that has it. */
+void index_problems_check(const struct kvapp_node *node, struct health *health);
 
 #endif

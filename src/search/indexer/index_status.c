@@ -2,6 +2,7 @@
 
 #include "base/escape.h"
 #include "cluster/node.h"
+#include "search/indexer/indexer.h"
 #include "search/state/aggregate/cursors.h"
 #include "search/state/index/engine.h"
 
@@ -47,7 +48,7 @@ struct search_view view_search(const struct kvapp_node *node)
     const struct search_engine *engine = node_search(node);
     struct search_view all = {
         .counts = {.failures = engine->past_failures, .percent = 100},
-        .waiting_searches = searches_queued(&node->searches),
+        .waiting_searches = searches_queued(&node->indexer->searches),
         .cursors = cursors_count(engine->cursors, slice_of(NULL, 0)),
         .cursor_memory = cursors_memory(engine->cursors),
     };

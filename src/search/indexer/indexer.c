@@ -51,12 +51,6 @@ static bool has_file(void *context, uint64_t identity)
     return files != NULL && cache_files_have(files, identity);
 }
 
-static void defer_script(void *context)
-{
-    struct kvapp_node *node = context;
-    node->shared.callbacks->await_index(node);
-}
-
 void indexer_init(struct kvapp_node *node, uint64_t seed)
 {
     node->indexer = memory_new(1, sizeof *node->indexer);
@@ -65,7 +59,6 @@ void indexer_init(struct kvapp_node *node, uint64_t seed)
     node_search(node)->reply_room = reply_room;
     node_search(node)->current_room = current_room;
     node_search(node)->has_file = has_file;
-    node_search(node)->defer_script = defer_script;
     node_search(node)->context = node;
 }
 
@@ -84,6 +77,7 @@ bool indexer_is_closed(const struct kvapp_node *node)
 
 void indexer_done(struct kvapp_node *node)
 {
+    searches_done(&node->indexer->searches);
     if (!node_search(node)->is_busy) { /* Otherwise a paused call was abandoned. */
         engine_free(node_search(node));
     }
@@ -94,6 +88,11 @@ void indexer_done(struct kvapp_node *node)
 }
 
 /* ---- memory ---- */
+
+uint64_t indexer_cursors_memory(const struct kvapp_node *node)
+{
+    return node_search(node) == NULL ? 0 : cursors_memory(node_search(node)->cursors);
+}
 
 bool indexer_is_rebuilding(const struct kvapp_node *node, uint64_t id)
 {
@@ -200,8 +199,13 @@ bool indexer_delays_apply(const struct kvapp_node *node)
         return false;
     }
     /* A search needs a moment without any backlog. */
-    const size_t slack = searches_await_backlog(&node->searches) ? 0 : BACKLOG_MIN;
+    const size_t slack = searches_await_backlog(&node->indexer->searches) ? 0 : BACKLOG_MIN;
     return engine_backlog(engine, map) > slack + node->indexer->backlog_max;
+}
+
+static void update_indexes(struct state_machine *machine)
+{
+    engine_step(machine->search, kv_store(machine->kv));
 }
 
 /* A thaw adds the deferred keys to the backlog. While those are read, entries may add half as many
@@ -211,7 +215,7 @@ static void run_slice(struct kvapp_node *node, const struct map *map)
     struct indexer *indexer = node->indexer;
     const struct search_engine *engine = node_search(node);
     const size_t before = engine_backlog(engine, map);
-    (void)state_machine_index(&node->machine);
+    (void)state_machine_index(&node->machine, update_indexes);
     const size_t after = engine_backlog(engine, map);
     indexer->backlog_max =
         after > before ? after : minus(least(indexer->backlog_max, before), (before - after) / 2);
@@ -247,7 +251,7 @@ static void use_free_engine(struct kvapp_node *node, const struct map *map)
             remember_size(node);
         }
     }
-    if (engine_has_work(engine, map) || searches_await_backlog(&node->searches)) {
+    if (engine_has_work(engine, map) || searches_await_backlog(&node->indexer->searches)) {
         run_slice(node, map);
     }
 }

@@ -5,8 +5,7 @@
 #ifndef SEARCH_INDEXER_INDEXER_H
 #define SEARCH_INDEXER_INDEXER_H
 
-#include <stddef.h>
-#include <stdint.h>
+#include "search/indexer/searches.h"
 
 struct cache_files;
 struct kvapp_node;
@@ -17,6 +16,7 @@ struct indexer {
     uint64_t retry_ms;         /* when an index that did not fit may be scanned again */
     uint64_t report_ms;        /* when to log the progress of a scan */
     struct cache_files *files; /* NULL before the first turn */
+    struct searches searches;
 };
 
 /* Also creates the search engine. */
@@ -27,6 +27,7 @@ void indexer_done(struct kvapp_node *node);
 void indexer_step(struct kvapp_node *node);
 
 bool indexer_delays_apply(const struct kvapp_node *node);
+uint64_t indexer_cursors_memory(const struct kvapp_node *node);
 
 /* Whether a member lacks indexes that it has had before a restart, or before a snapshot has
  * replaced its state. The others probably have them. Only the leader knows this of other members.

@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "cluster/node.h"
 #include "io/task.h"
+#include "search/indexer/indexer.h"
 #include "search/state/index/hold.h"
 #include "store/encoding/command_iterator.h"
 
@@ -56,7 +57,7 @@ static bool has_lacked_room(const struct search_task *search)
 
 static void finish(struct kvapp_node *node, struct search_task *search)
 {
-    struct searches *searches = &node->searches;
+    struct searches *searches = &node->indexer->searches;
     const struct slice command = buf_slice(&search->command);
     hold_end(&search->hold, node_search(node));
     if (!task_is_cancelled(&search->task) && !has_lacked_room(search)) {
@@ -88,7 +89,7 @@ static void free_task(struct search_task *search)
 /* Runs a search for a slice, or frees a part of its fork. Returns the work that it has done. */
 static int64_t advance(struct kvapp_node *node, struct search_task *search, int64_t budget)
 {
-    struct searches *searches = &node->searches;
+    struct searches *searches = &node->indexer->searches;
     int64_t work = 0;
     if (search->command.size > 0) {
         if (task_run(&search->task, budget)) {
@@ -112,7 +113,7 @@ static int64_t advance(struct kvapp_node *node, struct search_task *search, int6
 static struct search_task *idle_task(struct kvapp_node *node)
 {
     for (size_t i = 0; i < SEARCH_TASKS_MAX; i++) {
-        struct search_task **search = &node->searches.tasks[i];
+        struct search_task **search = &node->indexer->searches.tasks[i];
         if (*search == NULL && scheduler_admits(&node->shared.scheduler, &search_kind,
                                                 memory_request_room(&node->memory))) {
             *search = memory_new(1, sizeof **search);
@@ -128,7 +129,7 @@ static struct search_task *idle_task(struct kvapp_node *node)
 static void start(struct kvapp_node *node, struct search_task *search,
                   const struct request *request, struct slice bytes, const struct command *command)
 {
-    struct searches *searches = &node->searches;
+    struct searches *searches = &node->indexer->searches;
     struct search_engine *engine = node_search(node);
     search->request = *request;
     buf_append_slice(&search->command, bytes);
@@ -169,15 +170,15 @@ static bool may_open_cursor(const struct command *command)
 static bool may_forward(struct kvapp_node *node, const struct request *request,
                         const struct command *command)
 {
-    return request->read_place == READ_ANYWHERE &&
-           node->shared.callbacks->is_rebuilding(node, node->config.id) && !node_leads(node) &&
-           node->shared.callbacks->reaches_leader(node) && !may_open_cursor(command);
+    return request->read_place == READ_ANYWHERE && indexer_is_rebuilding(node, node->config.id) &&
+           !node_leads(node) && node->shared.callbacks->reaches_leader(node) &&
+           !may_open_cursor(command);
 }
 
 bool searches_take(struct kvapp_node *node, const struct request *request, struct slice bytes,
                    const struct command *command)
 {
-    struct searches *searches = &node->searches;
+    struct searches *searches = &node->indexer->searches;
     if (searches->budget < 0) {
         node->shared.more_work = true;
         return false;
@@ -217,7 +218,7 @@ static bool is_in_the_way(struct kvapp_node *node, const struct search_task *sea
 
 static void advance_all(struct kvapp_node *node)
 {
-    struct searches *searches = &node->searches;
+    struct searches *searches = &node->indexer->searches;
     const int64_t budget =
         state_machine_slice(&node->machine) / 2 / (int64_t)larger(searches->active_count, 1);
     for (size_t i = 0; i < SEARCH_TASKS_MAX; i++) {
@@ -238,7 +239,7 @@ static void advance_all(struct kvapp_node *node)
 /* Resumes the oldest large search if the first task is free. */
 static void resume_large(struct kvapp_node *node)
 {
-    struct searches *searches = &node->searches;
+    struct searches *searches = &node->indexer->searches;
     struct request request;
     struct slice command;
     if (request_queue_peek(&searches->large, &request, &command) &&
@@ -252,7 +253,7 @@ static void resume_large(struct kvapp_node *node)
 
 void searches_step(struct kvapp_node *node)
 {
-    struct searches *searches = &node->searches;
+    struct searches *searches = &node->indexer->searches;
     struct search_engine *engine = node_search(node);
     searches->budget = state_machine_slice(&node->machine);
     advance_all(node);
@@ -287,20 +288,20 @@ uint64_t searches_queued(const struct searches *searches)
 
 bool searches_none(const struct kvapp_node *node)
 {
-    const struct searches *searches = &node->searches;
+    const struct searches *searches = &node->indexer->searches;
     return searches->queued.size == 0 && searches->large.size == 0 && searches->active_count == 0;
 }
 
 bool searches_are_idle(const struct kvapp_node *node)
 {
-    return searches_none(node) && node->searches.budget >= 0;
+    return searches_none(node) && node->indexer->searches.budget >= 0;
 }
 
 /* ---- shutdown ---- */
 
 void searches_stop(struct kvapp_node *node)
 {
-    struct searches *searches = &node->searches;
+    struct searches *searches = &node->indexer->searches;
     for (size_t i = 0; i < SEARCH_TASKS_MAX; i++) {
         struct search_task *search = searches->tasks[i];
         if (search != NULL && search->task.is_running) {

@@ -2,6 +2,7 @@
 #include "shards/split/driver.h"
 
 #include "base/amounts.h"
+#include "cluster/feature.h"
 #include "cluster/node.h"
 
 #include <inttypes.h>
@@ -15,7 +16,7 @@ static uint64_t progress(struct kvapp_node *node)
     }
     if (!node->config.is_witness &&
         (node->shared.has_dropped_state || snapshot_is_loading(&node->load) ||
-         node->shared.callbacks->is_rebuilding(node, node->config.id))) {
+         features_are_rebuilding(node, node->config.id))) {
         return 0;
     }
     return node_progress(node);
@@ -23,7 +24,7 @@ static uint64_t progress(struct kvapp_node *node)
 
 static void report(struct kvapp_node *node)
 {
-    struct split *split = &node->split;
+    struct split *split = split_of(node);
     const uint64_t index = progress(node);
     const uint64_t capacity = node->config.is_witness ? UINT64_MAX : memory_capacity(&node->memory);
     const enum split_notice_kind kind =
@@ -36,14 +37,14 @@ static void report(struct kvapp_node *node)
 
 void split_child_take_probe(struct kvapp_node *node, uint64_t from, uint64_t index)
 {
-    node->split.prober = from;
-    node->split.probed_index = index;
+    split_of(node)->prober = from;
+    split_of(node)->probed_index = index;
     report(node);
 }
 
 void split_child_step(struct kvapp_node *node)
 {
-    if (progress(node) >= node->split.probed_index) {
+    if (progress(node) >= split_of(node)->probed_index) {
         report(node);
     }
 }

@@ -2,6 +2,9 @@
 #ifndef SHARDS_SPLIT_DRIVER_H
 #define SHARDS_SPLIT_DRIVER_H
 
+#include "cluster/node.h"
+#include "server/connections/front.h"
+#include "shards/shards.h"
 #include "store/slots/records.h"
 #include "wire/peer_frames/split.h"
 
@@ -67,5 +70,10 @@ void split_child_take_probe(struct kvapp_node *node, uint64_t from, uint64_t ind
 void split_child_take_release(struct kvapp_node *node, const struct split_notice *notice);
 /* Answers the probe when its entry is applied. */
 void split_child_step(struct kvapp_node *node);
+
+static inline struct split *split_of(const struct kvapp_node *node)
+{
+    return &node->front->shards->split;
+}
 
 #endif

@@ -349,7 +349,7 @@ static bool explain_server(const struct kvapp_node *node, const struct split_dri
 
 bool split_explain(const struct kvapp_node *node, char *sentence, size_t sentence_size)
 {
-    const struct split_driver *driver = node->split.driver;
+    const struct split_driver *driver = split_of(node)->driver;
     if (driver == NULL || !node_leads(node) || driver->split.phase != SPLIT_COPYING ||
         driver->row.cluster_id != node->cluster_id) {
         return false;

@@ -40,17 +40,18 @@ bool split_awaits_idle_disk(struct kvapp_node *node)
 {
     const uint64_t now_ms = shared_now_ms(&node->shared);
     if (!storage_is_preallocating(node->core.storage)) {
-        node->split.busy_until_ms = 0;
-    } else if (node->split.busy_until_ms == 0) {
-        node->split.busy_until_ms = now_ms + PREALLOCATION_MS_MAX;
+        split_of(node)->busy_until_ms = 0;
+    } else if (split_of(node)->busy_until_ms == 0) {
+        split_of(node)->busy_until_ms = now_ms + PREALLOCATION_MS_MAX;
     }
-    return now_ms < node->split.busy_until_ms;
+    return now_ms < split_of(node)->busy_until_ms;
 }
 
-int split_received(struct kvapp_node *node, uint64_t from, struct slice payload)
+int split_received(struct front *front, uint64_t from, const struct frame *frame)
 {
+    struct kvapp_node *node = front->node;
     struct split_notice notice;
-    const int err = split_notice_decode(payload, &notice);
+    const int err = split_notice_decode(frame->payload, &notice);
     if (err != 0) {
         return err;
     }
@@ -58,8 +59,8 @@ int split_received(struct kvapp_node *node, uint64_t from, struct slice payload)
         split_child_take_probe(node, from, notice.index);
     } else if (notice.kind == SPLIT_RELEASE) {
         split_child_take_release(node, &notice);
-    } else if (node->split.driver != NULL) {
-        split_parent_take_progress(node->split.driver, from, &notice);
+    } else if (split_of(node)->driver != NULL) {
+        split_parent_take_progress(split_of(node)->driver, from, &notice);
     }
     return 0;
 }
@@ -134,7 +135,7 @@ static bool drive(struct kvapp_node *node, struct split_driver *driver)
 
 static void step_with_state(struct kvapp_node *node, const struct map *map)
 {
-    struct split *own = &node->split;
+    struct split *own = split_of(node);
     if (own->driver == NULL) {
         own->driver = memory_new(1, sizeof *own->driver);
     }
@@ -158,20 +159,20 @@ static void step_with_state(struct kvapp_node *node, const struct map *map)
 
 void split_step(struct kvapp_node *node)
 {
-    if (node->split.prober != 0) {
+    if (split_of(node)->prober != 0) {
         split_child_step(node);
     }
     const struct map *map = kv_map(node_kv(node));
     if (map != NULL && !node->config.is_witness && !node->shared.has_dropped_state &&
         (map->shard.phase != SPLIT_NONE || map->shard.has_foreign_keys ||
-         node->split.driver != NULL || node->core.hides_new_servers)) {
+         split_of(node)->driver != NULL || node->core.hides_new_servers)) {
         step_with_state(node, map);
     }
 }
 
 uint64_t split_next_us(struct kvapp_node *node)
 {
-    const struct split_driver *driver = node->split.driver;
+    const struct split_driver *driver = split_of(node)->driver;
     if (driver == NULL || driver->split.phase == SPLIT_NONE) {
         return UINT64_MAX;
     }

@@ -4,6 +4,8 @@
 
 #include "base/bytes.h"
 
+struct frame;
+struct front;
 struct kvapp_node;
 struct split_driver;
 
@@ -23,7 +25,7 @@ uint64_t split_next_us(struct kvapp_node *node);
 void split_done(struct split *split);
 
 /* Takes a FRAME_SPLIT_NOTICE. Returns an error if it is malformed. */
-int split_received(struct kvapp_node *node, uint64_t from, struct slice payload);
+int split_received(struct front *front, uint64_t from, const struct frame *frame);
 
 /* Leader: returns whether a split needs the operator, and then writes the cause and the remedy. */
 bool split_explain(const struct kvapp_node *node, char *sentence, size_t sentence_size);

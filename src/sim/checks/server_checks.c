@@ -1,8 +1,8 @@
 #include "sim/checks/server_checks.h"
 
 #include "base/memory.h"
-#include "cluster/script_queue/runner.h"
 #include "raft/membership.h"
+#include "scripts/runner/runner.h"
 #include "sim/checks/catch_up.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"

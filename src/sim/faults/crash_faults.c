@@ -1,8 +1,8 @@
 #include "sim/faults/crash_faults.h"
 
 #include "base/memory.h"
+#include "cluster/apply/script_results.h"
 #include "cluster/quarantine/voiding.h"
-#include "cluster/script_queue/script_results.h"
 #include "io/task.h"
 #include "sim/checks/liveness.h"
 #include "sim/checks/reference_log.h"
@@ -95,7 +95,7 @@ static bool another_keeps_results(const struct server *server)
 {
     for (size_t i = 0; i < server->cluster->count; i++) {
         struct kvapp_node *node = server->cluster->servers[i].node;
-        if (i != server->number && node != NULL && script_runner_results(node)->queue.size > 0) {
+        if (i != server->number && node != NULL && node->script_results.queue.size > 0) {
             return true;
         }
     }

@@ -192,17 +192,6 @@ void resp_push(const struct resp_writer *writer, size_t count)
     put_number(writer->out, writer->version < 3 ? '*' : '>', (int64_t)count);
 }
 
-const char *resp_error_sentence(const char *sentence, bool is_out_of_memory,
-                                char ret_text[OUT_OF_MEMORY_SIZE])
-{
-    if (!is_out_of_memory) {
-        return sentence;
-    }
-    (void)snprintf(ret_text, OUT_OF_MEMORY_SIZE,
-                   "command not allowed when used memory > 'maxmemory'. %s", sentence);
-    return ret_text;
-}
-
 void resp_field(const struct resp_writer *writer, const char *name, struct slice bytes)
 {
     resp_bulk_string(writer, name);

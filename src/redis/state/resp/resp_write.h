@@ -47,12 +47,6 @@ void resp_map(const struct resp_writer *writer, size_t count);  /* RESP2: a flat
 void resp_set(const struct resp_writer *writer, size_t count);  /* RESP2: an array */
 void resp_push(const struct resp_writer *writer, size_t count); /* RESP2: an array */
 
-/* Returns an error's sentence for Redis clients: `sentence` itself, which may be NULL, or, if
- * `is_out_of_memory`, a copy in `ret_text` that is prefixed with the text of Redis's OOM error. */
-enum { OUT_OF_MEMORY_SIZE = 256 };
-const char *resp_error_sentence(const char *sentence, bool is_out_of_memory,
-                                char ret_text[OUT_OF_MEMORY_SIZE]);
-
 /* These append one pair of a map. */
 void resp_field(const struct resp_writer *writer, const char *name, struct slice bytes);
 void resp_field_string(const struct resp_writer *writer, const char *name, const char *string);

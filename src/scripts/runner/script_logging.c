@@ -10,17 +10,72 @@
  * at its own pace (cluster/peers/replies_ahead.h). A chunk is the answer of an ENTRY_FORWARDED with
  * the tag 0 and a PURGE. All other readers of the log ignore it, including servers of version 0.8.
  */
-#include "cluster/script_queue/runner.h"
+#include "scripts/runner/runner.h"
 
 #include "base/amounts.h"
+#include "base/memory.h"
+#include "base/mutation.h"
 #include "cluster/node.h"
+#include "redis/pubsub/script_messages.h"
 #include "wire/peer_frames/forward.h"
+
+#include <stdlib.h>
 
 enum {
     JOIN_ROOM = 128 * 1024, /* bytes of the log for the entry after the last part */
     PARTS_PER_BATCH = 2,    /* of a script's changes */
     CHUNKS_SIZE_PER_BATCH = PARTS_PER_BATCH * VALUE_SIZE_MAX,
 };
+
+/* ---- published messages ---- */
+
+/* A script whose entry is not applied yet. */
+struct publishing_script {
+    struct request request;
+    struct buf messages;
+};
+
+static void on_script_done(struct caller *caller, const struct request *request,
+                           const struct result *result)
+{
+    struct publishing_script *script = (struct publishing_script *)(uintptr_t)request->id;
+    if (result->reply.status == 0) {
+        script_messages_queue_unlogged(caller->node->front, &script->messages);
+    }
+    script->request.term = request->term;
+    script->request.caller->on_done(script->request.caller, &script->request, result);
+    buf_done(&script->messages);
+    free(script);
+}
+
+void script_logging_init(struct script_runner *runner)
+{
+    caller_init(&runner->publisher, runner->node, on_script_done);
+    runner->publisher.has_many_clients = true;
+}
+
+/*
+ * The messages that a script publishes are normally part of its entry. If they are too large, or a
+ * member runs too old a version, the leader instead keeps them until the entry is applied. The
+ * request then gets another caller, which publishes them if it succeeds.
+ * redis/pubsub/script_messages.h describes how messages reach subscribers.
+ */
+static void keep_unlogged_messages(struct script_runner *runner, struct request *request)
+{
+    struct buf *messages = &runner->state.messages;
+    const bool are_logged = runner->node->level.used >= LEVEL_MESSAGES &&
+                            !MUTATION(unlogged_messages) &&
+                            messages->size <= LOGGED_MESSAGES_SIZE_MAX;
+    if (messages->size > 0 && !are_logged) {
+        struct publishing_script *script = memory_new(1, sizeof *script);
+        *script = (struct publishing_script){.request = *request, .messages = *messages};
+        *messages = (struct buf){0};
+        request->caller = &runner->publisher;
+        request->id = (uintptr_t)script;
+    }
+}
+
+/* ---- effects ---- */
 
 void script_stage(struct script_runner *runner, struct request request)
 {
@@ -36,7 +91,7 @@ void script_stage(struct script_runner *runner, struct request request)
             request.tag = 0; /* If the leader dies, it can run again, so the log needs no answer. */
         }
     }
-    unlogged_messages_take(&runner->unlogged, &runner->state.messages, &request);
+    keep_unlogged_messages(runner, &request);
     const struct slice messages = buf_slice(&runner->state.messages);
     struct reader entries = reader_of(buf_slice(&runner->entries));
     while (entries.left > 0) {

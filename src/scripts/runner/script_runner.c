@@ -17,18 +17,20 @@
  * is cancelled and restarted. The same holds while large changes or replies are logged in parts.
  *
  * Many short scripts pause between two requests instead, and continue in the next turn, while the
- * entries so far are replicated. So each write batch has a result to adopt (script_results.h).
+ * entries so far are replicated. So each write batch has a result to adopt (cluster/apply).
  */
-#include "cluster/script_queue/script_runner.h"
+#include "scripts/runner/script_runner.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "cluster/memory/entry_budget.h"
 #include "cluster/node.h"
-#include "cluster/script_queue/runner.h"
-#include "cluster/script_queue/script_checks.h"
+#include "redis/client_state/monitor.h"
+#include "redis/connection.h"
+#include "scripts/runner/runner.h"
 #include "search/state/aggregate/cursors.h"
 #include "search/state/index/engine.h"
+#include "server/logins/login.h"
 #include "store/commands/call.h"
 #include "store/executor/executor.h"
 
@@ -187,20 +189,20 @@ static bool run(struct script_runner *runner, struct request request)
     cursors_end_script(node_search(node)->cursors, must_wait || task_is_cancelled(&runner->task));
     if (delivery < 0 || (delivery == 0 && task_is_cancelled(&runner->task))) {
         request_queue_take(write_queue_scripts(&node->queue));
-        runner->host.on_end(node->front, &runner->state.calls, false);
+        script_report_end(runner, false);
         script_fail_undelivered(&request, delivery == KV_ERR_FULL);
         return false;
     }
     if (must_wait || task_is_cancelled(&runner->task)) {
         /* It stays in the queue. */
-        runner->host.on_end(node->front, &runner->state.calls, false);
+        script_report_end(runner, false);
         buf_done(request.prepared);
         free(request.prepared);
         return false;
     }
     request_queue_take(write_queue_scripts(&node->queue));
     state_machine_count_reads(&node->machine, &runner->state.reads);
-    runner->host.on_end(node->front, &runner->state.calls, true);
+    script_report_end(runner, true);
     if (rejects_for_memory(runner, &request, refusal)) {
         return false;
     }
@@ -223,8 +225,8 @@ static void keep_result(struct script_runner *runner)
     const uint64_t last = runner->next_index - 1;
     struct fork_result *result = fork_result_take(runner->state.kv);
     if (result != NULL) {
-        script_results_add(&runner->results, result, raft_term(runner->node->core.raft),
-                           runner->result_index, last);
+        script_results_add(&runner->node->script_results, result,
+                           raft_term(runner->node->core.raft), runner->result_index, last);
         runner->result_index = last + 1;
     }
 }
@@ -330,7 +332,7 @@ static void on_call(struct script_state *state, const struct command_row *row,
                     const struct resp_request *request)
 {
     struct script_runner *runner = CONTAINER_OF(state, struct script_runner, state);
-    runner->host.on_call(runner->node->front, state->database, request);
+    monitor_script_called(runner->node->front, state->database, request);
     if (key_uses_are_noted(runner->node)) {
         key_uses_note_request(runner->node, NULL, state->database, row, request);
     }
@@ -351,10 +353,11 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
 {
     struct kvapp_node *node = runner->node;
     struct script_state *state = &runner->state;
-    script_state_begin(state, runner->host.index, node_kv(node), time_ms);
-    runner->host.update_users(node->front);
-    state->services = runner->host.services;
-    state->peers_take_parts = runner->host.peers_take_parts(node->front);
+    script_state_begin(state, redis_index_of(node->front), node_kv(node), time_ms);
+    /* A script must obey every applied ACL change, which the front sees only later in the turn. */
+    login_update(node->front);
+    state->services = script_services_of(node->front);
+    state->peers_take_parts = pubsub_peers_take_parts(node->front);
     state->level = node->level.used;
     state->ahead_ms = cluster_clock_far_ahead_ms(node);
     state->is_redis_8 = founding_is_redis_8(node);
@@ -436,7 +439,7 @@ void script_runner_cancel(struct kvapp_node *node)
         deferred_scripts_return_all(runner);
     }
     runner->needed_level = 0;
-    script_results_clear(&runner->results);
+    script_results_clear(&node->script_results);
 }
 
 void script_runner_step(struct kvapp_node *node)
@@ -480,7 +483,7 @@ uint32_t script_runner_take_level(struct kvapp_node *node)
 
 bool script_runner_shares_state(const struct kvapp_node *node)
 {
-    return node->scripts->task.is_running || node->scripts->results.queue.size > 0;
+    return node->scripts->task.is_running || node->script_results.queue.size > 0;
 }
 
 bool script_runner_may_continue(const struct kvapp_node *node)
@@ -489,23 +492,18 @@ bool script_runner_may_continue(const struct kvapp_node *node)
            node->scripts->next_index == raft_last_index(node->core.raft) + 1;
 }
 
-struct script_results *script_runner_results(struct kvapp_node *node)
-{
-    return &node->scripts->results;
-}
-
-void script_runner_init(struct kvapp_node *node, struct script_host host, uint64_t (*busy_us)(void))
+void script_runner_init(struct kvapp_node *node, uint64_t (*busy_us)(void))
 {
     static const struct task_kind kind = {
         .name = "a script", .holds_log = true, .run = run_all, .on_pause_point = pause_command};
     struct script_runner *runner = memory_new(1, sizeof *runner);
     node->scripts = runner;
     runner->node = node;
-    runner->host = host;
     loans_init_for(&runner->loans, state_machine_loans(&node->machine));
     task_init(&runner->task, &node->shared.scheduler, &kind);
     runner->task.pauser.claim_memory = claim_memory;
-    unlogged_messages_init(&runner->unlogged, node, host.on_unlogged_messages);
+    script_logging_init(runner);
+    node_search(node)->defer_script = deferred_scripts_await_index;
     runner->interpreter.busy_us = busy_us;
     lua_interpreter_reserve(&runner->interpreter, (struct lua_limit){limit_lua, runner});
 }
@@ -516,7 +514,7 @@ void script_runner_done(struct kvapp_node *node)
     script_runner_stop(node);
     loans_done(&runner->loans);
     task_done(&runner->task);
-    unlogged_messages_done(&runner->unlogged);
+    caller_done(&runner->publisher);
     lua_interpreter_done(&runner->interpreter);
     buf_done(&runner->copy);
     buf_done(&runner->entries);

@@ -1,5 +1,7 @@
 /* Connects the leader's scripts to the Redis front: users, INFO, PUBSUB, MONITOR and statistics. */
-#include "cluster/interface/script_host.h"
+#include "scripts/runner/runner.h"
+
+#include "cluster/interface/submit.h"
 #include "redis/client_state/monitor.h"
 #include "redis/connection.h"
 #include "redis/execute.h"
@@ -32,28 +34,23 @@ static void on_refused(void *context, const struct account *account, const char 
     acl_log_add(&front->users->acl_log, &event, io_wall_ms(front->io));
 }
 
-static void on_end(struct front *front, const struct script_calls *calls, bool counts)
+struct script_services script_services_of(struct front *front)
 {
-    if (counts) {
-        server_stats_add_calls(&front->redis->stats, calls);
-    }
-    monitor_script_ended(front, counts);
+    return (struct script_services){
+        .accounts = &front->users->accounts,
+        .subscriptions = &front->redis->pubsub.subscriptions,
+        .context = front,
+        .info = info,
+        .on_refused = on_refused,
+        .on_slot_problems = slot_report_script,
+    };
 }
 
-struct script_host script_host_of(struct front *front)
+void script_report_end(struct script_runner *runner, bool counts)
 {
-    return (struct script_host){
-        .index = redis_index_of(front),
-        .services = {.accounts = &front->users->accounts,
-                     .subscriptions = &front->redis->pubsub.subscriptions,
-                     .context = front,
-                     .info = info,
-                     .on_refused = on_refused,
-                     .on_slot_problems = slot_report_script},
-        .update_users = login_update,
-        .peers_take_parts = pubsub_peers_take_parts,
-        .on_call = monitor_script_called,
-        .on_end = on_end,
-        .on_unlogged_messages = script_messages_queue_unlogged,
-    };
+    struct front *front = front_of(runner->node);
+    if (counts) {
+        server_stats_add_calls(&front->redis->stats, &runner->state.calls);
+    }
+    monitor_script_ended(front, counts);
 }

@@ -1,11 +1,10 @@
-#include "cluster/script_queue/script_checks.h"
+/* The leader's checks of a script request, before it runs and before its effects are logged. */
+#include "scripts/runner/runner.h"
 
 #include "cluster/node.h"
-#include "cluster/script_queue/runner.h"
 #include "store/commands/absolute_expiry.h"
 #include "store/commands/call.h"
 #include "store/executor/executor.h"
-#include "wire/peer_frames/script_request.h"
 
 bool script_needs_level(struct kvapp_node *node, struct slice entries)
 {

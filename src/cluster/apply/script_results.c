@@ -1,4 +1,4 @@
-#include "cluster/script_queue/script_results.h"
+#include "cluster/apply/script_results.h"
 
 #include "base/amounts.h"
 #include "cluster/node.h"

@@ -3,8 +3,8 @@
  * staged until they are applied. The leader adopts a result if all of its entries are committed
  * when the first one is due. Otherwise it drops the result and executes the entries.
  */
-#ifndef CLUSTER_SCRIPT_QUEUE_SCRIPT_RESULTS_H
-#define CLUSTER_SCRIPT_QUEUE_SCRIPT_RESULTS_H
+#ifndef CLUSTER_APPLY_SCRIPT_RESULTS_H
+#define CLUSTER_APPLY_SCRIPT_RESULTS_H
 
 #include "store/kv/fork_result.h"
 
@@ -14,8 +14,6 @@ struct kvapp_node;
 struct script_results {
     struct buf queue; /* struct staged_result, in the order of the log */
 };
-
-struct script_results *script_runner_results(struct kvapp_node *node);
 
 /* Takes over the result of the entries from `first` to `last`, which were staged in this term. */
 void script_results_add(struct script_results *results, struct fork_result *result, uint64_t term,

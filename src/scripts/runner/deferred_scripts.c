@@ -9,7 +9,7 @@
  *
  * No client has two scripts in flight, so the order of the queue does not matter to them.
  */
-#include "cluster/script_queue/runner.h"
+#include "scripts/runner/runner.h"
 
 #include "cluster/node.h"
 #include "search/state/index/engine.h"
@@ -39,8 +39,9 @@ static void move_all(struct request_queue *from, struct request_queue *to)
     *from = (struct request_queue){0};
 }
 
-void script_runner_await_index(struct kvapp_node *node)
+void deferred_scripts_await_index(void *context)
 {
+    struct kvapp_node *node = context;
     struct script_runner *runner = node->scripts;
     if (!task_is_cancelled(&runner->task)) {
         runner->awaits_index = true;

@@ -2,8 +2,7 @@
  * SCRIPT KILL, FUNCTION KILL and FUNCTION STATS. They only meet a script that has paused: others
  * end before the server takes a request.
  */
-#include "cluster/interface/script_host.h"
-#include "cluster/node.h"
+#include "scripts/runner/runner.h"
 
 static void kill(struct script_state *state, bool kills_function, const struct resp_writer *writer)
 {
