@@ -20,7 +20,6 @@
 #include "wire/native_frames/activity.h"
 #include "wire/native_frames/admin.h"
 #include "wire/native_frames/backup.h"
-#include "wire/native_frames/config.h"
 #include "wire/native_frames/log.h"
 #include "wire/native_frames/native.h"
 

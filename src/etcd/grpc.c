@@ -10,7 +10,6 @@
 #include "base/memory.h"
 #include "etcd/etcd_front.h"
 #include "etcd/grpc/grpc.h"
-#include "etcd/grpc/gzip.h"
 #include "etcd/http2/headers.h"
 #include "etcd/http2/stream.h"
 #include "etcd/services.h"

@@ -59,7 +59,6 @@ etcd_sources = files(
     'gateway/websocket.c',
     'grpc/grpc.c',
     'grpc/grpc_client.c',
-    'grpc/gzip.c',
     'http2/connection.c',
     'http2/headers.c',
     'http2/stream.c',

@@ -4,7 +4,7 @@
 #include "config/option_table.h"
 #include "server/connections/audit.h"
 #include "server/connections/front.h"
-#include "wire/native_frames/config.h"
+#include "wire/native_frames/admin.h"
 
 #include <stdio.h>
 #include <stdlib.h>

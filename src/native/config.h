@@ -1,4 +1,4 @@
-/* Handles the native protocol's requests for options: wire/native_frames/config.h. */
+/* Handles the native protocol's requests for options: wire/native_frames/admin.h. */
 #ifndef NATIVE_CONFIG_H
 #define NATIVE_CONFIG_H
 

@@ -16,7 +16,6 @@
 #include "store/records/backups.h"
 #include "store/slots/records.h"
 #include "wire/native_frames/admin.h"
-#include "wire/native_frames/config.h"
 #include "wire/native_frames/frame_reader.h"
 #include "wire/native_frames/native.h"
 

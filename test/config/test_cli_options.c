@@ -6,7 +6,7 @@
 #include "config/review.h"
 #include "store/records/settings.h"
 #include "store/values/map.h"
-#include "wire/native_frames/config.h"
+#include "wire/native_frames/admin.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -3,7 +3,7 @@
  * result whether they arrive at once or byte by byte. Decompression must respect its limit, and
  * undo compression.
  */
-#include "etcd/grpc/gzip.h"
+#include "etcd/grpc/grpc.h"
 #include "wire/http/websocket_frames.h"
 
 enum { MESSAGE_SIZE_MAX = 40 * 1000 };

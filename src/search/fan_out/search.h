@@ -5,7 +5,7 @@
 
 #include "base/list.h"
 #include "cluster/interface/submit.h"
-#include "wire/peer_frames/shard_search.h"
+#include "wire/peer_frames/shards.h"
 
 struct link;
 struct shard_server;

@@ -42,7 +42,7 @@ enum frame_type {
     FRAME_ADMIN_RESPONSE = 21,
     FRAME_BACKUP_REQUEST = 22,
     FRAME_BACKUP_RESPONSE = 23,
-    FRAME_CONFIG_REQUEST = 28, /* wire/native_frames/config.h */
+    FRAME_CONFIG_REQUEST = 28, /* wire/native_frames/admin.h */
     FRAME_CONFIG_RESPONSE = 29,
     FRAME_LOGIN_REQUEST = 35, /* wire/native_frames/native.h */
     FRAME_TRACE_REQUEST = 39, /* wire/native_frames/timeline.h */
@@ -106,7 +106,7 @@ enum frame_type {
     FRAME_SHARD_RELAY_RESULT = 65,
     FRAME_INTRODUCTION = 66, /* Between servers: wire/peer_frames/peer.h. */
     FRAME_SPLIT_NOTICE = 67, /* Between servers: wire/peer_frames/split.h. */
-    /* Between shards: wire/peer_frames/shard_search.h. */
+    /* Between shards: wire/peer_frames/shards.h. */
     FRAME_SHARD_QUERY = 70,
     FRAME_SHARD_QUERY_RESULT = 71,
 };
