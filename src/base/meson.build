@@ -29,7 +29,6 @@ base_sources = files(
     'lru_cache.c',
     'memory.c',
     'metrics_text.c',
-    'milestones.c',
     'number.c',
     'pause.c',
     'portable_math.c',

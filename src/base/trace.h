@@ -5,6 +5,8 @@
 #ifndef BASE_TRACE_H
 #define BASE_TRACE_H
 
+#include <stdint.h>
+
 enum trace_level {
     TRACE_ERROR, /* the server stops, or data is in danger */
     TRACE_WARN,  /* something that an operator should check */
@@ -32,5 +34,23 @@ trace_line(const struct trace *trace, enum trace_level level, const char *format
 /* The arguments are evaluated only if the event is reported. */
 #define TRACE(trace, level, ...)                                                                   \
     (trace_wanted((trace), (level)) ? trace_line((trace), (level), __VA_ARGS__) : (void)0)
+
+/* ---- milestones ---- */
+
+/*
+ * Reports the progress of a long task at each quarter, since a server's log would hold back further
+ * similar lines. A task reports nothing in its first second.
+ */
+
+/* Initialize the first two fields. */
+struct milestones {
+    const struct trace *trace;
+    const char *task; /* such as "loading the snapshot"; NULL: report nothing */
+    uint64_t quiet_until_us;
+    uint64_t quarters; /* that were done at the last report */
+};
+
+/* Call it after each step of the task. `done` and `total` have any common unit. */
+void milestones_note(struct milestones *milestones, uint64_t now_us, uint64_t done, uint64_t total);
 
 #endif

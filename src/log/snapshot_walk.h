@@ -11,7 +11,7 @@
 #ifndef LOG_SNAPSHOT_WALK_H
 #define LOG_SNAPSHOT_WALK_H
 
-#include "base/milestones.h"
+#include "base/trace.h"
 #include "io/io.h"
 #include "log/read_retry.h"
 #include "log/snapshot_format.h"

@@ -15,7 +15,7 @@
 #ifndef CLUSTER_STATE_MACHINE_REPLAY_H
 #define CLUSTER_STATE_MACHINE_REPLAY_H
 
-#include "base/milestones.h"
+#include "base/trace.h"
 
 #include <stdint.h>
 
