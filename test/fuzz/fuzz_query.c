@@ -1,6 +1,6 @@
 /* Reads three lines: a query, its options, and the arguments of FT.CREATE, which have a default.
  * Whatever the parsers accept must have the form that the executor relies on. */
-#include "search/state/definitions/definition.h"
+#include "search/state/definitions/schema.h"
 #include "search/state/query/explain.h"
 #include "search/state/query/request.h"
 

@@ -1,7 +1,7 @@
 /* Compares parsed definitions, because Redis does not keep the words of FT.CREATE. */
 #include "tools/indexes/index_commands.h"
 
-#include "search/state/definitions/definition.h"
+#include "search/state/definitions/schema.h"
 #include "search/state/definitions/synonym_list.h"
 #include "search/state/words.h"
 

@@ -1,5 +1,5 @@
 /* Tests of the query parser (search/state/query/request.h), through the text of FT.EXPLAIN. */
-#include "search/state/definitions/definition.h"
+#include "search/state/definitions/schema.h"
 #include "search/state/query/explain.h"
 #include "search/state/query/request.h"
 

@@ -10,4 +10,11 @@
 /* May pause. At the work limit, it deletes nothing and returns false with the status set. */
 bool drop_documents(struct store *store, const struct schema *schema, struct reply *reply);
 
+/* ---- with shards ---- */
+
+/* A shard's part in dropping an index with its documents: src/search/fan_out/drops.c. */
+
+/* Executes a command for which command_is_deletion_step holds, in a log entry of a shard. */
+void search_execute_deletion(struct store *store, struct reader arguments, struct reply *reply);
+
 #endif

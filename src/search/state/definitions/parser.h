@@ -1,4 +1,4 @@
-/* The parser of FT.CREATE's arguments, which schema.c and field.c share. A function that returns
+/* The parser of FT.CREATE's arguments, for schema.c. A function that returns
  * false has set the error. */
 #ifndef SEARCH_STATE_DEFINITIONS_PARSER_H
 #define SEARCH_STATE_DEFINITIONS_PARSER_H

@@ -4,7 +4,6 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "search/state/aggregate/key_filter.h"
-#include "search/state/definitions/definition.h"
 #include "search/state/definitions/parser.h"
 #include "search/state/words.h"
 

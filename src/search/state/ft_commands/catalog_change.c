@@ -1,7 +1,7 @@
 #include "search/state/ft_commands/catalog_change.h"
 
 #include "base/amounts.h"
-#include "search/state/definitions/definition.h"
+#include "search/state/definitions/schema.h"
 #include "store/slots/shared_items.h"
 
 bool change_begin(struct catalog_change *change, struct store *store, struct reader *arguments,

@@ -2,9 +2,55 @@
 
 #include "search/state/definitions/shared_catalog.h"
 #include "search/state/definitions/synonym_list.h"
+#include "search/state/definitions/synonyms.h"
 #include "search/state/ft_commands/catalog_change.h"
-#include "search/state/ft_commands/synonym_dump.h"
+#include "store/commands/arguments.h"
+#include "store/commands/call.h"
+#include "store/commands/store.h"
 #include "store/users/selector.h"
+
+/* ---- FT.SYNDUMP ---- */
+
+/* The entries of a term are adjacent in a list, so the reply needs no sorting. */
+
+/* Takes the entries of the next term, and returns how many there are. */
+static size_t take_term(struct reader *list)
+{
+    struct synonym first;
+    struct synonym other;
+    size_t count = synonyms_next(list, &first);
+    for (struct reader rest = *list;
+         count > 0 && synonyms_next(&rest, &other) && slice_equal(other.term, first.term);
+         *list = rest) {
+        count++;
+    }
+    return count;
+}
+
+/* Writes a map from each term of a synonym list to its groups. Stops if the reply is too large. */
+static void synonym_dump_put(struct store *store, struct slice list)
+{
+    size_t term_count = 0;
+    for (struct reader rest = reader_of(list); take_term(&rest) > 0;) {
+        term_count++;
+    }
+    (void)reply_put_many(&store->page, VALUE_MAP, term_count);
+    for (struct reader rest = reader_of(list); term_count > 0 && !reply_is_too_large(store);
+         term_count--) {
+        struct reader groups = rest;
+        struct synonym synonym;
+        const size_t group_count = take_term(&rest);
+        for (size_t i = 0; i < group_count && synonyms_next(&groups, &synonym); i++) {
+            if (i == 0) {
+                reply_put_bytes(&store->page, synonym.term);
+                (void)reply_put_many(&store->page, VALUE_ARRAY, group_count);
+            }
+            reply_put_bytes(&store->page, synonym.group);
+        }
+    }
+}
+
+/* ---- the commands ---- */
 
 enum {
     WORK_SORTED_SYNONYM_BYTE = LIMIT(100, 1), /* to sort terms */

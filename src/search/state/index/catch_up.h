@@ -53,7 +53,7 @@ struct search_index *catch_up_key(struct catch_up *run, struct search_index *ind
                                   struct slice key, const struct item *scanned);
 struct search_index *catch_up_expired(struct catch_up *run, struct search_index *index);
 
-/* ---- scan.c ---- */
+/* ---- scans ---- */
 
 bool scan_may_proceed(const struct search_engine *engine, const struct search_index *index);
 struct search_index *scan_keys(struct catch_up *run, struct search_index *index);

@@ -57,7 +57,7 @@ struct sorted_list *terms_in_order(struct search_index *index, uint32_t space);
 bool terms_free_step(struct search_index *index, size_t *blocks);
 
 /*
- * ---- posting_queues.c ----
+ * ---- queues of postings ----
  *
  * Most words of a document are rare, so their postings are not in the CPU cache. While nobody can
  * query an index, new postings therefore wait in queues, each for a small part of the terms.

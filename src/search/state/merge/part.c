@@ -1,7 +1,12 @@
 #include "search/state/merge/part.h"
 
+#include "base/amounts.h"
 #include "base/double_bits.h"
+#include "base/hash.h"
+#include "base/sorter.h"
 #include "search/state/execution/plan.h"
+#include "search/state/index/index.h"
+#include "search/state/merge/foreign_documents.h"
 
 #include <math.h>
 
@@ -68,4 +73,113 @@ bool part_read_hit(struct reader *body, struct shard_hit *ret_hit)
     hit.payload = reader_sized(body);
     *ret_hit = hit;
     return !body->failed;
+}
+
+/* ---- statistics ---- */
+
+/*
+ * The statistics on which scores depend. A hash stands for each term, so that a pattern with many
+ * terms fits into a command.
+ *
+ * Documents may change between the two steps. So a term without statistics uses this shard's
+ * count, and each count is capped at the number of documents.
+ */
+
+enum {
+    TERM_WORK = 1000,
+    /* A larger index counts its foreign documents too, since finding them takes too long. */
+    RECOUNTED_DOCUMENTS_MAX = 100 * 1000,
+};
+
+struct counted_term {
+    uint64_t hash;
+    const struct term *term;
+};
+
+static uint64_t hash_term(const struct term *term)
+{
+    return hash_bytes_seeded(term->text, term->size, term->space);
+}
+
+static int compare_terms(const void *a, const void *b, void *context)
+{
+    (void)context;
+    return ((const struct counted_term *)a)->hash < ((const struct counted_term *)b)->hash ? -1 : 1;
+}
+
+/* The parser limits the depth of the recursion. */
+static void collect_terms(struct search *search, const struct plan *plan, struct sorter *terms)
+{
+    for (size_t i = 0; i < plan->term_count && search_spend(search, TERM_WORK) &&
+                       search_reserve(search, sizeof(struct counted_term));
+         i++) {
+        sorter_add(terms, &(struct counted_term){hash_term(plan->terms[i]), plan->terms[i]});
+    }
+    for (size_t i = 0; i < plan->child_count && search_is_running(search); i++) {
+        if (plan->children[i]->has_terms) {
+            collect_terms(search, plan->children[i], terms);
+        }
+    }
+}
+
+void part_put_statistics(struct search *search, const struct plan *plan)
+{
+    const struct search_index *index = search->index;
+    struct buf *page = &search->store->page;
+    const bool recounts =
+        search_has_foreign_documents(search) && index->document_count <= RECOUNTED_DOCUMENTS_MAX;
+    const struct owned_documents owned =
+        recounts ? search_count_owned(search)
+                 : (struct owned_documents){index->document_count, index->total_length};
+    search->part->header.has_statistics = true;
+    buf_put_u64(page, owned.count);
+    buf_put_u64(page, owned.total_length);
+
+    struct sorter terms;
+    sorter_init(&terms, sizeof(struct counted_term), compare_terms, NULL, SIZE_MAX);
+    collect_terms(search, plan, &terms);
+    sorter_begin(&terms);
+    struct counted_term last = {0};
+    for (const struct counted_term *next;
+         search_is_running(search) && (next = sorter_next(&terms)) != NULL; last = *next) {
+        if (last.term == NULL || last.hash != next->hash) {
+            buf_put_u64(page, next->hash);
+            buf_put_u32(page, recounts ? term_count_owned(search, next->term, UINT32_MAX)
+                                       : next->term->documents);
+        }
+    }
+    sorter_done(&terms);
+}
+
+uint64_t part_document_count(const struct search *search)
+{
+    return larger(get_u64(search->part->statistics.data), 1);
+}
+
+uint64_t part_total_length(const struct search *search)
+{
+    return get_u64(search->part->statistics.data + sizeof(uint64_t));
+}
+
+uint64_t part_term_documents(const struct search *search, const struct term *term)
+{
+    const struct slice statistics = search->part->statistics;
+    const uint8_t *terms = statistics.data + STATISTICS_HEADER_SIZE;
+    const uint64_t hash = hash_term(term);
+    uint64_t documents = term->documents;
+    size_t low = 0;
+    size_t high = (statistics.size - STATISTICS_HEADER_SIZE) / STATISTICS_TERM_SIZE;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        const uint8_t *entry = terms + middle * STATISTICS_TERM_SIZE;
+        if (get_u64(entry) < hash) {
+            low = middle + 1;
+        } else if (get_u64(entry) > hash) {
+            high = middle;
+        } else {
+            documents = get_u32(entry + sizeof hash);
+            break;
+        }
+    }
+    return least(larger(documents, 1), part_document_count(search));
 }

@@ -38,7 +38,7 @@ struct part_output {
     struct hit_rank *ranks;  /* of each hit, after search_sort */
 };
 
-/* ---- part.c ---- */
+/* ---- hits ---- */
 
 /* Describes a hit after search_sort, without its payload. */
 struct shard_hit part_describe_hit(const struct search *search, size_t hit);
@@ -50,7 +50,7 @@ bool part_end_hit(struct search *search, size_t mark);
 /* Returns false if the bytes are malformed. */
 bool part_read_hit(struct reader *body, struct shard_hit *ret_hit);
 
-/* ---- statistics.c ---- */
+/* ---- statistics ---- */
 
 /* Makes this shard's statistics for the plan's terms the body of the part. */
 void part_put_statistics(struct search *search, const struct plan *plan);

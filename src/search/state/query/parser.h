@@ -132,7 +132,7 @@ struct clause *query_parse_brackets(struct query_parser *parser, const struct le
 /* Restricts `root` by the options FILTER, GEOFILTER and INKEYS. */
 struct clause *query_add_filters(struct query_parser *parser, struct clause *root);
 
-/* attributes.c */
+/* grammar.c: attributes */
 
 struct query_attribute {
     struct slice name;

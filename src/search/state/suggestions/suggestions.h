@@ -1,7 +1,7 @@
 /*
  * How a suggestion dictionary is stored. Each suggestion is one element of the collection:
  *
- *     key      folded text (case_folding.h) │ 0 │ text
+ *     key      folded text │ 0 │ text
  *     value    score f32 │ number of characters u8 │ payload
  *
  * So the suggestions with a prefix are adjacent, whatever their case, and texts that differ only in
@@ -11,8 +11,33 @@
 #define SEARCH_STATE_SUGGESTIONS_SUGGESTIONS_H
 
 #include "base/limits.h"
-#include "search/state/suggestions/case_folding.h"
+#include "base/utf8.h"
 #include "store/values/collection.h"
+
+/* ---- case folding ---- */
+
+/*
+ * The case folding of suggestions. Folded texts are stored, so the table must never change, and
+ * cannot come from a library whose version differs between servers.
+ */
+
+/*
+ * Writes the folded text, which needs up to UTF8_SIZE_MAX bytes per character, and returns its
+ * size. A NUL or a byte that is not valid UTF-8 counts as one character and becomes a surrogate.
+ * So the result has neither the byte 0 nor 255, and the first byte of a character gives its size.
+ */
+size_t case_fold_text(struct slice text, uint8_t *out);
+
+/* Returns the number of characters, as case_fold_text counts them. */
+size_t case_fold_length(struct slice text);
+
+/* Returns the size of the character of a folded text that begins with this byte. */
+static inline size_t folded_character_size(uint8_t first)
+{
+    return first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+}
+
+/* ---- suggestions ---- */
 
 enum {
     /* Redis ignores longer texts, so a rollback would lose them. */
