@@ -8,9 +8,9 @@
 #include "base/amounts.h"
 #include "base/json.h"
 #include "console/browse/reply.h"
+#include "types/json/packed.h"
 #include "types/json/path.h"
 #include "types/json/printer.h"
-#include "types/json/type_name.h"
 
 #include <inttypes.h>
 

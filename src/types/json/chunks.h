@@ -16,6 +16,7 @@
 
 #include "base/amounts.h"
 #include "types/json/document.h"
+#include "types/json/document_write.h"
 
 enum {
     ROOT_NODE = 0,
@@ -70,5 +71,26 @@ uint64_t branch_count(struct slice links);
 /* Returns the index of the link that leads to the value with this index, or else that of the last
  * link. Subtracts the values below the earlier links from `*index`. */
 size_t branch_find(struct slice links, uint64_t *index);
+
+/* ---- changes ---- */
+
+/*
+ * Changes a chunked array, for document_write.c. A change rewrites the chunks that it
+ * touches and the branches above them. An array that has become empty has no nodes.
+ */
+
+/* Stores the values of a packed array above PACKED_CONTAINER_SIZE_MAX under a new id. */
+void chunks_create(struct document *document, uint64_t id, struct slice values);
+
+/* Inserts `count` values at an index, which is at most the array's length. */
+void chunks_insert(struct document *document, uint64_t id, uint64_t index, struct slice values,
+                   uint64_t count);
+
+/* As array_remove. The caller has dropped the large containers among these values. */
+void chunks_remove(struct document *document, uint64_t id, uint64_t first, uint64_t end);
+
+/* As large_edit_children. Stores each chunk once, however many of its values change. */
+void chunks_edit(struct document *document, uint64_t id, position_function *next,
+                 child_function *edit, void *context);
 
 #endif

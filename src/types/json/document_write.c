@@ -4,7 +4,7 @@
 #include "base/amounts.h"
 #include "base/pause.h"
 #include "store/executor/work_budget.h"
-#include "types/json/chunks_write.h"
+#include "types/json/chunks.h"
 
 /* A new container has its children at these positions, which leaves room on all sides. */
 static const uint64_t FIRST_POSITION = UINT64_C(1) << 62;

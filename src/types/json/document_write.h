@@ -58,7 +58,7 @@ void array_insert(struct document *document, const uint8_t *array, uint64_t inde
 void array_remove(struct document *document, const uint8_t *array, uint64_t first, uint64_t end,
                   struct buf *out);
 
-/* ---- for chunks_write.c ---- */
+/* ---- for chunks.c ---- */
 
 /* Stores a child, which may become large. `name` is NULL, or directly precedes the value. */
 void document_put_child(struct document *document, struct slice key, const uint8_t *name,

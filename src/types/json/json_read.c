@@ -3,8 +3,8 @@
 #include "store/commands/call.h"
 #include "store/values/value_kind.h"
 #include "types/json/name_index.h"
+#include "types/json/packed.h"
 #include "types/json/query.h"
-#include "types/json/type_name.h"
 
 static void finish_read(struct matcher *query)
 {

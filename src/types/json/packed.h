@@ -215,4 +215,16 @@ void packed_append(struct buf *out, struct slice bytes);
  * a large container, or have more than `depth_max` levels. */
 size_t packed_check(struct slice bytes, size_t depth_max);
 
+/* The names of the types of JSON values, as JSON.TYPE returns them. */
+
+static inline const char *packed_type_name(const uint8_t *value)
+{
+    static const char *const names[] = {
+        [IS_NULL] = "null",     [IS_BOOLEAN] = "boolean", [IS_INTEGER] = "integer",
+        [IS_DOUBLE] = "number", [IS_STRING] = "string",   [IS_ARRAY] = "array",
+        [IS_OBJECT] = "object",
+    };
+    return names[packed_type(value)];
+}
+
 #endif

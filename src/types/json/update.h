@@ -54,7 +54,7 @@ struct update {
     struct buf order;     /* the addresses of the places, in the order of the document */
     uint64_t count;       /* of places, without repeats and those that `ignores_content` covers */
     uint64_t copied_size; /* of the largest string that the edit extends */
-    const uint8_t *last_array; /* in the order of array_order.h; NULL if that does not apply */
+    const uint8_t *last_array; /* in the order of Redis 8.8; NULL if that does not apply */
     struct buf last_place;     /* of that array */
 };
 
@@ -109,7 +109,7 @@ bool update_commit(struct update *update);
 void update_each(struct update *update, const struct edit *edit);
 
 /* Returns the match whose result a legacy path gets, which is the last one of the right type. If
- * there is none, puts an error. With `uses_array_order`, the order is that of array_order.h, and a
+ * there is none, puts an error. With `uses_array_order`, the order is that of Redis 8.8, and a
  * call with its first number gets the first match instead. */
 const uint8_t *update_legacy_match(struct update *update);
 

@@ -12,7 +12,6 @@
 #include "base/memory.h"
 #include "store/commands/arguments.h"
 #include "store/values/collection.h"
-#include "types/set/member_heap.h"
 
 #include <stdlib.h>
 
@@ -361,4 +360,29 @@ void store_combined_sets(struct store *store, enum set_operation operation,
         return;
     }
     replace_collection(store, &result);
+}
+
+/* ---- the heap of members ---- */
+
+void member_heap_init(struct member_heap *heap, size_t count_max)
+{
+    heap->first = memory_new(count_max, sizeof heap->first[0]);
+    heap->count = 0;
+}
+
+void member_heap_add(struct member_heap *heap, struct slice member, size_t source)
+{
+    const struct next_member next = {.member = member, .source = source};
+    size_t place = heap->count++;
+    for (; place > 0 && next_member_is_before(&next, &heap->first[(place - 1) / 2]);
+         place = (place - 1) / 2) {
+        heap->first[place] = heap->first[(place - 1) / 2];
+    }
+    heap->first[place] = next;
+}
+
+void member_heap_done(struct member_heap *heap)
+{
+    free(heap->first);
+    *heap = (struct member_heap){0};
 }

@@ -8,7 +8,6 @@
 #ifndef TYPES_SORTED_SET_SORTED_SET_COMBINE_H
 #define TYPES_SORTED_SET_SORTED_SET_COMBINE_H
 
-#include "types/set/member_heap.h"
 #include "types/set/set_algebra.h"
 #include "types/sorted_set/sorted_set.h"
 
