@@ -140,7 +140,7 @@ static void cmd_reset(const struct handler_call *call)
     redis->is_never_evicted = false;
     redis->is_no_touch = false;
     redis->database = 0;
-    HOOKS_CALL(reset, call->connection)
+    HOOKS_CALL(call->front, reset, call->connection)
     resp_status(call->writer, "RESET");
 }
 

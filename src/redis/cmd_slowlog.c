@@ -136,8 +136,7 @@ static void after_replies(const struct redis_answered *answered)
             const struct slow_request slow = {
                 .request = arguments,
                 .command = row->name,
-                .secrets =
-                    request_secrets_of(row, &arguments, runs_secret_script(front, row, &arguments)),
+                .secrets = redis_secrets_of(front, row, &arguments),
                 .time_s = time_s,
                 .duration_us = duration_us,
                 .address = address,

@@ -325,9 +325,12 @@ static enum redis_taken queue_request(struct client_connection *connection,
     /* If the arguments are wrong, the error becomes part of EXEC's reply, as in Redis. If the
      * command exceeds a limit of kvapp, the whole transaction is aborted instead. */
     const struct reply_form *form = &redis->request.form;
+    struct resp_request prepared = *request;
     const bool is_valid =
-        needs_store ? redis_translate_into(connection, &redis->transaction.queued, request, writer)
-                    : !loads_script || script_load_prepare(connection, request, writer);
+        needs_store
+            ? redis_translate_into(connection, &redis->transaction.queued, request, writer)
+            : !loads_script ||
+                  connection->front->redis->scripting->prepare(connection, &prepared, writer);
     if (!is_valid && large_room_retries(connection, writer)) {
         return REDIS_NEXT_BATCH;
     }
@@ -361,7 +364,7 @@ static const struct command_row *find_unsuited(const struct pipeline_batch *queu
     for (size_t i = 0; (queued->traits & TRAIT_ON_FORK) != 0 && i < pipeline_batch_count(queued);
          i++) {
         const struct redis_request *request = &pipeline_batch_requests(queued)[i];
-        if (request->kind == REPLY_STORE && !script_state_allows(request->form.row)) {
+        if (request->kind == REPLY_STORE && !redis_runs_on_fork(request->form.row)) {
             return request->form.row;
         }
     }
@@ -422,7 +425,9 @@ static enum redis_taken take_exec(struct client_connection *connection,
     if (has_search && batch->command_count > 0) {
         return REDIS_NEXT_BATCH;
     }
-    order_queued_messages(connection->front, queued);
+    if ((queued->traits & TRAIT_MESSAGE) != 0 && connection->front->redis->scripting != NULL) {
+        connection->front->redis->scripting->order_messages(connection->front, queued);
+    }
     queued->traits |= large_room_needs_fork(connection->front, queued) ? TRAIT_ON_FORK : 0;
     struct redis_request *exec = &redis->request;
     exec->kind = REPLY_EXEC;

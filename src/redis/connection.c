@@ -23,6 +23,7 @@
 #include "redis/pubsub/large_publish.h"
 #include "redis/request_job.h"
 #include "server/connections/front.h"
+#include "server/feature.h"
 #include "wire/native_frames/frame_reader.h"
 
 #include <stdlib.h>
@@ -56,7 +57,7 @@ static void open_state(struct client_connection *connection)
     redis->active_us = io_now_us(front->io);
     connection->state = redis;
     connection->caller.keeps_writes = true; /* in the batch */
-    HOOKS_CALL(opened, connection)
+    HOOKS_CALL(front, opened, connection)
 }
 
 static void close_state(struct client_connection *connection)
@@ -64,7 +65,7 @@ static void close_state(struct client_connection *connection)
     struct redis_connection *redis = redis_of(connection);
     list_remove(&redis->waiting);
     list_remove(&redis->ready);
-    HOOKS_CALL(closed, connection)
+    HOOKS_CALL(connection->front, closed, connection)
     redis->wait = NULL;
     redis_update_size(redis);
     resp_decoder_done(&redis->decoder);
@@ -332,7 +333,7 @@ void redis_mark_ready(struct client_connection *connection)
 void redis_resume(struct kvapp_node *node)
 {
     struct front *front = front_of(node);
-    HOOKS_CALL(step, front)
+    HOOKS_CALL(front, step, front)
     front->redis->gather_ms = 0;
     front->redis->local_bytes = 0;
     end_waits(front->redis, front_now_ms(front));
@@ -500,17 +501,18 @@ void redis_server_init(struct front *front)
     list_init(&server->ready);
     list_init(&server->clogged);
     list_init(&server->absent_keys.owners);
-    redis_index_init(&server->index, redis_front_rows);
+    features_index_commands(&server->index);
+    hooks_list(server->hook_sets);
     front->redis = server;
     login_init(front, &server->index);
-    HOOKS_CALL(init, front)
+    HOOKS_CALL(front, init, front)
     port_add_protocol(front->clients, &redis_protocol);
 }
 
 void redis_server_done(struct front *front)
 {
     struct redis_server *server = front->redis;
-    HOOKS_CALL(done, front)
+    HOOKS_CALL(front, done, front)
     login_done(front);
     hash_table_done(&server->absent_keys.table);
     buf_done(&server->prepared);

@@ -14,12 +14,11 @@
 #include "redis/client_state/watched_keys.h"
 #include "redis/hooks.h"
 #include "redis/pubsub/pubsub.h"
+#include "redis/scripting.h"
 #include "redis/sentinel.h"
 #include "redis/server_stats.h"
 #include "redis/slowlog.h"
 #include "redis/state/command_stats.h"
-#include "scripts/state/lua_interpreter.h"
-#include "scripts/state/script_cache.h"
 #include "server/connections/connections.h"
 #include "server/connections/front.h"
 #include "server/logins/login.h"
@@ -198,6 +197,8 @@ struct redis_server {
     struct list ready;     /* struct redis_connection, with received bytes to process */
     struct list clogged;   /* the same, but their clients must first read replies */
     struct redis_index index;
+    const struct redis_hooks *hook_sets[HOOK_SETS_MAX + 1]; /* see hooks_list */
+    struct redis_scripting *scripting;                      /* NULL: the server has no scripts */
     struct buf text;    /* scratch space: a reply that needs nothing from the store */
     size_t local_bytes; /* written to `text` in this turn */
     uint64_t request_count;
@@ -212,8 +213,6 @@ struct redis_server {
     struct buf prepared_words;      /* and its arguments, struct slice */
     struct resp_request substitute; /* see redis_substitute */
     struct prng chance; /* for commands that choose elements: SPOP, RANDOMKEY and others */
-    struct script_cache script_cache; /* scripts that clients have sent */
-    struct lua_interpreter compiler;  /* checks new scripts, also while one has paused */
     struct job_runner *job_runner;
     uint64_t (*busy_us)(void); /* CPU time, for the time limit of jobs; NULL in the simulator */
     struct client_pause pause;
@@ -238,9 +237,6 @@ struct redis_server {
 };
 
 extern const struct protocol redis_protocol;
-
-/* The rows of all commands that connections execute, a table for each file. NULL ends the list. */
-extern const struct command_rows *const redis_front_rows[];
 
 const struct redis_index *redis_index_of(const struct front *front);
 

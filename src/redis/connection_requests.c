@@ -16,7 +16,6 @@
 #include "redis/request_job.h"
 #include "redis/state/key_rules.h"
 #include "redis/state/message_limit.h"
-#include "scripts/state/script.h"
 
 enum { STRANGER_BATCH_BYTES_MAX = 4096 }; /* in a batch of a client that must log in */
 
@@ -67,14 +66,15 @@ static bool translate(struct client_connection *connection, const struct resp_re
     struct buf *commands = &batch->commands;
     const struct command_row *row = record->form.row;
     if (redis_runs_script(row)) {
-        return eval_translate(connection, request, writer, commands);
+        return front->redis->scripting->translate(connection, request, writer, commands);
     }
     struct resp_request prepared = *request;
     if ((connection->limits != NULL &&
          !accounts_check_sort(&front->users->accounts, connection->account, row, request,
                               writer)) ||
         ((row->flags & ROW_HAS_RULES) != 0 && !acl_prepare(connection, &prepared, writer)) ||
-        ((row->flags & ROW_HAS_LIBRARY) != 0 && !function_prepare(connection, &prepared, writer))) {
+        ((row->flags & ROW_HAS_LIBRARY) != 0 &&
+         !front->redis->scripting->prepare(connection, &prepared, writer))) {
         return false;
     }
     struct translation_context context = context_of(front, record);
@@ -96,11 +96,11 @@ static bool translate(struct client_connection *connection, const struct resp_re
         record->form.number = key_rules_digest(accounts, connection->account, row, request);
     }
     if ((row->flags & ROW_MAY_BE_LARGE) != 0 && record->form.count > 1 &&
-        view_level(front->node) < LEVEL_UPLOADS &&
+        view_level(front->node) < LEVEL_UPLOADS && front->redis->scripting != NULL &&
         redis->request_text.size < COMMAND_SIZE_MAX - 2 * SHORT_KEY_SIZE_MAX) {
         commands->size = before;
         buf_clear(writer->out);
-        return large_translate(connection, request, writer, commands);
+        return front->redis->scripting->translate(connection, request, writer, commands);
     }
     record->kind = REPLY_STORE;
     record->traits = traits_of(row, slice_of(commands->data + before, commands->size - before));
@@ -164,6 +164,7 @@ static inline bool has_room(const struct redis_connection *redis, size_t command
             ((batch->traits | record->traits) & TRAIT_UPLOADS) == 0 &&
             (((batch->traits | record->traits) & TRAITS_OF_FORK) == 0 ||
              (batch->command_count + record->form.count <= PIPELINE_BATCH_FORK_COMMANDS_MAX &&
+              redis->connection->front->redis->scripting != NULL &&
               leader_runs(redis->connection->front, batch->traits, record->traits) &&
               !large_replies_expected(redis))));
 }
@@ -379,13 +380,13 @@ static const struct redis_hooks *const *hooks_for(const struct redis_connection 
     const struct command_row *row = redis->request.form.row;
     if (row == NULL || !redis_needs_store(row)) {
         watchers->are_known = false;
-        return redis_hook_sets;
+        return redis->connection->front->redis->hook_sets;
     }
     if (!watchers->are_known) {
         size_t count = 0;
-        for (const struct redis_hooks *const *at = redis_hook_sets; *at != NULL; at++) {
-            if ((*at)->watches != NULL && (*at)->watches(redis)) {
-                watchers->all[count++] = *at;
+        EACH_HOOK (redis->connection->front, set, watches) {
+            if ((*set)->watches(redis)) {
+                watchers->all[count++] = *set;
             }
         }
         watchers->all[count] = NULL;
@@ -453,7 +454,8 @@ static void refuse_request(struct client_connection *connection, const struct re
     }
     redis->lacks_room = false;
     redis->request.is_rejected = true;
-    end_request(connection, redis_hook_sets, &(struct resp_request){0}, &writer);
+    end_request(connection, connection->front->redis->hook_sets, &(struct resp_request){0},
+                &writer);
 }
 
 static bool is_batch_complete(const struct redis_connection *redis, struct slice rest)

@@ -11,23 +11,19 @@
 #include <stdio.h>
 
 extern const struct command_rows redis_acl_rows, redis_admin_rows, redis_blocked_rows,
-    redis_client_rows, redis_cluster_rows, redis_config_rows, redis_connection_rows,
-    redis_debug_rows, redis_function_rows, redis_info_rows, redis_latency_rows, redis_memory_rows,
-    redis_monitor_rows, redis_pause_rows, redis_pubsub_rows, redis_replication_rows,
-    redis_routing_rows, redis_scripting_rows, redis_search_rows, redis_sentinel_rows,
-    redis_server_rows, redis_slot_report_rows, redis_slowlog_rows, redis_tracking_rows,
-    redis_transactions_rows, redis_wait_rows;
+    redis_client_rows, redis_config_rows, redis_connection_rows, redis_debug_rows, redis_info_rows,
+    redis_latency_rows, redis_memory_rows, redis_monitor_rows, redis_pause_rows, redis_pubsub_rows,
+    redis_replication_rows, redis_sentinel_rows, redis_server_rows, redis_slowlog_rows,
+    redis_tracking_rows, redis_transactions_rows, redis_wait_rows;
 
 const struct command_rows *const redis_front_rows[] = {
-    &redis_acl_rows,          &redis_admin_rows,    &redis_blocked_rows,
-    &redis_client_rows,       &redis_cluster_rows,  &redis_config_rows,
-    &redis_connection_rows,   &redis_debug_rows,    &redis_function_rows,
-    &redis_info_rows,         &redis_latency_rows,  &redis_memory_rows,
-    &redis_monitor_rows,      &redis_pause_rows,    &redis_pubsub_rows,
-    &redis_replication_rows,  &redis_routing_rows,  &redis_scripting_rows,
-    &redis_search_rows,       &redis_sentinel_rows, &redis_server_rows,
-    &redis_slot_report_rows,  &redis_slowlog_rows,  &redis_tracking_rows,
-    &redis_transactions_rows, &redis_wait_rows,     NULL,
+    &redis_acl_rows,          &redis_admin_rows,       &redis_blocked_rows,
+    &redis_client_rows,       &redis_config_rows,      &redis_connection_rows,
+    &redis_debug_rows,        &redis_info_rows,        &redis_latency_rows,
+    &redis_memory_rows,       &redis_monitor_rows,     &redis_pause_rows,
+    &redis_pubsub_rows,       &redis_replication_rows, &redis_sentinel_rows,
+    &redis_server_rows,       &redis_slowlog_rows,     &redis_tracking_rows,
+    &redis_transactions_rows, &redis_wait_rows,        NULL,
 };
 
 const struct redis_index *redis_index_of(const struct front *front)
@@ -94,6 +90,14 @@ void refuse_subcommand(const struct resp_request *request, const char *command,
     resp_error(writer,
                "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try %s HELP.",
                name.size < 128 ? (int)name.size : 128, (const char *)name.data, command);
+}
+
+struct request_secrets redis_secrets_of(const struct front *front, const struct command_row *row,
+                                        const struct resp_request *request)
+{
+    return request_secrets_of(row, request,
+                              row != NULL && redis_runs_script(row) &&
+                                  front->redis->scripting->has_secrets(front, row, request));
 }
 
 void put_number_string(const struct resp_writer *writer, uint64_t number)

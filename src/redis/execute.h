@@ -9,6 +9,7 @@
 
 #include "base/pause.h"
 #include "redis/connection.h"
+#include "redis/state/secrets.h"
 
 /* What a redis_function gets. It is valid until the function returns. */
 struct handler_call {
@@ -57,6 +58,10 @@ static inline bool argument_is(const struct resp_request *request, size_t place,
 void refuse_subcommand(const struct resp_request *request, const char *command,
                        const struct resp_writer *writer);
 
+/* Returns the arguments that logs must not show. `row` is NULL for an unknown command. */
+struct request_secrets redis_secrets_of(const struct front *front, const struct command_row *row,
+                                        const struct resp_request *request);
+
 /* Appends a number as a string, as Redis does in some replies. */
 void put_number_string(const struct resp_writer *writer, uint64_t number);
 
@@ -95,16 +100,6 @@ void login_redis_renew(struct client_connection *connection, bool has_new_rules,
 /* Records in ACL LOG and the audit log that the user lacks a permission. */
 void login_note_denial(struct client_connection *connection, const char *missing,
                        struct slice object);
-
-/* ---- search/cmd_search.c ---- */
-
-/* Reports the error reply to a request of the batch whose row has USES_USER. */
-void search_note_error(struct client_connection *connection, const struct redis_request *request,
-                       struct slice error);
-
-/* Translates FT.CONFIG SET into CONFIG SET. Returns false for other subcommands and unknown
- * options. */
-bool search_translate_config_set(const struct handler_call *call, struct resp_request *ret_request);
 
 /* ---- redis/client_state/cmd_client.c, redis/client_state/pause.c ---- */
 
@@ -146,44 +141,6 @@ void pubsub_update_mode(struct redis_connection *redis);
 /* CLIENT UNBLOCK: ends a waiting WAIT with an error, or as if its time were up. Returns false if
  * the client is in no WAIT. */
 bool wait_unblock(struct client_connection *connection, bool is_error);
-
-/* ---- cmd_scripting.c ---- */
-
-/* Appends the script request of an EVAL to the commands, and fills in its record. Returns false
- * after it has appended an error. */
-bool eval_translate(struct client_connection *connection, const struct resp_request *request,
-                    const struct resp_writer *writer, struct buf *commands);
-
-/* Like eval_translate, for a ROW_MAY_BE_LARGE command that was translated into several calls. It
- * runs as a script, so that its changes may span several log entries. */
-bool large_translate(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer, struct buf *commands);
-
-/* A script's messages are published with its log entry, before those of PUBLISH. So if a script of
- * this transaction may publish, turns each queued PUBLISH into a script too. */
-void order_queued_messages(const struct front *front, struct pipeline_batch *queued);
-
-/* Whether the request runs a script or function that handles passwords, or whose text is not known
- * here. `row` is NULL for an unknown command. */
-bool runs_secret_script(const struct front *front, const struct command_row *row,
-                        const struct resp_request *request);
-
-/* Compiles and caches the script of a SCRIPT LOAD that is being queued, so that a queued EVALSHA
- * finds it, and EXEC cannot hit a limit. Returns false after it has appended an error. */
-bool script_load_prepare(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer);
-
-/* Returns the source code in an EVAL or SCRIPT LOAD, and an empty slice for other commands. */
-struct slice script_source_of(const struct command_row *row, const struct resp_request *request);
-bool script_source_is_cached(const struct front *front, struct slice text);
-
-/* ---- cmd_function.c ---- */
-
-/* Replaces the libraries of a FUNCTION LOAD or RESTORE with their records for the log
- * (request_job.h). Returns false after it has appended an error. The request is valid until the
- * next one. */
-bool function_prepare(struct client_connection *connection, struct resp_request *request,
-                      const struct resp_writer *writer);
 
 /* ---- cmd_transactions.c ---- */
 

@@ -18,8 +18,11 @@ static const struct cluster_feature redis_cluster_feature = {
     .check_private_health = replication_check_health,
 };
 
+extern const struct command_rows *const redis_front_rows[];
+
 static const struct feature redis_feature = {
     .cluster = &redis_cluster_feature,
+    .commands = redis_front_rows,
 };
 
 #endif

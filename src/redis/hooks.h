@@ -38,6 +38,10 @@ struct redis_answered {
 };
 
 struct redis_hooks {
+    /* Of a later feature's set (struct feature): the set of hooks.c before which it runs. Sets with
+     * the same value run in the order of the feature list. */
+    const struct redis_hooks *precedes;
+
     /* ---- the server ---- */
     void (*init)(struct front *front);
     void (*step)(struct front *front); /* once a turn */
@@ -62,26 +66,43 @@ struct redis_hooks {
     /* The request was rejected, executed, queued or translated, and is about to enter the batch.
      * `request` is as it was received; the writer has the reply if that is ready. */
     void (*taken)(const struct handler_call *call);
+    /* Returns true with the equivalent CONFIG SET if the request is another form of it. */
+    bool (*as_config_set)(const struct handler_call *call, struct resp_request *ret_request);
 
     /* ---- a batch ---- */
     /* Called before the batch's commands are sent, or its reads are replied to. Returns false if it
      * has changed the batch or begun a wait; the batch is then submitted again later. */
     bool (*may_use_batch)(struct client_connection *connection);
+    /* Only with shards. Returns true if it has submitted the batch's command, because that concerns
+     * other shards, too. */
+    bool (*submit)(struct client_connection *connection, const struct request *request,
+                   const struct command *command, struct slice bytes);
+    /* Keys of the batch may have moved to another shard, and nothing was executed. Answers the
+     * requests with such keys. Returns false if this server knows of none yet. */
+    bool (*redirect_batch)(struct client_connection *connection);
     void (*before_replies)(const struct redis_answered *answered);
+    /* A request of the batch whose row has USES_USER gets this error reply. */
+    void (*failed)(struct client_connection *connection, const struct redis_request *request,
+                   struct slice error);
     void (*after_replies)(const struct redis_answered *answered);
 };
 
 enum { HOOK_SETS_MAX = 24 };
 
-/* All hook sets, terminated by NULL. */
-extern const struct redis_hooks *const redis_hook_sets[];
+/* The places for `precedes`: before requests are queued by MULTI, and after the logins. */
+extern const struct redis_hooks client_limits_hooks, replicas_hooks;
 
-/* Calls a hook of each set that has it. */
-#define HOOKS_CALL(function, ...)                                                                  \
-    for (const struct redis_hooks *const *each = redis_hook_sets; *each != NULL; each++) {         \
-        if ((*each)->function != NULL) {                                                           \
-            (*each)->function(__VA_ARGS__);                                                        \
-        }                                                                                          \
+/* Fills the table with the sets of the Redis front and of all features. NULL ends it. */
+void hooks_list(const struct redis_hooks *ret_sets[HOOK_SETS_MAX + 1]);
+
+/* Loops over the sets that have a hook. */
+#define EACH_HOOK(front, set, hook)                                                                \
+    for (const struct redis_hooks *const *set = (front)->redis->hook_sets; *set != NULL; set++)    \
+        if ((*set)->hook != NULL)
+
+#define HOOKS_CALL(front, hook, ...)                                                               \
+    EACH_HOOK (front, each, hook) {                                                                \
+        (*each)->hook(__VA_ARGS__);                                                                \
     }
 
 /* Writes the `listens` flags of all sets as a string. Returns its length. */
@@ -90,5 +111,9 @@ size_t hooks_listened(const struct redis_connection *redis, char ret_letters[HOO
 /* These return whether all sets agree. */
 bool hooks_may_listen(const struct redis_connection *redis, const struct account *account);
 bool hooks_may_use_batch(struct client_connection *connection);
+
+/* These return whether any set has done it. */
+bool hooks_as_config_set(const struct handler_call *call, struct resp_request *ret_request);
+bool hooks_redirect_batch(struct client_connection *connection);
 
 #endif

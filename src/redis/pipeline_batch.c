@@ -1,6 +1,6 @@
 #include "redis/pipeline_batch.h"
 
-#include "scripts/state/script.h"
+#include "wire/peer_frames/script_request.h"
 
 enum {
     IDLE_CAPACITY = 16 * 1024, /* bytes that an empty buffer may keep */

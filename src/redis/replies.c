@@ -58,9 +58,11 @@ static void count_request(struct writing *writing, const struct redis_request *r
                                 status != KV_ERR_STOPPED;
         outcome = request->is_rejected || is_refused ? COMMAND_REJECTED : COMMAND_FAILED;
         const struct slice error = slice_of(out->data + begin, out->size - begin);
-        server_stats_add_error(&writing->answered.connection->front->redis->stats, error);
+        struct client_connection *connection = writing->answered.connection;
+        server_stats_add_errors(&connection->front->redis->stats,
+                                slice_of(error.data + 1, error.size - 1), 1);
         if (request->form.row != NULL && (request->form.row->traits & USES_USER) != 0) {
-            search_note_error(writing->answered.connection, request, error);
+            HOOKS_CALL(connection->front, failed, connection, request, error)
         }
     }
     if (request->is_uncounted) {
@@ -254,7 +256,7 @@ static void put_batch(struct client_connection *connection, struct writing *writ
     writing->batch = &redis->batch;
     writing->now_ms = view_time_ms(front->node);
     redis->active_us = io_now_us(front->io);
-    HOOKS_CALL(before_replies, answered)
+    HOOKS_CALL(front, before_replies, answered)
     struct buf *out = send_buffer_begin(&connection->out);
     const bool is_redis_8 = view_is_redis_8(front->node);
     bool is_stream_silent = false;
@@ -285,7 +287,7 @@ static void put_batch(struct client_connection *connection, struct writing *writ
     }
     buf_done(&writing->gaps);
     send_buffer_end(&connection->out);
-    HOOKS_CALL(after_replies, answered)
+    HOOKS_CALL(front, after_replies, answered)
     /* If the batch's reply had no room even for the first request, that one is sent alone. */
     const size_t alone_left = redis->sent.alone_count - (redis->sent.alone_count > 0);
     pipeline_batch_advance(&redis->batch, end);

@@ -1,99 +1,75 @@
 #include "redis/request_job.h"
 
-#include "base/amounts.h"
 #include "base/memory.h"
 #include "base/prefault.h"
-#include "io/task.h"
 #include "redis/execute.h"
 #include "redis/large_requests/large.h"
-#include "scripts/state/library.h"
-#include "scripts/state/script.h"
 #include "server/connections/front.h"
 #include "store/commands/call.h"
-#include "store/commands/functions.h"
 
 #include <stdlib.h>
 
 enum {
     QUICK_REQUEST_SIZE_MAX = LIMIT(RESP_REQUEST_SIZE_MAX, 4096), /* translated without a job */
     TURN_BUDGET = LIMIT(1000 * 1000, 20 * 1000),
-    LUA_US_MAX = 10 * 1000 * 1000, /* for one library or script, however slow its steps are */
-    MEMORY_MIN = 8 * 1024 * 1024,  /* for the largest library, with its garbage */
-    /* All records that the state can hold, with their names. */
-    RESTORED_SIZE_MAX = LIBRARIES_SIZE_MAX + LIBRARIES_MAX * (FUNCTION_NAME_SIZE_MAX + 8),
-};
-
-enum job_kind { JOB_NONE, JOB_LIBRARIES, JOB_SCRIPT, JOB_TRANSLATION };
-
-struct request_job {
-    struct list link;                     /* in job_runner.jobs, until the result is ready */
-    struct client_connection *connection; /* NULL: it was closed while the job was running */
-    enum job_kind kind;
-    const struct command_row *row;
-    /* The connection's receive buffer, which begins with the request. The job has it while it runs,
-     * since the connection would move or free it. */
-    struct buf received;
-    struct resp_decoder decoder;
-    struct translation_context context;
-    unsigned version; /* of the protocol, which a call with USES_PROTOCOL carries */
-    bool is_redis_8;
-    size_t libraries_size_max;
-
-    struct buf error;
-    struct buf result; /* the libraries, or the commands as in a pipeline batch */
-    struct buf notes;
-    struct reply_form form;
-    struct buf text_room; /* memory without page faults, for the batch's copy of the request */
 };
 
 struct job_runner {
     struct list jobs;
     struct request_job *running; /* the first job, or NULL */
-    struct lua_interpreter interpreter;
     struct task task;
-    uint64_t library; /* interpreter.load_count at the last pause */
-    uint64_t used_us; /* CPU time of that library, or of the script */
 };
 
 /* ---- requests ---- */
 
-static enum job_kind kind_needed(struct client_connection *connection,
-                                 const struct resp_request *request)
+static void translate(struct request_job *job, const struct resp_request *request,
+                      const struct resp_writer *writer)
 {
+    (void)buf_extend(&job->result, BATCH_HEADER_MAX);
+    const bool is_valid = redis_translate(job->row, request, &job->context, writer, &job->result,
+                                          &job->notes, &job->form);
+    buf_shrink(&job->notes, 0); /* translate_call has copied all arguments into it. */
+    if (is_valid && job->connection != NULL &&
+        pipeline_batch_is_empty(&redis_of(job->connection)->transaction.queued)) {
+        buf_prefault(&job->text_room, job->text_size + job->notes.size);
+    }
+}
+
+/* Returns NULL if the request needs no job. */
+static const struct job_kind *kind_needed(struct client_connection *connection,
+                                          const struct resp_request *request)
+{
+    static const struct job_kind translation = {.run = translate};
+    const struct redis_scripting *scripting = connection->front->redis->scripting;
+    const struct job_kind *kind =
+        scripting == NULL ? NULL : scripting->job_for(connection, request);
+    if (kind != NULL) {
+        return kind;
+    }
     const struct redis_connection *redis = redis_of(connection);
     const struct command_row *row = redis->request.form.row;
-    if ((row->flags & ROW_HAS_LIBRARY) != 0) {
-        return JOB_LIBRARIES;
-    }
-    const struct slice script = script_source_of(row, request);
-    if (script.size > QUICK_SCRIPT_SIZE_MAX &&
-        !script_source_is_cached(connection->front, script)) {
-        return JOB_SCRIPT;
-    }
     /* The other translations use data that could change during a pause. */
     const bool is_independent = redis_needs_store(row) && !redis_runs_script(row) &&
                                 (row->flags & (ROW_HAS_RULES | ROW_HAS_CURSOR)) == 0 &&
                                 (redis->uploads == NULL || redis->uploads->places.size == 0);
-    return is_independent && redis->request_text.size > QUICK_REQUEST_SIZE_MAX ? JOB_TRANSLATION
-                                                                               : JOB_NONE;
+    return is_independent && redis->request_text.size > QUICK_REQUEST_SIZE_MAX ? &translation
+                                                                               : NULL;
 }
 
-static struct request_job *new_job(struct client_connection *connection, enum job_kind kind)
+static struct request_job *new_job(struct client_connection *connection,
+                                   const struct job_kind *kind)
 {
     const struct redis_connection *redis = redis_of(connection);
     struct request_job *job = memory_new(1, sizeof *job);
     list_init(&job->link);
     job->connection = connection;
+    job->front = connection->front;
     job->kind = kind;
     job->row = redis->request.form.row;
     job->version = redis->version;
     job->is_redis_8 = view_is_redis_8(connection->front->node);
     job->context = redis_translation_context(connection);
-    /* A dump may be compressed, so the size of the request does not limit that of its libraries. */
-    job->libraries_size_max =
-        view_level(connection->front->node) < LEVEL_LARGE_MEMBERS
-            ? VALUE_SIZE_MAX
-            : least(RESTORED_SIZE_MAX, redis->decoder.size_max + VALUE_SIZE_MAX);
+    job->size_max = redis->decoder.size_max;
     return job;
 }
 
@@ -123,14 +99,14 @@ bool request_job_delays_large(struct client_connection *connection,
     if (redis->job != NULL) {
         return !has_result(connection);
     }
-    const enum job_kind kind = kind_needed(connection, request);
-    if (kind != JOB_NONE && pipeline_batch_is_empty(&redis->batch)) {
+    const struct job_kind *kind = kind_needed(connection, request);
+    if (kind != NULL && pipeline_batch_is_empty(&redis->batch)) {
         redis->job = new_job(connection, kind);
         list_push(&connection->front->redis->job_runner->jobs, &redis->job->link);
         redis_wait(connection, &wait, 0);
         node_wake(connection->front->node);
     }
-    return kind != JOB_NONE;
+    return kind != NULL;
 }
 
 /* ---- results ---- */
@@ -141,11 +117,6 @@ bool request_job_succeeded(const struct request_job *job, const struct resp_writ
     redis_of(job->connection)->request.form.number = job->form.number;
     buf_append_slice(writer->out, buf_slice(&job->error));
     return job->error.size == 0;
-}
-
-struct slice request_job_libraries(const struct request_job *job)
-{
-    return buf_slice(&job->result);
 }
 
 bool request_job_take_translation(struct request_job *job, struct pipeline_batch *batch,
@@ -175,40 +146,10 @@ size_t request_job_memory(const struct request_job *job)
 static void on_pause_point(struct task *task)
 {
     struct job_runner *runner = CONTAINER_OF(task, struct job_runner, task);
-    if (runner->library != runner->interpreter.load_count) {
-        runner->library = runner->interpreter.load_count;
-        runner->used_us = 0;
-    }
-    runner->interpreter.stops_loading |= runner->used_us > LUA_US_MAX;
-    task_pause(task);
-    runner->interpreter.stops_loading |= pausing.is_cancelled;
-}
-
-static void load_libraries(struct job_runner *runner, const struct resp_request *request,
-                           const struct resp_writer *writer)
-{
-    struct request_job *job = runner->running;
-    struct buf library = {0};
-    if (argument_is(request, 1, "restore")) {
-        (void)library_load_dump(&runner->interpreter, request->arguments[2],
-                                job->libraries_size_max, &job->result, writer);
-    } else if (library_load(&runner->interpreter, request->arguments[request->count - 1], &library,
-                            writer)) {
-        buf_put_sized(&job->result, buf_slice(&library));
-    }
-    buf_done(&library);
-}
-
-static void translate(struct request_job *job, const struct resp_request *request, size_t text_size,
-                      const struct resp_writer *writer)
-{
-    (void)buf_extend(&job->result, BATCH_HEADER_MAX);
-    const bool is_valid = redis_translate(job->row, request, &job->context, writer, &job->result,
-                                          &job->notes, &job->form);
-    buf_shrink(&job->notes, 0); /* translate_call has copied all arguments into it. */
-    if (is_valid && job->connection != NULL &&
-        pipeline_batch_is_empty(&redis_of(job->connection)->transaction.queued)) {
-        buf_prefault(&job->text_room, text_size + job->notes.size);
+    if (runner->running->kind->pause != NULL) {
+        runner->running->kind->pause(runner->running, task);
+    } else {
+        task_pause(task);
     }
 }
 
@@ -219,29 +160,16 @@ static void run_job(struct task *task)
     const struct resp_writer writer = {
         .out = &job->error, .version = job->version, .is_redis_8 = job->is_redis_8};
     struct resp_request request;
-    size_t text_size = 0;
     job->decoder.size_max = SIZE_MAX;
-    CHECK(resp_decode(&job->decoder, buf_slice(&job->received), &request, &text_size) == 0);
+    CHECK(resp_decode(&job->decoder, buf_slice(&job->received), &request, &job->text_size) == 0);
     const struct raw_request words = redis_words(job->row, &request);
     subject_set_words(&words);
-    if (job->kind == JOB_LIBRARIES) {
-        load_libraries(runner, &request, &writer);
-    } else if (job->kind == JOB_SCRIPT) {
-        (void)script_check(&runner->interpreter, script_source_of(job->row, &request), &writer);
-    } else {
-        translate(job, &request, text_size, &writer);
-    }
-    job->form.flags |= runner->interpreter.has_met_limit ? FORM_EXCEEDS_LIMIT : 0;
+    job->kind->run(job, &request, &writer);
     subject_set_words(NULL);
     resp_decoder_done(&job->decoder);
 }
 
 /* ---- hooks ---- */
-
-static size_t limit_lua(void *memory, size_t held, size_t wanted)
-{
-    return larger(memory_script_limit(memory, held, wanted), MEMORY_MIN);
-}
 
 static void begin_job(struct job_runner *runner)
 {
@@ -251,14 +179,15 @@ static void begin_job(struct job_runner *runner)
     buf_move(&job->received, &redis->received);
     resp_decoder_shrink(&redis->decoder);
     runner->running = job;
-    runner->used_us = 0;
 }
 
-/* Jobs are rare, so only the stack and the arena are kept for the next one. */
 static void end_job(struct job_runner *runner)
 {
     struct request_job *job = runner->running;
     list_remove(&job->link);
+    if (job->kind->end != NULL) {
+        job->kind->end(job->front);
+    }
     if (job->connection == NULL) {
         free_job(job);
     } else {
@@ -267,7 +196,6 @@ static void end_job(struct job_runner *runner)
         buf_move(received, &job->received);
     }
     runner->running = NULL;
-    lua_interpreter_reset(&runner->interpreter);
 }
 
 static void step(struct front *front)
@@ -283,8 +211,9 @@ static void step(struct front *front)
     const uint64_t began_us = busy_us == NULL ? 0 : busy_us();
     const bool has_ended = task_run(&runner->task, TURN_BUDGET);
     /* The simulator has no CPU time, so it uses the estimate of the pause points. */
-    runner->used_us += busy_us == NULL ? (uint64_t)(TURN_BUDGET - runner->task.pauser.budget) / 1000
-                                       : busy_us() - began_us;
+    runner->running->used_us += busy_us == NULL
+                                    ? (uint64_t)(TURN_BUDGET - runner->task.pauser.budget) / 1000
+                                    : busy_us() - began_us;
     if (has_ended) {
         end_job(runner);
     }
@@ -326,17 +255,20 @@ static void init(struct front *front)
     struct job_runner *runner = memory_new(1, sizeof *runner);
     list_init(&runner->jobs);
     task_init(&runner->task, front->scheduler, &kind);
-    lua_interpreter_reserve(&runner->interpreter, (struct lua_limit){limit_lua, front->memory});
     front->redis->job_runner = runner;
 }
 
-static void done(struct front *front)
+void request_job_finish(struct front *front)
 {
     while (front->redis->job_runner->running != NULL) {
         step(front);
     }
+}
+
+static void done(struct front *front)
+{
+    request_job_finish(front);
     task_done(&front->redis->job_runner->task);
-    lua_interpreter_done(&front->redis->job_runner->interpreter);
     free(front->redis->job_runner);
 }
 

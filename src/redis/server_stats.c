@@ -50,8 +50,7 @@ uint64_t server_stats_rate(const struct front *front, enum server_rate rate)
 
 /* ---- errors ---- */
 
-/* Counts errors that begin with the same word. */
-static void add_error(struct server_stats *stats, struct slice error, uint64_t count)
+void server_stats_add_errors(struct server_stats *stats, struct slice error, uint64_t count)
 {
     char kind[ERROR_KIND_SIZE_MAX];
     size_t size = 0;
@@ -71,24 +70,6 @@ static void add_error(struct server_stats *stats, struct slice error, uint64_t c
     }
     stats->errors[at].count += count;
     stats->error_count += count;
-}
-
-void server_stats_add_error(struct server_stats *stats, struct slice reply)
-{
-    add_error(stats, slice_of(reply.data + 1, reply.size - 1), 1);
-}
-
-void server_stats_add_calls(struct server_stats *stats, const struct script_calls *calls)
-{
-    struct script_call call;
-    for (size_t at = 0; at < calls->records.size; at += sizeof call) {
-        memcpy(&call, calls->records.data + at, sizeof call);
-        command_stats_add(command_stats_of(&stats->scripts, call.row), call.outcome,
-                          call.duration_us / call.count, call.count);
-        if (call.error_count > 0) {
-            add_error(stats, slice_of_string(call.error), call.error_count);
-        }
-    }
 }
 
 /* ---- since the last reset ---- */

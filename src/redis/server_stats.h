@@ -7,7 +7,6 @@
 #define REDIS_SERVER_STATS_H
 
 #include "redis/state/command_stats.h"
-#include "scripts/state/script_calls.h"
 
 struct front;
 
@@ -48,11 +47,8 @@ struct server_stats {
 /* Measures the rates. Call it once a turn, and before server_stats_rate. */
 void server_stats_step(struct front *front);
 
-/* Counts an error reply, "-WRONGTYPE ...". */
-void server_stats_add_error(struct server_stats *stats, struct slice reply);
-
-/* Counts what scripts have called on this server. */
-void server_stats_add_calls(struct server_stats *stats, const struct script_calls *calls);
+/* Counts errors that begin with the same word, as in "WRONGTYPE ...". */
+void server_stats_add_errors(struct server_stats *stats, struct slice error, uint64_t count);
 
 /* Returns a counter's increase per second, over the last 1.6 seconds. */
 uint64_t server_stats_rate(const struct front *front, enum server_rate rate);

@@ -16,16 +16,13 @@
 #include "cluster/peers/messages.h"
 #include "redis/blocking_batch.h"
 #include "redis/large_requests/large.h"
-#include "scripts/state/script.h"
 #include "server/connections/activity.h"
 #include "server/connections/front.h"
-#include "shards/redis_cluster/moved.h"
 #include "shards/shards.h"
 #include "store/commands/call.h"
 #include "store/commands/check.h"
 #include "store/executor/continuation.h"
-#include "store/slots/scope.h"
-#include "store/slots/search_parts.h"
+#include "wire/peer_frames/script_request.h"
 
 STATIC_CHECK((int)FORWARDED_MAX >= (int)CLIENTS_MAX, "each client forwards one batch at a time");
 
@@ -91,7 +88,7 @@ static void on_result(struct client_connection *connection, const struct request
         continuation_drop(connection->front->loans, &result->reply);
         pipeline_batch_clear(&redis->batch);
     } else if ((status == KV_ERR_WRONG_SHARD || status == KV_ERR_UPLOAD_GONE) &&
-               moved_redirect_batch(connection)) {
+               hooks_redirect_batch(connection)) {
         redis->sent.found_count = 0; /* The rest of the batch is sent again. */
     } else if (status != 0 &&
                retry_after(&redis->sent.retry, request, for_client->reply.status) == RETRY_AGAIN) {
@@ -176,6 +173,21 @@ static bool may_stream(const struct redis_connection *redis)
     return true;
 }
 
+static bool submit_to_shards(struct client_connection *connection, const struct request *request,
+                             struct slice bytes)
+{
+    struct command command;
+    if (command_decode(bytes, &command) != 0) {
+        return false;
+    }
+    EACH_HOOK (connection->front, set, submit) {
+        if ((*set)->submit(connection, request, &command, bytes)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Submits the batch's command, or what stands for it, or forwards that to the leader. */
 static void send_command(struct client_connection *connection, struct slice command)
 {
@@ -215,13 +227,7 @@ static void send_command(struct client_connection *connection, struct slice comm
         return;
     }
     accept_request(connection, &request);
-    struct command decoded;
-    const bool has_shards = front->shards->is_sharded && command_decode(command, &decoded) == 0;
-    if (has_shards && request.waits_until_applied && command_changes_shared_items(&decoded)) {
-        shards_submit_change(front->shards, &request, command, connection->user);
-    } else if (has_shards && command_searches_all_shards(&decoded)) {
-        shards_submit_search(front->shards, &request, command);
-    } else {
+    if (!front->shards->is_sharded || !submit_to_shards(connection, &request, command)) {
         submit_anywhere(request, command);
     }
 }
@@ -240,7 +246,7 @@ static void send_batch(struct client_connection *connection)
     if (redis->sent.may_have_moved && redis->batch.is_blocking &&
         !blocking_batch_is_shared(redis)) {
         redis->sent.may_have_moved = false;
-        if (moved_redirect_batch(connection)) {
+        if (hooks_redirect_batch(connection)) {
             return;
         }
     }

@@ -4,8 +4,8 @@
  * knows the running function only on the leader.
  */
 
-#include "redis/execute.h"
 #include "redis/request_job.h"
+#include "scripts/front.h"
 #include "scripts/runner/script_runner.h"
 #include "server/connections/front.h"
 
@@ -20,7 +20,7 @@ static bool put_request(struct client_connection *connection, struct slice optio
     }
     const struct slice first[] = {request->arguments[0], request->arguments[1], option};
     *request = redis_prepared_request(connection->front, first, option.size > 0 ? 3 : 2,
-                                      request_job_libraries(job));
+                                      buf_slice(&job->result));
     return true;
 }
 
@@ -95,4 +95,4 @@ static const struct command_row rows[] = {
      .redis = HANDLER(.execute = cmd_function_stats, .id = REDIS_FUNCTION_STATS)},
 };
 
-const struct command_rows redis_function_rows = COMMAND_ROWS(rows);
+const struct command_rows function_stats_rows = COMMAND_ROWS(rows);

@@ -3,13 +3,11 @@
  * variants become script requests, which the leader runs (scripts/runner/script_runner.c).
  * SCRIPT manages this server's cache.
  */
-#include "redis/execute.h"
-#include "redis/request_job.h"
-#include "server/connections/front.h"
+#include "scripts/front.h"
 
 #include "base/memory.h"
+#include "redis/request_job.h"
 #include "redis/state/message_limit.h"
-#include "redis/state/secrets.h"
 #include "scripts/state/script.h"
 #include "store/commands/call.h"
 #include "store/commands/functions.h"
@@ -21,20 +19,6 @@ static bool is_fcall(const struct command_row *row)
     return redis_id(row) == REDIS_FCALL || redis_id(row) == REDIS_FCALL_RO;
 }
 
-struct slice script_source_of(const struct command_row *row, const struct resp_request *request)
-{
-    if (redis_id(row) == REDIS_EVAL || redis_id(row) == REDIS_EVAL_RO) {
-        return request->arguments[1];
-    }
-    return redis_id(row) == REDIS_SCRIPT_LOAD ? request->arguments[2] : slice_of(NULL, 0);
-}
-
-bool script_source_is_cached(const struct front *front, struct slice text)
-{
-    char digest[SCRIPT_DIGEST_SIZE + 1];
-    return script_cache_has(&front->redis->script_cache, text, digest);
-}
-
 /* Checks that the script compiles. If not, appends an error and returns false. */
 static bool compiles(struct redis_connection *redis, struct slice text,
                      const struct resp_writer *writer)
@@ -42,7 +26,7 @@ static bool compiles(struct redis_connection *redis, struct slice text,
     if (redis->job != NULL) {
         return request_job_succeeded(redis->job, writer);
     }
-    struct lua_interpreter *compiler = &redis->connection->front->redis->compiler;
+    struct lua_interpreter *compiler = &script_front_of(redis->connection->front)->compiler;
     compiler->has_met_limit = false;
     const bool is_valid = script_check(compiler, text, writer);
     redis->request.form.flags |= compiler->has_met_limit ? FORM_EXCEEDS_LIMIT : 0;
@@ -54,7 +38,7 @@ static bool cache_script(struct client_connection *connection, struct slice text
                          char ret_digest[SCRIPT_DIGEST_SIZE + 1], const struct resp_writer *writer)
 {
     struct front *front = connection->front;
-    struct script_cache *cache = &front->redis->script_cache;
+    struct script_cache *cache = &script_front_of(front)->cache;
     if (!script_cache_has(cache, text, ret_digest)) {
         /* Within EXEC, the script was already compiled when SCRIPT LOAD was queued. */
         if (!redis_of(connection)->is_executing_local &&
@@ -86,7 +70,8 @@ static bool find_source(struct client_connection *connection, struct slice argum
     if (redis_id(row) == REDIS_EVAL || redis_id(row) == REDIS_EVAL_RO) {
         return cache_script(connection, argument, ret_source->digest, writer);
     }
-    if (!script_cache_find(&connection->front->redis->script_cache, argument, &ret_source->text)) {
+    if (!script_cache_find(&script_front_of(connection->front)->cache, argument,
+                           &ret_source->text)) {
         return WITH_ERROR(false, writer, "NOSCRIPT No matching script. Please use EVAL.");
     }
     memcpy(ret_source->digest, argument.data, SCRIPT_DIGEST_SIZE);
@@ -167,8 +152,8 @@ static bool add_script(struct client_connection *connection, const struct source
     return true;
 }
 
-bool eval_translate(struct client_connection *connection, const struct resp_request *request,
-                    const struct resp_writer *writer, struct buf *commands)
+static bool eval_translate(struct client_connection *connection, const struct resp_request *request,
+                           const struct resp_writer *writer, struct buf *commands)
 {
     struct source source;
     return find_source(connection, request->arguments[1], writer, &source) &&
@@ -176,35 +161,11 @@ bool eval_translate(struct client_connection *connection, const struct resp_requ
                       commands);
 }
 
-bool runs_secret_script(const struct front *front, const struct command_row *row,
-                        const struct resp_request *request)
-{
-    if (row == NULL || !redis_runs_script(row) || request->count < 2) {
-        return false;
-    }
-    struct script_cache *cache = &front->redis->script_cache;
-    const struct slice script = request->arguments[1]; /* its text, digest or name */
-    if (redis_id(row) == REDIS_EVAL || redis_id(row) == REDIS_EVAL_RO) {
-        char digest[SCRIPT_DIGEST_SIZE + 1];
-        return script_cache_has(cache, script, digest)
-                   ? script_cache_has_password(cache, slice_of_string(digest), true)
-                   : script_has_password(script);
-    }
-    const bool has_arguments = request->count > 3; /* They are hidden if the text is unknown. */
-    if (redis_id(row) == REDIS_EVALSHA || redis_id(row) == REDIS_EVALSHA_RO) {
-        return script_cache_has_password(cache, script, has_arguments);
-    }
-    const struct map *map = view_map(front->node);
-    struct stored_function function;
-    return map != NULL && functions_find(map, script, &function)
-               ? script_has_password(function.text)
-               : has_arguments;
-}
-
 /* ---- commands that do not fit one log entry, while the cluster has no uploads ---- */
 
-bool large_translate(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer, struct buf *commands)
+static bool large_translate(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer,
+                            struct buf *commands)
 {
     const size_t others = 3; /* the number of keys, the command's name, its key */
     struct slice *arguments = memory_new(request->count + others, sizeof *arguments);
@@ -220,6 +181,15 @@ bool large_translate(struct client_connection *connection, const struct resp_req
         add_script(connection, &source, arguments, request->count + 1, writer, commands);
     free(arguments);
     return is_added;
+}
+
+bool script_front_translate(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer,
+                            struct buf *commands)
+{
+    return redis_runs_script(redis_of(connection)->request.form.row)
+               ? eval_translate(connection, request, writer, commands)
+               : large_translate(connection, request, writer, commands);
 }
 
 /* ---- messages in a transaction ---- */
@@ -261,7 +231,7 @@ static void put_publishing_script(const struct resp_request *request, struct red
 
 void order_queued_messages(const struct front *front, struct pipeline_batch *queued)
 {
-    if ((queued->traits & TRAIT_MESSAGE) == 0 || queued->bytes.size > PIPELINE_BATCH_BYTES_MAX ||
+    if (queued->bytes.size > PIPELINE_BATCH_BYTES_MAX ||
         queued->command_count + pipeline_batch_count(queued) > PIPELINE_BATCH_COMMANDS_MAX) {
         return;
     }
@@ -308,7 +278,7 @@ static void cmd_script_load(const struct handler_call *call)
 
 static void cmd_script_exists(const struct handler_call *call)
 {
-    struct script_cache *cache = &call->front->redis->script_cache;
+    struct script_cache *cache = &script_front_of(call->front)->cache;
     struct slice text;
     resp_array(call->writer, call->request->count - 2);
     for (size_t i = 2; i < call->request->count; i++) {
@@ -322,13 +292,12 @@ static void cmd_script_flush(const struct handler_call *call)
     if (call->request->count > 3 || (call->request->count == 3 && !has_mode)) {
         resp_error(call->writer, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
     } else {
-        script_cache_clear(&call->front->redis->script_cache);
+        script_cache_clear(&script_front_of(call->front)->cache);
         resp_status(call->writer, "OK");
     }
 }
 
-/* Takes a SCRIPT KILL or FUNCTION KILL, which the leader answers. */
-static enum redis_taken take_kill(struct handler_call *call)
+enum redis_taken script_take_kill(struct handler_call *call)
 {
     const enum redis_id id = redis_id(call->redis->request.form.row);
     if (id != REDIS_SCRIPT_KILL && id != REDIS_FUNCTION_KILL) {
@@ -349,20 +318,6 @@ static void cmd_script_kill(const struct handler_call *call)
 {
     resp_error(call->writer, "NOTBUSY No scripts in execution right now.");
 }
-
-static void init(struct front *front)
-{
-    lua_interpreter_reserve(&front->redis->compiler, (struct lua_limit){0});
-}
-
-static void done(struct front *front)
-{
-    struct redis_server *server = front->redis;
-    script_cache_clear(&server->script_cache);
-    lua_interpreter_done(&server->compiler);
-}
-
-const struct redis_hooks script_hooks = {.init = init, .done = done, .before = take_kill};
 
 /* ---- rows ---- */
 
@@ -468,4 +423,4 @@ static const struct command_row rows[] = {
      .redis = HANDLER(.execute = cmd_script_load, .id = REDIS_SCRIPT_LOAD)},
 };
 
-const struct command_rows redis_scripting_rows = COMMAND_ROWS(rows);
+const struct command_rows script_rows = COMMAND_ROWS(rows);

@@ -21,8 +21,13 @@ static const struct cluster_feature scripts_cluster_feature = {
         },
 };
 
+extern const struct command_rows *const scripts_front_rows[];
+extern const struct redis_hooks script_hooks;
+
 static const struct feature scripts_feature = {
     .cluster = &scripts_cluster_feature,
+    .commands = scripts_front_rows,
+    .redis_hooks = &script_hooks,
 };
 
 #endif

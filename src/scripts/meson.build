@@ -26,6 +26,7 @@ lua_wrap = declare_dependency(
 scripts_sources = files(
     'cmd_function.c',
     'cmd_scripting.c',
+    'front.c',
     'runner/deferred_scripts.c',
     'runner/script_checks.c',
     'runner/script_kill.c',

@@ -1,10 +1,15 @@
-/* What a connection does for search commands itself: FT.CONFIG, and reporting their errors. */
+/* What a Redis connection does for search commands itself: it reports their errors, executes
+ * FT.CONFIG, and keeps them apart from other requests if the cluster has shards. */
 #include "base/amounts.h"
 #include "base/escape.h"
 #include "redis/administration/parameters.h"
 #include "redis/execute.h"
 #include "redis/state/key_rules.h"
 #include "server/connections/front.h"
+#include "shards/redis_cluster/slot_report.h"
+#include "shards/shards.h"
+#include "shards/slot_check.h"
+#include "store/slots/search_parts.h"
 
 /* ---- errors ---- */
 
@@ -26,7 +31,7 @@ static void log_rejected_index(struct front *front, struct slice name, struct sl
     buf_done(&shown);
 }
 
-void search_note_error(struct client_connection *connection, const struct redis_request *request,
+static void note_error(struct client_connection *connection, const struct redis_request *request,
                        struct slice error)
 {
     const struct command_row *row = request->form.row;
@@ -99,7 +104,9 @@ static bool is_config_set(const struct resp_request *request)
     return request->count == 4 && argument_is(request, 1, "set");
 }
 
-bool search_translate_config_set(const struct handler_call *call, struct resp_request *ret_request)
+/* Translates FT.CONFIG SET into CONFIG SET. Returns false for other subcommands and unknown
+ * options. */
+static bool as_config_set(const struct handler_call *call, struct resp_request *ret_request)
 {
     const struct slice *arguments = call->request->arguments;
     const size_t at = is_config_set(call->request) ? find_name(arguments[2]) : NAMES;
@@ -118,7 +125,7 @@ static void cmd_config(const struct handler_call *call)
     struct resp_request translated;
     if (request->count == 3 && argument_is(request, 1, "get")) {
         config_get(call, request->arguments[2]);
-    } else if (search_translate_config_set(call, &translated)) {
+    } else if (as_config_set(call, &translated)) {
         struct handler_call config_set = *call;
         config_set.request = &translated;
         cmd_config_set(&config_set);
@@ -128,6 +135,71 @@ static void cmd_config(const struct handler_call *call)
         resp_error(call->writer, "ERR use FT.CONFIG GET option, or FT.CONFIG SET option value");
     }
 }
+
+/* ---- shards ---- */
+
+/* With shards, a search and a change of an index involve all of them, so each is a request of its
+ * own. */
+static bool watches(const struct redis_connection *redis)
+{
+    const struct front *front = redis->connection->front;
+    return front->shards->is_sharded || slot_check_mode(front) != SLOT_CHECK_OFF;
+}
+
+/* A migration changes indexes in its transactions. Those of other clients cannot write then. */
+static bool follows_source(const struct front *front)
+{
+    const struct kv *kv = view_keys(front->node);
+    return kv != NULL && (kv_followed(kv) & FOLLOWED_REDIS) != 0;
+}
+
+static enum redis_taken before(struct handler_call *call)
+{
+    const bool changes = row_changes_catalog(call->row);
+    if (!watches(call->redis) || (!changes && !call_searches_all_shards(call->row->number))) {
+        return REDIS_NOT_HANDLED;
+    }
+    if (call->redis->mode == REDIS_MODE_MULTI && !(changes && follows_source(call->front)) &&
+        slot_report_refuses(call, SLOT_SEARCH_TRANSACTION)) {
+        return WITH_ERROR(REDIS_REJECTED, call->writer,
+                          "ERR with shards, a transaction cannot %s: send the command on its own",
+                          changes ? "change an index" : "search");
+    }
+    return pipeline_batch_is_empty(&call->redis->batch) ? REDIS_NOT_HANDLED : REDIS_NEXT_BATCH;
+}
+
+/* A change of an index ends its batch, so that later requests see it on this server. */
+static void taken(const struct handler_call *call)
+{
+    struct redis_connection *redis = call->redis;
+    if (call->front->shards->is_sharded && redis->request.form.count > 0 &&
+        redis->request.form.row != NULL && row_changes_catalog(redis->request.form.row)) {
+        redis->request.traits |= TRAIT_APPLIED_HERE;
+        redis->batch.is_complete = true;
+    }
+}
+
+static bool submit(struct client_connection *connection, const struct request *request,
+                   const struct command *command, struct slice bytes)
+{
+    const bool is_search = command_searches_all_shards(command);
+    if (is_search) {
+        shards_submit_search(connection->front->shards, request, bytes);
+    }
+    return is_search;
+}
+
+const struct redis_hooks search_hooks = {
+    .precedes = &client_limits_hooks,
+    .watches = watches,
+    .before = before,
+    .taken = taken,
+    .as_config_set = as_config_set,
+    .submit = submit,
+    .failed = note_error,
+};
+
+/* ---- rows ---- */
 
 static const struct command_row rows[] = {
     {.name = "ft.config",
@@ -141,4 +213,5 @@ static const struct command_row rows[] = {
      .redis = HANDLER(.execute = cmd_config, .id = REDIS_FT_CONFIG)},
 };
 
-const struct command_rows redis_search_rows = COMMAND_ROWS(rows);
+static const struct command_rows table = COMMAND_ROWS(rows);
+const struct command_rows *const search_front_rows[] = {&table, NULL};

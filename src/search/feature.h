@@ -20,8 +20,13 @@ static const struct cluster_feature search_cluster_feature = {
     .watch_health = index_problems_watch,
 };
 
+extern const struct command_rows *const search_front_rows[];
+extern const struct redis_hooks search_hooks;
+
 static const struct feature search_feature = {
     .cluster = &search_cluster_feature,
+    .commands = search_front_rows,
+    .redis_hooks = &search_hooks,
 };
 
 #endif

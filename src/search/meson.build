@@ -116,7 +116,6 @@ search_sources = files(
     'fan_out/drops.c',
     'fan_out/queries.c',
     'fan_out/query_parts.c',
-    'fan_out/search_routing.c',
     'indexer/cache_files.c',
     'indexer/cache_kinds.c',
     'indexer/index_problems.c',

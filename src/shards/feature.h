@@ -17,8 +17,13 @@ static const struct cluster_feature shards_cluster_feature = {
     .check_health = shard_health_check,
 };
 
+extern const struct command_rows *const shards_front_rows[];
+extern const struct redis_hooks shards_hooks;
+
 static const struct feature shards_feature = {
     .cluster = &shards_cluster_feature,
+    .commands = shards_front_rows,
+    .redis_hooks = &shards_hooks,
 };
 
 #endif

@@ -8,6 +8,7 @@
 #include "base/prng.h"
 #include "base/slots.h"
 #include "redis/connection.h"
+#include "server/feature.h"
 #include "store/commands/command_table.h"
 
 #include <stdlib.h>
@@ -20,7 +21,7 @@ static const struct redis_index *rows(void)
 {
     static struct redis_index index;
     if (index.count == 0) {
-        redis_index_init(&index, redis_front_rows);
+        features_index_commands(&index);
     }
     return &index;
 }

@@ -8,6 +8,7 @@
  */
 #include "base/assert.h"
 #include "redis/connection.h"
+#include "server/feature.h"
 #include "sim/generated/requests.h"
 
 #include <stdio.h>
@@ -105,7 +106,7 @@ int main(int argc, char **argv)
     struct generator generator = {.random = &random};
     struct buf input = {0};
     struct buf output = {0};
-    redis_index_init(&index, redis_front_rows);
+    features_index_commands(&index);
     put_rows(&index, &output);
     while (write_message(&output) && read_message(&input)) {
         put_request(&index, &generator, reader_of(buf_slice(&input)), &output);

@@ -292,6 +292,9 @@ static enum redis_taken before(struct handler_call *call)
     if (found == NULL || found->script == NULL) {
         return REDIS_NOT_HANDLED;
     }
+    if (call->front->redis->scripting == NULL) {
+        return WITH_ERROR(REDIS_REJECTED, call->writer, "ERR this server has no scripts");
+    }
     struct buf *words = &call->front->redis->prepared_words;
     const struct slice begin[] = {slice_of_string(found->command), slice_of_string(found->script),
                                   slice_of_string("0")};

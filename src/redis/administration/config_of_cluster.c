@@ -196,8 +196,8 @@ static enum redis_taken before(struct handler_call *call)
     const struct front *front = call->front;
     const enum redis_id id = redis_id(call->row);
     struct resp_request request = *call->request;
-    const bool is_set = id == REDIS_CONFIG_SET ||
-                        (id == REDIS_FT_CONFIG && search_translate_config_set(call, &request));
+    const bool is_set =
+        id == REDIS_CONFIG_SET || (id == REDIS_FT_CONFIG && hooks_as_config_set(call, &request));
     if (!is_set || request.count % 2 != 0 || request.count > 2 + 2 * CONFIG_CHANGES_MAX) {
         return REDIS_NOT_HANDLED;
     }

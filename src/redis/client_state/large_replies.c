@@ -16,11 +16,11 @@
 #include "redis/connection.h"
 #include "redis/large_requests/reply_stream.h"
 #include "redis/state/translate.h"
-#include "scripts/state/script.h"
 #include "server/connections/front.h"
 #include "store/commands/call.h"
 #include "store/encoding/command_iterator.h"
 #include "wire/peer_frames/forward.h"
+#include "wire/peer_frames/script_request.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

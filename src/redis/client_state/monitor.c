@@ -70,8 +70,7 @@ static void put_request(const struct front *front, uint8_t database, const char 
     /* Quoting makes a byte up to four. */
     const size_t size_max = memory_share(front->memory, 4 * RESP_REQUEST_SIZE_MAX) / 4;
     const struct command_row *row = redis_find(redis_index_of(front), request);
-    const struct request_secrets secrets =
-        request_secrets_of(row, request, runs_secret_script(front, row, request));
+    const struct request_secrets secrets = redis_secrets_of(front, row, request);
     buf_print(out, "[%u %s]", database, client);
     for (size_t i = 0; i < request->count; i++) {
         buf_put_u8(out, ' ');

@@ -1,9 +1,7 @@
 #include "redis/client_state/pause.h"
 
 #include "redis/execute.h"
-#include "scripts/state/script_header.h"
 #include "server/connections/front.h"
-#include "store/commands/functions.h"
 
 #include "base/number.h"
 
@@ -13,25 +11,6 @@ static struct client_pause *pause_of(const struct client_connection *connection)
 }
 
 /* ---- what may write ---- */
-
-/* Whether a script says in its first line that it does not write, or a function by its flags. */
-static bool is_reading_script(const struct client_connection *connection,
-                              const struct command_row *row, const struct resp_request *request)
-{
-    struct slice text = request->arguments[1];
-    struct script_header header;
-    struct stored_function function;
-    if (redis_id(row) == REDIS_FCALL) {
-        const struct map *map = kv_map(view_keys(connection->front->node));
-        return map != NULL && functions_find(map, text, &function) &&
-               (function.flags & FUNCTION_NO_WRITES) != 0;
-    }
-    if (redis_id(row) == REDIS_EVALSHA &&
-        !script_cache_find(&connection->front->redis->script_cache, text, &text)) {
-        return false;
-    }
-    return script_header_read(text, NULL, &header) && (header.flags & FUNCTION_NO_WRITES) != 0;
-}
 
 /* Users and settings are written here, but not in Redis. */
 bool pause_may_write(const struct command_row *row)
@@ -52,12 +31,13 @@ static bool may_transaction_write(const struct pipeline_batch *queued)
 static bool may_request_write(const struct client_connection *connection,
                               const struct command_row *row, const struct resp_request *request)
 {
+    const struct front *front = connection->front;
     const struct redis_connection *redis = redis_of(connection);
     if (redis_id(row) == REDIS_EXEC) {
         return redis->mode == REDIS_MODE_MULTI && may_transaction_write(&redis->transaction.queued);
     }
     return pause_may_write(row) &&
-           !(redis_runs_script(row) && is_reading_script(connection, row, request));
+           !(redis_runs_script(row) && front->redis->scripting->only_reads(front, row, request));
 }
 
 /* ---- waiting ---- */

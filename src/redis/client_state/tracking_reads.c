@@ -3,7 +3,6 @@
 #include "redis/client_state/tracking.h"
 
 #include "redis/execute.h"
-#include "scripts/state/script_tracking.h"
 #include "server/connections/front.h"
 #include "shards/shards.h"
 
@@ -116,9 +115,10 @@ struct slice tracking_take_reads(const struct redis_answered *answered,
     if (!request->is_tracked) {
         return reply;
     }
-    const struct slice keys = script_tracking_take(&reply);
+    struct front *front = answered->connection->front;
+    const struct slice keys = front->redis->scripting->take_reads(&reply);
     if (keys.data != NULL || (reply.size > 0 && reply.data[0] != '-')) {
-        struct buf *reports = &tracking_of(answered->connection->front)->reports;
+        struct buf *reports = &tracking_of(front)->reports;
         buf_put_u32(reports, (uint32_t)(request - answered->requests) + 1);
         buf_put_sized(reports, keys.data != NULL ? keys : slice_of(unsure, sizeof unsure));
     }

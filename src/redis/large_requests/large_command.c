@@ -6,12 +6,12 @@
 #include "redis/large_requests/large.h"
 #include "store/encoding/command_iterator.h"
 
-#include "scripts/state/script.h"
 #include "server/connections/front.h"
 #include "store/commands/call.h"
 #include "store/commands/check.h"
 #include "store/executor/executor.h"
 #include "store/strings/growth.h"
+#include "wire/peer_frames/script_request.h"
 
 bool large_command_needs_upload(const struct client_connection *connection)
 {

@@ -11,7 +11,6 @@
 
 #include "base/amounts.h"
 #include "redis/request_job.h"
-#include "scripts/state/script_state.h"
 #include "server/connections/front.h"
 #include "store/executor/copies.h"
 
@@ -199,8 +198,9 @@ bool large_room_needs_fork(const struct front *front, const struct pipeline_batc
     const size_t size = pipeline_batch_commands_size(transaction);
     const uint64_t room =
         larger(memory_request_room(front->memory) / 2, 2 * size + CLIENT_MEMORY_MIN);
-    if (kv_memory(kv) <= room || (transaction->traits & traits) != TRAIT_WRITES ||
-        transaction->command_count < 2 || view_level(front->node) < LEVEL_WORK) {
+    if (kv_memory(kv) <= room || front->redis->scripting == NULL ||
+        (transaction->traits & traits) != TRAIT_WRITES || transaction->command_count < 2 ||
+        view_level(front->node) < LEVEL_WORK) {
         return false;
     }
     const struct slice commands = slice_of(transaction->commands.data + BATCH_HEADER_MAX, size);

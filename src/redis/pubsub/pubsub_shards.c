@@ -66,7 +66,7 @@ static void send_backlog(struct front *front, unsigned shard, struct shard_backl
 {
     const size_t part_size = pubsub_of(front)->part_size;
     uint64_t link = 0;
-    struct send_buffer *out = shards_send_buffer(front->shards, shard, &link);
+    struct send_buffer *out = own_of(front)->link_to(front, shard, &link);
     struct pubsub_message message;
     if (out == NULL && front_now_ms(front) >= backlog->progress_ms + STALLED_MS) {
         message_queue_done(&backlog->queue);

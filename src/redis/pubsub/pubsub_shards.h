@@ -21,6 +21,9 @@ struct shard_backlog {
 };
 
 struct pubsub_shards {
+    /* Set by the feature shards. Returns the buffer of this server's link to another shard, and
+     * that link's number; NULL if the link is down. */
+    struct send_buffer *(*link_to)(struct front *front, unsigned shard, uint64_t *ret_link);
     struct shard_backlog backlogs[SHARDS_MAX];
     bool has_backlog;
     struct buf arriving; /* for each link with an incomplete message: struct arriving_message */

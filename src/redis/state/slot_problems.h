@@ -58,4 +58,12 @@ static inline uint16_t slot_problem_bit(enum slot_problem problem)
 uint16_t slot_problems_of_command(const struct command_row *row, const struct resp_request *request,
                                   uint8_t database, bool has_slot);
 
+/* What a script has done that would not work with shards. */
+struct script_findings {
+    uint16_t problems;
+    bool is_function;
+    struct slice name; /* of the function, or the SHA-1 of the script */
+    const char *user;
+};
+
 #endif

@@ -379,3 +379,14 @@ void redis_render_time(uint64_t now_ms, const struct resp_writer *writer)
         resp_bulk(writer, slice_of(from, (size_t)(text + sizeof text - from)));
     }
 }
+
+bool reads_unnamed_keys(const struct command_row *row, const struct resp_request *request)
+{
+    const bool is_sort = strcmp(row->name, "sort_ro") == 0;
+    for (size_t i = 3; is_sort && i < request->count; i++) {
+        if (slice_contains(request->arguments[i], "*")) {
+            return true;
+        }
+    }
+    return (row->traits & READS_INDEX) != 0;
+}

@@ -16,6 +16,16 @@ bool redis_translate(const struct command_row *row, const struct resp_request *r
                      const struct translation_context *context, const struct resp_writer *writer,
                      struct buf *commands, struct buf *notes, struct reply_form *ret_form);
 
+/* Whether the command is allowed in a script, or in a transaction that contains one. Commands that
+ * return revisions are not, because a large script's revisions are known only when it is logged. */
+static inline bool redis_runs_on_fork(const struct command_row *row)
+{
+    return (row->flags & ROW_SHOWS_REVISION) == 0;
+}
+
+/* Whether a read depends on keys that it does not name: a search, or SORT_RO with a pattern. */
+bool reads_unnamed_keys(const struct command_row *row, const struct resp_request *request);
+
 /* The position in a reply at which a loan's string is to be inserted. */
 struct reply_gap {
     size_t at; /* offset in the writer's buffer */

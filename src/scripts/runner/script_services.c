@@ -46,11 +46,24 @@ struct script_services script_services_of(struct front *front)
     };
 }
 
+static void count_calls(struct server_stats *stats, const struct script_calls *calls)
+{
+    struct script_call call;
+    for (size_t at = 0; at < calls->records.size; at += sizeof call) {
+        memcpy(&call, calls->records.data + at, sizeof call);
+        command_stats_add(command_stats_of(&stats->scripts, call.row), call.outcome,
+                          call.duration_us / call.count, call.count);
+        if (call.error_count > 0) {
+            server_stats_add_errors(stats, slice_of_string(call.error), call.error_count);
+        }
+    }
+}
+
 void script_report_end(struct script_runner *runner, bool counts)
 {
     struct front *front = front_of(runner->node);
     if (counts) {
-        server_stats_add_calls(&front->redis->stats, &runner->state.calls);
+        count_calls(&front->redis->stats, &runner->state.calls);
     }
     monitor_script_ended(front, counts);
 }

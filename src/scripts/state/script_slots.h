@@ -21,14 +21,6 @@ struct script_slots {
     uint16_t problems; /* a set of enum slot_problem */
 };
 
-/* What a script has done that would not work with shards. */
-struct script_findings {
-    uint16_t problems;
-    bool is_function;
-    struct slice name; /* of the function, or the SHA-1 of the script */
-    const char *user;
-};
-
 /* Starts a script with these declared keys. */
 void script_slots_begin(struct script_slots *slots, const struct map *map, uint8_t database,
                         const struct slice *keys, size_t key_count);

@@ -7,6 +7,7 @@
 #include "redis/state/key_rules.h"
 #include "redis/state/message_limit.h"
 #include "redis/state/request_slots.h"
+#include "redis/state/translate.h"
 #include "store/commands/absolute_expiry.h"
 #include "store/commands/call.h"
 #include "store/commands/command_table.h"
@@ -250,11 +251,6 @@ static bool check_user(struct script_state *state, const struct command_row *row
 }
 
 /* ---- requests of scripts ---- */
-
-bool script_state_allows(const struct command_row *row)
-{
-    return (row->flags & ROW_SHOWS_REVISION) == 0;
-}
 
 /* Redis 7.0 refuses BLPOP and the like. In Redis 8, they return without waiting. */
 static bool is_refused_by_redis(const struct script_state *state, const struct command_row *row)
@@ -505,7 +501,7 @@ static bool call(struct script_state *state, const struct command_row *row,
         return false;
     }
     const bool is_for_store = redis_id(row) == REDIS_FOR_STORE;
-    if (is_for_store && script_state_allows(row)) {
+    if (is_for_store && redis_runs_on_fork(row)) {
         script_tracking_note(&state->tracking, state->database, row, request);
         execute(state, row, request, writer);
     } else if (is_for_store || !execute_other(state, row, request, writer)) {

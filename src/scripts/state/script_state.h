@@ -109,12 +109,6 @@ struct script_state {
     struct script_slots slots;
 };
 
-/* Applying large changes needs the upload, the JOIN's copy of it, and the keys. */
-enum { APPLIED_COPIES = 3 };
-
-/* A value that RESTORE decompresses is in its commands as well. */
-enum { EXPANDED_COPIES = APPLIED_COPIES + 1 };
-
 enum {
     WORK_PER_STEP = 80
 }; /* units of work (store/executor/work_budget.h) that count as one step */
@@ -137,10 +131,6 @@ void script_state_exceed(struct script_state *state, struct slice text);
 /* Appends the error of a stopped script. `memory_max` is the memory that it could use. */
 void script_state_put_stop(const struct script_state *state, size_t memory_max,
                            const struct resp_writer *writer);
-
-/* Whether the command is allowed in a script, or in a transaction that contains one. Commands that
- * return revisions are not, because a large script's revisions are known only when it is logged. */
-bool script_state_allows(const struct command_row *row);
 
 /* Sets the user of the next script; an empty name means unrestricted. Returns false if there is no
  * such user. */

@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/hash.h"
 #include "base/limits.h"
+#include "redis/state/translate.h"
 
 enum {
     REPORTS_SIZE_MAX = LIMIT(256 * 1024, 256), /* bytes for one request */
@@ -84,15 +85,4 @@ struct slice script_tracking_take(struct slice *reply)
     }
     reply->size = end - size;
     return slice_of(reply->data + reply->size, size);
-}
-
-bool reads_unnamed_keys(const struct command_row *row, const struct resp_request *request)
-{
-    const bool is_sort = strcmp(row->name, "sort_ro") == 0;
-    for (size_t i = 3; is_sort && i < request->count; i++) {
-        if (slice_contains(request->arguments[i], "*")) {
-            return true;
-        }
-    }
-    return (row->traits & READS_INDEX) != 0;
 }

@@ -38,7 +38,4 @@ void script_tracking_end(struct script_tracking *tracking, size_t size_max, stru
  * no report. */
 struct slice script_tracking_take(struct slice *reply);
 
-/* Whether a read depends on keys that it does not name: a search, or SORT_RO with a pattern. */
-bool reads_unnamed_keys(const struct command_row *row, const struct resp_request *request);
-
 #endif

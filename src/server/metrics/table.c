@@ -22,6 +22,7 @@
 #include "redis/info.h"
 #include "redis/members.h"
 #include "redis/replicas/replica.h"
+#include "scripts/front.h"
 #include "search/indexer/index_status.h"
 #include "server/connections/front.h"
 #include "server/metrics/series.h"
@@ -262,7 +263,7 @@ static void memory_rows(struct front *front, struct renderer *renderer)
         {"mem_fragmentation_ratio", .value = use.resident, .divisor = use.used,
          .no_info = !has_ratio},
         {"mem_fragmentation_bytes", .value = minus(use.resident, use.used), .no_info = !has_ratio},
-        {"number_of_cached_scripts", .value = front->redis->script_cache.texts.table.count},
+        {"number_of_cached_scripts", .value = script_front_of(front)->cache.texts.table.count},
         {"number_of_functions", .value = kv_database_counts(kv, FUNCTIONS_DATABASE).stored},
         {"number_of_libraries", .value = kv_database_counts(kv, LIBRARIES_DATABASE).stored},
         {"mem_allocator", .text = "libc"},

@@ -2,8 +2,8 @@
 
 #include "redis/execute.h"
 #include "redis/members.h"
-#include "scripts/state/script.h"
 #include "shards/shards.h"
+#include "wire/peer_frames/script_request.h"
 
 void moved_put_error(const struct front *front, unsigned slot, const struct resp_writer *writer)
 {

@@ -10,6 +10,7 @@
 #include "shards/redis_cluster/moved.h"
 #include "shards/redis_cluster/slot_report.h"
 #include "shards/shards.h"
+#include "store/slots/scope.h"
 
 enum { OBSTACLE_WAIT_MS = 3000 };
 
@@ -92,7 +93,7 @@ static bool needs_shard(const struct command_row *row)
            strcmp(row->group, "cluster") == 0;
 }
 
-/* A change of the users goes to shard 0 on its own: submit.c. */
+/* A change of the users goes to shard 0 on its own: see submit. */
 static enum redis_taken check_change(const struct handler_call *call)
 {
     if (call->redis->mode == REDIS_MODE_MULTI && slot_report_refuses(call, SLOT_SHARED_CHANGE)) {
@@ -144,16 +145,42 @@ static bool watches(const struct redis_connection *redis)
     return front->shards->is_sharded || slot_check_mode(front) != SLOT_CHECK_OFF;
 }
 
+static bool submit(struct client_connection *connection, const struct request *request,
+                   const struct command *command, struct slice bytes)
+{
+    const bool is_shared = request->waits_until_applied && command_changes_shared_items(command);
+    if (is_shared) {
+        shards_submit_change(connection->front->shards, request, bytes, connection->user);
+    }
+    return is_shared;
+}
+
+static struct send_buffer *link_to(struct front *front, unsigned shard, uint64_t *ret_link)
+{
+    return shards_send_buffer(front->shards, shard, ret_link);
+}
+
 static void reset(struct client_connection *connection)
 {
     redis_of(connection)->may_span_slots = false;
 }
 
-const struct redis_hooks shard_routing_hooks = {.step = moved_step,
-                                                .reset = reset,
-                                                .watches = watches,
-                                                .before = before,
-                                                .taken = slot_report_taken};
+static void init(struct front *front)
+{
+    pubsub_of(front)->shards.link_to = link_to;
+}
+
+const struct redis_hooks shards_hooks = {
+    .precedes = &client_limits_hooks,
+    .init = init,
+    .step = moved_step,
+    .reset = reset,
+    .watches = watches,
+    .before = before,
+    .taken = slot_report_taken,
+    .submit = submit,
+    .redirect_batch = moved_redirect_batch,
+};
 
 /* ---- rows ---- */
 
@@ -174,4 +201,8 @@ static const struct command_row rows[] = {
      .redis = HANDLER(.execute = cmd_spanslots)},
 };
 
-const struct command_rows redis_routing_rows = COMMAND_ROWS(rows);
+static const struct command_rows routing_rows = COMMAND_ROWS(rows);
+extern const struct command_rows redis_cluster_rows, redis_slot_report_rows;
+
+const struct command_rows *const shards_front_rows[] = {&redis_cluster_rows, &routing_rows,
+                                                        &redis_slot_report_rows, NULL};

@@ -3,6 +3,7 @@
 #define SHARDS_REDIS_CLUSTER_SLOT_REPORT_H
 
 #include "redis/execute.h"
+#include "redis/state/slot_problems.h"
 
 /* Starts to check a request. Notes the problems for which routing.c has no rule, because the
  * executor refuses them, or because they fail only with a second shard. */

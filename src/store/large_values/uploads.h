@@ -32,6 +32,12 @@ enum {
     UPLOAD_REFERENCE_SIZE = 16,
 };
 
+/* Applying large changes needs the upload, the JOIN's copy of it, and the keys. */
+enum { APPLIED_COPIES = 3 };
+
+/* A value that RESTORE decompresses is in its commands as well. */
+enum { EXPANDED_COPIES = APPLIED_COPIES + 1 };
+
 struct upload {
     uint64_t id; /* a random number, so that no other client can use the upload */
     uint32_t number;

@@ -3,12 +3,13 @@
 #define TEST_UNIT_REDIS_ALL_ROWS_H
 
 #include "redis/connection.h"
+#include "server/feature.h"
 
 static inline const struct redis_index *all_rows(void)
 {
     static struct redis_index index;
     if (index.count == 0) {
-        redis_index_init(&index, redis_front_rows);
+        features_index_commands(&index);
     }
     return &index;
 }
