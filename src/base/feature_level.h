@@ -109,6 +109,7 @@ enum feature_level {
     LEVEL_BIT_RANGES = 12,       /* BITCOUNT and BITPOS check the range of a missing key. */
     LEVEL_OVERWRITE_EVENTS = 12, /* Servers know the event classes o and c. */
 
+    LEVEL_FLOOR = 11, /* that of the last release. No server serves below it: cluster/level.h. */
     LEVEL_NEWEST = 12,
     LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */
 };

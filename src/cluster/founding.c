@@ -85,8 +85,8 @@ static bool awaits_member(const struct raft_membership *membership)
     return awaits;
 }
 
-/* An upgraded cluster has recorded its members at an older level, and a restored one starts with a
- * snapshot. */
+/* An upgraded cluster has recorded its members at an older level, or has passed through one on its
+ * way to the floor (level_toward_floor). A restored one starts with a snapshot. */
 void founding_note_members(struct kvapp_node *node)
 {
     const struct raft *raft = node->core.raft;
@@ -154,7 +154,6 @@ bool founding_is_redis_8(const struct kvapp_node *node)
     if (setting->is_stored) {
         return setting->number == COMPATIBLE_WITH_8_4;
     }
-    const bool expects_level =
-        founding_lacks_members(node) && level_of_known_members(node) >= LEVEL_REDIS_8;
-    return !node->founding.prefers_redis_7 && (node->founding.is_logged || expects_level);
+    return !node->founding.prefers_redis_7 &&
+           (node->founding.is_logged || founding_lacks_members(node));
 }

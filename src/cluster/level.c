@@ -13,6 +13,26 @@ uint32_t level_of(const struct raft_membership *membership)
     return membership->level == 0 ? LEVEL_FIRST : membership->level;
 }
 
+const char level_floor_sentence[] =
+    "this server serves no clients until it has feature level 11: if other servers run kvapp 0.8, "
+    "run `kvapp client upgrade finish`; otherwise start a majority with this version";
+
+STATIC_CHECK(LEVEL_FLOOR == 11, "level_floor_sentence names the level and its release");
+
+bool level_is_below_floor(const struct kvapp_node *node)
+{
+    const struct raft *raft = node->core.raft;
+    return node->level.used < LEVEL_FLOOR && raft != NULL && raft_membership(raft)->index > 0 &&
+           level_of(newest_members(node)) < LEVEL_FLOOR;
+}
+
+/* Going from LEVEL_FIRST straight to LEVEL_REDIS_8 is how a log shows a new cluster, also to 0.8
+ * (founding_note_members). It would change the Redis version, and wait for every member. */
+uint32_t level_toward_floor(const struct raft_membership *membership)
+{
+    return level_of(membership) == LEVEL_FIRST ? LEVEL_REDIS_8 - 1 : LEVEL_FLOOR;
+}
+
 uint32_t level_of_peer(const struct kvapp_node *node, uint64_t id)
 {
     struct peer_view peer;

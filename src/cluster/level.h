@@ -8,6 +8,11 @@
  * to the log, to snapshots and to the disk. It rises when a new cluster begins, when an operator
  * asks for it, or, up to LEVEL_AUTOMATIC_MAX, when a client first uses a command that needs it. It
  * never falls: from then on older servers are refused.
+ *
+ * A server serves no clients below LEVEL_FLOOR, and refuses peers that do not support that level.
+ * So a leader needs only a quorum to raise an older cluster to the floor, and it does that before
+ * it logs any command. A leader of the last release does not. Its followers vote and store entries,
+ * but are not ready until an operator has finished the previous upgrade.
  */
 #ifndef CLUSTER_LEVEL_H
 #define CLUSTER_LEVEL_H
@@ -28,6 +33,16 @@ struct level {
 
 /* Returns the level of a membership, whether it is committed or not. */
 uint32_t level_of(const struct raft_membership *membership);
+
+/* Whether this server's log has a membership below LEVEL_FLOOR as its newest. That of a new cluster
+ * or of a joining server has none yet. */
+bool level_is_below_floor(const struct kvapp_node *node);
+
+/* Says why such a server refuses clients, and names the remedy. */
+extern const char level_floor_sentence[];
+
+/* Returns the level that a leader logs after this membership, which is below LEVEL_FLOOR. */
+uint32_t level_toward_floor(const struct raft_membership *membership);
 
 /* Returns the level that a server named in its last handshake; 0: it has not connected since this
  * server started. */

@@ -20,10 +20,18 @@ enum {
     DEFAULT_CLIENT_PORT_OFFSET = 1000,
 };
 
+const char *readiness_obstacle(const struct kvapp_node *node)
+{
+    return level_is_below_floor(node) ? level_floor_sentence : protected_mode_obstacle(node);
+}
+
 static enum readiness_state find_state(struct kvapp_node *node)
 {
     if (node_member(&node->core, node->config.id) == NULL) {
         return READINESS_NO_MEMBER;
+    }
+    if (level_is_below_floor(node)) {
+        return READINESS_BELOW_FLOOR;
     }
     if (kvapp_node_leader(node) == 0) {
         return founding_is_prepared(node) ? READINESS_FOUNDING : READINESS_NO_LEADER;
@@ -59,8 +67,8 @@ static void log_wait(struct kvapp_node *node, enum readiness_state state)
         [READINESS_CATCHING_UP] = "catching up with the leader",
         [READINESS_UNHEALTHY] = "run `kvapp client health` for the cause",
     };
-    if (state == READINESS_PROTECTED) {
-        TRACE(&node->trace, TRACE_WARN, "not ready: %s", protected_mode_obstacle(node));
+    if (state == READINESS_BELOW_FLOOR || state == READINESS_PROTECTED) {
+        TRACE(&node->trace, TRACE_WARN, "not ready: %s", readiness_obstacle(node));
         return;
     }
     TRACE(&node->trace, TRACE_INFO, "not ready yet: %s",

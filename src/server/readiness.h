@@ -12,6 +12,7 @@ struct kvapp_node;
 enum readiness_state {
     READINESS_STARTING,
     READINESS_NO_MEMBER,
+    READINESS_BELOW_FLOOR, /* The feature level is too low: cluster/level.h. */
     READINESS_NO_LEADER,
     READINESS_FOUNDING, /* The cluster has not taken all steps of cluster/founding.h. */
     READINESS_CATCHING_UP,
@@ -27,6 +28,10 @@ struct readiness {
     uint64_t since_ms; /* when `state` last changed */
     uint64_t check_ms; /* the earliest time of the next check */
 };
+
+/* Returns why a rolling restart must halt at this server, with the remedy: a static sentence, or
+ * NULL. */
+const char *readiness_obstacle(const struct kvapp_node *node);
 
 void readiness_step(struct kvapp_node *node);
 

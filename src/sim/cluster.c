@@ -198,7 +198,7 @@ void cluster_start(struct server *server)
         io_free(server->io);
         server->io = NULL;
     } else if (server->old && !quorums_is_upgraded(cluster)) {
-        server->node->level.understood = LEVEL_FIRST;
+        server->node->level.understood = LEVEL_FLOOR;
     } else {
         server->was_new = true;
         server->node->founding.is_skipped = simulation->options->calm;
@@ -220,9 +220,9 @@ static void check_storage(struct server *server)
     }
 }
 
-/* Cuts the power. A log without the sector layout (LEVEL_SECTORS) cannot survive ruined physical
- * sectors, which may contain entries that were synced before. So the power loss ruins no sectors of
- * such a server. */
+/* Cuts the power. A log without the sector layout, as in a new cluster, cannot survive ruined
+ * physical sectors, which may contain entries that were synced before. So the power loss ruins no
+ * sectors of such a server. */
 static void lose_power(struct server *server)
 {
     const struct sim_disk_faults disk = *sim_disk_get(server->host);

@@ -49,7 +49,7 @@ struct server {
     bool spares_sectors; /* the log survives a power loss that corrupts whole physical sectors */
     bool heard_leader;   /* the server has known a leader since it started */
     bool muted;          /* ignore the server's log lines: its process is dead and is being freed */
-    bool old;     /* the server starts as the first release, as long as the cluster's feature level
+    bool old;     /* the server starts as the last release, as long as the cluster's feature level
                      allows that */
     bool was_new; /* the server has run the current version */
     bool is_witness;         /* the role of its latest process */

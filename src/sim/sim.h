@@ -33,7 +33,7 @@
     X(MEMBERSHIP, "membership") /* members are added, promoted, removed, replaced and moved */     \
     X(TRANSFER, "transfer")     /* leadership is transferred */                                    \
     X(WIPE, "wipe")             /* disks are replaced by empty ones */                             \
-    X(UPGRADE, "upgrade")       /* servers switch between the first release and this version */    \
+    X(UPGRADE, "upgrade")       /* servers switch between the last release and this version */     \
     X(UNMOUNT, "unmount")       /* a majority starts without its disks */                          \
     X(MEMORY, "memory")         /* machines run out of memory */                                   \
     X(CRASH, "crash")           /* an entry crashes some or all of the servers that apply it */    \
@@ -128,7 +128,6 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(LINK_LOST, "a forwarded write whose outcome stays unknown")                                  \
     X(EXECUTED, "a Redis transaction that was executed")                                           \
     X(WATCH_CONFLICT, "a Redis transaction aborted by a watched key")                              \
-    X(TOO_OLD, "a second database refused because a member is too old for it")                     \
     X(SERIES, "entries that were applied as one")                                                  \
     X(UPLOADED, "a value that was written in parts")                                               \
     X(JOINED_PARTS, "a transaction that was logged in parts")                                      \

@@ -89,25 +89,6 @@ void cluster_init(struct cluster *cluster)
     }
 }
 
-static bool all_have_directories(struct cluster *cluster)
-{
-    bool all = true;
-    for (size_t i = 0; i < SERVERS; i++) {
-        struct kvapp_node *node = cluster->nodes[i];
-        if (node->peers->admission.is_asking) {
-            admission_finish(node, node->config.list_hash);
-            sim_host_wake(cluster->hosts[i]);
-        }
-        all = all && node->core.raft != NULL;
-    }
-    return all;
-}
-
-void cluster_found_as_old_release(struct cluster *cluster)
-{
-    run_until(cluster, all_have_directories);
-}
-
 void cluster_done(struct cluster *cluster)
 {
     for (size_t i = 0; i < SERVERS; i++) {

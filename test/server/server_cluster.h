@@ -31,8 +31,6 @@ typedef bool (*condition)(struct cluster *cluster);
 
 /* The servers do nothing before the first run_until. */
 void cluster_init(struct cluster *cluster);
-/* The servers create their directories without asking each other, so they may have any level. */
-void cluster_found_as_old_release(struct cluster *cluster);
 void cluster_done(struct cluster *cluster);
 
 /* Runs until the condition is true. Fails if that takes more than a minute. */

@@ -255,24 +255,6 @@ static void a_server_that_lost_its_data_joins_with_a_new_id(void **state)
     end(&cluster);
 }
 
-static void servers_of_an_older_version_are_not_asked(void **state)
-{
-    struct cluster cluster;
-    (void)state;
-    begin_with_data(&cluster);
-    lose_data(&cluster, 1);
-    cluster.nodes[0]->level.understood = LEVEL_ADMISSION - 1;
-    cluster.nodes[2]->level.understood = LEVEL_ADMISSION - 1;
-    start(&cluster, 1);
-    run_for(&cluster, 20 * (uint64_t)SECOND_US);
-    assert_string_equal(voters(&cluster), "1 2 3");
-    assert_true(has_logged(1, "runs an older version of kvapp"));
-    cluster.nodes[0]->level.understood = LEVEL_NEWEST;
-    cluster.nodes[2]->level.understood = LEVEL_NEWEST;
-    run_until(&cluster, second_is_replaced);
-    end(&cluster);
-}
-
 static void nobody_is_replaced_while_another_server_is_away(void **state)
 {
     struct cluster cluster;
@@ -522,7 +504,6 @@ int main(void)
         cmocka_unit_test(a_server_that_is_not_in_the_list_waits_and_begins_no_cluster),
         cmocka_unit_test(a_cluster_with_data_starts_without_all_servers),
         cmocka_unit_test(a_server_that_lost_its_data_joins_with_a_new_id),
-        cmocka_unit_test(servers_of_an_older_version_are_not_asked),
         cmocka_unit_test(nobody_is_replaced_while_another_server_is_away),
         cmocka_unit_test(two_servers_that_lost_their_data_begin_no_cluster),
         cmocka_unit_test(the_first_leader_needs_the_vote_of_each_server),

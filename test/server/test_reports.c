@@ -83,21 +83,6 @@ static void a_member_that_does_not_answer_for_a_second_is_away(void **state)
     cluster_done(&cluster);
 }
 
-/* It would take the question for a malformed message, and close the connection. */
-static void a_member_of_an_older_version_is_not_asked(void **state)
-{
-    struct cluster cluster;
-    (void)state;
-    cluster_init(&cluster);
-    cluster.nodes[1]->level.understood = LEVEL_REPORTS - 1;
-    cluster_found_as_old_release(&cluster);
-    run_until(&cluster, all_are_connected);
-    assert_true(collect(&cluster) < SECOND_US);
-    assert_true(page_has(&cluster, "},{\"id\":2,\"address\":\"10.0.0.2:7000\",\"reachable\":true,"
-                                   "\"voter\":true},{\"id\":3,"));
-    cluster_done(&cluster);
-}
-
 /* ---- the history ---- */
 
 static bool has_histories(struct cluster *cluster)
@@ -146,20 +131,16 @@ static void the_history_samples_regularly_and_drops_the_oldest(void **state)
     cluster_done(&cluster);
 }
 
-/* An older version would reply with its status. */
-static void only_members_that_keep_a_history_are_asked_for_it(void **state)
+static void members_are_asked_for_their_history(void **state)
 {
     struct cluster cluster;
     (void)state;
     cluster_init(&cluster);
-    cluster.nodes[1]->level.understood = 7;
-    cluster_found_as_old_release(&cluster);
     run_until(&cluster, all_are_connected);
     struct reports *histories = &cluster.nodes[0]->peers->histories;
     assert_false(reports_collect(histories));
     (void)collect(&cluster);
     run_until(&cluster, has_histories);
-    assert_int_equal(reports_of(histories, 2).size, 0);
     assert_true(
         slice_has_prefix(reports_of(histories, 3), slice_of_string("{\"id\":3,\"columns\"")));
     assert_true(page_has(&cluster, "},{\"id\":3,\"address\""));
@@ -272,9 +253,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_member_reports_and_is_forgotten_again),
         cmocka_unit_test(a_member_that_does_not_answer_for_a_second_is_away),
-        cmocka_unit_test(a_member_of_an_older_version_is_not_asked),
         cmocka_unit_test(the_history_samples_regularly_and_drops_the_oldest),
-        cmocka_unit_test(only_members_that_keep_a_history_are_asked_for_it),
+        cmocka_unit_test(members_are_asked_for_their_history),
         cmocka_unit_test(only_data_members_are_reported_as_open),
         cmocka_unit_test(a_damaged_snapshot_is_reported_until_it_is_replaced),
         cmocka_unit_test(a_data_member_that_applies_late_reports_a_slow_failover),

@@ -253,7 +253,9 @@ static void check_leader(const struct kvapp_node *node, struct health *health)
 static void check_start(const struct kvapp_node *node, struct health *health)
 {
     const uint64_t awaited = founding_awaited_voter(node);
-    if (awaited != 0) {
+    if (level_is_below_floor(node)) {
+        health_add(health, HEALTH_STARTING, node->config.id, "%s", level_floor_sentence);
+    } else if (awaited != 0) {
         health_add(health, HEALTH_STARTING, node->config.id,
                    "the new cluster accepts writes once node %" PRIu64 " has stored its members",
                    awaited);
@@ -451,6 +453,9 @@ bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_
         reason = "is not connected to a leader";
     } else if (!node_is_caught_up(node)) {
         reason = "has not caught up with the leader";
+    } else if (level_is_below_floor(node)) {
+        reason = "serves no clients until the previous upgrade is finished: run `kvapp client "
+                 "upgrade finish`";
     } else if (features_are_rebuilding(node, node->config.id) && !node_leads(node)) {
         reason = "is still rebuilding its search indexes";
     }

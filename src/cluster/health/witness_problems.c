@@ -124,15 +124,6 @@ static void check_on_witness(const struct kvapp_node *node, struct health *healt
             id, number_describe_size(small_disk_snapshot_size(node), needed),
             number_describe_size(small_disk_room(disk), room));
     }
-    if (witness_level_is_too_low(node)) {
-        health_add(
-            health, HEALTH_WITNESS_LEVEL, id,
-            "node %" PRIu64
-            " is a witness, which needs feature level %d, but the cluster is at level %" PRIu32
-            ": upgrade all servers and run `kvapp client upgrade finish`, or restart it without "
-            "--witness",
-            id, LEVEL_WITNESS, level_of(newest_members(node)));
-    }
 }
 
 void witness_problems_find(const struct kvapp_node *node, struct health *health)

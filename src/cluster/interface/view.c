@@ -58,6 +58,9 @@ uint64_t view_leader(const struct kvapp_node *node)
 
 const char *view_outage(const struct kvapp_node *node)
 {
+    if (level_is_below_floor(node)) {
+        return level_floor_sentence;
+    }
     return dispute_is_open(node) ? dispute_sentence : NULL;
 }
 
@@ -70,7 +73,7 @@ const char *view_waiting(const struct kvapp_node *node)
 
 uint32_t view_level(const struct kvapp_node *node)
 {
-    return node->level.used;
+    return node->level.used > LEVEL_FLOOR ? node->level.used : LEVEL_FLOOR;
 }
 
 bool view_is_redis_8(const struct kvapp_node *node)

@@ -65,7 +65,9 @@ uint64_t view_leader(const struct kvapp_node *node); /* its id; 0: none is known
 /* If this server refuses all reads and writes even when it has a leader, returns the reason as a
  * static string. Otherwise returns NULL. */
 const char *view_outage(const struct kvapp_node *node);
-uint32_t view_level(const struct kvapp_node *node);  /* the feature level that the cluster uses */
+/* Returns the feature level for which requests are translated: that of the cluster, and at least
+ * LEVEL_FLOOR. */
+uint32_t view_level(const struct kvapp_node *node);
 uint64_t view_time_ms(struct kvapp_node *node);      /* the cluster time */
 bool view_is_redis_8(const struct kvapp_node *node); /* redis-compatibility is 8.4. */
 /* The version that INFO and HELLO report. */

@@ -266,24 +266,26 @@ void membership_log_facts(struct kvapp_node *node)
         }
     }
     if (founding_lacks_members(node)) {
-        const uint32_t level = level_of_known_members(node);
-        wanted.level = level > LEVEL_FIRST ? level : 0;
+        wanted.level = level_of_known_members(node);
+    } else if (level_is_below_floor(node)) {
+        wanted.level = level_toward_floor(present);
     } else if (unknown > 0 && shared_now_ms(&node->shared) <
                                   node->core.led_since_ms + node->config.timing.election_max_ms) {
         /* Wait a moment for the other members, so that one entry can hold all incarnations. A
          * longer wait would let a member lose its disk unnoticed. */
         return;
     }
-    if (found + update_roles(node, &wanted) == 0) {
+    if (found + update_roles(node, &wanted) == 0 && wanted.level == present->level) {
         return;
     }
     int err = step_change_members(node, &wanted);
     CHECK(err == 0 || err == KV_ERR_BUSY || err == KV_ERR_NOT_LEADER || err == KV_ERR_NO_MEMORY);
 }
 
-void membership_found(struct kvapp_node *node)
+void membership_log_level(struct kvapp_node *node)
 {
-    if (node->core.role == RAFT_LEADER && founding_lacks_members(node)) {
+    if (node->core.role == RAFT_LEADER &&
+        (founding_lacks_members(node) || level_is_below_floor(node))) {
         membership_log_facts(node);
     }
 }

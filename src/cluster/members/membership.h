@@ -66,9 +66,9 @@ bool membership_is_removed(const struct core *core, uint64_t id, uint64_t its_in
 /* Leader: logs the incarnations of members that have connected for the first time, and new
  * roles. */
 void membership_log_facts(struct kvapp_node *node);
-/* Leader: takes step 3 of cluster/founding.h. Call it before any other membership can be proposed
- * in this turn. */
-void membership_found(struct kvapp_node *node);
+/* Leader: takes step 3 of cluster/founding.h, or raises an old cluster to LEVEL_FLOOR. Call it
+ * before any other membership can be proposed in this turn. */
+void membership_log_level(struct kvapp_node *node);
 
 static inline struct buf *membership_received(struct membership_state *membership)
 {

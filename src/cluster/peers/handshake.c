@@ -103,10 +103,11 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
                        char ret_text[REFUSAL_TEXT_SIZE])
 {
     const struct kvapp_node *node = inbound->node;
-    if (hello->protocol_min > LEVEL_NEWEST || hello->protocol_max < LEVEL_FIRST) {
+    if (hello->protocol_min > LEVEL_NEWEST || hello->protocol_max < LEVEL_FLOOR) {
         return EXPLAINED(KV_ERR_VERSION, ret_text, REFUSAL_TEXT_SIZE,
-                         "this server supports peer protocol %d to %d, not %u to %u", LEVEL_FIRST,
-                         LEVEL_NEWEST, hello->protocol_min, hello->protocol_max);
+                         "this server supports peer protocol %d to %d, not %u to %u: upgrade "
+                         "through each release in turn, or stop all servers first",
+                         LEVEL_FLOOR, LEVEL_NEWEST, hello->protocol_min, hello->protocol_max);
     }
     const uint32_t level = node->core.raft == NULL ? 0 : level_of(newest_members(node));
     if (hello->protocol_max < level) {
@@ -260,7 +261,7 @@ int handshake_receive(struct inbound *inbound, const struct frame *frame)
     if (err != 0) {
         return err;
     }
-    const bool may_ask = hello.purpose == PEER_JOIN && hello.protocol_max >= LEVEL_ADMISSION;
+    const bool may_ask = hello.purpose == PEER_JOIN;
     if (node->core.raft == NULL && !(may_ask && node->peers->admission.is_asking)) {
         join_greeted(inbound, &hello);
         admission_greeted(inbound, &hello);

@@ -242,7 +242,7 @@ static void send_hello(struct outbound *outbound)
     const struct kvapp_node *node = outbound->node;
     bool joins = outbound->purpose == PEER_JOIN;
     const struct peer_hello hello = {
-        .protocol_min = LEVEL_FIRST,
+        .protocol_min = LEVEL_FLOOR,
         .protocol_max = (uint16_t)node->level.understood,
         .purpose = outbound->purpose,
         .cluster_id = joins ? 0 : node->cluster_id,

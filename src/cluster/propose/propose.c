@@ -323,6 +323,9 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
 {
     const uint64_t first = raft_last_index(node->core.raft) + 1;
     const uint64_t time_ms = cluster_clock_now_ms(node);
+    if (level_is_below_floor(node)) {
+        return 0;
+    }
     if (node->proposer.holds_writes && !node->shared.is_script_running) {
         return room > 0 ? stage_first(node, first, time_ms) : 0;
     }
@@ -431,7 +434,8 @@ static void prepare_level(struct kvapp_node *node)
 
 static void propose(struct kvapp_node *node)
 {
-    if (!node->shared.is_script_running && !founding_lacks_members(node)) {
+    if (!node->shared.is_script_running && !founding_lacks_members(node) &&
+        !level_is_below_floor(node)) {
         prepare_level(node);
     }
     staging_begin_batch(&node->staging);

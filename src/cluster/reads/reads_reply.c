@@ -60,12 +60,16 @@ static bool reads_cursor(const struct command *command)
     return command->operation == OPERATION_READ_CALL && command_has_trait(command, READS_CURSOR);
 }
 
-/* Fails a read that must not begin. In a dispute, the server's own reads continue, because
- * operators could not log in otherwise. */
+/* Fails a read that must not begin. The server's own reads continue, because operators could not
+ * log in otherwise. */
 static bool rejects(struct kvapp_node *node, const struct request *request, struct slice command)
 {
     if (dispute_is_open(node) && !request->caller->is_maintenance) {
         request_fail(request, KV_ERR_BUSY, dispute_sentence);
+        return true;
+    }
+    if (level_is_below_floor(node) && !request->caller->is_maintenance) {
+        request_fail(request, KV_ERR_NO_LEADER, level_floor_sentence);
         return true;
     }
     if (other_cluster_refuses_clients(node) && !request->caller->is_maintenance) {

@@ -3,29 +3,11 @@
 #include "base/mutation.h"
 #include "cluster/node.h"
 
-#include <inttypes.h>
-
-/* While a witness catches up, the entry that raises the level may still be on its way. */
-bool witness_level_is_too_low(const struct kvapp_node *node)
-{
-    return level_of(newest_members(node)) < LEVEL_WITNESS && !founding_lacks_members(node) &&
-           raft_last_index(node->core.raft) > 0 &&
-           (node->core.leader == 0 || node_is_caught_up(node));
-}
-
-/* A low level is no reason to exit: the entry that raises it may not have arrived yet. */
 void witness_log_start(struct kvapp_node *node)
 {
     TRACE(&node->trace, TRACE_INFO,
           "running as a witness at %s: this server votes and stores the log, but serves no clients",
           node->config.address);
-    if (witness_level_is_too_low(node)) {
-        TRACE(&node->trace, TRACE_WARN,
-              "the cluster was last at feature level %" PRIu32
-              ", and servers below level %d refuse a witness: upgrade all servers, and run `kvapp "
-              "client upgrade finish`",
-              level_of(newest_members(node)), LEVEL_WITNESS);
-    }
 }
 
 /* It tries the data members in turn, since one may be unable to campaign. A held member first gets

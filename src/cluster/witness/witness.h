@@ -71,8 +71,6 @@ struct witness {
 
 /* ---- witness.c ---- */
 
-/* Witness: whether the cluster's feature level does not support witnesses. */
-bool witness_level_is_too_low(const struct kvapp_node *node);
 /* Witness: transfers leadership as soon as a data member has its whole log. */
 void witness_hand_over_step(struct kvapp_node *node);
 /* Logs that the witness has started. */

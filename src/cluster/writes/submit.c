@@ -71,6 +71,8 @@ void submit_anywhere(struct request request, struct slice command)
     node->shared.more_work = true;
     if (!request.is_forwarded) {
         submit_here(&request, command);
+    } else if (level_is_below_floor(node)) {
+        request_fail(&request, KV_ERR_NO_LEADER, level_floor_sentence);
     } else if (!node->shared.callbacks->forward(
                    &request, command,
                    request.caller->needs_no_login ? NULL : node->shared.checked_users)) {

@@ -358,7 +358,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     login_update(node->front);
     state->services = script_services_of(node->front);
     state->peers_take_parts = pubsub_peers_take_parts(node->front);
-    state->level = node->level.used;
+    state->level = view_level(node);
     state->ahead_ms = cluster_clock_far_ahead_ms(node);
     state->is_redis_8 = founding_is_redis_8(node);
     struct entry_budget budget = entry_budget_for_scripts(node);

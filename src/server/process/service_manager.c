@@ -2,7 +2,7 @@
 
 #include "cluster/node.h"
 #include "config/program/clock.h"
-#include "server/protected_mode.h"
+#include "server/readiness.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -79,8 +79,8 @@ static void describe(const struct kvapp_node *node, char ret_lines[TEXT_SIZE])
         (void)snprintf(ret_lines, TEXT_SIZE, "STOPPING=1\nSTATUS=%s", node->error);
     } else if (node->shared.state != NODE_SERVING) {
         (void)snprintf(ret_lines, TEXT_SIZE, "STOPPING=1\nSTATUS=stopping");
-    } else if (protected_mode_obstacle(node) != NULL) {
-        (void)snprintf(ret_lines, TEXT_SIZE, "STATUS=%s", protected_mode_obstacle(node));
+    } else if (readiness_obstacle(node) != NULL) {
+        (void)snprintf(ret_lines, TEXT_SIZE, "STATUS=%s", readiness_obstacle(node));
     } else if (view_of(node).leading_witness != 0) {
         (void)snprintf(ret_lines, TEXT_SIZE,
                        "READY=1\nSTATUS=node %" PRIu64
@@ -108,7 +108,7 @@ void service_reloaded(int manager, const struct kvapp_node *node, const char *mi
     if (node->shared.state != NODE_SERVING && view_waiting(node) == NULL) {
         return;
     }
-    if (mistake[0] == '\0' || protected_mode_obstacle(node) != NULL) {
+    if (mistake[0] == '\0' || readiness_obstacle(node) != NULL) {
         describe(node, lines);
     } else {
         (void)snprintf(lines, sizeof lines, "READY=1\nSTATUS=the configuration was not applied: %s",
@@ -121,7 +121,7 @@ static void report(int manager, const struct kvapp_node *node, struct reported *
 {
     const bool is_serving = node->shared.state == NODE_SERVING;
     const struct reported now = {.state = node->shared.state,
-                                 .obstacle = is_serving ? protected_mode_obstacle(node) : NULL,
+                                 .obstacle = is_serving ? readiness_obstacle(node) : NULL,
                                  .role = node->core.role,
                                  .leader = kvapp_node_leader(node),
                                  .has_storage = node->core.storage != NULL,

@@ -140,12 +140,12 @@ bool quorums_may_wipe(const struct cluster *cluster, const struct server *victim
 
 bool quorums_is_upgraded(const struct cluster *cluster)
 {
-    bool upgraded = cluster->simulation->reference_log->membership->membership->level > 0;
+    bool upgraded = cluster->simulation->reference_log->membership->membership->level > LEVEL_FLOOR;
     for (size_t i = 0; i < cluster->count; i++) {
         const struct view *view = &cluster->servers[i].view;
-        upgraded =
-            upgraded || (view->membership_count > 0 &&
-                         view->memberships[view->membership_count - 1]->membership->level > 0);
+        upgraded = upgraded ||
+                   (view->membership_count > 0 &&
+                    view->memberships[view->membership_count - 1]->membership->level > LEVEL_FLOOR);
     }
     return upgraded;
 }

@@ -47,7 +47,7 @@ bool quorums_may_damage(const struct cluster *cluster, const struct server *vict
  */
 bool quorums_may_wipe(const struct cluster *cluster, const struct server *victim);
 
-/* Whether any log contains a feature level above that of the first release. From then on, no server
+/* Whether any log contains a feature level above that of the last release. From then on, no server
  * can go back to that release. */
 bool quorums_is_upgraded(const struct cluster *cluster);
 

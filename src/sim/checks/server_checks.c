@@ -379,7 +379,7 @@ static void check_commit(struct simulation *simulation, struct server *server)
 static void check_level(struct simulation *simulation, const struct record *newest)
 {
     const struct raft_membership *membership = newest->membership;
-    for (size_t i = 0; i < membership->count && membership->level > 0; i++) {
+    for (size_t i = 0; i < membership->count && membership->level > LEVEL_FLOOR; i++) {
         const struct server *member = &simulation->cluster->servers[membership->members[i].id - 1];
         if (!member->was_new && !member->joins) {
             simulation_fail(simulation, "level",

@@ -17,7 +17,6 @@ enum {
     UPDATE_US = 20 * 1000,
     PROBE_US = 250 * 1000,
     LATENCY_US_MAX = 60 * 1000,
-    OLD_LATENCY_US_MAX = 1000 * 1000,
     FALSE_READINESS_US_MAX = 5 * 1000 * 1000,
     RECOVERY_PROBES = 80,
 };
@@ -33,7 +32,6 @@ struct false_readiness {
 struct service {
     struct simulation *simulation;
     struct troubles troubles;
-    uint64_t old_level_us; /* until when the feature level may have been below LEVEL_FORWARDED */
     uint64_t update_us;
     uint64_t probe_us;
     uint64_t committed; /* at the last probe */
@@ -72,11 +70,6 @@ static bool is_still_calm(struct service *service, const struct server *server, 
     return troubles_is_calm(&service->troubles, server, since_us);
 }
 
-static uint32_t logged_level(const struct simulation *simulation)
-{
-    return level_of(simulation->reference_log->membership->membership);
-}
-
 /* ---- requests ---- */
 
 static bool is_refusal(const struct simulation *simulation, int error)
@@ -84,12 +77,6 @@ static bool is_refusal(const struct simulation *simulation, int error)
     return error == KV_ERR_OUTCOME_UNKNOWN || error == KV_ERR_NO_LEADER || error == KV_ERR_BUSY ||
            error == KV_ERR_STOPPED || (error == KV_ERR_FULL && !may_be_full(simulation)) ||
            (error == KV_ERR_NOT_LEADER && simulation->cluster->redis_writes == KVAPP_REDIS_FORWARD);
-}
-
-/* At low feature levels, a follower releases some replies only when it checks their deadlines. */
-static uint64_t latency_max_us(const struct service *service, uint64_t sent_us)
-{
-    return sent_us > service->old_level_us ? LATENCY_US_MAX : OLD_LATENCY_US_MAX;
 }
 
 void service_check_requests(struct service *service, const struct server *server, uint64_t sent_us,
@@ -102,7 +89,7 @@ void service_check_requests(struct service *service, const struct server *server
     const uint64_t waited_us = sim_world_now(simulation->world) - sent_us;
     const struct server *troubled =
         troubles_find_member(&service->troubles, simulation->cluster, sent_us);
-    if (waited_us <= latency_max_us(service, sent_us) && !is_refusal(simulation, error)) {
+    if (waited_us <= LATENCY_US_MAX && !is_refusal(simulation, error)) {
         simulation_reached(simulation, troubled == NULL ? REACHED_PROMPT : REACHED_PROMPT_MINORITY);
     } else if (is_still_calm(service, server, sent_us)) {
         simulation_fail(simulation, troubled == NULL ? "latency" : "minority",
@@ -127,14 +114,6 @@ static uint64_t refusals(const struct service *service)
     return service->simulation->result->reached[REACHED_PUT_REFUSED];
 }
 
-/* A follower learns of the leader's obstacles from a message that old versions lack. */
-static bool hears_of_obstacles(const struct server *server, const struct server *leader)
-{
-    return server == leader || (!network_faults_affect(server->host, leader->host) &&
-                                least(server->node->level.understood,
-                                      leader->node->level.understood) >= LEVEL_OBSTACLES);
-}
-
 /* Returns why a write at this server cannot be committed now, or NULL. */
 static const char *find_obstacle(const struct service *service, const struct server *server)
 {
@@ -146,8 +125,8 @@ static const char *find_obstacle(const struct service *service, const struct ser
     if (is_cut_off(server, leader)) {
         return "it is cut off from the leader";
     }
-    if (!hears_of_obstacles(server, leader)) {
-        return NULL;
+    if (server != leader && network_faults_affect(server->host, leader->host)) {
+        return NULL; /* The notice of the leader's obstacle may be late. */
     }
     if (disk_full_is_reached(leader->node) && refusals(service) > service->refusals) {
         return "the leader refuses writes";
@@ -200,9 +179,6 @@ void service_after_turn(struct service *service)
     struct simulation *simulation = service->simulation;
     const uint64_t now_us = sim_world_now(simulation->world);
     service->update_us = now_us + UPDATE_US;
-    if (logged_level(simulation) < LEVEL_FORWARDED) {
-        service->old_level_us = service->update_us;
-    }
     troubles_update(&service->troubles, simulation);
     if (now_us >= service->probe_us) {
         service->probe_us = now_us + PROBE_US;
@@ -259,8 +235,6 @@ static bool needs_operator(const struct simulation *simulation,
         return true;
     case HEALTH_ONE_DATA_VOTER:
         return count_data_voters(simulation) < 2;
-    case HEALTH_WITNESS_LEVEL: /* A member of unknown version has kept a new cluster's level low. */
-        return logged_level(simulation) < LEVEL_WITNESS;
     case HEALTH_ARCHIVE: /* The archiver logs no more notes after the faults. */
     case HEALTH_ARCHIVE_GAP:
         return simulation->archiver != NULL;

@@ -207,14 +207,9 @@ static void end_stranger_call(struct lock_client *client)
 
 static void create_administrator(struct redis_link *link)
 {
-    if (link->simulation->workload->quiet) {
-        return;
-    }
-    if (redis_link_may_use(link, LEVEL_RIGHTS)) {
+    if (!link->simulation->workload->quiet) {
         redis_link_ask_line(link, PATIENCE_US, "ACL SETUSER %s on >%s ~* &* +@all", administrator,
                             administrator);
-    } else {
-        redis_link_pause(link);
     }
 }
 

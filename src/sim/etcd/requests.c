@@ -63,8 +63,7 @@ static void draw_range(const struct drawing *drawing, bool may_be_old)
         api_put_number(out, RANGE_ORDER, draw(drawing, SORT_ASCEND, SORT_DESCEND));
         api_put_number(out, RANGE_TARGET, draw(drawing, SORT_BY_KEY, SORT_BY_MODIFY));
     }
-    /* In a Txn that writes, the result of keys_only depends on the feature level. */
-    api_put_number(out, RANGE_KEYS_ONLY, chance(drawing, 10) && may_be_old);
+    api_put_number(out, RANGE_KEYS_ONLY, chance(drawing, 10));
     api_put_number(out, RANGE_COUNT_ONLY, chance(drawing, 10));
     api_put_number(out, RANGE_MODIFY_MIN, chance(drawing, 10) ? draw_revision(drawing) : 0);
     api_put_number(out, RANGE_CREATE_MAX, chance(drawing, 10) ? draw_revision(drawing) : 0);

@@ -87,7 +87,7 @@ static bool may_plant(const struct crash_faults *faults, const struct server *se
     return !crash_faults_have_bug(faults) && now_us(faults) >= faults->next_us &&
            !simulation->healed && !simulation->quiet && machine->entry_command.size > 0 &&
            machine->index > simulation->reference_log->committed_count &&
-           server->node->level.used >= LEVEL_QUARANTINE;
+           server->node->level.used >= LEVEL_FLOOR;
 }
 
 /* A server that has kept a script's result applies it without executing the entry. */

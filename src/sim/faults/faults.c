@@ -29,7 +29,6 @@ enum {
     RATE_PPM_MAX = 200 * 1000,
     CRASH_POINT_DOWN_US = SECOND_US / 5,
     ROLE_PERCENT = 70,
-    WITNESS_UPGRADE_SEEDS = 9,
 };
 
 /* One kind of fault, and when it happens next. */
@@ -448,15 +447,6 @@ static void draw_disk(struct simulation *simulation, struct server *server)
     sim_disk_set(server->host, &disk);
 }
 
-/* Old servers keep the cluster below the feature levels that migrations and witnesses need. A few
- * runs get their first witness only after the upgrade. */
-static bool may_have_old_servers(const struct simulation *simulation)
-{
-    const struct simulation_options *options = simulation->options;
-    return clients_find(simulation, &migration_kind) == NULL &&
-           (!options->has_witnesses || options->seed % WITNESS_UPGRADE_SEEDS == 0);
-}
-
 struct faults *faults_new(struct simulation *simulation)
 {
     struct faults *faults = memory_new(1, sizeof *faults);
@@ -500,7 +490,6 @@ struct faults *faults_new(struct simulation *simulation)
         bool on = simulation_chance(simulation, i == FAULT_ROLE ? ROLE_PERCENT : (uint32_t)percent);
         uint64_t interval_us = simulation_draw_wide(simulation, INTERVAL_US_MIN, INTERVAL_US_MAX);
         uint64_t first_us = FIRST_FAULT_US + simulation_draw(simulation, 0, interval_us);
-        on = on && (i != FAULT_UPGRADE || may_have_old_servers(simulation));
         if (on && (simulation->options->faults & 1u << i) != 0) {
             faults->drawn |= 1u << i;
             kind_of_fault->interval_us = interval_us;
@@ -511,7 +500,7 @@ struct faults *faults_new(struct simulation *simulation)
         cluster->servers[i].old = simulation_chance(simulation, 60);
         cluster->is_of_old_release = true;
     }
-    if (simulation->options->has_witnesses && (faults->drawn & 1u << FAULT_UPGRADE) == 0) {
+    if (simulation->options->has_witnesses) {
         roles_draw(cluster);
     }
     return faults;

@@ -258,8 +258,7 @@ static void wait_for_disks(struct memory_faults *faults)
     }
 }
 
-/* Returns a random running data voter. Returns NULL if a member of an older version runs, which
- * does not report its memory. */
+/* Returns a random running data voter, or NULL. */
 static const struct server *draw_member(struct memory_faults *faults)
 {
     const struct cluster *cluster = faults->simulation->cluster;
@@ -272,9 +271,6 @@ static const struct server *draw_member(struct memory_faults *faults)
         const struct server *server = &cluster->servers[member->id - 1];
         if (!server_is_sound(server) || server->node == NULL || server->is_witness) {
             continue;
-        }
-        if (server->node->level.understood < LEVEL_MEMORY) {
-            return NULL;
         }
         chosen = member->voter ? server : chosen;
     }

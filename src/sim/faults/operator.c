@@ -532,7 +532,7 @@ static void maintain(struct sim_event *event)
         if (server->joins && server->disk == NULL) {
             restart_stuck_joiner(operators, server);
         }
-        if (server->node != NULL && server->node->level.understood == LEVEL_FIRST &&
+        if (server->node != NULL && server->node->level.understood == LEVEL_FLOOR &&
             quorums_is_upgraded(cluster)) {
             server->old = false;
             /* The other members now reject the old version, so it restarts as the new one. */

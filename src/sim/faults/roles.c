@@ -34,7 +34,6 @@ void roles_draw(struct cluster *cluster)
 static bool may_add_witness(const struct simulation *simulation)
 {
     return simulation->options->has_witnesses && !simulation->options->calm &&
-           simulation->reference_log->membership->membership->level >= LEVEL_WITNESS &&
            !operator_has_unknown_outcome(simulation->operators);
 }
 

@@ -79,10 +79,6 @@ static void next(struct redis_link *link)
     if (link->state == LINK_DOWN) {
         redis_link_boot(link);
     }
-    if (!client->has_policy && !redis_link_may_use(link, LEVEL_SETTINGS)) {
-        redis_link_pause(link);
-        return;
-    }
     struct buf text = {0};
     client->requests_left--;
     client->database = (uint8_t)(CACHE_FIRST_DATABASE + simulation_draw(simulation, 0, 1));

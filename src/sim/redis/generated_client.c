@@ -43,8 +43,6 @@ struct generated_client {
     struct generator generator;
     size_t round_count;
     bool has_selected;
-    bool has_level;         /* An entry of LEVEL_WORK was applied, */
-    bool is_all_or_nothing; /* and that was before the present round began. */
     enum round round;
     size_t replies_left; /* of the present round */
     /* Each transaction increments one counter first, and another one last. Their value must be: */
@@ -141,7 +139,6 @@ static void put_round(struct generated_client *client, struct buf *out)
     put_line(client, "INCR last", out);
     put_line(client, "EXEC", out);
     client->count_max++;
-    client->is_all_or_nothing = client->has_level;
 }
 
 static void next(struct redis_link *link)
@@ -246,11 +243,8 @@ static void check_transaction(struct generated_client *client, struct slice byte
     const struct redis_reply *verdict = &replies[is_array ? 1 : 0];
     if (verdict->kind == ':') {
         client->count_min++;
-        if (client->is_all_or_nothing) {
-            check_nothing_lost(client, bytes);
-        }
-    } else if (verdict->kind == '-' && !redis_reply_starts_with(verdict, "UNKNOWN") &&
-               (!is_array || client->is_all_or_nothing)) {
+        check_nothing_lost(client, bytes);
+    } else if (verdict->kind == '-' && !redis_reply_starts_with(verdict, "UNKNOWN")) {
         client->count_max--;
         if (is_limit(verdict)) {
             simulation_reached(client->link.simulation, REACHED_STOPPED_BY_LIMIT);
@@ -312,7 +306,6 @@ static bool intercept(void *state, const struct client_entry *entry)
         return false;
     }
     check_counters(client);
-    client->has_level = client->has_level || command->budget.work_max != 0;
     if (operation_has(command->operation, RUNS_UPLOAD)) {
         simulation_reached(client->link.simulation, REACHED_JOINED_PARTS);
     }

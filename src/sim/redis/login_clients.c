@@ -52,7 +52,7 @@ static void administrator_next(struct redis_link *link)
     if (clients->simulation->workload->quiet || clients->user == USERS_MAX) {
         return;
     }
-    if (!redis_link_may_use(link, LEVEL_RIGHTS) || link->must_close) {
+    if (link->must_close) {
         redis_link_rest(link);
         return;
     }

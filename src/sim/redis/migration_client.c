@@ -197,9 +197,7 @@ void migration_client_check_liveness(struct simulation *simulation)
            sim_world_now(simulation->world) < until_us) {
         simulation_advance(simulation, sim_world_now(simulation->world) + PAUSE_US_MAX);
     }
-    const struct server *leader = cluster_leader(simulation->cluster);
-    if (client->position < wanted &&
-        (leader == NULL || leader->node->level.used >= LEVEL_MIGRATION)) {
+    if (client->position < wanted) {
         simulation_fail(simulation, "liveness", "the migration is stuck after the last fault");
     }
 }

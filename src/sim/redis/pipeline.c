@@ -458,7 +458,7 @@ static bool match(struct matching *matching, struct slice bytes, const struct re
     if (inside && !matching->guarded) {
         return false;
     }
-    /* Whether a server adds this option depends on the cluster's feature level. */
+    /* A server adds this option, which a native client's translation lacks. */
     struct buf plain = {0};
     if ((command.options & OPTION_LARGE) != 0) {
         command.options &= ~(uint32_t)OPTION_LARGE;

@@ -50,8 +50,7 @@ struct wanted {
 
 struct redis_pipeline {
     struct simulation *simulation;
-    uint8_t database;      /* the database of all requests */
-    bool has_large_script; /* pipeline_scripts.h */
+    uint8_t database; /* the database of all requests */
     bool calls_function;
     struct buf request; /* the bytes to send */
     size_t first_size;  /* bytes to send before the pause after WATCH; all if there is no pause */

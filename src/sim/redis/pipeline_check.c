@@ -141,17 +141,6 @@ static int status_of(struct redis_pipeline *pipeline, const struct redis_reply *
         pipeline->error = pipeline->error != 0 ? pipeline->error : errors[i].status;
         return errors[i].status;
     }
-    /* While a member is too old for it, no other database is written, and no script writes more
-     * than one entry, and there are no functions. */
-    const bool needs_level =
-        pipeline->database != 0 || pipeline->has_large_script || pipeline->calls_function;
-    if (needs_level && redis_reply_starts_with(value, "ERR node")) {
-        simulation_reached(simulation, REACHED_TOO_OLD);
-        return KV_ERR_REFUSED;
-    }
-    if (pipeline->calls_function && redis_reply_starts_with(value, "ERR Function not found")) {
-        return KV_ERR_NOT_FOUND; /* Its library was refused. */
-    }
     simulation_fail(simulation, "redis", "a client gets an unexpected error: %.*s",
                     (int)value->text.size, (const char *)value->text.data);
     return 0;

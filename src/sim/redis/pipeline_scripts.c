@@ -115,7 +115,6 @@ void redis_scripts_add(struct redis_pipeline *pipeline)
         redis_pipeline_add(pipeline, eval, 4, ANSWER_SCRIPT);
     }
     workload->redis_scripts.asked++;
-    pipeline->has_large_script = is_large;
 }
 
 /* Returns the number at an index, or 0 if the key does not exist. */

@@ -92,10 +92,6 @@ static void next(struct redis_link *link)
     if (link->simulation->workload->quiet) {
         return;
     }
-    if (clients->step == 0 && !redis_link_may_use(link, LEVEL_RIGHTS)) {
-        redis_link_pause(link);
-        return;
-    }
     const char *const *texts = steps[clients->step].texts;
     redis_link_ask_line(link, PATIENCE_US, "%s%" PRIu64 "%s", texts[0], clients->user, texts[1]);
 }

@@ -218,23 +218,11 @@ static void heal(void *state)
     }
 }
 
-/* Whether a server runs as the first release, which does not pass on messages. */
-static bool has_old_server(const struct cluster *cluster)
-{
-    for (size_t i = 0; i < cluster->count; i++) {
-        const struct kvapp_node *node = cluster->servers[i].node;
-        if (node != NULL && node->level.understood < LEVEL_PUBSUB) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Returns 1 as long as messages must still arrive. */
 static size_t count_open(const void *state)
 {
     const struct subscription_clients *clients = state;
-    return clients->received_last < LAST_MESSAGES && !has_old_server(clients->simulation->cluster);
+    return clients->received_last < LAST_MESSAGES;
 }
 
 static void init(struct client_group *group)

@@ -96,10 +96,6 @@ static void next(struct redis_link *link)
     if (simulation->workload->quiet || link->is_asking || client->request_count == REQUESTS_MAX) {
         return;
     }
-    if (client->step == NEXT_ID && !redis_link_may_use(link, LEVEL_UPLOADS)) {
-        redis_link_pause(&client->link);
-        return;
-    }
     struct buf out = {0};
     if (client->step == NEXT_ID) {
         buf_print(&out, "CLIENT ID\r\n");

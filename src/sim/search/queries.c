@@ -68,12 +68,11 @@ static void put_options(const struct shelf_query *query, struct buf *words)
 }
 
 struct shelf_query shelf_query_draw(struct simulation *simulation, const struct shelf *shelf,
-                                    bool may_be_hybrid, struct buf *words)
+                                    struct buf *words)
 {
     struct shelf_query query = {
         .type = (enum shelf_type)simulation_draw(simulation, 0, SHELF_TYPES - 1)};
-    query.form = (enum shelf_query_form)simulation_draw(
-        simulation, 0, may_be_hybrid ? SHELF_HYBRID : SHELF_AGGREGATED);
+    query.form = (enum shelf_query_form)simulation_draw(simulation, 0, SHELF_HYBRID);
     query.condition_count = simulation_draw(simulation, 0, SHELF_CONDITIONS_MAX);
     query.limit = query.form == SHELF_ALL_MATCHES ? SHELF_KEYS : simulation_draw(simulation, 1, 6);
     query.coordinate = (int)simulation_draw(simulation, 0, SHELF_NUMBER_MAX);

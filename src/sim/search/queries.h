@@ -36,7 +36,7 @@ struct shelf_query {
 
 /* Also appends the words of the request. `shelf` is a recent state. */
 struct shelf_query shelf_query_draw(struct simulation *simulation, const struct shelf *shelf,
-                                    bool may_be_hybrid, struct buf *words);
+                                    struct buf *words);
 
 /* Whether a reply in RESP2 is right for this state. */
 bool shelf_query_fits(const struct shelf_query *query, const struct shelf *shelf,

@@ -139,8 +139,7 @@ static void put_commands(struct search_client *client)
                          ? put_writes(client)
                          : 0;
         part->query =
-            shelf_query_draw(simulation, newest_shelf(client->link.clients),
-                             redis_link_may_use(&client->link, LEVEL_HYBRID), &client->words);
+            shelf_query_draw(simulation, newest_shelf(client->link.clients), &client->words);
         part->position = client->command_count;
         end_command(client);
     }
@@ -196,8 +195,7 @@ static void on_next(struct redis_link *link)
     }
     tune_servers(simulation);
     /* Without a leader the clients continue, since that is when a server could be behind. */
-    if (client->replies.size > 0 || link->must_close ||
-        (client->mark == 0 && !redis_link_may_use(link, LEVEL_SEARCH))) {
+    if (client->replies.size > 0 || link->must_close) {
         rest(link);
         return;
     }

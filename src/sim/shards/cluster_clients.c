@@ -350,10 +350,7 @@ static void take_map(struct cluster_client *client, struct slice bytes)
 static void take_other_reply(struct cluster_client *client, const struct redis_reply *reply)
 {
     struct sharded *run = client->run;
-    /* A new cluster without shards has no users until all its members have connected. */
-    const bool is_too_early =
-        client->group->lacks_option && slice_contains(reply->text, "has not connected");
-    if (reply->kind == '-' && !is_refusal(reply) && !is_unknown(reply) && !is_too_early &&
+    if (reply->kind == '-' && !is_refusal(reply) && !is_unknown(reply) &&
         client->group != run->replaced) {
         fail(client, "redis", "an unexpected reply", reply);
     } else if (client->round == PUBLISH) {

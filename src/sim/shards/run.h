@@ -186,9 +186,6 @@ void splitter_free(struct sharded *run);
 /* Whether the operator is busy with a split, and whether all splits have ended. */
 bool splitter_is_busy(const struct sharded *run);
 const char *splitter_problem(const struct sharded *run);
-/* Whether an error asks for `upgrade finish`, in a cluster that began without shards. Only such a
- * cluster can have missed its feature level. */
-bool splitter_must_upgrade(const struct sharded *run, struct slice error);
 
 /* ---- splits.c ---- */
 

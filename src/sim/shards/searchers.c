@@ -202,10 +202,6 @@ static void check_error(struct sharded *run, const struct searcher *searcher,
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         is_expected |= redis_reply_starts_with(reply, words[i]);
     }
-    /* A new cluster without shards has not reached its feature level yet. */
-    is_expected |=
-        searcher->round <= WRITE && (slice_contains(reply->text, "its version is unknown") ||
-                                     splitter_must_upgrade(run, reply->text));
     if (!is_expected) {
         simulation_fail(&run->simulation, "search", "an unexpected error at %s: %.*s",
                         searcher->link.moved, SLICE_ARGS(reply->text));

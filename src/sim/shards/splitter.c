@@ -2,9 +2,6 @@
  * The operator who does what `kvapp client shard split` does, with the same planner. Each attempt
  * asks all shards, and then begins a split, cancels it, or only watches it. The operator's process
  * ends after each attempt, so requests of earlier ones may still arrive.
- *
- * A new cluster can stay at a low feature level if its servers lose data before all have connected
- * (docs/UPGRADING.md). The operator then follows the error's advice, and runs `upgrade finish`.
  */
 #include "sim/shards/run.h"
 
@@ -21,7 +18,7 @@
 
 enum { TIMEOUT_MS = 1500, PAUSE_US_MAX = 400 * 1000, CANCEL_PERCENT = 15, RANGE_SLOTS = 128 };
 
-enum phase { ASKING, PREPARING, SPLITTING, CANCELLING, UPGRADING, ENDED };
+enum phase { ASKING, PREPARING, SPLITTING, CANCELLING, ENDED };
 
 struct splitter {
     struct sharded *run;
@@ -134,13 +131,8 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
     struct splitter *splitter = context;
     struct sharded *run = splitter->run;
     const struct slice data = slice_of(reply->data, reply->size);
-    if (reply->status == KV_ERR_REFUSED && splitter->phase != UPGRADING &&
-        splitter_must_upgrade(run, slice_of_string(kvapp_client_error(splitter->client)))) {
-        splitter->phase = UPGRADING;
-    } else if (reply->status != 0) {
+    if (reply->status != 0) {
         give_up(splitter, kvapp_client_error(splitter->client));
-    } else if (splitter->phase == UPGRADING) {
-        splitter->phase = ENDED;
     } else if (splitter->phase == ASKING) {
         CHECK(shard_report_decode(data, &splitter->reports[splitter->shard]));
         if (++splitter->shard == splitter->count) {
@@ -187,14 +179,6 @@ static void send_request(struct splitter *splitter)
     sim_host_wake(splitter->host);
 }
 
-static void send_upgrade(struct splitter *splitter)
-{
-    static const struct admin_request finish = {.verb = ADMIN_UPGRADE};
-    SIMULATION_TRACE(&splitter->run->simulation, "operator", "finishes the upgrade");
-    client_submit_request(splitter->client, on_reply, splitter)->admin = &finish;
-    sim_host_wake(splitter->host);
-}
-
 /* Returns false if the operator is busy with something else. */
 static bool begin_attempt(struct splitter *splitter)
 {
@@ -223,7 +207,7 @@ static void on_next(struct sim_event *event)
     struct splitter *splitter = CONTAINER_OF(event, struct splitter, next);
     struct sharded *run = splitter->run;
     if (splitter->client != NULL ? splitter->phase != ENDED : begin_attempt(splitter)) {
-        (splitter->phase == UPGRADING ? send_upgrade : send_request)(splitter);
+        send_request(splitter);
         return;
     }
     end_attempt(splitter);
@@ -239,11 +223,6 @@ static void turn(void *context)
 }
 
 /* ---- the run ---- */
-
-bool splitter_must_upgrade(const struct sharded *run, struct slice error)
-{
-    return run->current[0]->lacks_option && slice_contains(error, "upgrade finish");
-}
 
 bool splitter_is_busy(const struct sharded *run)
 {

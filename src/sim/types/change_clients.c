@@ -204,8 +204,7 @@ static void pause_consumer(struct redis_link *link)
 static void next(struct redis_link *link)
 {
     struct change_clients *clients = link->clients;
-    if (link->simulation->workload->quiet ||
-        (!clients->is_on && !redis_link_may_use(link, LEVEL_SETTINGS))) {
+    if (link->simulation->workload->quiet) {
         pause_consumer(link);
         return;
     }

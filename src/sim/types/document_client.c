@@ -28,10 +28,21 @@ enum {
 #define SUGGESTION_FORMAT "Record:%03" PRIu64
 
 /* The values in the reply to EXEC. */
-enum { ALL, CREATED, INSERTED, KEPT, COUNT, FOUND, ADDED_ALL, ADDED, IS_IN_FILTER, VALUES };
-
-/* The values that follow them from LEVEL_SUGGESTIONS on. */
-enum { SUGGESTION_COUNT = VALUES, BEST_ALL, BEST, VALUES_MAX };
+enum {
+    ALL,
+    CREATED,
+    INSERTED,
+    KEPT,
+    COUNT,
+    FOUND,
+    ADDED_ALL,
+    ADDED,
+    IS_IN_FILTER,
+    SUGGESTION_COUNT,
+    BEST_ALL,
+    BEST,
+    VALUES
+};
 
 struct document_client {
     struct redis_link link;
@@ -42,7 +53,6 @@ struct document_client {
     /* The last acknowledged transaction; 0: none. */
     uint64_t known_id;
     uint64_t known_count;
-    bool has_suggestion;             /* The present transaction adds one. */
     uint64_t known_suggestion_count; /* after the last acknowledged transaction */
 };
 
@@ -84,24 +94,17 @@ static void put_transaction(struct document_client *client, struct buf *out)
               "BF.INSERT filter CAPACITY 8 ITEMS %" PRIu64 "\r\n"
               "BF.EXISTS filter %" PRIu64 "\r\n",
               KEPT_RECORDS, wanted_id(client), client->id, wanted_id(client));
-    client->has_suggestion = redis_link_may_use(&client->link, LEVEL_SUGGESTIONS);
-    if (client->has_suggestion) {
-        buf_print(out,
-                  "FT.SUGADD suggestions " SUGGESTION_FORMAT " %" PRIu64 "\r\n"
-                  "FT.SUGGET suggestions rekord FUZZY MAX 1\r\n",
-                  client->id, client->id);
-    }
-    buf_print(out, "EXEC\r\n");
+    buf_print(out,
+              "FT.SUGADD suggestions " SUGGESTION_FORMAT " %" PRIu64 "\r\n"
+              "FT.SUGGET suggestions rekord FUZZY MAX 1\r\n"
+              "EXEC\r\n",
+              client->id, client->id);
 }
 
 static void next(struct redis_link *link)
 {
     struct document_client *client = link->clients;
     if (link->simulation->workload->quiet || client->reply_count > 0 || client->id == ROUNDS_MAX) {
-        return;
-    }
-    if (!redis_link_may_use(link, LEVEL_MODULE_TYPES)) {
-        redis_link_pause(link);
         return;
     }
     struct buf out = {0};
@@ -155,16 +158,15 @@ static bool has_right_suggestions(const struct document_client *client, uint64_t
 static void check_transaction(struct document_client *client, struct slice bytes)
 {
     struct simulation *simulation = client->link.simulation;
-    struct redis_reply values[VALUES_MAX] = {0};
-    const size_t value_count = client->has_suggestion ? VALUES_MAX : VALUES;
+    struct redis_reply values[VALUES] = {0};
     uint64_t count = 0;
     const bool is_right =
-        redis_replies_decode(bytes, values, value_count) == bytes.size &&
+        redis_replies_decode(bytes, values, VALUES) == bytes.size &&
         number_parse_digits(values[COUNT].text, &count) && count > client->known_count &&
         count <= client->count_max && values[CREATED].null == (count > 1) &&
         values[KEPT].number == 1 + (int64_t)least(count, KEPT_RECORDS) &&
         has_wanted_record(client, count, values[FOUND].text) && values[IS_IN_FILTER].number == 1 &&
-        (!client->has_suggestion || has_right_suggestions(client, count, values));
+        has_right_suggestions(client, count, values);
     if (!is_right) {
         simulation_fail(simulation, "exactly-once",
                         "record %" PRIu64 " of the document should have a count from %" PRIu64
@@ -174,9 +176,7 @@ static void check_transaction(struct document_client *client, struct slice bytes
     }
     client->known_id = client->id;
     client->known_count = count;
-    if (client->has_suggestion) {
-        client->known_suggestion_count = (uint64_t)values[SUGGESTION_COUNT].number;
-    }
+    client->known_suggestion_count = (uint64_t)values[SUGGESTION_COUNT].number;
     simulation_reached(simulation, REACHED_DOCUMENT);
 }
 

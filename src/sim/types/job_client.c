@@ -94,10 +94,6 @@ static void next(struct redis_link *link)
         client->request_count == REQUESTS_MAX) {
         return;
     }
-    if (!client->is_ready && !redis_link_may_use(link, LEVEL_WORK)) {
-        redis_link_pause(&client->link);
-        return;
-    }
     struct buf out = {0};
     if (client->is_ready) {
         const char *const *requests = steps[client->step].requests;

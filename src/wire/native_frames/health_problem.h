@@ -49,7 +49,7 @@ enum health_problem {
     HEALTH_WITNESS_LEADS,   /* Requests wait until a data member has caught up. */
     HEALTH_WITNESS_DAMAGED, /* witness: its newest snapshot or its log is damaged */
     HEALTH_WITNESS_DISK,    /* witness: the next snapshot does not fit on its disk */
-    HEALTH_WITNESS_LEVEL,   /* witness: the cluster's feature level is too low for it */
+    HEALTH_WITNESS_LEVEL,   /* Only a witness of version 0.8 reports it. */
     /* only in clusters with shards */
     HEALTH_SHARD_NOT_SERVING, /* This shard is not assembled, was replaced, or lacks the users. */
     HEALTH_SHARD_UNAVAILABLE, /* Another shard does not serve its keys. */
