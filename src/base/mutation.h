@@ -42,7 +42,6 @@ enum mutation {
     MUTATION_fill_memory = 29,   /* accept puts without free memory */
     MUTATION_raise_unasked = 30, /* raise the feature level although a member does not support it */
     MUTATION_series_in_parts = 31, /* apply each entry of a series separately */
-    MUTATION_take_unasked = 32,    /* take elements for clients without asking their server */
     MUTATION_stop_at_once = 33,    /* a stopping server ignores elements in flight */
     MUTATION_forget_waits = 34,    /* do not resend waits to a new leader */
     MUTATION_element_out_of_snapshot = 35,

@@ -114,7 +114,6 @@ cluster_sources = files(
     'waits/expected_elements.c',
     'waits/held_replies.c',
     'waits/queued_wait.c',
-    'waits/served_waits.c',
     'waits/stream_ends.c',
     'waits/stream_waits.c',
     'waits/wait_command.c',

@@ -19,7 +19,6 @@ struct leader {
     struct send_buffer out;
     struct send_buffer other_out; /* to the other server */
     struct buf command;
-    bool is_cut_off; /* The server cannot get messages. */
 };
 
 static struct send_buffer *send_buffer_of(struct peers *peers, uint64_t id)
@@ -29,7 +28,7 @@ static struct send_buffer *send_buffer_of(struct peers *peers, uint64_t id)
         return &leader->other_out;
     }
     assert_int_equal(id, SERVER);
-    return leader->is_cut_off ? NULL : &leader->out;
+    return &leader->out;
 }
 
 static bool find_no_peer(const struct peers *peers, uint64_t id, struct peer_view *ret_view)
@@ -103,73 +102,23 @@ static int tear_down(void **state)
 }
 
 /* Tells the leader of the wait, and returns how many waits it then knows. */
-static size_t tell(struct leader *leader, uint64_t term, bool is_over)
+static size_t tell(struct leader *leader, uint64_t term)
 {
     const struct wait_message message = {
         .id = WAIT_ID,
         .term = term,
-        .is_again = true,
-        .is_over = is_over,
+        .takes_offers = true,
         .command = buf_slice(&leader->command),
     };
     wait_queue_add(&leader->node, SERVER, &message);
     return leader->node.waits.queue.waits.count;
 }
 
-/* Checks that the leader has confirmed the end of the wait, or sent nothing. */
-static void expect_confirmed(struct leader *leader, bool is_confirmed)
-{
-    struct buf expected = {0};
-    const struct wait_end_message message = {.id = WAIT_ID, .reason = WAIT_ENDED};
-    if (is_confirmed) {
-        wait_end_message_encode(&message, &expected);
-    }
-    assert_true(slice_equal(buf_slice(&leader->out.ready), buf_slice(&expected)));
-    buf_done(&expected);
-}
-
 static void a_message_of_an_earlier_term_is_dropped(void **state)
 {
     struct leader *leader = *state;
-    assert_int_equal(tell(leader, TERM - 1, false), 0);
-    expect_confirmed(leader, false);
-    assert_int_equal(tell(leader, TERM, false), 1);
-    expect_confirmed(leader, false);
-}
-
-/* Otherwise an element would be taken for a client that was told that there is none. */
-static void a_wait_whose_time_is_up_is_not_served(void **state)
-{
-    struct leader *leader = *state;
-    assert_int_equal(tell(leader, TERM, true), 0);
-    expect_confirmed(leader, true);
-}
-
-static void its_end_is_confirmed_when_entries_of_earlier_leaders_are_applied(void **state)
-{
-    struct leader *leader = *state;
-    leader->node.waits.queue.has_begun = false;
-    assert_int_equal(tell(leader, TERM, true), 1);
-    expect_confirmed(leader, false);
-    /* An entry found nothing for the wait. The next one may find something. */
-    const struct result nothing = waits_nothing(leader->node.machine.kv);
-    wait_queue_applied(&leader->node, WAIT_ID, 1, &nothing.reply);
-    expect_confirmed(leader, false);
-    wait_queue_applied(&leader->node, WAIT_ID, 2, &(struct reply){0});
-    assert_int_equal(leader->node.waits.queue.waits.count, 0);
-    expect_confirmed(leader, false);
-}
-
-static void the_confirmation_waits_until_the_server_can_get_it(void **state)
-{
-    struct leader *leader = *state;
-    leader->is_cut_off = true;
-    assert_int_equal(tell(leader, TERM, true), 0);
-    assert_true(leader->node.waits.queue.unsent.size > 0);
-    leader->is_cut_off = false;
-    wait_queue_lost(&leader->node, SERVER + 1);
-    expect_confirmed(leader, true);
-    assert_int_equal(leader->node.waits.queue.unsent.size, 0);
+    assert_int_equal(tell(leader, TERM - 1), 0);
+    assert_int_equal(tell(leader, TERM), 1);
 }
 
 /* ---- offers ---- */
@@ -284,12 +233,11 @@ static void an_offer_that_may_be_lost_is_made_again(void **state)
 static void a_client_that_gives_up_leaves_its_element_to_the_next(void **state)
 {
     struct leader *leader = *state;
-    const struct wait_end_message message = {.id = 1, .reason = WAIT_GIVEN_UP};
     add(leader, SERVER, 1, 20);
     add(leader, OTHER_SERVER, 2, 10);
     (void)push(leader);
-    wait_queue_give_up(&leader->node, SERVER, &message);
-    wait_queue_give_up(&leader->node, SERVER, &message); /* The message may come twice. */
+    wait_queue_give_up(&leader->node, 1);
+    wait_queue_give_up(&leader->node, 1); /* The message may come twice. */
     wait_queue_serve(&leader->node);
     expect_offers(&leader->other_out, 2, 0);
     /* The reply to the push still waits for this client. */
@@ -345,11 +293,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_message_of_an_earlier_term_is_dropped, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_wait_whose_time_is_up_is_not_served, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(
-            its_end_is_confirmed_when_entries_of_earlier_leaders_are_applied, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_confirmation_waits_until_the_server_can_get_it, set_up,
-                                        tear_down),
         cmocka_unit_test_setup_teardown(each_element_is_offered_to_the_longest_wait, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(an_element_goes_to_the_next_when_a_server_does_not_answer,

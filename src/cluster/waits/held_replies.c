@@ -81,8 +81,7 @@ void held_replies_release(struct held_replies *replies, uint64_t oldest)
 bool held_replies_add(struct kvapp_node *node, uint64_t cause, const struct request *request,
                       const struct reply *reply)
 {
-    const bool is_held =
-        cause != 0 && node->shared.state == NODE_SERVING && !node->waits.queue.is_local;
+    const bool is_held = cause != 0 && node->shared.state == NODE_SERVING;
     if (is_held) {
         held_replies_hold(&node->waits.queue.held, cause, request, reply, HELD_MS_MAX);
     }
@@ -115,7 +114,7 @@ struct slice held_replies_cut(const struct wait_queue *queue, struct slice bytes
                               struct buf *scratch)
 {
     struct command batch;
-    if (queue->keys.count == 0 || queue->is_local || !operation_is_batch(bytes.data[0]) ||
+    if (queue->keys.count == 0 || !operation_is_batch(bytes.data[0]) ||
         command_decode(bytes, &batch) != 0 || (batch.options & OPTION_PARTLY) == 0) {
         return bytes;
     }

@@ -93,12 +93,11 @@ static struct waited_key *add_key(struct wait_queue *queue, uint8_t database, un
     return key;
 }
 
-/* Never 0. Servers of earlier versions are served in another way, so their waits are kept apart. */
+/* Never 0. */
 static uint64_t reader_hash_of(const struct queued_wait *wait)
 {
     const struct group_reader *reader = &wait->reader;
-    const uint64_t seed =
-        reader->min_idle_ms << 2 | (uint64_t)reader->claims << 1 | wait->takes_offers;
+    const uint64_t seed = reader->min_idle_ms << 1 | (uint64_t)reader->claims;
     return hash_bytes_seeded(reader->group.data, reader->group.size, seed) | 1;
 }
 
@@ -160,10 +159,10 @@ void queued_wait_begin(struct wait_queue *queue, struct queued_wait *wait, struc
     wait->is_served = true;
     wait->is_late = false;
     wait->served_key = key;
-    wait->takes = wait_order_takes(queue->caller.node, wait);
+    wait->takes = wait_order_takes(queue->node, wait);
     wait->cause = key->cause;
     list_remove(&wait->serving);
-    list_push(wait->takes_offers ? &queue->offered : &queue->logged, &wait->serving);
+    list_push(&queue->offered, &wait->serving);
 }
 
 void queued_wait_park(struct queued_wait *wait, const struct request *request, struct slice command)
@@ -192,6 +191,13 @@ void queued_wait_end(struct queued_wait *wait)
     wait->served_key = NULL;
     wait->cause = NO_CAUSE;
     list_remove(&wait->serving);
+}
+
+void queued_wait_reset(struct wait_queue *queue, struct queued_wait *wait)
+{
+    const uint64_t cause = wait->cause;
+    queued_wait_end(wait);
+    queued_wait_mark(queue, wait, cause);
 }
 
 static uint64_t lowest_cause(const struct list *serving, uint64_t lowest)
@@ -228,7 +234,6 @@ void queued_wait_remove(struct wait_queue *queue, struct queued_wait *wait)
         key->count--;
         (key->parent != NULL ? key->parent : key)->shared -= wait->key_count > 1;
         key->wanted -= wait->count;
-        key->older -= !wait->takes_offers;
         if (list_empty(&key->waits)) {
             remove_key(queue, key);
         } else {
@@ -281,7 +286,6 @@ static void link_key(struct key_link *link)
     (link->key->parent != NULL ? link->key->parent : link->key)->shared +=
         link->wait->key_count > 1;
     link->key->wanted += link->wait->count;
-    link->key->older += !link->wait->takes_offers;
 }
 
 /* Returns when the client began to wait, on this server's clock. A message that was delayed makes
@@ -315,8 +319,6 @@ struct queued_wait *queued_wait_new(struct kvapp_node *node, uint64_t from,
     wait->since_ms = begin_ms(node, from, message);
     wait->count = wait_taken_elements(&command);
     wait->key_count = count;
-    wait->is_new = true;
-    wait->takes_offers = message->takes_offers && !MUTATION(take_unasked);
     wait->cause = NO_CAUSE;
     list_init(&wait->serving);
     buf_append_slice(&wait->command, message->command);

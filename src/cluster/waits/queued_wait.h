@@ -17,7 +17,6 @@ enum { TYPE_DESTINATION = UINT8_MAX };
 struct key_cursor {
     struct list *at; /* in waited_key.waits; NULL: begin with the longest wait */
     uint64_t left;   /* elements left over by the waits before `at` */
-    bool is_other;   /* The key has another type. */
     bool is_next;    /* All waits before `at` have sent their commands. */
 };
 
@@ -43,7 +42,6 @@ struct waited_key {
     size_t count;     /* of `waits`; for a destination, of its moves */
     size_t shared;    /* waits that have other keys, too; a stream counts those of its children */
     uint64_t wanted;  /* elements that all waits together would take */
-    size_t older;     /* waits from older servers, which do not support offers */
     size_t parked;    /* waits whose commands are parked */
     struct buf expected;     /* writes that will add elements: expected_elements.c */
     uint64_t expected_count; /* of their elements */
@@ -74,16 +72,11 @@ struct queued_wait {
     uint64_t cause;                 /* the entry for which it is being served, or NO_CAUSE */
     uint64_t late_ms;               /* when the offer will be late */
     struct waited_key *served_key;  /* the key that has an element for this wait */
-    bool takes_offers;              /* Its server understands offers. */
     bool is_served;                 /* An offer or a log entry is in flight. */
     bool is_late;                   /* The offer was not answered in time. */
     bool is_parked;                 /* The command has arrived, but longer waits come first. */
     struct request request;         /* of the parked command */
     struct buf parked;              /* the bytes of the parked command */
-    /* for servers of earlier versions: */
-    bool is_new;       /* No log entry has tried to serve it yet. */
-    bool has_given_up; /* The client gave up while a log entry was in flight. */
-    bool is_lost;      /* The connection to its server was lost while a log entry was in flight. */
     size_t key_count;
     struct key_link keys[];
 };
@@ -109,6 +102,8 @@ void queued_wait_remove(struct wait_queue *queue, struct queued_wait *wait);
 /* The wait is being served from the key, until queued_wait_end. */
 void queued_wait_begin(struct wait_queue *queue, struct queued_wait *wait, struct waited_key *key);
 void queued_wait_end(struct queued_wait *wait);
+/* Ends an attempt that has not served the wait, so that its keys are offered again. */
+void queued_wait_reset(struct wait_queue *queue, struct queued_wait *wait);
 
 /* Keeps the command of a waiting client until the clients that have waited longer have their
  * elements. So elements go out in the order of the waits, even if some servers respond to their
@@ -119,9 +114,9 @@ void queued_wait_unpark(struct queued_wait *wait);
 
 /* ---- wait_order.c ---- */
 
-/* Returns how many elements the key has, including expected ones. Returns 0 and sets *ret_is_other
+/* Returns how many elements the key has, including expected ones. Returns 0
  * if the key has another type. */
-uint64_t waited_key_count(struct kvapp_node *node, struct waited_key *key, bool *ret_is_other);
+uint64_t waited_key_count(struct kvapp_node *node, struct waited_key *key);
 /* Returns the most elements that the wait's command would remove from its key now. A move removes
  * none if its destination is the source, or has the wrong type. */
 uint64_t wait_order_takes(struct kvapp_node *node, const struct queued_wait *wait);
@@ -131,16 +126,5 @@ struct waited_key *wait_order_preferred(struct kvapp_node *node, const struct ke
 /* Whether the key must be deferred at this wait, because of a move or of another stream. */
 bool wait_order_follows_move(const struct wait_queue *queue, const struct key_link *link);
 bool wait_order_follows_stream(const struct key_link *link);
-
-/* ---- wait_queue.c and wait_serve.c ---- */
-
-/* Tells a server that runs an earlier version why its wait has ended. */
-void wait_queue_tell_end(struct kvapp_node *node, uint64_t to, uint64_t id,
-                         enum wait_end_reason reason);
-
-/* The command that should serve a wait was rejected. If it was logged instead, wait_queue_applied
- * hears of it. */
-void wait_queue_on_served(struct caller *caller, const struct request *request,
-                          const struct result *result);
 
 #endif

@@ -16,10 +16,10 @@ static bool tell_end(struct kvapp_node *node, uint64_t id)
 {
     const struct wait_end_message message = {.id = id, .reason = WAIT_GIVEN_UP};
     if (queue_server(node) == node->config.id) {
-        wait_queue_give_up(node, node->config.id, &message);
+        wait_queue_give_up(node, id);
         return true;
     }
-    struct send_buffer *out = level_send_buffer(&node->shared, node->core.leader, LEVEL_OFFERS);
+    struct send_buffer *out = shared_send_buffer(&node->shared, node->core.leader);
     if (out != NULL) {
         wait_end_message_encode(&message, send_buffer_begin(out));
         send_buffer_end(out);
@@ -42,7 +42,7 @@ static bool tell(struct kvapp_node *node, struct own_wait *wait)
         wait_queue_add(node, node->config.id, &message);
         return true;
     }
-    struct send_buffer *out = level_send_buffer(&node->shared, node->core.leader, LEVEL_OFFERS);
+    struct send_buffer *out = shared_send_buffer(&node->shared, node->core.leader);
     if (out != NULL) {
         wait->is_queued = true;
         wait_message_encode(&message, send_buffer_begin(out));
@@ -131,7 +131,7 @@ int waits_received(struct kvapp_node *node, uint64_t from, const struct frame *f
     default:
         err = wait_end_message_decode(frame->payload, &end);
         if (err == 0 && end.reason == WAIT_GIVEN_UP) {
-            wait_queue_give_up(node, from, &end);
+            wait_queue_give_up(node, end.id);
         }
         return err;
     }
@@ -162,19 +162,12 @@ void waits_tell_untold(struct kvapp_node *node)
         waits->must_tell_again = false;
         tell_all_again(waits);
     }
-    struct list later;
-    list_init(&later);
-    bool is_reached = server != 0;
-    while (is_reached && !list_empty(&waits->untold)) {
+    while (server != 0 && !list_empty(&waits->untold)) {
         struct own_wait *wait = CONTAINER_OF(waits->untold.next, struct own_wait, link);
         list_remove(&wait->link);
-        /* This server's state may be older than what the command has seen. */
-        if (waits->queue.is_local && wait->awaited_revision > kv_revision(node_kv(node))) {
-            list_push(&later, &wait->link);
-        } else if (!tell(node, wait)) {
+        if (!tell(node, wait)) {
             list_push(&waits->untold, &wait->link);
-            is_reached = false;
+            break;
         }
     }
-    list_move(&waits->untold, &later);
 }

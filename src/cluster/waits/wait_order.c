@@ -24,11 +24,12 @@ static struct slice bytes_of(const struct waited_key *key)
     return slice_of(key->bytes, key->size);
 }
 
-uint64_t waited_key_count(struct kvapp_node *node, struct waited_key *key, bool *ret_is_other)
+uint64_t waited_key_count(struct kvapp_node *node, struct waited_key *key)
 {
+    bool is_other = false;
     const uint64_t count = wait_element_count(kv_store(node_kv(node)), key->database, bytes_of(key),
-                                              key->type, ret_is_other);
-    return *ret_is_other ? 0 : count + waited_key_expect(node, key);
+                                              key->type, &is_other);
+    return is_other ? 0 : count + waited_key_expect(node, key);
 }
 
 uint64_t wait_order_takes(struct kvapp_node *node, const struct queued_wait *wait)
@@ -45,9 +46,8 @@ uint64_t wait_order_takes(struct kvapp_node *node, const struct queued_wait *wai
 
 struct waited_key *wait_order_preferred(struct kvapp_node *node, const struct key_link *link)
 {
-    bool is_other;
     for (const struct key_link *at = link->wait->keys; at != link; at++) {
-        if (!list_empty(&at->key->ready) && waited_key_count(node, at->key, &is_other) > 0) {
+        if (!list_empty(&at->key->ready) && waited_key_count(node, at->key) > 0) {
             return at->key;
         }
     }

@@ -11,11 +11,6 @@
  * server does not respond to an offer in time keeps its place, but the element is also offered to
  * the next wait. Elements count as soon as the write that adds them is in the leader's log
  * (expected_elements.c).
- *
- * Servers of earlier versions do not support offers. For their waits the leader logs the command
- * itself, and they learn of it from the log. So such a wait ends without an element only when the
- * leader has confirmed that it left the queue. And since it may have been served by an entry that
- * its server has not applied yet, every server remembers which waits were served last.
  */
 #ifndef CLUSTER_WAITS_WAIT_QUEUE_H
 #define CLUSTER_WAITS_WAIT_QUEUE_H
@@ -23,24 +18,20 @@
 #include "base/hash_table.h"
 #include "cluster/requests/request.h"
 #include "cluster/waits/held_replies.h"
-#include "cluster/waits/served_waits.h"
 #include "wire/peer_frames/waits.h"
 
 struct kvapp_node;
 
 struct wait_queue {
-    struct caller caller; /* sends the commands that serve waits for servers of earlier versions */
+    struct kvapp_node *node;
     struct hash_table waits; /* struct queued_wait by id */
     struct hash_table keys;  /* struct waited_key */
     struct list order;       /* struct queued_wait, the longest wait first */
     struct list ready;    /* struct waited_key: keys that may have elements for waiting clients */
     struct list offered;  /* struct queued_wait: offers without a response, the oldest first */
     struct list logged;   /* the same: its command is on the way to the log, or in it */
-    struct buf unsent;    /* struct unsent_end: for servers that cannot get messages now */
     uint64_t claim_ms;    /* when waits with CLAIM may find an idle entry; 0: there are none */
     uint64_t term;        /* in which this server leads; 0: the queue is closed */
-    bool is_local;        /* This server does not lead. The queue has only its own waits, because
-                             the leader has an earlier version and cannot offer anything. */
     uint64_t first_index; /* Entries up to this one are of earlier leaders. */
     bool has_begun;       /* The entries up to first_index are applied. */
     const struct kv *kv;  /* the state machine at the last turn */
@@ -50,7 +41,6 @@ struct wait_queue {
     bool has_expected;       /* Elements became expected since wait_queue_serve. */
     size_t move_count;       /* waits that have a destination */
     uint64_t deferred_cause; /* of the list that this call of wait_queue_serve deferred last */
-    struct served_waits served;
     struct held_replies held;
 };
 
@@ -61,8 +51,7 @@ void wait_queue_done(struct wait_queue *queue);
 void wait_queue_add(struct kvapp_node *node, uint64_t from, const struct wait_message *message);
 
 /* The client of a wait has given up. */
-void wait_queue_give_up(struct kvapp_node *node, uint64_t from,
-                        const struct wait_end_message *message);
+void wait_queue_give_up(struct kvapp_node *node, uint64_t id);
 
 /*
  * Leader: checks a blocked client's command before it is logged. If the command would find nothing,
@@ -80,8 +69,7 @@ void wait_queue_staged(struct kvapp_node *node, uint64_t index, struct slice com
 uint64_t wait_queue_written(struct kvapp_node *node, uint64_t index);
 
 /* An entry that was to serve a wait is applied. */
-void wait_queue_applied(struct kvapp_node *node, uint64_t id, uint64_t index,
-                        const struct reply *reply);
+void wait_queue_applied(struct kvapp_node *node, uint64_t id, const struct reply *reply);
 
 /* Returns the lowest entry whose elements are being given to waiting clients; UINT64_MAX: there is
  * none. */
@@ -97,8 +85,6 @@ void wait_queue_lost(struct kvapp_node *node, uint64_t from);
 
 /* Detects that this server has gained or lost leadership, or has replaced its state machine. */
 void wait_queue_update(struct kvapp_node *node);
-/* Sends the messages that had to wait. */
-void wait_queue_flush(struct kvapp_node *node);
 /* Serves waits whose keys have elements. */
 void wait_queue_serve(struct kvapp_node *node);
 /* Returns when an offer will be late; UINT64_MAX: there is none. */

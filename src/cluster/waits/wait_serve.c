@@ -13,53 +13,6 @@ enum { SILENT_HEARTBEATS = 6 };
 
 /* ---- serving ---- */
 
-/* An entry that should serve the wait found nothing, or was not logged. */
-static void queued_wait_not_served(struct kvapp_node *node, struct queued_wait *wait)
-{
-    struct wait_queue *queue = &node->waits.queue;
-    const uint64_t from = wait->from;
-    const uint64_t id = wait->id;
-    const uint64_t cause = wait->cause;
-    queued_wait_end(wait);
-    if (wait->is_lost) {
-        queued_wait_remove(queue, wait); /* If the client still waits, its server says so again. */
-    } else if (wait->has_given_up && queue->has_begun) {
-        queued_wait_remove(queue, wait);
-        wait_queue_tell_end(node, from, id, WAIT_ENDED);
-    } else {
-        /* Others may be next. Consumers of other groups may have waited for this one. */
-        queued_wait_mark(queue, wait, cause);
-    }
-}
-
-void wait_queue_on_served(struct caller *caller, const struct request *request,
-                          const struct result *result)
-{
-    struct kvapp_node *node = caller->node;
-    struct queued_wait *wait = queued_wait_find(&node->waits.queue, request->id);
-    const int status = result->reply.status;
-    if (wait == NULL || status == 0 || status == KV_ERR_OUTCOME_UNKNOWN) {
-        return;
-    }
-    queued_wait_not_served(node, wait); /* A later turn tries again. */
-}
-
-/* Logs the command for a server that takes no offers. */
-static void serve(struct kvapp_node *node, struct queued_wait *wait, struct waited_key *key)
-{
-    const struct request request = {
-        .caller = &node->waits.queue.caller,
-        .id = wait->id,
-        .started_us = io_now_us(node->io),
-        .size = (uint32_t)wait->command.size,
-        .has_large_reply = true,
-    };
-    queued_wait_begin(&node->waits.queue, wait, key);
-    wait->is_new = false;
-    request_accept(&request);
-    submit_here(&request, buf_slice(&wait->command));
-}
-
 /* Whether the server has sent nothing for some time, so it may not answer an offer either. */
 static bool is_silent(const struct kvapp_node *node, uint64_t id)
 {
@@ -102,14 +55,14 @@ static void offer(struct kvapp_node *node, const struct key_link *link,
 /* Whether the wait is about to take an element of the key. */
 static bool is_taking(const struct queued_wait *wait, const struct waited_key *key)
 {
-    return wait->is_served && !wait->is_late && (wait->served_key == key || !wait->takes_offers);
+    return wait->is_served && !wait->is_late && wait->served_key == key;
 }
 
 /* Whether the wait's command for the key is still to come. */
 static bool is_awaited(const struct queued_wait *wait, const struct waited_key *key)
 {
-    return is_taking(wait, key) && wait->takes_offers && !wait->is_parked &&
-           !list_empty(&wait->serving) && wait->late_ms != 0;
+    return is_taking(wait, key) && !wait->is_parked && !list_empty(&wait->serving) &&
+           wait->late_ms != 0;
 }
 
 static void submit_parked(struct queued_wait *wait)
@@ -146,24 +99,20 @@ static struct waited_key *offer_in_order(struct kvapp_node *node, const struct k
     return preferred;
 }
 
-/*
- * Serves as many waits for the key as it has elements. A new wait of an earlier version's server is
- * also served if the key has another type, since its client gets an error. Returns a key that must
- * be served before this one continues, or NULL.
- */
+/* Serves as many waits for the key as it has elements. Returns a key that must be served before
+ * this one continues, or NULL. */
 static struct waited_key *serve_key(struct kvapp_node *node, struct waited_key *key)
 {
     struct key_cursor cursor = key->cursor;
     key->cursor.at = NULL;
     if (cursor.at == NULL) {
         cursor = (struct key_cursor){.at = key->waits.next, .is_next = true};
-        cursor.left = waited_key_count(node, key, &cursor.is_other);
+        cursor.left = waited_key_count(node, key);
         /* An empty key keeps its place among the ready keys if a move may still fill it. */
         const struct key_link *first = CONTAINER_OF(cursor.at, struct key_link, link);
         key->is_deferred = cursor.left == 0 && wait_order_follows_move(&node->waits.queue, first);
     }
-    for (; cursor.at != &key->waits &&
-           (cursor.left > 0 || (cursor.is_other && key->older > 0) || key->parked > 0);
+    for (; cursor.at != &key->waits && (cursor.left > 0 || key->parked > 0);
          cursor.at = cursor.at->next) {
         const struct key_link *link = CONTAINER_OF(cursor.at, struct key_link, link);
         struct queued_wait *wait = link->wait;
@@ -172,14 +121,12 @@ static struct waited_key *serve_key(struct kvapp_node *node, struct waited_key *
         }
         if (wait->is_parked && wait->served_key == key && cursor.is_next) {
             submit_parked(wait);
-        } else if (!wait->is_served && wait->takes_offers && cursor.left > 0) {
+        } else if (!wait->is_served && cursor.left > 0) {
             struct waited_key *preferred = offer_in_order(node, link);
             if (preferred != NULL) {
                 key->cursor = cursor;
                 return preferred;
             }
-        } else if (!wait->is_served && !wait->takes_offers && (cursor.left > 0 || wait->is_new)) {
-            serve(node, wait, key);
         }
         cursor.is_next = cursor.is_next && !is_awaited(wait, key);
         cursor.left = key->is_deferred ? 0 : minus(cursor.left, is_taking(wait, key) * wait->takes);
@@ -211,22 +158,6 @@ static void mark_claims(struct kvapp_node *node)
     }
 }
 
-/* Serves the first of these waits from servers of earlier versions that would get a reply. */
-static void serve_older_readers(struct kvapp_node *node, struct waited_key *key)
-{
-    for (struct list *at = key->waits.next; at != &key->waits; at = at->next) {
-        struct queued_wait *wait = CONTAINER_OF(at, struct key_link, link)->wait;
-        if (!wait->is_served &&
-            wait_can_read_group(kv_store(node_kv(node)), buf_slice(&wait->command),
-                                cluster_clock_now_ms(node))) {
-            serve(node, wait, key);
-        }
-        if (is_taking(wait, key)) {
-            return;
-        }
-    }
-}
-
 /* One consumer gets all new entries of a group, so one wait is served at a time. All of them learn
  * that the stream or the group is gone. `key` is the child of a stream. */
 static void serve_stream(struct kvapp_node *node, struct waited_key *key)
@@ -237,10 +168,6 @@ static void serve_stream(struct kvapp_node *node, struct waited_key *key)
         [GROUP_LOST] = OFFER_LOST_GROUP,
     };
     const struct queued_wait *first = CONTAINER_OF(key->waits.next, struct key_link, link)->wait;
-    if (!first->takes_offers) {
-        serve_older_readers(node, key);
-        return;
-    }
     uint64_t pause_ms;
     enum group_state state =
         wait_group_state(kv_store(node_kv(node)), &first->reader, slice_of(key->bytes, key->size),
@@ -369,7 +296,7 @@ static bool take_command(struct wait_queue *queue, struct queued_wait *wait,
     }
     if (is_answer && !wait->is_parked && !is_first(wait, key)) {
         queued_wait_park(wait, request, bytes);
-        queue->caller.node->shared.more_work = true;
+        queue->node->shared.more_work = true;
         return true;
     }
     wait->late_ms = 0;
@@ -386,7 +313,7 @@ static void refuse_parked(struct kvapp_node *node, uint64_t from)
         struct queued_wait *wait = CONTAINER_OF(at, struct queued_wait, serving);
         next = at->next;
         if (wait->is_parked && wait->from == from) {
-            queued_wait_not_served(node, wait);
+            queued_wait_reset(&node->waits.queue, wait);
         }
     }
 }
@@ -398,14 +325,13 @@ bool wait_queue_answers(struct kvapp_node *node, const struct request *request, 
     if (operation_is_purge(bytes.data[0]) && request->context != 0) {
         refuse_parked(node, request->context);
     }
-    if (queue->term == 0 || queue->is_local || request->caller == &queue->caller ||
-        !names_wait(bytes, &command)) {
+    if (queue->term == 0 || !names_wait(bytes, &command)) {
         return false;
     }
     struct queued_wait *wait = queued_wait_find(queue, (uint64_t)command.last);
     if (!kv_is_suspended(node_kv(node)) && !finds_something(node, &command, bytes, wait)) {
         if (wait != NULL) {
-            queued_wait_not_served(node, wait);
+            queued_wait_reset(&node->waits.queue, wait);
         }
         const struct result nothing = waits_nothing(node_kv(node));
         request_finish(request, &nothing);
@@ -422,15 +348,7 @@ static bool is_stream_lost(struct kvapp_node *node, const struct waited_key *key
                           TYPE_STREAM);
 }
 
-/* The next entry may create the stream again, so its consumers must learn now that it was deleted.
- */
-static void tell_lost(struct kvapp_node *node, const struct key_link *link)
-{
-    if (link->wait->takes_offers) {
-        offer(node, link, OFFER_LOST_STREAM);
-    }
-}
-
+/* The next entry may create a deleted stream again, so its consumers must be told now. */
 static void stream_written(struct kvapp_node *node, struct waited_key *stream, uint64_t cause)
 {
     const bool is_lost = is_stream_lost(node, stream);
@@ -438,7 +356,7 @@ static void stream_written(struct kvapp_node *node, struct waited_key *stream, u
         struct waited_key *key = CONTAINER_OF(at, struct waited_key, sibling);
         waited_key_mark(&node->waits.queue, key, cause);
         for (struct list *one = key->waits.next; is_lost && one != &key->waits; one = one->next) {
-            tell_lost(node, CONTAINER_OF(one, struct key_link, link));
+            offer(node, CONTAINER_OF(one, struct key_link, link), OFFER_LOST_STREAM);
         }
     }
 }
@@ -464,7 +382,7 @@ static void all_written(struct kvapp_node *node, uint64_t cause)
                 waited_key_mark(&node->waits.queue, link->key, cause);
             }
             if (link->key->type == TYPE_STREAM && is_stream_lost(node, link->key)) {
-                tell_lost(node, link);
+                offer(node, link, OFFER_LOST_STREAM);
             }
         }
     }
@@ -508,21 +426,17 @@ uint64_t wait_queue_written(struct kvapp_node *node, uint64_t index)
     return is_waited ? cause : 0;
 }
 
-void wait_queue_applied(struct kvapp_node *node, uint64_t id, uint64_t index,
-                        const struct reply *reply)
+void wait_queue_applied(struct kvapp_node *node, uint64_t id, const struct reply *reply)
 {
     const bool is_served = !reply_is_null(reply);
     struct queued_wait *wait = queued_wait_find(&node->waits.queue, id);
-    if (is_served) {
-        served_waits_add(&node->waits.queue.served, id, index);
-    }
     if (wait != NULL && is_served) {
         /* After an error the element is still there, and its writer waits for the next client. */
         const bool has_taken = reply->status == 0 && !reply_is_error(reply);
         wait->cause = has_taken ? NO_CAUSE : wait->cause;
         queued_wait_remove(&node->waits.queue, wait);
     } else if (wait != NULL) {
-        queued_wait_not_served(node, wait);
+        queued_wait_reset(&node->waits.queue, wait);
     }
 }
 

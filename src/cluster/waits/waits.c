@@ -255,15 +255,10 @@ uint64_t waits_applied(struct kvapp_node *node, uint64_t index, const struct rep
     if (id == 0) {
         return cause;
     }
-    wait_queue_applied(node, id, index, reply);
+    wait_queue_applied(node, id, reply);
     struct own_wait *wait = own_wait_find(&node->waits, id);
     if (wait != NULL && reply_is_error(reply)) {
         own_wait_refused(node, wait);
-    }
-    if (MUTATION(take_unasked) && wait != NULL && wait->state == WAIT_QUEUED &&
-        !reply_is_null(reply)) {
-        const struct result result = {.reply = *reply};
-        own_wait_finish(&node->waits, wait, &result);
     }
     return cause;
 }
@@ -328,7 +323,6 @@ void waits_step(struct kvapp_node *node)
 {
     /* The queue must be open before it hears of this server's own waits. */
     wait_queue_update(node);
-    wait_queue_flush(node);
     if (node->shared.state == NODE_DRAINING) {
         end_idle(node);
     }

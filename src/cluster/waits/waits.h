@@ -16,9 +16,6 @@
  * (pending_writes.h, cluster/peers/forward.c). An idle wait costs no log entry: if a command would
  * find nothing, the leader replies without logging it. At the client's timeout, a linearizable read
  * confirms that there is no element.
- *
- * If the leader has an earlier version, which offers nothing, a server looks for elements in its
- * own state.
  */
 #ifndef CLUSTER_WAITS_WAITS_H
 #define CLUSTER_WAITS_WAITS_H

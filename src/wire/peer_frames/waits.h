@@ -7,33 +7,29 @@
 
 #include "wire/native_frames/frame.h"
 
-/* Tells the leader that a client of this server waits. */
+/* Tells the leader that a client of this server waits. Servers always set `takes_offers`, and never
+ * `applied` or the other flags, which only remain in the layout. */
 struct wait_message {
-    uint64_t id;        /* chosen by the sender, and unique in the cluster */
-    uint64_t term;      /* the term of the leader; a leader of a later term drops the message */
-    uint64_t applied;   /* the server has applied the log up to here, and the wait was not served */
+    uint64_t id;   /* chosen by the sender, and unique in the cluster */
+    uint64_t term; /* the term of the leader; a leader of a later term drops the message */
+    uint64_t applied;
     uint64_t waited_ms; /* how long the client has waited */
-    bool is_again;      /* An earlier leader, or an earlier connection, may have known of it. */
-    bool is_over;       /* The client timed out: asks whether the wait was already served. */
-    bool takes_offers;  /* The leader offers elements, and the server takes them. Only servers of
-                           earlier versions let the leader take elements for their clients, and only
-                           they use the other two flags and `applied`. */
+    bool is_again;
+    bool is_over;
+    bool takes_offers;
     struct slice command; /* as it will be logged */
 };
 
 enum wait_end_reason {
-    WAIT_GIVEN_UP = 0, /* to the leader: the client does not wait any more */
-    WAIT_ENDED = 1,    /* to the server: the wait has left the queue, and will not be served */
-    /* to the server: the leader cannot know whether the wait was served before; the server resends
-     * it after applying more entries */
-    WAIT_TELL_AGAIN = 2,
+    WAIT_GIVEN_UP = 0,   /* to the leader: the client does not wait any more */
+    WAIT_ENDED = 1,      /* from a leader of 0.8 that did not know the wait; it is ignored */
+    WAIT_TELL_AGAIN = 2, /* never sent */
     WAIT_END_REASONS,
 };
 
 struct wait_end_message {
     uint64_t id;
-    uint64_t applied; /* to the leader: as in struct wait_message; for WAIT_TELL_AGAIN: how far the
-                         server must have applied the log before; else 0 */
+    uint64_t applied; /* 0 */
     enum wait_end_reason reason;
 };
 
