@@ -62,12 +62,6 @@ bool features_may_continue_scripts(const struct kvapp_node *node)
     return false;
 }
 
-uint32_t features_take_script_level(struct kvapp_node *node)
-{
-    RETURN_FIRST(runner.take_level, node);
-    return 0;
-}
-
 void features_cancel_scripts(struct kvapp_node *node)
 {
     CALL_EACH(runner.cancel, node);

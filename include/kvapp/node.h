@@ -274,8 +274,7 @@ struct kvapp_node_options {
      */
     const struct kvapp_setting *cluster_settings;
     size_t cluster_setting_count;
-    /* While this server is the leader, only `kvapp client upgrade finish` raises the feature level,
-     * and requests that need a higher level are refused [false: they raise it, up to level 7]. */
+    /* Has no effect: requests never raise the feature level. */
     bool hold_feature_level;
     /* Limits on etcd requests to this server: the number of operations in each branch of a
      * transaction, at most 131072 [128]; and the request size, from 1 KiB to 32 MiB [1.5 MiB]. */

@@ -26,9 +26,6 @@ struct runner_hooks {
     /* Whether `run` may continue although entries are not applied yet: it has paused between two
      * requests, and its fork has the effects of the whole log. */
     bool (*may_continue)(const struct kvapp_node *node);
-    /* Returns the feature level that the first script's writes need, once, or 0. The script runs
-     * again when the cluster has that level. */
-    uint32_t (*take_level)(struct kvapp_node *node);
     /* Cancels the script that has paused, and drops the results of scripts. All scripts are in the
      * queue afterwards, unless the task needs more slices to end and has borrowed its request. */
     void (*cancel)(struct kvapp_node *node);
@@ -97,7 +94,6 @@ bool features_have_runner(void);
 uint64_t features_run_scripts(struct kvapp_node *node, uint64_t first, uint64_t time_ms,
                               uint64_t room);
 bool features_may_continue_scripts(const struct kvapp_node *node);
-uint32_t features_take_script_level(struct kvapp_node *node);
 void features_cancel_scripts(struct kvapp_node *node);
 void features_kill_script(const struct request *request, struct slice command);
 bool features_are_busy_with_scripts(const struct kvapp_node *node);

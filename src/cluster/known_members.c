@@ -24,6 +24,12 @@ const struct raft_member *node_member(const struct core *core, uint64_t id)
     return raft_find_member(&raft_membership(core->raft)->membership, id);
 }
 
+bool member_is_reached(const struct shared *shared, uint64_t id)
+{
+    struct peer_view peer;
+    return shared_find_peer(shared, id, &peer) && peer.is_reached;
+}
+
 bool member_takes_part(const struct shared *shared, uint64_t id)
 {
     struct peer_view peer;

@@ -21,6 +21,8 @@ void commit_marks_step(struct kvapp_node *node);
 /* The member with this id in the newest membership, NULL: none. */
 const struct raft_member *node_member(const struct core *core, uint64_t id);
 
+/* Whether this server has a connection to server `id`. */
+bool member_is_reached(const struct shared *shared, uint64_t id);
 /* Whether this server and server `id` are connected in both directions. */
 bool member_takes_part(const struct shared *shared, uint64_t id);
 

@@ -2,8 +2,6 @@
 
 #include "base/mutation.h"
 #include "cluster/node.h"
-#include "store/commands/call.h"
-#include "store/records/backups.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -48,12 +46,9 @@ bool level_is_spoken_by(const struct shared *shared, uint64_t id, uint32_t level
     return shared_find_peer(shared, id, &peer) && peer.is_reached && peer.protocol >= level;
 }
 
-struct send_buffer *level_send_buffer(const struct shared *shared, uint64_t id, uint32_t level)
-{
-    return level_is_spoken_by(shared, id, level) ? shared_send_buffer(shared, id) : NULL;
-}
-
-uint32_t level_understood(const struct kvapp_node *node, const struct raft_membership *membership)
+/* Returns the highest level that all members understand; 0 if one member's level is not known. */
+static uint32_t level_understood(const struct kvapp_node *node,
+                                 const struct raft_membership *membership)
 {
     uint32_t lowest = LEVEL_NEWEST;
     for (size_t i = 0; i < membership->count; i++) {
@@ -114,57 +109,9 @@ int level_raise(struct kvapp_node *node, uint32_t level, char *sentence, size_t 
     return step_change_members(node, &wanted);
 }
 
-static int refuse_before_finish(const struct kvapp_node *node, uint32_t level, char *sentence,
-                                size_t sentence_size)
-{
-    (void)snprintf(sentence, sentence_size,
-                   "the cluster stays at feature level %" PRIu32 ", below %" PRIu32
-                   ", so that the upgrade can be rolled back: run `kvapp client upgrade finish` "
-                   "first",
-                   level_of(newest_members(node)), level);
-    return KV_ERR_REFUSED;
-}
-
-int level_raise_unless_held(struct kvapp_node *node, uint32_t level, char *sentence,
-                            size_t sentence_size)
-{
-    return node->options.hold_feature_level
-               ? refuse_before_finish(node, level, sentence, sentence_size)
-               : level_raise(node, level, sentence, sentence_size);
-}
-
-bool level_allows(const struct kvapp_node *node, struct slice command)
-{
-    return node->level.used == LEVEL_NEWEST ||
-           encoded_command_level(command) <= level_of(newest_members(node));
-}
-
 bool level_is_rising(const struct kvapp_node *node)
 {
     return node->level.used != LEVEL_NEWEST && node->level.used < level_of(newest_members(node));
-}
-
-int level_prepare(struct kvapp_node *node, uint32_t level, char sentence[LEVEL_SENTENCE_SIZE])
-{
-    const struct raft_membership *membership = newest_members(node);
-    if (level <= level_of(membership)) {
-        return 0;
-    }
-    const size_t size = LEVEL_SENTENCE_SIZE;
-    return level > LEVEL_AUTOMATIC_MAX ? refuse_before_finish(node, level, sentence, size)
-                                       : level_raise_unless_held(node, level, sentence, size);
-}
-
-int level_prepare_write(struct kvapp_node *node, struct slice command,
-                        char sentence[LEVEL_SENTENCE_SIZE])
-{
-    if (!backups_is_note(command)) {
-        return level_prepare(node, encoded_command_level(command), sentence);
-    }
-    (void)snprintf(sentence, LEVEL_SENTENCE_SIZE,
-                   "the cluster cannot record backups at its feature level: run `kvapp client "
-                   "upgrade finish` first");
-    return KV_ERR_REFUSED;
 }
 
 void level_step(struct kvapp_node *node)
@@ -183,9 +130,7 @@ void level_step(struct kvapp_node *node)
     }
     CHECK(committed > node->level.used);
     node->level.used = committed;
-    node->shared.more_work = true; /* Writes may have waited for it. */
-    if (committed >= LEVEL_SECTORS) {
-        storage_use_sector_layout(node->core.storage);
-    }
+    node->shared.more_work = true;                 /* Writes may have waited for it. */
+    storage_use_sector_layout(node->core.storage); /* Only LEVEL_FIRST lacks it. */
     TRACE(&node->trace, TRACE_INFO, "the cluster is at feature level %" PRIu32, committed);
 }

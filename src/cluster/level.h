@@ -1,13 +1,12 @@
 /* The feature level says which messages, formats and commands every server of the cluster
  * understands. It lets operators upgrade servers one by one, and roll back to the older version.
  *
- *     hello: "I understand 3" ─► known of each peer ─► the leader logs a membership of level 3
- *                                                   ─► committed: new messages, formats, commands
+ *     hello: "I understand 12" ─► known of each peer ─► the leader logs a membership of level 12
+ *                                                    ─► committed: new messages, formats, commands
  *
  * A level is a version of the peer protocol, and stands for all that servers of that version write
- * to the log, to snapshots and to the disk. It rises when a new cluster begins, when an operator
- * asks for it, or, up to LEVEL_AUTOMATIC_MAX, when a client first uses a command that needs it. It
- * never falls: from then on older servers are refused.
+ * to the log, to snapshots and to the disk. It is set when a new cluster begins, and rises when an
+ * operator asks for it. It never falls: from then on older servers are refused.
  *
  * A server serves no clients below LEVEL_FLOOR, and refuses peers that do not support that level.
  * So a leader needs only a quorum to raise an older cluster to the floor, and it does that before
@@ -17,7 +16,6 @@
 #ifndef CLUSTER_LEVEL_H
 #define CLUSTER_LEVEL_H
 
-#include "base/bytes.h"
 #include "base/feature_level.h"
 #include "kvapp/raft.h"
 
@@ -51,12 +49,7 @@ uint32_t level_of_peer(const struct kvapp_node *node, uint64_t id);
 /* Whether messages of this level may be sent on the present connection to the server. */
 bool level_is_spoken_by(const struct shared *shared, uint64_t id, uint32_t level);
 
-/* As shared_send_buffer, but also NULL if the server does not speak this level. */
-struct send_buffer *level_send_buffer(const struct shared *shared, uint64_t id, uint32_t level);
-/* Returns the highest level that all members understand; 0 if one member's level is not known. */
-uint32_t level_understood(const struct kvapp_node *node, const struct raft_membership *membership);
-
-/* The same for the newest membership, without the members whose level is not known. */
+/* Returns the highest level that all members understand, except those whose level is not known. */
 uint32_t level_of_known_members(const struct kvapp_node *node);
 
 /*
@@ -65,33 +58,11 @@ uint32_t level_of_known_members(const struct kvapp_node *node);
  */
 int level_raise(struct kvapp_node *node, uint32_t level, char *sentence, size_t sentence_size);
 
-/* As level_raise, but not for `upgrade finish`: also refuses if the option hold_feature_level is
- * set. */
-int level_raise_unless_held(struct kvapp_node *node, uint32_t level, char *sentence,
-                            size_t sentence_size);
-
-/*
- * An older server stops at a command that it does not know. So a command may only be logged after
- * an entry that raises the cluster to the command's level.
- */
-
-/* Whether the log already has the level that a write needs. */
-bool level_allows(const struct kvapp_node *node, struct slice command);
-
 /* Whether the log has a level that is not in use yet. Writes wait until it is, because their
  * budgets would otherwise have the rules of the older level. */
 bool level_is_rising(const struct kvapp_node *node);
 
 enum { LEVEL_SENTENCE_SIZE = 512 };
-
-/* Leader: logs a level that a write needs, unless the log has it. Returns 0 or an error. With
- * KV_ERR_REFUSED, `sentence` says what to do. */
-int level_prepare(struct kvapp_node *node, uint32_t level, char sentence[LEVEL_SENTENCE_SIZE]);
-
-/* As level_prepare, for a write that level_allows has refused. A backup note never raises the
- * level, because a backup during an upgrade must not prevent a rollback. */
-int level_prepare_write(struct kvapp_node *node, struct slice command,
-                        char sentence[LEVEL_SENTENCE_SIZE]);
 
 /* Says why a member keeps the cluster below the level `needed`; returns false if it does not. */
 bool level_explain(const struct kvapp_node *node, const struct raft_member *member, uint32_t needed,

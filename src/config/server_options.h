@@ -381,9 +381,8 @@ SERVER_OPTION(PROTECTED_MODE, "protected-mode", OPTION_ENUM, "MODE", GROUP_SECUR
 
 SERVER_OPTION(HOLD_FEATURE_LEVEL, "hold-feature-level", OPTION_FLAG, NULL, GROUP_CLUSTER,
     FIELD(hold_feature_level), .at_run_time = true,
-    .help = "Refuse requests that need a higher feature level until `kvapp client upgrade "
-            "finish`, so that an upgrade can always be rolled back. Without it, such requests "
-            "raise the level up to 7. Set it on all servers.")
+    .help = "Has no effect: requests that need a higher feature level are always refused until "
+            "`kvapp client upgrade finish`.")
 
 SERVER_OPTION(SNAPSHOT_ENTRIES, "snapshot-entries", OPTION_U64, "N", GROUP_STORAGE,
     FIELD(snapshot_entries), RANGE(1, INT64_MAX), .initial = "2000000", .at_run_time = true,

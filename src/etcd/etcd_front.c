@@ -94,7 +94,6 @@ void etcd_front_step(struct kvapp_node *node)
         calls_end(&etcd->calls, CALLS_NEEDING_LEADER, ETCD_ERR_NO_LEADER);
     }
     (void)etcd_users(front); /* A snapshot may have brought others. */
-    token_expiry_step(front);
     step_services(front);
     calls_step(&etcd->calls);
 }

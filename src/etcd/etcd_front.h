@@ -20,12 +20,11 @@ struct etcd_front {
     struct call_stats stats;
     struct etcd_ports ports;
     struct etcd_duties duties;
-    struct items users;                 /* see auth/users.h */
-    struct token_uses *token_uses;      /* NULL until a token is used */
-    uint64_t timeless_tokens_expire_ms; /* see auth/token_expiry.h */
-    size_t snapshots;                   /* calls of Snapshot that are not freed */
-    size_t unsent;                      /* bytes that wait in all streams of HTTP/2 */
-    bool is_leaving;                    /* The clients were told that the server stops. */
+    struct items users;            /* see auth/users.h */
+    struct token_uses *token_uses; /* NULL until a token is used */
+    size_t snapshots;              /* calls of Snapshot that are not freed */
+    size_t unsent;                 /* bytes that wait in all streams of HTTP/2 */
+    bool is_leaving;               /* The clients were told that the server stops. */
 };
 
 void etcd_front_init(struct front *front);

@@ -358,16 +358,6 @@ static void submit_in_parts(struct etcd_call *call, const struct etcd_client *cl
     send_now(front, first);
 }
 
-/* Below its feature level, only a request beyond the default limits is extended, so that ordinary
- * requests leave a rollback possible. */
-static bool is_extended(const struct front *front, enum etcd_kind kind, struct slice request)
-{
-    struct etcd_summary summary;
-    return view_level(front->node) >= LEVEL_ETCD_EXTENDED ||
-           (front->options->etcd_max_txn_ops > ETCD_OPERATIONS_MAX &&
-            etcd_request_check(kind, request, &summary) != ETCD_OK);
-}
-
 void etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct slice request,
                          enum etcd_error expected, etcd_on_reply *on_reply)
 {
@@ -385,9 +375,8 @@ void etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct sli
         return;
     }
     const struct slice no_upload = {0};
-    struct pending *pending =
-        prepare_call(call->front, call, &client, etcd_call_for(kind, &summary), request,
-                     is_extended(call->front, kind, request) ? &no_upload : NULL);
+    struct pending *pending = prepare_call(call->front, call, &client,
+                                           etcd_call_for(kind, &summary), request, &no_upload);
     pending->on_reply = on_reply;
     pending->expected = expected;
     if (summary.is_serializable && etcd_rights_allow_stale(call->front)) {
@@ -409,9 +398,7 @@ void etcd_submit_attempt(struct etcd_call *call, const struct etcd_client *clien
                          struct etcd_attempt *attempt)
 {
     const struct slice no_upload = {0};
-    const bool extends = view_level(call->front->node) >= LEVEL_ETCD_EXTENDED;
-    struct pending *pending =
-        prepare_call(call->front, call, client, number, request, extends ? &no_upload : NULL);
+    struct pending *pending = prepare_call(call->front, call, client, number, request, &no_upload);
     pending->attempt = attempt;
     pending->retry.outlasts_stall = true;
     pending->retry.is_idempotent = true;

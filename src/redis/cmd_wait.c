@@ -95,13 +95,6 @@ static uint64_t count_replicas(const struct front *front, uint64_t revision)
 
 /* ---- WAIT ---- */
 
-/* Whether the leader is an older server, which does not tell what its followers have. */
-static bool is_mute(const struct front *front)
-{
-    return !view_is_leader(front->node) && view_leader(front->node) != 0 &&
-           view_of_member(front->node, view_leader(front->node)).speaks < LEVEL_REPLICAS;
-}
-
 /* Whether the count contains every write that this connection has made before its WAIT. */
 static bool is_certain(const struct client_connection *connection)
 {
@@ -126,11 +119,6 @@ static void put_count(const struct client_connection *connection, const struct r
     const uint64_t count = count_replicas(connection->front, redis->write_revision);
     if (count >= redis->replicas.wanted || is_certain(connection)) {
         put_counted(redis, count, writer);
-    } else if (is_mute(connection->front)) {
-        resp_error(writer,
-                   "ERR %s cannot be used with replica instances while the leader runs an older "
-                   "version of kvapp",
-                   redis->replicas.is_for_disks ? "WAITAOF" : "WAIT");
     } else {
         redis_error_of(KV_ERR_NO_LEADER, NULL, writer);
     }
@@ -148,7 +136,7 @@ static bool is_over(struct client_connection *connection)
             ? now_ms >= redis->deadline_ms ||
                   count_replicas(front, redis->write_revision) >= redis->replicas.wanted
             : now_ms >= redis->deadline_ms && now_ms >= redis->replicas.answer_ms;
-    if (has_answer || connection->ended || redis->replicas.is_unblocked || is_mute(front)) {
+    if (has_answer || connection->ended || redis->replicas.is_unblocked) {
         return true;
     }
     if (!view_is_leader(front->node)) {
@@ -192,7 +180,7 @@ static void wait_for(const struct handler_call *call, int64_t wanted, struct sli
     redis->replicas.wanted_answer = replicas_of(front)->question_count + 1;
     const bool is_done = is_certain(call->connection) &&
                          count_replicas(front, redis->write_revision) >= redis->replicas.wanted;
-    if (is_done || is_mute(front)) {
+    if (is_done) {
         put_count(call->connection, call->writer);
     } else if (redis->is_executing_local) { /* EXEC must not wait. */
         put_counted(redis, count_replicas(front, redis->write_revision), call->writer);

@@ -179,8 +179,6 @@ enum { CONFIG_CHANGES_MAX = 64 }; /* parameters in one CONFIG SET */
  * redis/administration/config_of_cluster.c. */
 struct config_write {
     struct slice words[3 + 2 * CONFIG_CHANGES_MAX]; /* the arguments of the write */
-    bool has_set_memory; /* CONFIG SET has given this server its `maxmemory`. */
-    char memory[24];
     char password[1 + PASSWORD_HASH_SIZE + 1];
 };
 

@@ -95,13 +95,6 @@ static bool translate(struct client_connection *connection, const struct resp_re
         /* login_redis.c compares this if the user changes meanwhile. */
         record->form.number = key_rules_digest(accounts, connection->account, row, request);
     }
-    if ((row->flags & ROW_MAY_BE_LARGE) != 0 && record->form.count > 1 &&
-        view_level(front->node) < LEVEL_UPLOADS && front->redis->scripting != NULL &&
-        redis->request_text.size < COMMAND_SIZE_MAX - 2 * SHORT_KEY_SIZE_MAX) {
-        commands->size = before;
-        buf_clear(writer->out);
-        return front->redis->scripting->translate(connection, request, writer, commands);
-    }
     record->kind = REPLY_STORE;
     record->traits = traits_of(row, slice_of(commands->data + before, commands->size - before));
     record->traits |= context.references.size > 0 ? TRAIT_UPLOADS : 0;
@@ -142,17 +135,6 @@ bool redis_translate_into(struct client_connection *connection, struct pipeline_
                       LARGE_COMMANDS_SIZE_MAX);
 }
 
-/* Whether the leader, which may be another server, runs requests with these traits together. */
-static bool leader_runs(const struct front *front, unsigned traits, unsigned other)
-{
-    if (view_level(front->node) >= LEVEL_MIXED ||
-        view_of_member(front->node, view_leader(front->node)).level >= LEVEL_MIXED) {
-        return ((traits | other) & TRAIT_NO_FORK) == 0;
-    }
-    return (traits & ~(unsigned)TRAIT_MESSAGE) == TRAIT_ON_FORK && other == TRAIT_ON_FORK &&
-           view_level(front->node) >= LEVEL_SERIES;
-}
-
 static inline bool has_room(const struct redis_connection *redis, size_t commands_size)
 {
     const struct pipeline_batch *batch = &redis->batch;
@@ -165,7 +147,7 @@ static inline bool has_room(const struct redis_connection *redis, size_t command
             (((batch->traits | record->traits) & TRAITS_OF_FORK) == 0 ||
              (batch->command_count + record->form.count <= PIPELINE_BATCH_FORK_COMMANDS_MAX &&
               redis->connection->front->redis->scripting != NULL &&
-              leader_runs(redis->connection->front, batch->traits, record->traits) &&
+              ((batch->traits | record->traits) & TRAIT_NO_FORK) == 0 &&
               !large_replies_expected(redis))));
 }
 

@@ -281,7 +281,7 @@ static struct slice complete_single(struct pipeline_batch *batch, struct slice c
 }
 
 struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool is_first_alone,
-                                            bool may_lend, bool may_retry)
+                                            bool may_retry)
 {
     uint8_t *at = batch->commands.data + BATCH_HEADER_MAX + batch->answered_size;
     size_t size = pipeline_batch_commands_size(batch) - batch->answered_size;
@@ -311,7 +311,7 @@ struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool i
     } else {
         const bool writes = (command.traits & TRAIT_WRITES) != 0;
         const uint32_t options = (command.is_shared ? OPTION_PARTLY : 0) |
-                                 (writes && may_lend ? OPTION_LARGE : 0) |
+                                 (writes ? OPTION_LARGE : 0) |
                                  ((command.traits & TRAIT_UPLOADS) != 0 ? OPTION_UPLOADED : 0);
         command.bytes = command_encode_around(writes, options, at, size);
     }

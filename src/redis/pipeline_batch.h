@@ -168,10 +168,10 @@ void pipeline_batch_answer(struct pipeline_batch *batch, size_t index, struct sl
 /* Removes the commands of the requests that pipeline_batch_answer has answered. */
 void pipeline_batch_tidy(struct pipeline_batch *batch);
 
-/* Builds the command for the store. At least one request must have commands. `may_lend`: the
- * feature level allows OPTION_LARGE. `may_retry`: the command may be sent again after evictions. */
+/* Builds the command for the store. At least one request must have commands. `may_retry`: the
+ * command may be sent again after evictions. */
 struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool is_first_alone,
-                                            bool may_lend, bool may_retry);
+                                            bool may_retry);
 
 /* Marks the requests before index `end` as replied to. Clears the batch if no request remains. */
 void pipeline_batch_advance(struct pipeline_batch *batch, size_t end);

@@ -21,9 +21,8 @@ struct redis_scripting {
      * after it has appended an error. */
     bool (*prepare)(struct client_connection *connection, struct resp_request *request,
                     const struct resp_writer *writer);
-    /* Appends the script request of an EVAL, an FCALL, or a ROW_MAY_BE_LARGE command that needs
-     * several log entries, and fills in its record. Returns false after it has appended an
-     * error. */
+    /* Appends the script request of an EVAL or FCALL, and fills in its record. Returns false after
+     * it has appended an error. */
     bool (*translate)(struct client_connection *connection, const struct resp_request *request,
                       const struct resp_writer *writer, struct buf *commands);
     /* A script's messages are published with its log entry, before those of PUBLISH. So if a script

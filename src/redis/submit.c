@@ -250,11 +250,10 @@ static void send_batch(struct client_connection *connection)
             return;
         }
     }
-    const bool may_lend = view_level(connection->front->node) >= LEVEL_LARGE_STRINGS;
     const bool is_first_alone = redis->sent.alone_count > 0 ||
                                 (redis->batch.is_blocking && !blocking_batch_is_shared(redis));
-    redis->sent.command = pipeline_batch_command(&redis->batch, is_first_alone, may_lend,
-                                                 connection->front->memory->is_cache);
+    redis->sent.command =
+        pipeline_batch_command(&redis->batch, is_first_alone, connection->front->memory->is_cache);
     const struct slice command = large_command_needs_upload(connection)
                                      ? large_command_upload(connection)
                                      : redis->sent.command.bytes;

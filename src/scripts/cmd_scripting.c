@@ -118,10 +118,8 @@ static bool add_script(struct client_connection *connection, const struct source
     struct pipeline_batch *batch = &redis_of(connection)->batch;
     const struct slice text = source->text;
     const struct command_row *row = record->form.row;
-    /* The leader may know of limits that this server has not heard of. */
-    const bool has_user = (!connection->account->is_unlimited ||
-                           view_level(connection->front->node) >= LEVEL_USERS) &&
-                          !debug_owns_script(text);
+    /* Even an unlimited user is named, since the leader may know of newer limits. */
+    const bool has_user = !debug_owns_script(text);
     const struct script_caller caller = {
         .read_only = (row->flags & ROW_READS) != 0,
         .calls_function = is_fcall(row),
@@ -130,8 +128,7 @@ static bool add_script(struct client_connection *connection, const struct source
         .database = record->database,
         .user = slice_of_string(has_user ? connection->account->name : ""),
     };
-    const bool may_share = commands == &batch->commands && source->digest[0] != '\0' &&
-                           view_level(connection->front->node) >= LEVEL_SHARED_TEXTS;
+    const bool may_share = commands == &batch->commands && source->digest[0] != '\0';
     const uint8_t text_number =
         may_share ? pipeline_batch_share_text(batch, slice_of_string(source->digest), text) : 0;
     const size_t at = commands->size;
@@ -152,44 +149,14 @@ static bool add_script(struct client_connection *connection, const struct source
     return true;
 }
 
-static bool eval_translate(struct client_connection *connection, const struct resp_request *request,
-                           const struct resp_writer *writer, struct buf *commands)
+bool script_front_translate(struct client_connection *connection,
+                            const struct resp_request *request, const struct resp_writer *writer,
+                            struct buf *commands)
 {
     struct source source;
     return find_source(connection, request->arguments[1], writer, &source) &&
            add_script(connection, &source, request->arguments + 2, request->count - 2, writer,
                       commands);
-}
-
-/* ---- commands that do not fit one log entry, while the cluster has no uploads ---- */
-
-static bool large_translate(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer,
-                            struct buf *commands)
-{
-    const size_t others = 3; /* the number of keys, the command's name, its key */
-    struct slice *arguments = memory_new(request->count + others, sizeof *arguments);
-    arguments[0] = slice_of_string("1");
-    arguments[1] = request->arguments[1];
-    arguments[2] = slice_of_string(redis_of(connection)->request.form.row->name);
-    for (size_t i = 2; i < request->count; i++) {
-        arguments[i + 1] = request->arguments[i];
-    }
-    const struct source source = {
-        .text = slice_of_string("return redis.pcall(ARGV[1], KEYS[1], unpack(ARGV, 2))")};
-    const bool is_added =
-        add_script(connection, &source, arguments, request->count + 1, writer, commands);
-    free(arguments);
-    return is_added;
-}
-
-bool script_front_translate(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer,
-                            struct buf *commands)
-{
-    return redis_runs_script(redis_of(connection)->request.form.row)
-               ? eval_translate(connection, request, writer, commands)
-               : large_translate(connection, request, writer, commands);
 }
 
 /* ---- messages in a transaction ---- */

@@ -13,7 +13,6 @@ static const struct cluster_feature scripts_cluster_feature = {
         {
             .run = script_runner_batch,
             .may_continue = script_runner_may_continue,
-            .take_level = script_runner_take_level,
             .cancel = script_runner_cancel,
             .kill = script_runner_kill,
             .is_busy = script_runner_is_busy,

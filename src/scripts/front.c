@@ -44,9 +44,7 @@ static void load_libraries(struct request_job *job, const struct resp_request *r
 {
     struct lua_interpreter *interpreter = &script_front_of(job->front)->of_jobs;
     /* A dump may be compressed, so the size of the request does not limit that of its libraries. */
-    const size_t size_max = job->context.level < LEVEL_LARGE_MEMBERS
-                                ? VALUE_SIZE_MAX
-                                : least(RESTORED_SIZE_MAX, job->size_max + VALUE_SIZE_MAX);
+    const size_t size_max = least(RESTORED_SIZE_MAX, job->size_max + VALUE_SIZE_MAX);
     struct buf library = {0};
     if (argument_is(request, 1, "restore")) {
         (void)library_load_dump(interpreter, request->arguments[2], size_max, &job->result, writer);

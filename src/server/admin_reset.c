@@ -15,20 +15,6 @@ enum { LOOK_MS = 500 };
 
 /* ---- the request ---- */
 
-static void put_call(const char *row, const struct administrator *administrator, struct buf *batch)
-{
-    const struct command_row *found = command_row_named(slice_of_string(row));
-    struct buf arguments = {0};
-    buf_put_sized(&arguments, slice_of_string(strchr(row, '|') + 1));
-    buf_put_sized(&arguments, slice_of_string(administrator->name));
-    if ((found->flags & ROW_HAS_RULES) != 0) {
-        administrator_put_rules(administrator, &arguments);
-    }
-    const struct command call = command_call(found, 0, buf_slice(&arguments));
-    command_encode_into_batch(&call, batch);
-    buf_done(&arguments);
-}
-
 static void put_reset(const struct administrator *administrator, struct buf *batch)
 {
     struct buf arguments = {0};
@@ -40,17 +26,10 @@ static void put_reset(const struct administrator *administrator, struct buf *bat
     buf_done(&arguments);
 }
 
-static void submit(struct admin_reset *reset, uint32_t level)
+static void submit(struct admin_reset *reset)
 {
     struct buf calls = {0};
-    if (level >= LEVEL_TRUST) {
-        put_reset(&reset->administrator, &calls);
-    } else {
-        if (strcmp(reset->administrator.name, user_default_name) != 0) { /* It cannot be deleted. */
-            put_call("acl|deluser", &reset->administrator, &calls);
-        }
-        put_call("acl|setuser", &reset->administrator, &calls);
-    }
+    put_reset(&reset->administrator, &calls);
     const struct command batch = command_batch(buf_slice(&calls), true);
     shards_submit_own(reset->caller.node->front->shards, (struct request){.caller = &reset->caller},
                       &batch);
@@ -74,16 +53,13 @@ void admin_reset_step(struct kvapp_node *node)
     if (file == NULL) {
         return;
     }
-    const char *problem =
-        node->config.is_witness && node->level.used < LEVEL_TRUST
-            ? "this server is a witness; run the command on a data member"
-            : administrator_parse(slice_of_string(request), &reset->administrator);
+    const char *problem = administrator_parse(slice_of_string(request), &reset->administrator);
     if (problem != NULL) {
         request_file_finish(file, problem);
         return;
     }
     reset->file = file;
-    submit(reset, node->level.used);
+    submit(reset);
 }
 
 /* ---- the outcome ---- */

@@ -1,9 +1,8 @@
 /*
  * The server's side of `kvapp reset-admin`, which restores access when no administrator can log in.
- * The tool puts NAME:HASH into the data directory (io/request_file.h), and this server submits what
- * an administrator would: ACL DELUSER and ACL SETUSER in one transaction. So it works on a
- * follower, when memory is full, and at every feature level that has users. The deletion closes the
- * user's connections, which must not gain the new permissions.
+ * The tool puts NAME:HASH into the data directory (io/request_file.h), and this server submits
+ * KV.TRUST RESETADMIN. So it works on a follower or a witness, and when memory is full. The call
+ * closes the user's connections, which must not gain the new permissions.
  */
 #ifndef SERVER_ADMIN_RESET_H
 #define SERVER_ADMIN_RESET_H

@@ -190,9 +190,7 @@ void configured_settings_init(struct kvapp_node *node, const struct kvapp_node_o
 static bool encode(const struct kvapp_node *node, const char *const *words, size_t count,
                    struct buf *out)
 {
-    const struct slice name = slice_of_string(words[0]);
-    const struct command_row *subcommand = command_row_of(name, slice_of_string(words[1]));
-    const struct command_row *row = subcommand != NULL ? subcommand : command_row_named(name);
+    const struct command_row *row = command_row_named(slice_of_string(words[0]));
     struct buf arguments = {0};
     for (size_t i = 1; i < count; i++) {
         buf_put_sized(&arguments, slice_of_string(words[i]));
@@ -200,7 +198,7 @@ static bool encode(const struct kvapp_node *node, const char *const *words, size
     struct command command = command_call(row, 0, buf_slice(&arguments));
     command.number = call_number(row, reader_of(command.arguments), 0);
     command.last = sets_overwrite_events(row, reader_of(command.arguments));
-    const bool is_allowed = command_level(&command) <= node->level.used;
+    const bool is_allowed = command_level(&command) <= view_level(node);
     if (is_allowed) {
         command_encode(&command, out);
     }
@@ -217,10 +215,7 @@ static bool encode_setting(const struct kvapp_node *node, size_t id, struct buf 
     }
     const char *value = node->server->configured.settings[id].value;
     const char *const configure[] = {"kv.configure", cluster_setting_name(id), value};
-    const char *const config[] = {"kv.config", cluster_setting_name(id), value};
-    const char *const setuser[] = {"acl", "setuser", user_default_name, "resetpass", value};
-    return encode(node, configure, 3, out) ||
-           (is_password(id) ? encode(node, setuser, 5, out) : encode(node, config, 3, out));
+    return encode(node, configure, 3, out);
 }
 
 static void submit(struct kvapp_node *node, size_t id, struct slice command)
@@ -255,11 +250,11 @@ static const char *cause_of_delay(struct kvapp_node *node, size_t id)
     struct buf command = {0};
     const bool has_level = encode_setting(node, id, &command);
     buf_done(&command);
-    if (has_level) {
-        return "the leader does not accept the write; see `kvapp client health`";
-    }
     if (founding_is_unfinished(node)) {
         return "a new cluster needs every member to connect once; start all members";
+    }
+    if (has_level && !level_is_below_floor(node)) {
+        return "the leader does not accept the write; see `kvapp client health`";
     }
     if (!node_is_caught_up(node)) {
         return "this server has not caught up with the leader; see `kvapp client health`";

@@ -7,8 +7,8 @@
  *                    └─────────────────┘
  *
  * The cluster ignores a value that it has applied before, so the most recent change wins, whether
- * it came from the options or from a client. Below feature level 8 the cluster cannot remember
- * this, and the server sends what a client would send. It never raises the feature level.
+ * it came from the options or from a client. A value that needs a higher feature level
+ * stays pending.
  *
  * The option `initial-admin` is submitted in the same way, as KV.INITADMIN, until the cluster has
  * users. The leader accepts no other change of users before it (cluster/propose/user_changes.h).

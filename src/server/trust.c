@@ -69,7 +69,7 @@ static void submit(struct kvapp_node *node, struct slice arguments)
 {
     struct trust *trust = &node->server->trust;
     const struct command call = command_call(call_row(TRUST_NUMBER), 0, arguments);
-    if (!trust->is_submitting && node->level.used >= LEVEL_TRUST) {
+    if (!trust->is_submitting) {
         trust->is_submitting = true;
         shards_submit_own(node->front->shards, (struct request){.caller = &trust->caller}, &call);
     }
@@ -142,8 +142,7 @@ static void look(struct kvapp_node *node, const struct map *map)
     const bool was_lost = problems->protections_lost[0] != '\0';
     problems->protections_lost[0] = problems->etcd_takeover[0] = '\0';
     certificates_explain_due(node->front, problems->client_certificate, HEALTH_SENTENCE_SIZE);
-    if (!node_leads(node) || node->core.applied_term != raft_term(node->core.raft) ||
-        node->level.used < LEVEL_TRUST) {
+    if (!node_leads(node) || node->core.applied_term != raft_term(node->core.raft)) {
         return;
     }
     record_revoked(node, map);

@@ -208,7 +208,7 @@ static void change(struct kvapp_node *node, struct admin_wait *wait)
 static void upgrade(struct kvapp_node *node, struct admin_wait *wait)
 {
     const struct raft_logged_membership *newest = raft_membership(node->core.raft);
-    char sentence[512] = "";
+    char sentence[LEVEL_SENTENCE_SIZE] = "";
     if (wait->request.dry_run) {
         answer(node, wait, 0, "", NULL);
     } else if (level_of(&newest->membership) >= LEVEL_NEWEST) {

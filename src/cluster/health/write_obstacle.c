@@ -61,7 +61,7 @@ void write_obstacle_step(struct kvapp_node *node)
         const uint64_t id = membership->members[i].id;
         /* The send buffer of a member that stores nothing may be full. */
         struct send_buffer *out = node->shared.callbacks->reply_buffer(node->peers, id);
-        if (out != NULL && level_is_spoken_by(&node->shared, id, LEVEL_OBSTACLES)) {
+        if (out != NULL) {
             obstacle_notice_encode(&notice, send_buffer_begin(out));
             send_buffer_end(out);
         }

@@ -52,8 +52,8 @@ void submit_here(const struct request *request, struct slice command);
 void submit_own(struct request request, const struct command *command);
 
 /*
- * For a feature's `stage` hook, while submit_now_has_room holds: submits a small write that needs
- * no new feature level. It skips the queue, so nothing can come between the decision to write and
+ * For a feature's `stage` hook, while submit_now_has_room holds: submits a small write. It
+ * skips the queue, so nothing can come between the decision to write and
  * the entry. Returns the index of the entry, or 0 if the write was refused.
  */
 uint64_t submit_now(struct request request, const struct command *command);

@@ -9,7 +9,6 @@ struct group_view view_of(const struct kvapp_node *node)
     const struct raft *raft = node->core.raft;
     struct group_view view = {
         .state = node->shared.state,
-        .is_new_cluster = founding_lacks_members(node),
         .role_code = (uint8_t)core_role(&node->core),
         .has_keys =
             node_kv(node) != NULL && !node->shared.has_dropped_state && !node->config.is_witness,
@@ -33,7 +32,6 @@ struct group_view view_of(const struct kvapp_node *node)
         view.applied_index = kvapp_node_applied_index(node);
         view.last_index = raft_last_index(raft);
         view.members_index = raft_membership(raft)->index;
-        view.logged_level = level_of(&raft_membership(raft)->membership);
         view.follows_log = !view.drops_entries && !view.receives_snapshot && !view.is_held &&
                            !snapshot_is_loading(&node->load) &&
                            !state_machine_lacks_memory(&node->machine);
@@ -179,7 +177,6 @@ struct member_view view_of_member(const struct kvapp_node *node, uint64_t id)
     view.takes_part = view.peer.is_reached && view.peer.is_connected;
     view.level = id == node->config.id ? node->level.understood : view.peer.level;
     view.is_witness = member_is_witness(node, id);
-    view.speaks = view.peer.is_reached ? view.peer.protocol : 0;
     if (node->core.raft == NULL || id == 0) {
         return view;
     }

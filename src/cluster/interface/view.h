@@ -41,9 +41,6 @@ struct group_view {
     uint64_t applied_index;
     uint64_t last_index;
     uint64_t members_index; /* index of the membership that view_members returns */
-    uint32_t logged_level;  /* the feature level in the log, which may not be committed yet */
-    /* The cluster is being founded, and is about to get the newest feature level. */
-    bool is_new_cluster;
     uint64_t leader_changes;
     uint64_t leading_witness; /* the id of a witness that is handing over leadership; 0: none */
     uint64_t leaderless_ms;   /* when this server last lost its leader */
@@ -177,7 +174,6 @@ struct member_view {
     bool takes_part;      /* This server and the member are connected in both directions. */
     bool is_reachable;    /* peer_is_reachable */
     uint32_t level;       /* the newest feature level that it understands; 0: not known */
-    uint32_t speaks;      /* the level of the messages that can be sent to it now; 0: none can */
     uint64_t match_index; /* leader: the last entry that the member is known to have stored */
     struct peer_view peer;
 };

@@ -93,15 +93,13 @@ static bool keeps_old_values(struct slice command)
 
 struct entry_budget entry_budget_for(const struct kvapp_node *node, struct slice command)
 {
-    if (node->level.used < LEVEL_BUDGETS || !command_takes_budget(command)) {
+    if (!command_takes_budget(command)) {
         return (struct entry_budget){0};
     }
     struct entry_budget budget = choose(node);
-    if (node->level.used >= LEVEL_WORK) {
-        budget.work_max = work_of_time_limit(node->options.command_time_limit_ms);
-        if (keeps_old_values(command)) {
-            budget.scratch = rollback_scratch_of(node);
-        }
+    budget.work_max = work_of_time_limit(node->options.command_time_limit_ms);
+    if (keeps_old_values(command)) {
+        budget.scratch = rollback_scratch_of(node);
     }
     const uint64_t joined = memory_joined_size(command);
     if (joined > 0 && write_needs_space(command)) {

@@ -297,10 +297,6 @@ void eviction_step(struct kvapp_node *node)
     if (may_search(node)) {
         search(node);
     }
-    if (eviction->command.size > 0 && !level_allows(node, buf_slice(&eviction->command))) {
-        char sentence[HEALTH_SENTENCE_SIZE]; /* The settings have come with a backup. */
-        (void)level_raise_unless_held(node, LEVEL_SETTINGS, sentence, sizeof sentence);
-    }
     node->memory.makes_room = expects_room(node);
 }
 
@@ -420,8 +416,7 @@ struct slice eviction_take_command(struct kvapp_node *node, uint64_t index)
 {
     struct eviction *eviction = &node->eviction;
     const struct slice command = buf_slice(&eviction->command);
-    if (command.size == 0 || !disk_full_has_room(&node->disk_full, command.size) ||
-        !level_allows(node, command)) {
+    if (command.size == 0 || !disk_full_has_room(&node->disk_full, command.size)) {
         return slice_of(NULL, 0);
     }
     eviction->index = index;

@@ -154,7 +154,7 @@ static void tell_all(struct kvapp_node *node, bool with_entries)
     for (size_t i = 0; i < newest_members(node)->count; i++) {
         const uint64_t id = newest_members(node)->members[i].id;
         struct key_uses_peer *peer = &uses->peers[i];
-        struct send_buffer *out = level_send_buffer(&node->shared, id, LEVEL_SETTINGS);
+        struct send_buffer *out = shared_send_buffer(&node->shared, id);
         if (out == NULL) {
             continue;
         }

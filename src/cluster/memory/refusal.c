@@ -47,8 +47,7 @@ bool memory_spares(const struct memory_account *account, struct slice write)
 
 uint64_t memory_logged_capacity(const struct memory_account *account)
 {
-    const uint64_t capacity = larger(account->members.nearest.memory.state_max, 1);
-    return account->node->level.used >= LEVEL_CAPACITY ? capacity : 0;
+    return larger(account->members.nearest.memory.state_max, 1);
 }
 
 uint64_t memory_growth_left(const struct memory_account *account)
@@ -300,8 +299,7 @@ static uint64_t needed_to_join(const struct kvapp_node *node, const struct reque
     const uint64_t estimated = result_growth(NULL, write) / 2 * 3;
     /* Light commands such as MSET ignore the budget. Their values take the upload's place, unless
      * it is kept for a retry (store/kv/join.c). */
-    const bool keeps_upload =
-        eviction_room_max(node) > 0 || (!request->takes_stream && node->level.used >= LEVEL_WORK);
+    const bool keeps_upload = eviction_room_max(node) > 0 || !request->takes_stream;
     const bool adds_values =
         keeps_upload && write_needs_space(write) && !memory_spares(&node->memory, write);
     return size + larger(estimated, adds_values ? size : 0);

@@ -35,7 +35,7 @@ enum memory_left memory_look(const struct memory_account *account, uint64_t *ret
  * entries of a large delete (OPTION_MAY_FREE), whose parts may use some of the reserve. */
 bool memory_spares(const struct memory_account *account, struct slice write);
 
-/* Leader: returns the `capacity` for an entry's budget, which is 0 below LEVEL_CAPACITY. */
+/* Leader: returns the `capacity` for an entry's budget. */
 uint64_t memory_logged_capacity(const struct memory_account *account);
 
 /* Leader: returns the bytes by which the state may still grow. */

@@ -152,21 +152,13 @@ bool memory_reports_is_rebuilding(const struct memory_reports *reports, uint64_t
 
 /* ---- messages ---- */
 
-static void send_limit(const struct kvapp_node *node, uint64_t to, struct peer_memory limit,
+static void send_limit(const struct kvapp_node *node, struct peer_memory limit,
                        struct send_buffer *out)
 {
-    const struct shared *shared = &node->shared;
-    limit.disk = level_is_spoken_by(shared, to, LEVEL_FULL_DISKS)
-                     ? disk_full_report(&node->disk_full)
-                     : PEER_DISK_HAS_SPACE;
-    if (limit.kind == PEER_MEMORY_DISK && !level_is_spoken_by(shared, to, LEVEL_SMALL_DISKS)) {
-        limit.kind = PEER_MEMORY_MACHINE;
-    }
-    if (level_is_spoken_by(shared, to, LEVEL_WORK) && !node->config.is_witness) {
+    limit.disk = disk_full_report(&node->disk_full);
+    if (!node->config.is_witness) {
         limit.system_free = larger(node->memory.free, 1);
     }
-    limit.is_compacting = limit.is_compacting && level_is_spoken_by(shared, to, LEVEL_COMPACTION);
-    limit.is_rebuilding = limit.is_rebuilding && level_is_spoken_by(shared, to, LEVEL_REBUILDS);
     peer_memory_encode(&limit, send_buffer_begin(out));
     send_buffer_end(out);
 }
@@ -174,8 +166,7 @@ static void send_limit(const struct kvapp_node *node, uint64_t to, struct peer_m
 void memory_reports_send(const struct kvapp_node *node, const struct raft_message *message,
                          uint64_t *told_us, struct send_buffer *out)
 {
-    if (message->type != RAFT_APPEND_RESPONSE ||
-        !level_is_spoken_by(&node->shared, message->to, LEVEL_MEMORY)) {
+    if (message->type != RAFT_APPEND_RESPONSE) {
         return;
     }
     const struct memory_report *own = find(&node->memory.members, node->config.id);
@@ -183,19 +174,11 @@ void memory_reports_send(const struct kvapp_node *node, const struct raft_messag
         return;
     }
     *told_us = own->heard_us;
-    bool has_memory = own->memory_us == own->heard_us && own->id != 0;
-    bool has_disk = own->disk_limit_us == own->heard_us && own->id != 0;
-    /* An older leader keeps one limit for each member. */
-    if (has_memory && has_disk &&
-        !level_is_spoken_by(&node->shared, message->to, LEVEL_DISK_LIMITS)) {
-        has_disk = own->disk_limit.state_max < own->memory.state_max;
-        has_memory = !has_disk;
+    if (own->id != 0 && own->memory_us == own->heard_us) {
+        send_limit(node, own->memory, out);
     }
-    if (has_memory) {
-        send_limit(node, message->to, own->memory, out);
-    }
-    if (has_disk) {
-        send_limit(node, message->to, own->disk_limit, out);
+    if (own->id != 0 && own->disk_limit_us == own->heard_us) {
+        send_limit(node, own->disk_limit, out);
     }
 }
 

@@ -389,7 +389,7 @@ void admission_welcomed(struct kvapp_node *node, const struct peer_welcome *welc
 {
     struct outbound *join = &node->peers->join;
     const bool only_asks = !node->config.replace_lost;
-    if (welcome->protocol < (only_asks ? LEVEL_FOUNDING : LEVEL_ADMISSION)) {
+    if (only_asks && welcome->protocol < LEVEL_FOUNDING) {
         /* Its leader would take any question for a request to replace a member. */
         const struct admission_response response = {
             .state = welcome->cluster_id == 0 ? ADMISSION_EMPTY : ADMISSION_REFUSED,

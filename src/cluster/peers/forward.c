@@ -111,35 +111,26 @@ bool forward_send_checked(const struct request *client, struct slice command, co
         return false;
     }
     struct send_buffer *out = peers_send_buffer(node->peers, node->core.leader);
-    forwarded->term = node->level.used >= LEVEL_FORWARDED ? raft_term(node->core.raft) : 0;
+    forwarded->term = raft_term(node->core.raft);
     forwarded->level = forward_missing_level(node, command, client->is_script);
     if (forwarded->level != 0) {
         forwarded->deadline_ms = 0;
         node->peers->forwards.check_ms = 0;
         return true; /* forward_expire ends the request in this turn. */
     }
-    struct buf older = {0};
     struct forward_request request = {
         .tag = forwarded->tag, .command = command, .term = forwarded->term};
-    if (users != NULL && request.term != 0 &&
-        level_is_spoken_by(&node->shared, forwarded->to, LEVEL_RIGHTS)) {
+    if (users != NULL) {
         request.has_users = true;
         request.users = *users;
     }
-    if (client->user != 0 && level_is_spoken_by(&node->shared, forwarded->to, LEVEL_ORIGINS)) {
+    if (client->user != 0) {
         request.user = user_names_find(&node->user_names, client->user);
     }
-    request.is_traced =
-        client->is_traced && level_is_spoken_by(&node->shared, forwarded->to, LEVEL_STEPS);
-    request.takes_stream = client->takes_stream && (client->is_read || !client->is_behind) &&
-                           node->level.used >= LEVEL_WORK;
-    if (!client->is_script && node->level.used < LEVEL_DATABASES &&
-        level_of_peer(node, node->core.leader) < LEVEL_DATABASES) {
-        request.command = command_for_one_database(command, &older);
-    }
+    request.is_traced = client->is_traced;
+    request.takes_stream = client->takes_stream && (client->is_read || !client->is_behind);
     forward_request_encode(&request, send_buffer_begin(out));
     send_buffer_end(out);
-    buf_done(&older);
     request_note(client, STEP_FORWARDED, forwarded->to);
     return true;
 }
@@ -218,8 +209,7 @@ static void keep_until(struct forwarded *forwarded, uint64_t revision, const str
 }
 
 /* Keeps the leader's reply if the request waits until this server has applied it. The count in the
- * reply to a script is that of its changes. A request that is not traceable, as in the first
- * moments of a new cluster, ends at the next check of deadlines. */
+ * reply to a script is that of its changes. */
 static bool hold(struct kvapp_node *node, struct forwarded *forwarded, const struct reply *reply)
 {
     if (!forwarded->client.waits_until_applied || forwarded->client.is_read || reply->status != 0 ||
@@ -374,7 +364,7 @@ void forward_release_scripts(struct kvapp_node *node)
 
 static void end_refused(struct kvapp_node *node, struct forwarded *forwarded)
 {
-    char sentence[512];
+    char sentence[LEVEL_SENTENCE_SIZE];
     const struct raft_member *leader = node_member(&node->core, forwarded->to);
     const bool is_known =
         leader != NULL && level_explain(node, leader, forwarded->level, sentence, sizeof sentence);
@@ -523,7 +513,7 @@ static void find_lost(struct kvapp_node *node, bool may_send)
             end_lost(node, is_script);
         }
         if (may_send && marker->lost_tag != 0 && !marker->is_sent && marker->revision == 0 &&
-            node->level.used >= LEVEL_FORWARDED && forward_has_way(node)) {
+            forward_has_way(node)) {
             send_marker(node, is_script);
         }
     }

@@ -8,15 +8,12 @@
 
 bool forward_admin(const struct request *request, const struct admin_request *admin)
 {
-    const struct kvapp_node *node = request->caller->node;
     struct buf frame = {0};
     CHECK(request->is_read);
     admin_request_encode(admin, &frame);
     uint8_t *command = frame.data + FRAME_HEADER_SIZE - 1;
     *command = FORWARD_ADMIN;
     const bool is_sent =
-        node->core.leader != 0 &&
-        level_is_spoken_by(&node->shared, node->core.leader, LEVEL_ADMIN) &&
         forward_send(request, slice_of(command, frame.size - FRAME_HEADER_SIZE + 1));
     buf_done(&frame);
     return is_sent;

@@ -44,7 +44,6 @@ uint32_t forward_missing_level(const struct kvapp_node *node, struct slice comma
 bool forward_leader_answers(struct kvapp_node *node, const struct forwarded *forwarded)
 {
     return forwarded->to == node->core.leader && forwarded->term == raft_term(node->core.raft) &&
-           level_is_spoken_by(&node->shared, node->core.leader, LEVEL_OFFERS) &&
            forward_has_way(node);
 }
 
@@ -60,8 +59,7 @@ void forward_keep_alive(struct kvapp_node *node)
         struct outbound *outbound = &peers->outbounds[i];
         const bool is_delayed =
             features_are_busy_with_scripts(node) || outbound->large_responses.size > 0;
-        if (is_delayed && outbound->id != 0 && outbound->state == OUTBOUND_UP &&
-            outbound->level >= LEVEL_WORK) {
+        if (is_delayed && outbound->id != 0 && outbound->state == OUTBOUND_UP) {
             const struct forward_response keepalive = {.tag = 0};
             forward_response_encode(&keepalive, send_buffer_begin(&outbound->out));
             send_buffer_end(&outbound->out);

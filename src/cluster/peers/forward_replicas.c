@@ -11,7 +11,6 @@ bool ask_for_replicas(const struct request *request)
     static const uint8_t question = FORWARD_REPLICAS;
     struct kvapp_node *node = request->caller->node;
     return forward_has_way(node) &&
-           level_is_spoken_by(&node->shared, node->core.leader, LEVEL_REPLICAS) &&
            ask_server(request, node->core.leader, slice_of(&question, sizeof question));
 }
 

@@ -132,19 +132,17 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
         .size = (uint32_t)request.command.size,
         .is_script = is_script,
         .waits_for_outcome = true,
-        .takes_loans = true, /* Only servers that know loans can be members beside large strings. */
+        .takes_loans = true,
         .takes_stream = request.takes_stream,
-        .has_large_reply =
-            (is_script || is_etcd) && level_is_spoken_by(&node->shared, from, LEVEL_LARGE_ANSWERS),
+        .has_large_reply = is_script || is_etcd,
     };
     /* Without this request, which may be larger than the limit of a server with little memory. */
     const bool is_busy = node_is_busy(node);
     request_accept(&taken);
     const bool is_late = request.term != 0 && request.term != raft_term(node->core.raft);
-    const bool is_early = request.term != 0 && node->level.used < LEVEL_FORWARDED;
     if (node->shared.state != NODE_SERVING || !view_is_leader(node) || is_late) {
         request_fail(&taken, KV_ERR_NOT_LEADER, NULL);
-    } else if (is_busy || is_early) {
+    } else if (is_busy) {
         request_fail(&taken, KV_ERR_BUSY, NULL);
     } else if (request.has_users && !user_changes_are_known(node, request.users)) {
         request_fail(&taken, KV_ERR_BUSY,

@@ -13,7 +13,7 @@ void introductions_send(struct outbound *outbound)
 {
     struct kvapp_node *node = outbound->node;
     const struct raft_logged_membership *newest = raft_membership(node->core.raft);
-    if (outbound->state != OUTBOUND_UP || outbound->protocol < LEVEL_TRUST ||
+    if (outbound->state != OUTBOUND_UP ||
         (node->tls.mode == KVAPP_TLS_OFF && !node->options.protected_mode) ||
         outbound->introduced_index == newest->index || newest->membership.count == 0) {
         return;

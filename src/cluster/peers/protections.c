@@ -11,7 +11,7 @@
 
 static void send_own(struct outbound *outbound)
 {
-    if (outbound->state == OUTBOUND_UP && outbound->protocol >= LEVEL_PROTECTIONS) {
+    if (outbound->state == OUTBOUND_UP) {
         buf_append_slice(send_buffer_begin(&outbound->out),
                          buf_slice(&outbound->node->peers->protections));
         send_buffer_end(&outbound->out);

@@ -57,13 +57,12 @@ static bool has_all(const struct reports *reports)
     return true;
 }
 
-/* Returns whether the member will answer. An older version does not know the question. */
+/* Returns whether the member will answer. */
 static bool ask(const struct reports *reports, uint64_t id)
 {
     const struct shared *shared = &reports->node->shared;
     struct send_buffer *out = peers_send_buffer(shared->peers, id);
-    const uint32_t level = reports->kind == REPORT_HISTORY ? LEVEL_HISTORY : LEVEL_REPORTS;
-    if (out == NULL || !member_takes_part(shared, id) || !level_is_spoken_by(shared, id, level)) {
+    if (out == NULL || !member_takes_part(shared, id)) {
         return false;
     }
     report_request_encode(reports->tag, send_buffer_begin(out));

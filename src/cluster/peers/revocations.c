@@ -11,8 +11,7 @@ void revocations_send(struct outbound *outbound)
 {
     struct kvapp_node *node = outbound->node;
     const struct revoked_keys keys = {buf_slice(&node->facts.revoked)};
-    if (outbound->state == OUTBOUND_UP && outbound->protocol >= LEVEL_TRUST &&
-        keys.hashes.size > 0) {
+    if (outbound->state == OUTBOUND_UP && keys.hashes.size > 0) {
         revoked_keys_encode(&keys, send_buffer_begin(&outbound->out));
         send_buffer_end(&outbound->out);
         node->shared.more_work = true; /* The next turn flushes the buffer. */

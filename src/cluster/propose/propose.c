@@ -133,17 +133,6 @@ static bool waits_for_sizes(struct kvapp_node *node, uint64_t kept_max, uint64_t
     return proposer->waits_for_sizes;
 }
 
-/* Without a budget, nothing limits the sum of the results that are in flight. So they count like
- * kept values. */
-static uint64_t unbudgeted_growth(const struct kvapp_node *node, struct slice command)
-{
-    if (node->level.used >= LEVEL_BUDGETS || !command_takes_budget(command)) {
-        return 0;
-    }
-    const struct map *map = kv_map(node_kv(node));
-    return least(result_growth(map, command), STRING_SIZE_MAX) + transaction_growth(map, command);
-}
-
 /* Returns the size of a write's result, if that may be much more than one value. */
 static uint64_t growth_of(const struct kvapp_node *node, struct slice command, uint64_t kept_max)
 {
@@ -174,14 +163,14 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
         reads_queue(node, request, command);
         return true;
     }
-    return quarantine_rejects(&node->quarantine, request, command) ||
+    return stage_rejects_level(node, request, command) ||
+           quarantine_rejects(&node->quarantine, request, command) ||
            user_changes_rejects(node, request, command) || clock_rejects(node, request, command) ||
            disk_full_rejects(node, request, command) ||
            memory_rejects_growth(&node->memory, request, growth_of(node, command, kept_max)) ||
            memory_rejects_large_write(&node->memory, request, command) ||
            eviction_rejects_upload(node, request, command) ||
-           /* A waiting command must be one that every future leader understands. */
-           (level_allows(node, command) && wait_queue_answers(node, request, command));
+           wait_queue_answers(node, request, command);
 }
 
 /* Nobody knows what scripts will write, so all of them wait while a cache makes room. */
@@ -353,15 +342,10 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
            (!eviction_is_active(&node->eviction) || request.is_read ||
             eviction_admits_write(node, command))) {
         const uint64_t kept_max = request.is_read ? 0 : kv_kept_size(NULL, command);
-        const uint64_t growth = request.is_read ? 0 : kept_max + unbudgeted_growth(node, command);
-        if (growth > 0 && waits_for_sizes(node, growth, first + count)) {
+        if (kept_max > 0 && waits_for_sizes(node, kept_max, first + count)) {
             break;
         }
         if (!needs_no_entry(node, &request, command, kept_max)) {
-            if (!level_allows(node, command)) {
-                node->shared.more_work = true; /* The next turn begins with prepare_level. */
-                break;
-            }
             if (count == room || level_is_rising(node) || founding_is_due(node) ||
                 !disk_full_has_room(&node->disk_full, command.size)) {
                 break;
@@ -373,11 +357,11 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
             };
             struct entry_budget budget = entry_budget_for(node, entry.payload);
             budget.replies = request.takes_stream ? REPLIES_STREAMED : REPLIES_BOUNDED;
-            budget.limits_held = request.takes_stream && node->level.used >= LEVEL_HELD;
+            budget.limits_held = request.takes_stream;
             budget.capacity = memory_logged_capacity(&node->memory);
             stage_request(node, entry, slice_of(NULL, 0), &request, &budget);
             node->proposer.write_index = first + count;
-            node->proposer.kept_size += growth;
+            node->proposer.kept_size += kept_max;
             count++;
         }
         write_queue_take(&node->queue);
@@ -403,41 +387,8 @@ static bool is_delayed(struct kvapp_node *node)
            queued < BATCH_BYTES && write_delay_is_active(delay, now_us);
 }
 
-/* Fails the request if `err` is an error of level_prepare. */
-static bool lacks_level(const struct request *request, int err, const char *sentence)
-{
-    if (err != 0) {
-        request_fail(request, err, err == KV_ERR_REFUSED ? sentence : NULL);
-    }
-    return err != 0;
-}
-
-/* Raises the feature level if the first queued script or write needs that. A later write waits
- * until it is the first. */
-static void prepare_level(struct kvapp_node *node)
-{
-    struct request request;
-    struct slice command;
-    char sentence[LEVEL_SENTENCE_SIZE];
-    struct request_queue *scripts = write_queue_scripts(&node->queue);
-    const uint32_t script_level = features_take_script_level(node);
-    if (script_level > 0 && request_queue_peek(scripts, &request, &command) &&
-        lacks_level(&request, level_prepare(node, script_level, sentence), sentence)) {
-        request_queue_take(scripts);
-    }
-    while (write_queue_peek(&node->queue, &request, &command) && !request.is_read &&
-           !level_allows(node, command) &&
-           lacks_level(&request, level_prepare_write(node, command, sentence), sentence)) {
-        write_queue_take(&node->queue);
-    }
-}
-
 static void propose(struct kvapp_node *node)
 {
-    if (!node->shared.is_script_running && !founding_lacks_members(node) &&
-        !level_is_below_floor(node)) {
-        prepare_level(node);
-    }
     staging_begin_batch(&node->staging);
     uint64_t room = raft_room(node->core.raft);
     uint64_t slots =

@@ -9,7 +9,7 @@
 
 static void tell_leader(struct kvapp_node *node, uint64_t index)
 {
-    struct send_buffer *out = level_send_buffer(&node->shared, node->core.leader, LEVEL_RIGHTS);
+    struct send_buffer *out = shared_send_buffer(&node->shared, node->core.leader);
     if (out != NULL) {
         users_applied_encode(index, send_buffer_begin(out));
         send_buffer_end(out);
@@ -125,14 +125,7 @@ bool user_changes_rejects(const struct kvapp_node *node, const struct request *r
          (command.number == INITADMIN_NUMBER || command.number == SHARD_NUMBER))) {
         return false;
     }
-    if (level_of(newest_members(node)) >= LEVEL_INITIAL_ADMIN ||
-        node->core.applied_term != raft_term(node->core.raft)) {
-        request_fail(request, KV_ERR_BUSY, NULL);
-    } else {
-        request_fail(request, KV_ERR_REFUSED,
-                     "users cannot change until the option initial-admin is applied: start all "
-                     "members, and run `kvapp client upgrade finish`");
-    }
+    request_fail(request, KV_ERR_BUSY, NULL);
     return true;
 }
 

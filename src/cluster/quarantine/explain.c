@@ -81,8 +81,7 @@ void quarantine_log_void(const struct kvapp_node *node, const struct logged_deci
 /* ---- health ---- */
 
 /* Writes why the testimony is no proof, although no present state contains the entry. */
-static void write_doubt(const struct kvapp_node *node, const struct testimony *testimony,
-                        char ret_text[REMEDY_SIZE])
+static void write_doubt(const struct testimony *testimony, char ret_text[REMEDY_SIZE])
 {
     if (testimony->finished_by != 0) {
         (void)snprintf(ret_text, REMEDY_SIZE,
@@ -92,9 +91,6 @@ static void write_doubt(const struct kvapp_node *node, const struct testimony *t
         (void)snprintf(ret_text, REMEDY_SIZE,
                        "node %" PRIu64 " has not reported, and may have applied it",
                        testimony->absent);
-    } else if (node->level.used < LEVEL_QUARANTINE) {
-        (void)snprintf(ret_text, REMEDY_SIZE,
-                       "the upgrade is not finished, so an older version may have applied it");
     } else if (testimony->doubtful != 0) {
         (void)snprintf(
             ret_text, REMEDY_SIZE,
@@ -133,7 +129,7 @@ bool quarantine_explain_held(const struct kvapp_node *node, char ret_text[HEALTH
         remedy = "if this persists, free disk space there, or stop that server and see `kvapp "
                  "client quarantine void --dry-run`";
     } else if (!testimony_is_proof(&testimony)) {
-        write_doubt(node, &testimony, state);
+        write_doubt(&testimony, state);
         remedy = testimony.finished_by != 0
                      ? "restart the server with more memory or another version of kvapp, or see "
                        "`kvapp client quarantine void --dry-run`"
@@ -204,7 +200,7 @@ static void describe_plan(const struct kvapp_node *node, const struct testimony 
         return;
     }
     char doubt[REMEDY_SIZE];
-    write_doubt(node, testimony, doubt);
+    write_doubt(testimony, doubt);
     buf_print(text,
               "\n"
               "risk: %s. In that case these writes are lost even if they were acknowledged, and "

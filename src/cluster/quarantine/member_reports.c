@@ -101,13 +101,11 @@ bool quarantine_find_report(const struct kvapp_node *node, uint64_t id,
 
 /* ---- sending ---- */
 
-/* Of `all` suspects in the report, the first ones are `refused`, and the others are cleared. */
-static void send_report(const struct shared *shared, uint64_t to, struct quarantine_report *report,
-                        size_t refused, size_t all)
+static void send_report(const struct shared *shared, uint64_t to,
+                        const struct quarantine_report *report)
 {
-    struct send_buffer *out = level_send_buffer(shared, to, LEVEL_QUARANTINE);
+    struct send_buffer *out = shared_send_buffer(shared, to);
     if (out != NULL) {
-        report->suspect_count = level_is_spoken_by(shared, to, LEVEL_CLEARED) ? all : refused;
         quarantine_report_encode(report, send_buffer_begin(out));
         send_buffer_end(out);
     }
@@ -133,20 +131,18 @@ void quarantine_send_reports(struct kvapp_node *node)
     quarantine->reported_ms = now_ms;
     struct quarantine_report report = quarantine_own_report(node);
     suspects_report(&quarantine->record->suspects, io_wall_ms(shared->io), &report);
-    const size_t refused = report.suspect_count;
-    size_t all = refused;
-    for (size_t i = 0; i < quarantine->cleared.count && all < SUSPECTS_MAX; i++) {
-        report.suspects[all++] =
+    for (size_t i = 0; i < quarantine->cleared.count && report.suspect_count < SUSPECTS_MAX; i++) {
+        report.suspects[report.suspect_count++] =
             (struct reported_suspect){.fingerprint = quarantine->cleared.at[i].fingerprint};
     }
     const struct raft_membership *members = newest_members(node);
     for (size_t i = 0; i < members->count; i++) {
-        send_report(shared, members->members[i].id, &report, refused, all);
+        send_report(shared, members->members[i].id, &report);
     }
     /* A learner that skips the log may not know its leader as a member. */
     if (catch_up_awaits_snapshot(node) && node->core.leader != 0 &&
         raft_find_member(members, node->core.leader) == NULL) {
-        send_report(shared, node->core.leader, &report, refused, all);
+        send_report(shared, node->core.leader, &report);
     }
 }
 
@@ -178,7 +174,7 @@ void quarantine_send_warning(const struct kvapp_node *node, const struct suspect
     for (size_t i = 0; i < members->count && report.suspect_count > 0; i++) {
         const uint64_t id = members->members[i].id;
         struct send_buffer *out = shared_send_buffer(&node->shared, id);
-        if (out != NULL && level_is_spoken_by(&node->shared, id, LEVEL_QUARANTINE)) {
+        if (out != NULL) {
             io_send_before_crash(node->io, out->stream, buf_slice(&frame));
         }
     }

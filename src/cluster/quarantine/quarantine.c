@@ -248,7 +248,7 @@ void quarantine_note_membership(struct kvapp_node *node, uint64_t index)
 /*
  * A completed linearizable read proves that this server has applied everything that was committed
  * when the read began, and so everything that any server had applied by then. Below
- * LEVEL_QUARANTINE, an older version could use the directory without updating the record.
+ * LEVEL_FLOOR, an older version could use the directory without updating the record.
  *
  * A witness may have been a data member before it lost its record. The read index is an upper bound
  * for what it applied then. Its commit index would not do, because that includes a held entry.
@@ -261,7 +261,7 @@ static void update_own_doubt(struct kvapp_node *node)
         record->finished_index = larger(record->finished_index, node->shared.fresh_index);
         quarantine->knows_own_past = true;
     }
-    if (quarantine->knows_own_past && node->level.used >= LEVEL_QUARANTINE) {
+    if (quarantine->knows_own_past && node->level.used >= LEVEL_FLOOR) {
         record->doubts &= ~(uint32_t)DOUBT_OWN;
     }
 }

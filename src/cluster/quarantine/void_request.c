@@ -12,22 +12,6 @@ static const struct logged_decision *void_of(const struct quarantine *quarantine
     return logged != NULL && decision_subject(logged) == index ? logged : NULL;
 }
 
-/* Returns true if the request is over. */
-static bool force(struct kvapp_node *node, const struct admin_request *request, int *ret_status,
-                  struct buf *text)
-{
-    if (level_of(newest_members(node)) < LEVEL_QUARANTINE) {
-        char sentence[512] = "a membership change is in progress: try again";
-        *ret_status = level_raise_unless_held(node, LEVEL_QUARANTINE, sentence, sizeof sentence);
-        if (*ret_status != 0) {
-            buf_print(text, "voiding needs feature level %d, but %s", LEVEL_QUARANTINE, sentence);
-            return true;
-        }
-    }
-    node->quarantine.forced_index = request->target;
-    return false;
-}
-
 bool quarantine_serve_void(struct kvapp_node *node, const struct admin_request *request,
                            int *ret_status, struct buf *text)
 {
@@ -50,5 +34,6 @@ bool quarantine_serve_void(struct kvapp_node *node, const struct admin_request *
         return true;
     }
     buf_clear(text);
-    return force(node, request, ret_status, text);
+    node->quarantine.forced_index = request->target;
+    return false;
 }

@@ -153,7 +153,7 @@ void voiding_step(struct kvapp_node *node)
     const struct decisions *decisions = &quarantine->decisions;
     const bool is_deciding =
         decisions->count > 0 && decisions->at[decisions->count - 1].index > node->core.commit_index;
-    if (is_deciding || node->level.used < LEVEL_QUARANTINE || !voiding_is_possible(quarantine)) {
+    if (is_deciding || node->level.used < LEVEL_FLOOR || !voiding_is_possible(quarantine)) {
         return;
     }
     const uint64_t index = quarantine->held.index;

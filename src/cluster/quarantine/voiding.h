@@ -5,9 +5,6 @@
  *     a majority is held, and no member can have applied the entry ──► HOLD
  *         ├─ every member obeys the HOLD, and still has not applied it ──► VOID
  *         └─ a member has applied it; or the proof is gone, and no majority is held ──► RELEASE
- *
- * A crash never raises the feature level, because a rollback may be the best remedy for a new bug.
- * Only an operator's VOID raises it.
  */
 #ifndef CLUSTER_QUARANTINE_VOIDING_H
 #define CLUSTER_QUARANTINE_VOIDING_H

@@ -110,9 +110,7 @@ void read_index_ask(struct kvapp_node *node, uint64_t tag)
     if (out == NULL) {
         return;
     }
-    const bool has_term = level_is_spoken_by(&node->shared, node->core.leader, LEVEL_READ_TERMS);
-    const struct read_index_request request = {
-        .tag = tag, .term = has_term ? raft_read_term(node->core.raft) : 0};
+    const struct read_index_request request = {.tag = tag, .term = raft_read_term(node->core.raft)};
     read_index_request_encode(&request, send_buffer_begin(out));
     send_buffer_end(out);
     reads->sent_tag = tag;

@@ -541,7 +541,7 @@ bool reads_need_leader(const struct kvapp_node *node)
     const uint64_t late_ms = shared_now_ms(&node->shared) - reads_late_since_ms(node);
     const uint64_t limit_ms = REFRESH_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
     return (disk_full_drops_entries(&node->disk_full) || late_ms >= limit_ms) &&
-           level_is_spoken_by(&node->shared, core->leader, LEVEL_FULL_DISKS);
+           member_is_reached(&node->shared, core->leader);
 }
 
 /* KV_ERR_NO_LEADER ends the reads of a batch that fail without a leader. KV_ERR_NOT_LEADER ends

@@ -69,9 +69,6 @@ void catch_up_hear(struct kvapp_node *node, const struct copy_response *response
 {
     struct catch_up *catch_up = &node->catch_up;
     const bool is_first = !catch_up->leader.has_limits;
-    if (!response->has_limits) {
-        return;
-    }
     catch_up->leader = *response;
     judge_memory(node, is_first);
     if (catch_up->is_too_small) {
@@ -85,21 +82,10 @@ void catch_up_hear(struct kvapp_node *node, const struct copy_response *response
     }
 }
 
-static bool has_older_leader(const struct kvapp_node *node)
-{
-    struct peer_view leader;
-    return shared_find_peer(&node->shared, node->core.leader, &leader) && leader.is_reached &&
-           leader.protocol < LEVEL_CATCH_UP;
-}
-
 void catch_up_step(struct kvapp_node *node)
 {
     struct catch_up *catch_up = &node->catch_up;
     const uint64_t now_ms = shared_now_ms(&node->shared);
-    if (catch_up->skips_log && has_older_leader(node)) {
-        /* An older leader never reports the size of the data, so stop waiting for it to fit. */
-        *catch_up = (struct catch_up){0};
-    }
     if (catch_up->wanted_index != 0 &&
         (raft_last_index(node->core.raft) >= catch_up->wanted_index ||
          !(catch_up->skips_log || disk_is_full(&node->disk_full)))) {
@@ -110,7 +96,7 @@ void catch_up_step(struct kvapp_node *node)
         !(is_learner(node) || catch_up->skips_log || disk_is_full(&node->disk_full))) {
         return;
     }
-    struct send_buffer *out = level_send_buffer(&node->shared, node->core.leader, LEVEL_CATCH_UP);
+    struct send_buffer *out = shared_send_buffer(&node->shared, node->core.leader);
     if (out != NULL) {
         const bool wants =
             catch_up->wanted_index != 0 && !node->shared.callbacks->is_receiving_snapshot(node);

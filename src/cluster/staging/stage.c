@@ -4,6 +4,9 @@
 #include "store/commands/call.h"
 #include "store/encoding/origin.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 enum { SCRATCH_KEPT = 4096 };
 
 static const struct entry_budget no_budget;
@@ -12,7 +15,7 @@ static const struct entry_budget no_budget;
 static void put_origin(struct kvapp_node *node, uint64_t user, struct slice runs)
 {
     struct buf *out = &node->staging.scratch;
-    if ((user != 0 || runs.size > 0) && node->level.used >= LEVEL_ORIGINS) {
+    if (user != 0 || runs.size > 0) {
         (void)buf_extend(out, ENTRY_ORIGIN_OFFSET);
         origin_encode(user_names_find(&node->user_names, user), runs, out);
         put_u16(out->data + 1, (uint16_t)(out->size - ENTRY_ORIGIN_OFFSET));
@@ -68,14 +71,7 @@ static void stage_with_origin(struct kvapp_node *node, struct entry entry, struc
     wait_queue_staged(node, index, entry.payload);
     put_origin(node, user, runs);
     const size_t size = node->staging.scratch.size + entry.payload.size + messages.size;
-    if (node->level.used < LEVEL_DATABASES && level_of(newest_members(node)) < LEVEL_DATABASES) {
-        struct buf scratch = {0};
-        entry.payload = command_for_one_database(entry.payload, &scratch);
-        stage_entry(node, entry, slice_of(NULL, 0), NULL, budget);
-        buf_done(&scratch);
-    } else {
-        stage_entry(node, entry, messages, request, budget);
-    }
+    stage_entry(node, entry, messages, request, budget);
     disk_full_staged(&node->disk_full, size + (budget->weight_max != 0 ? sizeof *budget : 0));
     if (request == NULL) {
         return;
@@ -121,4 +117,25 @@ void stage_purge(struct kvapp_node *node, uint64_t index, uint64_t time_ms)
 void staging_done(struct staging *staging)
 {
     buf_done(&staging->scratch);
+}
+
+bool stage_rejects_level(const struct kvapp_node *node, const struct request *request,
+                         struct slice command)
+{
+    if (node->level.used == LEVEL_NEWEST) {
+        return false;
+    }
+    const uint32_t logged = level_of(newest_members(node));
+    const uint32_t needed = encoded_command_level(command);
+    if (needed <= logged) {
+        return false;
+    }
+    char sentence[LEVEL_SENTENCE_SIZE];
+    (void)snprintf(sentence, sizeof sentence,
+                   "the cluster stays at feature level %" PRIu32 ", below %" PRIu32
+                   ", so that the upgrade can be rolled back: run `kvapp client upgrade finish` "
+                   "first",
+                   logged, needed);
+    request_fail(request, KV_ERR_REFUSED, sentence);
+    return true;
 }

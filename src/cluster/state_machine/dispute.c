@@ -129,7 +129,7 @@ static bool is_ended_by_match(const struct kvapp_node *node, uint64_t index)
 static void notify(struct kvapp_node *node, uint64_t id, enum dispute_notice_kind kind,
                    uint64_t index)
 {
-    struct send_buffer *out = level_send_buffer(&node->shared, id, LEVEL_WITNESS);
+    struct send_buffer *out = shared_send_buffer(&node->shared, id);
     if (out != NULL) {
         dispute_notice_encode(&(struct dispute_notice){index, kind}, send_buffer_begin(out));
         send_buffer_end(out);

@@ -102,7 +102,7 @@ void copies_step(struct kvapp_node *node)
     } else if (now_ms < copies->request_ms) {
         return;
     }
-    struct send_buffer *out = level_send_buffer(&node->shared, node->core.leader, LEVEL_WITNESS);
+    struct send_buffer *out = shared_send_buffer(&node->shared, node->core.leader);
     if (out != NULL) {
         const struct copy_request request = next_request(node);
         copy_request_encode(&request, send_buffer_begin(out));
@@ -213,7 +213,7 @@ int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice pay
             .state_size = kv_memory(node_kv(node)),
             .is_cache = memory_is_cache(&node->memory),
             .is_blocked = request.is_urgent && !can_provide(node, request.index),
-            .has_limits = level_is_spoken_by(&node->shared, from, LEVEL_CATCH_UP),
+            .has_limits = true,
             .is_learner = !member->voter && !member->voter_old,
             .snapshot_size = small_disk_snapshot_size(node),
             .peak_size = snapshot_state_peak(&node->snapshot),

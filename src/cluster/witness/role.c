@@ -33,8 +33,7 @@ void role_note_sizes(struct kvapp_node *node, const struct copy_response *respon
 {
     const struct own_facts *facts = &node->facts;
     const uint64_t now_ms = shared_now_ms(&node->shared);
-    if (response->has_limits && node->level.used >= LEVEL_ROLES &&
-        now_ms >= node->witness.role.save_ms &&
+    if (now_ms >= node->witness.role.save_ms &&
         (facts->state_max == 0 || has_changed(facts->state_size, response->state_size) ||
          has_changed(facts->state_max, response->state_max))) {
         node->witness.role.save_ms = now_ms + SAVE_MS;

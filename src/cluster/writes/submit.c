@@ -42,7 +42,7 @@ static bool must_forward(const struct request *request)
         return true;
     }
     if (request->read_place == READ_AT_LEADER) {
-        return level_is_spoken_by(&node->shared, node->core.leader, LEVEL_FULL_DISKS);
+        return member_is_reached(&node->shared, node->core.leader);
     }
     return request->read_place == READ_ANYWHERE && reads_kind(node, request->reads) != READ_STALE &&
            reads_need_leader(node);
@@ -152,8 +152,7 @@ enum retry_verdict retry_after(struct retry *retry, const struct request *reques
     retry->due_ms = moves ? 0 : now_ms + node->config.timing.heartbeat_ms;
     const bool is_unknown = status == KV_ERR_OUTCOME_UNKNOWN || status == KV_ERR_TIMEOUT;
     /* Such a write had no effect, and works once this server has caught up. */
-    const bool needs_stream =
-        status == KV_ERR_REPLY_TOO_LARGE && request->is_behind && node->level.used >= LEVEL_WORK;
+    const bool needs_stream = status == KV_ERR_REPLY_TOO_LARGE && request->is_behind;
     const bool is_safe =
         retry_is_safe(status) || needs_stream || (retry->is_idempotent && is_unknown);
     /* A stall has lasted longer than an election already. */

@@ -118,13 +118,12 @@ void http_cluster_write_own(struct front *front, struct buf *out)
 
 /* ---- the others ---- */
 
-/* A member of an older version is reachable, and reports nothing. */
 static void put_silent(const struct member_view *member, struct buf *out)
 {
     buf_put_u8(out, '{');
     json_put_number(out, "id", member->id);
     json_put_text(out, "address", member->address);
-    json_put_bool(out, "reachable", member->takes_part && member->speaks < LEVEL_REPORTS);
+    json_put_bool(out, "reachable", false);
     json_put_bool(out, "voter", member->is_voter);
     put_witness(member->is_witness, out);
     buf_put_u8(out, '}');

@@ -22,9 +22,6 @@ function roleOf(member) {
     if (!member.reachable) {
         return 'away';
     }
-    if (member.role === undefined) {
-        return 'older version';
-    }
     if (member.role === null) {
         return 'starting';
     }
@@ -41,7 +38,7 @@ function progressOf(member, committed) {
     }
     const reached = member.witness ? member.commit : member.applied;
     if (typeof reached !== 'number') {
-        return member.role === undefined ? 'no status' : 'loading data';
+        return 'loading data';
     }
     const behind = committed - reached;
     return behind > 0 ? `behind by ${formatAmount(behind, 'entry', 'entries')}` : 'up to date';

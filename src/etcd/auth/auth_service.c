@@ -175,7 +175,7 @@ static enum etcd_error log_in(struct etcd_call *call, const struct items *auth, 
 {
     const struct slice password = asked(call, ASKED_ARGUMENT);
     struct token_claim claim = {
-        .facts = auth_facts(auth), .name = name, .issued_ms = token_issue_time_ms(call->front)};
+        .facts = auth_facts(auth), .name = name, .issued_ms = token_time_ms(call->front)};
     bool is_right;
     if (claim.facts.enabled != 0) {
         char hash[PASSWORD_HASH_SIZE + 1];

@@ -4,7 +4,7 @@
  *
  *     name │ "." │ time of the login, u64 │ "." │ HMAC-SHA-256
  *
- * Below feature level 8, tokens have no time, since older servers must accept them.
+ * A token from before feature level 8 has no time, and counts as expired.
  *
  * The signature also covers the other fields of struct token_claim, so a change to any of them
  * invalidates the token.

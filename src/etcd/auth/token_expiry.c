@@ -15,33 +15,13 @@ struct token_uses {
     } sets[SETS][WAYS];
 };
 
-/* A level is only logged when all members understand it, so it need not be committed. */
-static bool has_times(const struct front *front)
-{
-    return view_level(front->node) >= LEVEL_TOKEN_TIMES ||
-           view_of(front->node).logged_level >= LEVEL_TOKEN_TIMES;
-}
-
-void token_expiry_step(struct front *front)
-{
-    if (view_of(front->node).is_recovered && !has_times(front)) {
-        front->etcd->timeless_tokens_expire_ms =
-            front_now_ms(front) + front->options->etcd_token_ttl_ms;
-    }
-}
-
 /* A follower counts the cluster time from its newest entry. After a restart in an idle cluster,
  * that time lags by the age of the entry, which must neither shorten nor extend a token's life. */
-static uint64_t token_time_ms(struct front *front)
+uint64_t token_time_ms(struct front *front)
 {
     const uint64_t cluster_ms = view_time_ms(front->node);
     const uint64_t wall_ms = io_wall_ms(front->io);
     return cluster_ms > wall_ms ? cluster_ms : wall_ms;
-}
-
-uint64_t token_issue_time_ms(struct front *front)
-{
-    return has_times(front) ? token_time_ms(front) : 0;
 }
 
 static struct token_slot *slot_for(struct etcd_front *etcd, uint64_t hash)
@@ -69,9 +49,7 @@ bool token_use(struct front *front, struct slice token, uint64_t issued_ms)
     const uint64_t now_ms = front_now_ms(front);
     const uint64_t hash = hash_bytes(token.data, token.size);
     struct token_slot *slot = slot_for(front->etcd, hash);
-    const bool is_new = issued_ms == 0
-                            ? !has_times(front) || now_ms < front->etcd->timeless_tokens_expire_ms
-                            : token_time_ms(front) < issued_ms + ttl_ms;
+    const bool is_new = token_time_ms(front) < issued_ms + ttl_ms;
     const bool is_fresh = is_new || (slot->hash == hash && now_ms < slot->expires_ms);
     if (is_fresh) {
         *slot = (struct token_slot){.hash = hash, .expires_ms = now_ms + ttl_ms};

@@ -1,8 +1,7 @@
 /*
  * A token expires when it has not been used for --etcd-token-ttl. As in etcd, each server only
  * knows of the uses that it has seen itself. It remembers a limited number of tokens; for any other
- * token, the login counts as the last use. For a token without a time, the time when the feature
- * level was raised counts as the login.
+ * token, the login counts as the last use.
  *
  * Some clients never log in again, so using a token must renew it. Logging each use would turn
  * reads into writes.
@@ -15,11 +14,8 @@
 struct front;
 struct token_uses; /* is released with free() */
 
-/* Call it in each turn. */
-void token_expiry_step(struct front *front);
-
 /* Returns the `issued_ms` for a new token. */
-uint64_t token_issue_time_ms(struct front *front);
+uint64_t token_time_ms(struct front *front);
 
 /* Takes a token with a valid signature. Returns false if it has expired; otherwise renews it. */
 bool token_use(struct front *front, struct slice token, uint64_t issued_ms);

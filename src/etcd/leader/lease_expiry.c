@@ -30,8 +30,8 @@ static bool is_due(struct front *front, const struct map *map)
            now_ms - first_ms >= outage_min_ms(front) + front->config->timing.election_max_ms;
 }
 
-/* Gives the next leases their whole TTL again. Ordinary keepalives do that at every feature level,
- * and later leaders find the result in the state. */
+/* Gives the next leases their whole TTL again. Ordinary keepalives do that, so
+ * later leaders find the result in the state. */
 static void restart_leases(struct front *front, const struct map *map)
 {
     struct lease_restart *restart = &front->etcd->duties.restart;

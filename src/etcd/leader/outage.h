@@ -4,8 +4,8 @@
  *
  * A server that has just started cannot tell for how long there was no leader, and assumes an
  * outage. A follower remembers an outage too, because the first leader may immediately transfer its
- * leadership. It forgets the outage when the leader sends its renewals (renewals.h), or when a
- * leader of an older version has had time to handle it.
+ * leadership. It forgets the outage when the leader sends its renewals (renewals.h), or when the
+ * leader has had time to handle it.
  */
 #ifndef ETCD_LEADER_OUTAGE_H
 #define ETCD_LEADER_OUTAGE_H

@@ -35,17 +35,9 @@ static bool leads(const struct front *front)
     return view_is_leader(front->node) && renewals_of(front)->term == view_of(front->node).term;
 }
 
-/* Returns NULL if the server cannot take such a message now. */
-static struct send_buffer *buffer_for(const struct front *front, uint64_t id)
-{
-    return view_of_member(front->node, id).speaks >= LEVEL_RENEWALS
-               ? peers_send_buffer(front->peers, id)
-               : NULL;
-}
-
 static void send_set(const struct front *front, uint64_t to, const struct renewal_set *set)
 {
-    struct send_buffer *out = buffer_for(front, to);
+    struct send_buffer *out = peers_send_buffer(front->peers, to);
     if (out != NULL) {
         renewal_set_encode(set, send_buffer_begin(out));
         send_buffer_end(out);
@@ -128,18 +120,6 @@ void renewals_begin_term(struct front *front)
                (struct renewal_reply){.id = front->config->id, .has_version = copy.term != 0});
 }
 
-/* Whether a member is older. One whose version is not known counts if `is_cautious`. */
-static bool has_older_member(const struct front *front, const struct members *members,
-                             bool is_cautious)
-{
-    for (size_t i = 0; view_level(front->node) < LEVEL_RENEWALS && i < members->count; i++) {
-        if (members->at[i].level < LEVEL_RENEWALS && (members->at[i].level != 0 || is_cautious)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void adopt(struct front *front, bool has_all)
 {
     struct renewals *renewals = renewals_of(front);
@@ -164,7 +144,7 @@ static void gather(struct front *front)
     if (renewals->gathering_ms == 0) {
         renewals->gathering_ms = now_ms;
     }
-    if (has_quorum(front, 0, true) || has_older_member(front, &members, false)) {
+    if (has_quorum(front, 0, true)) {
         adopt(front, renewals->copy.has_all);
     } else if (front->etcd->duties.outage.is_unhandled ||
                (has_quorum(front, 0, false) &&
@@ -203,7 +183,7 @@ static void begin_round(struct front *front, const struct map *map)
     const uint64_t round = renewals->copy.round + 1;
     if (map != NULL && view_of(front->node).commit_index >= renewals->first_index &&
         (kv_followed(view_keys(front->node)) & FOLLOWED_ETCD) == 0 &&
-        !has_older_member(front, &members, true) && renewals->answers.size < WAITING_SIZE_MAX) {
+        renewals->answers.size < WAITING_SIZE_MAX) {
         renewal_check_requests(front, map, round);
     }
     buf_done(&renewals->requests);
@@ -220,7 +200,7 @@ static void respond(struct front *front, const struct renewal_answer *answer)
         keep_alives_take_response(front, &answer->response);
         return;
     }
-    struct send_buffer *out = buffer_for(front, answer->to);
+    struct send_buffer *out = peers_send_buffer(front->peers, answer->to);
     if (out != NULL) {
         renew_response_encode(&answer->response, send_buffer_begin(out));
         send_buffer_end(out);
@@ -284,7 +264,7 @@ void renewals_ask(struct front *front, const struct renew_request *request)
         take_request(front, front->config->id, request);
         return;
     }
-    struct send_buffer *out = buffer_for(front, view_leader(front->node));
+    struct send_buffer *out = peers_send_buffer(front->peers, view_leader(front->node));
     if (out != NULL) {
         renew_request_encode(request, send_buffer_begin(out));
         send_buffer_end(out);

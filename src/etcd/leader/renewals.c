@@ -103,8 +103,8 @@ static int compare_id(const void *sought, const void *stored)
 bool renewals_cover(const struct front *front, uint64_t lease)
 {
     const struct renewals *renewals = &front->etcd->duties.renewals;
-    if (view_of_member(front->node, view_leader(front->node)).level < LEVEL_RENEWALS) {
-        return false; /* No round replaces the copy. */
+    if (view_of_member(front->node, view_leader(front->node)).level == 0) {
+        return false; /* Without a leader, no round replaces the copy. */
     }
     const struct buf *leases = &renewals->copy.leases;
     return renewals->copy.has_all ||

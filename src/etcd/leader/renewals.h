@@ -17,9 +17,6 @@
  * renewed. A server that has restarted has no version until the next round. If too few servers have
  * one, or the set is too large for a message, the new leader restarts all leases, as it does after
  * an outage.
- *
- * A leader of an older version would ignore the set, so nothing is acknowledged early while any
- * member runs such a version.
  */
 #ifndef ETCD_LEADER_RENEWALS_H
 #define ETCD_LEADER_RENEWALS_H
@@ -85,8 +82,7 @@ void renewals_add(struct front *front, uint64_t lease);
 
 /* Leader: call it when one of the leader's own entries is applied. The TTL of a keepalive or a
  * grant counts from the time of the entry. If the entry is applied late, the client has lost part
- * of its TTL, so the lease is renewed. This involves no other member, so it also works while some
- * run older versions. */
+ * of its TTL, so the lease is renewed. This involves no other member. */
 void renewals_note_applied(struct front *front, const struct applied_entry *entry);
 
 /* Leader: stages keepalives for unlogged renewals. Returns false if some remain unlogged. */

@@ -359,9 +359,6 @@ void cmd_config_set(const struct handler_call *call)
         }
         return;
     }
-    for (size_t i = 2; i < call->request->count; i += 2) {
-        front->redis->config_write.has_set_memory |= argument_is(call->request, i, "maxmemory");
-    }
     for (size_t i = 0; i < changes.kept_count; i++) {
         const struct slice name = slice_of_string(changes.kept[i].name);
         kept_set(front, kept_find(name), changes.kept[i].value);

@@ -2,9 +2,6 @@
  * Some parameters are cluster-wide: the settings of store/values/settings.h, notify-keyspace-events
  * and requirepass. A CONFIG SET of them becomes one write of the store, before the request is
  * queued or executed. The request's other parameters are set immediately.
- *
- * Below LEVEL_SETTINGS, `maxmemory` sets this server's --memory-max, as it did in those releases.
- * An eviction policy raises the feature level, and makes that limit cluster-wide.
  */
 #include "redis/execute.h"
 #include "server/connections/front.h"
@@ -25,8 +22,6 @@ struct split {
     struct config_write *write; /* its words have the pairs for the cluster, from place 1 on */
     size_t count;               /* of these words */
     bool is_wrong;              /* The store will answer with an error. */
-    bool changes_state;
-    uint32_t level; /* the feature level that the write needs */
 };
 
 static void add_pair(struct slice *words, size_t *count, struct slice name, struct slice value)
@@ -35,8 +30,7 @@ static void add_pair(struct slice *words, size_t *count, struct slice name, stru
     words[(*count)++] = value;
 }
 
-static void add_for_cluster(struct split *split, const struct front *front, struct slice name,
-                            struct slice value)
+static void add_for_cluster(struct split *split, struct slice name, struct slice value)
 {
     const enum setting_id id = setting_find(name);
     struct setting setting;
@@ -46,64 +40,26 @@ static void add_for_cluster(struct split *split, const struct front *front, stru
         split->is_wrong |= id != SETTINGS && setting_find(split->write->words[i]) == id;
     }
     add_pair(split->write->words, &split->count, name, value);
-    split->level = (uint32_t)larger(split->level, setting_level(name));
     if (id == SETTINGS) {
         split->is_wrong |=
             slice_is_word(name, setting_notify_name) && !event_classes_parse(value, &classes);
-        split->changes_state = true;
-    } else if (setting_parse(id, value, &setting, problem)) {
-        split->changes_state |= strcmp(setting.text, view_setting(front->node, id)) != 0;
     } else {
-        split->is_wrong = true;
+        split->is_wrong |= !setting_parse(id, value, &setting, problem);
     }
 }
 
-/* Returns the value that the request has for a setting, or NULL. */
-static const struct slice *value_for(const struct resp_request *request, enum setting_id id)
+static void split_request(const struct resp_request *request, struct split *split)
 {
-    for (size_t i = 2; i < request->count; i += 2) {
-        if (setting_find(request->arguments[i]) == id) {
-            return &request->arguments[i + 1];
-        }
-    }
-    return NULL;
-}
-
-static void split_request(const struct front *front, const struct resp_request *request,
-                          struct split *split)
-{
-    const struct kv *kv = view_keys(front->node);
-    const struct slice *policy = value_for(request, SETTING_MAXMEMORY_POLICY);
-    const bool has_settings =
-        view_level(front->node) >= LEVEL_SETTINGS || view_of(front->node).is_new_cluster;
-    const bool has_limit = kv_setting(kv, SETTING_MAXMEMORY)->number != 0;
-    const bool evicts =
-        policy != NULL ? !slice_is_word(*policy, "noeviction") : kv_policy(kv) != POLICY_NOEVICTION;
     add_pair(split->local, &split->local_count, request->arguments[0], request->arguments[1]);
     for (size_t i = 2; i < request->count; i += 2) {
         const struct slice name = request->arguments[i];
         const struct slice value = request->arguments[i + 1];
-        const enum setting_id id = setting_find(name);
-        const bool is_of_cluster = id == SETTING_MAXMEMORY
-                                       ? has_settings || has_limit || evicts
-                                       : cluster_setting_find(name) != CLUSTER_SETTINGS;
-        /* No limit for the cluster also means none that an earlier CONFIG SET has left here. */
-        const bool lifts_limit =
-            id == SETTING_MAXMEMORY && split->write->has_set_memory && slice_is_word(value, "0");
-        if (is_of_cluster) {
-            add_for_cluster(split, front, name, value);
-        }
-        if (!is_of_cluster || lifts_limit) {
+        if (setting_find(name) == SETTING_MAXMEMORY ||
+            cluster_setting_find(name) != CLUSTER_SETTINGS) {
+            add_for_cluster(split, name, value);
+        } else {
             add_pair(split->local, &split->local_count, name, value);
         }
-    }
-    /* Clients often set the limit first, and then the policy. */
-    if (policy != NULL && evicts && !has_limit && split->write->has_set_memory &&
-        value_for(request, SETTING_MAXMEMORY) == NULL) {
-        (void)snprintf(split->write->memory, sizeof split->write->memory, "%" PRIu64,
-                       front->options->memory_max);
-        add_for_cluster(split, front, slice_of_string(setting_name(SETTING_MAXMEMORY)),
-                        slice_of_string(split->write->memory));
     }
 }
 
@@ -133,7 +89,7 @@ static struct slice password_rule(struct slice password, struct config_write *wr
     return slice_of(write->password, 1 + PASSWORD_HASH_SIZE);
 }
 
-/* Returns the write for the pairs of the cluster. Older servers know two of these writes. */
+/* Returns the write for the pairs of the cluster. */
 static struct resp_request write_of(const struct split *split)
 {
     struct slice *words = split->write->words;
@@ -202,11 +158,8 @@ static enum redis_taken before(struct handler_call *call)
         return REDIS_NOT_HANDLED;
     }
     struct split split = {.write = &front->redis->config_write, .count = 1};
-    split_request(front, &request, &split);
-    /* Some clients set the initial values when they connect. That must not end an upgrade. */
-    const bool is_needless =
-        !split.is_wrong && !split.changes_state && view_level(front->node) < split.level;
-    if (split.count == 1 || is_needless) {
+    split_request(&request, &split);
+    if (split.count == 1) {
         return REDIS_NOT_HANDLED;
     }
     const char *conflict = conflict_of(call->connection, &split);

@@ -48,9 +48,6 @@ static uint64_t growth_of(const struct kvapp_node *node, struct slice bytes)
     for (struct command command; command_next(&commands, &command);) {
         growth += growth_of_members(&command);
     }
-    if (view_level(node) < LEVEL_BUDGETS) {
-        growth += transaction_growth(map, bytes);
-    }
     return growth + (map == NULL ? 0 : result_growth(map, bytes));
 }
 

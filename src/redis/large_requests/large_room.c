@@ -199,8 +199,7 @@ bool large_room_needs_fork(const struct front *front, const struct pipeline_batc
     const uint64_t room =
         larger(memory_request_room(front->memory) / 2, 2 * size + CLIENT_MEMORY_MIN);
     if (kv_memory(kv) <= room || front->redis->scripting == NULL ||
-        (transaction->traits & traits) != TRAIT_WRITES || transaction->command_count < 2 ||
-        view_level(front->node) < LEVEL_WORK) {
+        (transaction->traits & traits) != TRAIT_WRITES || transaction->command_count < 2) {
         return false;
     }
     const struct slice commands = slice_of(transaction->commands.data + BATCH_HEADER_MAX, size);

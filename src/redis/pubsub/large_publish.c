@@ -20,22 +20,6 @@ struct large_publish {
     uint64_t batched_count; /* Messages up to this one are not in an open transaction. */
 };
 
-static bool check_size(const struct front *front, size_t channel_size, size_t text_size,
-                       const struct resp_writer *writer)
-{
-    if (!message_limit_check(channel_size, text_size, writer)) {
-        return false;
-    }
-    if (channel_size + text_size > RESP_REQUEST_SIZE_MAX &&
-        view_level(front->node) < LEVEL_MESSAGE_PARTS && !pubsub_peers_take_parts(front)) {
-        return WITH_ERROR(false, writer,
-                          "ERR a message of more than %d bytes needs feature level %d: upgrade all "
-                          "servers, then run `kvapp client upgrade finish`",
-                          RESP_REQUEST_SIZE_MAX, LEVEL_MESSAGE_PARTS);
-    }
-    return true;
-}
-
 /* ---- receiving ---- */
 
 /* Puts the request's beginning and the stand-in before the received bytes, to be decoded again. */
@@ -120,7 +104,7 @@ size_t large_publish_begin(struct client_connection *connection, const struct re
     large->size = redis->decoder.argument_size;
     large->missing_size = large->size;
     CHECK(large->size > SHOWN_SIZE);
-    if (check_size(connection->front, first.channel.size, large->size, &error)) {
+    if (message_limit_check(first.channel.size, large->size, &error)) {
         if (large->complete.size + large->size <= size_max) {
             CHECK(message_parts_add(&large->parts, &first, PUBLISHED_SIZE_MAX));
         } else {
@@ -144,8 +128,7 @@ bool large_publish_check(struct client_connection *connection, const struct resp
     struct redis_connection *redis = redis_of(connection);
     const struct large_publish *large = redis->large_publish;
     if (large == NULL || !large->is_pending) {
-        return check_size(connection->front, request->arguments[1].size, request->arguments[2].size,
-                          writer);
+        return message_limit_check(request->arguments[1].size, request->arguments[2].size, writer);
     }
     if (large->error.size > 0) {
         buf_append_slice(writer->out, buf_slice(&large->error));

@@ -167,10 +167,6 @@ void pubsub_peers_lost(struct front *front, uint64_t id);
 /* Sends a message to a server. Returns false if the server is not connected or does not keep up. */
 bool pubsub_peers_send(struct front *front, uint64_t id, const struct pubsub_message *message);
 
-/* Whether all connected servers can receive a message in parts. Messages are not logged, so this
- * does not depend on the feature level, which a new cluster only gets after its first election. */
-bool pubsub_peers_take_parts(const struct front *front);
-
 /* Whether all connected servers know the subscriptions up to this version. */
 bool pubsub_peers_know(const struct front *front, uint64_t version);
 

@@ -90,7 +90,7 @@ void pubsub_peers_connected(struct front *front, uint64_t id)
         remote->owes_progress = true; /* The last report may have been lost. */
     }
     struct pubsub_peer *peer = find_peer(pubsub, 0);
-    if (peer == NULL || view_of_member(front->node, id).speaks < LEVEL_PUBSUB) {
+    if (peer == NULL) {
         return;
     }
     if (subscriptions->version < UINT32_MAX) {
@@ -185,25 +185,11 @@ static uint64_t load_of(const struct pubsub_peer *peer)
                : on_way(peer);
 }
 
-bool pubsub_peers_take_parts(const struct front *front)
-{
-    const struct pubsub *pubsub = pubsub_of(front);
-    for (size_t i = 0; i < pubsub->peer_count; i++) {
-        const uint64_t id = pubsub->peers[i].id;
-        if (id != 0 && view_of_member(front->node, id).speaks < LEVEL_MESSAGE_PARTS) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* Logged messages are small enough for one frame, and only that has their index. */
-static bool needs_parts(const struct front *front, uint64_t id,
-                        const struct pubsub_message *message)
+static bool needs_parts(const struct front *front, const struct pubsub_message *message)
 {
     return pubsub_message_size(message) > pubsub_of(front)->part_size &&
-           message->publication.index == 0 &&
-           view_of_member(front->node, id).speaks >= LEVEL_MESSAGE_PARTS;
+           message->publication.index == 0;
 }
 
 /* Sends as much of the backlog as the window allows. A turn after the next progress continues. */
@@ -221,7 +207,7 @@ static void send_backlog(struct front *front, struct pubsub_peer *peer)
         if (peer->backlog_sent > 0) {
             (void)publication_split(&message.publication, peer->backlog_sent);
         }
-        if (peer->backlog_sent > 0 || needs_parts(front, peer->id, &message)) {
+        if (peer->backlog_sent > 0 || needs_parts(front, &message)) {
             part = publication_split(&message.publication, part_size);
         }
         send_one(peer, part, out);
@@ -239,11 +225,7 @@ bool pubsub_peers_send(struct front *front, uint64_t id, const struct pubsub_mes
     if (peer == NULL || load_of(peer) > ON_WAY_MAX) {
         return false;
     }
-    const bool has_parts = needs_parts(front, id, message);
-    if (!has_parts && pubsub_message_size(message) > PUBLICATION_SIZE_MAX) {
-        return false; /* An old server, whose client subscribed after the script had run. */
-    }
-    if (has_parts || peer->backlog.size > 0) {
+    if (needs_parts(front, message) || peer->backlog.size > 0) {
         message_queue_push(&peer->backlog, *message);
         return true;
     }
@@ -444,8 +426,7 @@ static void tell_progress(struct front *front, struct pubsub_remote *remote)
     struct send_buffer *out =
         remote->owes_progress ? peers_reply_buffer(front->peers, remote->id) : NULL;
     if (out != NULL) {
-        const bool is_told = view_of_member(front->node, remote->id).speaks >= LEVEL_MESSAGES;
-        remote->progress.applied = is_told ? kv_applied_index(view_keys(front->node)) : 0;
+        remote->progress.applied = kv_applied_index(view_keys(front->node));
         pubsub_progress_encode(&remote->progress, send_buffer_begin(out));
         send_buffer_end(out);
         remote->owes_progress = false;

@@ -254,16 +254,6 @@ uint64_t subscriptions_receivers(struct subscriptions *subscriptions, enum chann
     return count;
 }
 
-bool subscriptions_have_remote(struct subscriptions *subscriptions, enum channel_kind kind,
-                               struct slice name)
-{
-    const struct channel *channel = NULL;
-    do {
-        channel = subscriptions_match(subscriptions, kind, name, channel);
-    } while (channel != NULL && channel->remote_count == 0);
-    return channel != NULL;
-}
-
 /* ---- other servers ---- */
 
 void remote_server_init(struct remote_server *server)

@@ -134,9 +134,6 @@ uint64_t subscriptions_count(const struct subscriptions *subscriptions, enum cha
 /* Returns how many clients of all servers a message goes to now. */
 uint64_t subscriptions_receivers(struct subscriptions *subscriptions, enum channel_kind kind,
                                  struct slice name);
-/* Whether one of them is a client of another server. */
-bool subscriptions_have_remote(struct subscriptions *subscriptions, enum channel_kind kind,
-                               struct slice name);
 
 /* ---- other servers ---- */
 

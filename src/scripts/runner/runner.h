@@ -33,8 +33,6 @@ struct script_runner {
     uint64_t result_index; /* of the first entry that has no result yet */
     size_t checked_size;   /* bytes of the fork's written keys that is_waited has seen */
 
-    uint32_t needed_level; /* see script_runner_take_level */
-
     /* deferred_scripts.c */
     struct request_queue deferred;
     bool has_reservations;          /* Indexes are reserved for scripts that have given way. */
@@ -62,11 +60,8 @@ bool script_expiries_rejected(struct kvapp_node *node, const struct request *req
 bool script_slots_rejected(struct kvapp_node *node, const struct request *request,
                            struct slice bytes);
 
-/* Whether the script has to wait until the cluster has reached a feature level. Then it stays in
- * the queue, and runs again. `entries` are as script_run returns them. */
-bool script_needs_level(struct kvapp_node *node, struct slice entries);
-
-/* Rejects the request if the disk is full, or if its effects have crashed a server. */
+/* Rejects the request if the disk is full, or if its effects need a higher feature level or have
+ * crashed a server. */
 bool script_effects_rejected(struct kvapp_node *node, const struct request *request,
                              struct slice entries, size_t messages_size);
 

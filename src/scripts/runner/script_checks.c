@@ -6,19 +6,6 @@
 #include "store/commands/call.h"
 #include "store/executor/executor.h"
 
-bool script_needs_level(struct kvapp_node *node, struct slice entries)
-{
-    struct reader reader = reader_of(entries);
-    while (reader.left > 0) {
-        const struct slice command = reader_sized(&reader);
-        if (!level_allows(node, command)) {
-            node->scripts->needed_level = encoded_command_level(command);
-            return true;
-        }
-    }
-    return false;
-}
-
 bool script_effects_rejected(struct kvapp_node *node, const struct request *request,
                              struct slice entries, size_t messages_size)
 {
@@ -32,7 +19,8 @@ bool script_effects_rejected(struct kvapp_node *node, const struct request *requ
     }
     while (reader.left > 0) {
         const struct slice command = reader_sized(&reader);
-        if (quarantine_rejects(&node->quarantine, request, command) ||
+        if (stage_rejects_level(node, request, command) ||
+            quarantine_rejects(&node->quarantine, request, command) ||
             disk_full_rejects_script(node, request, command)) {
             return true;
         }

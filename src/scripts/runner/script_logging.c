@@ -63,9 +63,8 @@ void script_logging_init(struct script_runner *runner)
 static void keep_unlogged_messages(struct script_runner *runner, struct request *request)
 {
     struct buf *messages = &runner->state.messages;
-    const bool are_logged = runner->node->level.used >= LEVEL_MESSAGES &&
-                            !MUTATION(unlogged_messages) &&
-                            messages->size <= LOGGED_MESSAGES_SIZE_MAX;
+    const bool are_logged =
+        !MUTATION(unlogged_messages) && messages->size <= LOGGED_MESSAGES_SIZE_MAX;
     if (messages->size > 0 && !are_logged) {
         struct publishing_script *script = memory_new(1, sizeof *script);
         *script = (struct publishing_script){.request = *request, .messages = *messages};

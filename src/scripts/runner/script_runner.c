@@ -83,9 +83,7 @@ static void set_limits(struct script_runner *runner, const struct request *reque
     struct kvapp_node *node = runner->node;
     runner->state.is_full = memory_is_full(&node->memory);
     runner->memory.missing = 0;
-    const size_t large_size =
-        node->level.used >= LEVEL_WORK ? FORK_REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
-    runner->state.answer_size_max = request->has_large_reply ? large_size : REPLY_SIZE_MAX;
+    runner->state.answer_size_max = request->has_large_reply ? FORK_REPLY_SIZE_MAX : REPLY_SIZE_MAX;
     runner->state.upload_size_max = script_changes_size_max(node);
 }
 
@@ -180,9 +178,9 @@ static bool run(struct script_runner *runner, struct request request)
         memory_refresh(&node->memory);
     }
     const bool is_first = kv_applied_index(runner->state.kv) == runner->first_index;
-    const bool must_wait =
-        task_is_cancelled(&runner->task) || kv_fork_lacks_changes(runner->state.kv) ||
-        (refusal != NULL && !is_first) || script_needs_level(node, buf_slice(entries));
+    const bool must_wait = task_is_cancelled(&runner->task) ||
+                           kv_fork_lacks_changes(runner->state.kv) ||
+                           (refusal != NULL && !is_first);
     const int delivery =
         must_wait || refusal != NULL ? REPLY_NOT_LOGGED : script_log_reply(runner, &request);
     const bool has_parts = !must_wait && delivery >= 0 && script_log_upload(runner);
@@ -357,14 +355,11 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     /* A script must obey every applied ACL change, which the front sees only later in the turn. */
     login_update(node->front);
     state->services = script_services_of(node->front);
-    state->peers_take_parts = pubsub_peers_take_parts(node->front);
     state->level = view_level(node);
     state->ahead_ms = cluster_clock_far_ahead_ms(node);
     state->is_redis_8 = founding_is_redis_8(node);
     struct entry_budget budget = entry_budget_for_scripts(node);
-    if (state->level >= LEVEL_WORK) {
-        budget.work_max = WORK_MARGIN * work_of_time_limit(node->options.script_time_limit_ms);
-    }
+    budget.work_max = WORK_MARGIN * work_of_time_limit(node->options.script_time_limit_ms);
     budget.capacity = memory_logged_capacity(&node->memory);
     kv_fork_limit(state->kv, &budget);
     state->upload.id = io_random(node->io);
@@ -438,7 +433,6 @@ void script_runner_cancel(struct kvapp_node *node)
     if (!runner->task.is_running) {
         deferred_scripts_return_all(runner);
     }
-    runner->needed_level = 0;
     script_results_clear(&node->script_results);
 }
 
@@ -472,13 +466,6 @@ void script_runner_stop(struct kvapp_node *node)
         run_slice(node->scripts);
     }
     deferred_scripts_return_all(node->scripts);
-}
-
-uint32_t script_runner_take_level(struct kvapp_node *node)
-{
-    const uint32_t level = node->scripts->needed_level;
-    node->scripts->needed_level = 0;
-    return level;
 }
 
 bool script_runner_shares_state(const struct kvapp_node *node)

@@ -16,7 +16,6 @@ void script_runner_done(struct kvapp_node *node);
 uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t time_ms,
                              uint64_t room);
 bool script_runner_may_continue(const struct kvapp_node *node);
-uint32_t script_runner_take_level(struct kvapp_node *node);
 void script_runner_cancel(struct kvapp_node *node);
 void script_runner_kill(const struct request *request, struct slice command);
 bool script_runner_is_busy(const struct kvapp_node *node);

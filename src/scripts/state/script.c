@@ -64,8 +64,7 @@ bool script_check(struct lua_interpreter *interpreter, struct slice text,
 
 /* ---- running a script ---- */
 
-/* Appends the effects as one entry or a series, which older servers know too. Returns false if they
- * are too large for that. */
+/* Appends the effects as one entry or a series. Returns false if they are too large for that. */
 static bool put_series(const struct kv *fork, struct slice effects, struct buf *entries)
 {
     struct reader batches = reader_of(effects);
@@ -106,7 +105,7 @@ static void put_upload(struct script_state *state, struct slice effects, struct 
     fork_notes_drop(kv_store(state->kv)->notes);
     struct buf join = {0};
     state->upload.size = (uint32_t)state->upload_bytes.size;
-    state->upload.has_effects = state->level >= LEVEL_BUDGETS;
+    state->upload.has_effects = true;
     upload_encode_join(&state->upload, count, level, &join);
     struct command command;
     CHECK(command_decode(buf_slice(&join), &command) == 0);
@@ -134,26 +133,22 @@ static bool upload_fits(const struct script_state *state, size_t size)
     return size <= COMMAND_SIZE_MAX * 2 || needed / APPLIED_COPIES <= state->upload_size_max;
 }
 
-enum effects_result { EFFECTS_LOGGED, EFFECTS_TOO_LARGE, EFFECTS_NEED_UPGRADE };
-
-/* Appends the entries with all effects. Every server applies them in one step. */
-static enum effects_result put_effects(struct script_state *state, struct buf *entries)
+/* Appends the entries with all effects, which every server applies in one step. Returns false if
+ * they are too large. */
+static bool put_effects(struct script_state *state, struct buf *entries)
 {
     const struct slice effects = kv_fork_effects(state->kv);
     if (effects.size > effects_size_max(state)) {
-        return EFFECTS_TOO_LARGE;
+        return false;
     }
     if (put_series(state->kv, effects, entries)) {
-        return EFFECTS_LOGGED;
-    }
-    if (state->level < LEVEL_BUDGETS && kv_fork_effects_need_room(state->kv)) {
-        return EFFECTS_NEED_UPGRADE;
+        return true;
     }
     if (!upload_fits(state, effects.size)) {
-        return EFFECTS_TOO_LARGE;
+        return false;
     }
     put_upload(state, effects, entries);
-    return EFFECTS_LOGGED;
+    return true;
 }
 
 /* Applies the flags of a function, or of a script with a shebang. Returns false, after appending an
@@ -211,7 +206,7 @@ static struct slice copy_logged_name(struct lua_interpreter *interpreter,
                                      uint8_t room[ORIGIN_NAME_SIZE_MAX])
 {
     STATIC_CHECK((int)FUNCTION_NAME_SIZE_MAX <= (int)ORIGIN_NAME_SIZE_MAX, "every name fits");
-    if ((request->caller.read_only && !state->slots.is_counted) || state->level < LEVEL_ORIGINS) {
+    if (request->caller.read_only && !state->slots.is_counted) {
         return slice_of(NULL, 0);
     }
     const struct slice name = request->caller.calls_function
@@ -345,24 +340,18 @@ bool script_run(struct lua_interpreter *interpreter, struct script_state *state,
     if (state->level >= LEVEL_SCRIPT_READS) {
         origin_runs_end(&state->runs);
     }
-    const enum effects_result result = done ? put_effects(state, entries) : EFFECTS_LOGGED;
-    if (result == EFFECTS_LOGGED) {
+    if (!done || put_effects(state, entries)) {
         return done;
     }
     const struct resp_writer writer = {.out = answer, .version = 2};
     answer->size = before;
     buf_clear(entries);
-    const bool lacks_memory =
-        result == EFFECTS_TOO_LARGE && state->upload_size_max < STRING_SIZE_MAX;
+    const bool lacks_memory = state->upload_size_max < STRING_SIZE_MAX;
     if (lacks_memory) {
         script_state_stop(state, STOP_MEMORY);
     }
     if (is_transaction) {
         script_transaction_refuse(request, KV_ERR_TOO_MUCH_WORK, answer);
-    } else if (result == EFFECTS_NEED_UPGRADE) {
-        resp_error(&writer,
-                   "ERR the script's changes were discarded: read fewer stream entries with "
-                   "COUNT, or run `kvapp client upgrade finish`");
     } else if (lacks_memory) {
         resp_error(&writer, "OOM the script's changes were discarded: some server lacks the memory "
                             "to apply them. Change less in one script, or add memory");

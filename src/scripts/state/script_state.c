@@ -101,7 +101,6 @@ void script_state_execute(struct script_state *state, struct slice commands, boo
     const uint64_t taken = MUTATION(unaccounted_lua) ? 0 : minus(granted, state->write_room);
     const uint64_t missing = least(taken, minus(weight_max, 1));
     store->budget.weight_max -= missing;
-    store->notes->logs_removals = state->level >= LEVEL_LOGGED_REMOVALS;
     kv_fork_limit_replies(state->kv, state->reply_room);
     state->is_executing = true;
     const uint64_t first_effect = kv_fork_effects_count(state->kv);
@@ -278,28 +277,16 @@ static bool is_allowed(const struct script_state *state, const struct command_ro
     return false;
 }
 
-/* Checks that the servers can store and deliver a message, or appends an error. */
-static bool check_message(const struct script_state *state, enum channel_kind kind,
-                          struct slice channel, size_t size, const struct resp_writer *writer)
+/* Checks that the server can store a message, or appends an error. */
+static bool check_message(const struct script_state *state, size_t size,
+                          const struct resp_writer *writer)
 {
-    const size_t all_max =
-        state->upload_size_max > FRAME_SIZE_MAX ? state->upload_size_max : FRAME_SIZE_MAX;
-    if (state->messages.size + size > all_max) {
-        resp_error(writer,
-                   "OOM the messages of a script are limited to %zu bytes by the free memory: "
-                   "publish fewer or smaller messages",
-                   all_max);
-    } else if (size > PUBLICATION_SIZE_MAX && state->level < LEVEL_MESSAGE_PARTS &&
-               !state->peers_take_parts && state->services.subscriptions != NULL &&
-               subscriptions_have_remote(state->services.subscriptions, kind, channel)) {
-        resp_error(writer,
-                   "ERR a message of more than %d bytes reaches the subscribers of other servers "
-                   "only after `kvapp client upgrade finish`",
-                   PUBLICATION_SIZE_MAX);
-    } else {
-        return true;
-    }
-    return false;
+    const size_t all_max = larger(state->upload_size_max, FRAME_SIZE_MAX);
+    return state->messages.size + size <= all_max ||
+           WITH_ERROR(false, writer,
+                      "OOM the messages of a script are limited to %zu bytes by the free memory: "
+                      "publish fewer or smaller messages",
+                      all_max);
 }
 
 /* Notes a message, and returns how many clients would get it now. */
@@ -311,7 +298,7 @@ static void publish(struct script_state *state, const struct resp_request *reque
     const struct slice message = request->arguments[2];
     const size_t begin = writer->out->size;
     if (!message_limit_check(channel.size, message.size, writer) ||
-        !check_message(state, kind, channel, channel.size + message.size, writer)) {
+        !check_message(state, channel.size + message.size, writer)) {
         stop_with_error(state, writer, begin);
         return;
     }
@@ -346,9 +333,7 @@ static void execute_translated(struct script_state *state, const struct translat
     const size_t begin = writer->out->size;
     const int status = redis_render(&translation->form, &replies, &rendering, writer);
     kv_fork_release_reply(state->kv);
-    /* From LEVEL_LARGE_STRINGS on, strings have the same limit as in Redis. */
-    if (status == KV_ERR_REPLY_TOO_LARGE ||
-        (status == KV_ERR_VALUE_TOO_LARGE && state->level < LEVEL_LARGE_STRINGS)) {
+    if (status == KV_ERR_REPLY_TOO_LARGE) {
         stop_with_error(state, writer, begin);
     }
     const size_t size = writer->out->size - begin;

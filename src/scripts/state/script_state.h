@@ -74,7 +74,6 @@ struct script_state {
     bool is_full;           /* Memory is short, so ROW_DENYOOM commands need `may_fill`. */
     bool may_fill;          /* The script has the flag allow-oom, or has already written. */
     size_t answer_size_max; /* bytes that the server of the next script's client can receive */
-    bool peers_take_parts;  /* The other servers can receive a message of any size. */
     /* The state has changes that are not logged, so no other script may use it. */
     bool is_spent;
     bool has_ended; /* Only its changes remain to be logged, so it cannot be killed. */

@@ -165,8 +165,7 @@ void certificates_step(struct front *front)
            is_logged(view_map(front->node), &certificates->unlogged.at[0])) {
         remove_at(&certificates->unlogged, 0);
     }
-    if (certificates->unlogged.count > 0 && view_leader(front->node) != 0 &&
-        view_level(front->node) >= LEVEL_TRUST) {
+    if (certificates->unlogged.count > 0 && view_leader(front->node) != 0) {
         log_first(certificates);
     }
 }

@@ -70,8 +70,8 @@ static uint64_t renew(struct front *front)
 {
     const struct users *users = front->users;
     const uint64_t fresh_ms = view_freshness(front->node).fresh_ms;
-    /* The leader's reply does not have etcd's users, and an old leader rejects the question. */
-    const bool can_compare = !users->has_etcd_auth && view_level(front->node) >= LEVEL_RIGHTS;
+    /* The leader's reply does not have etcd's users. */
+    const bool can_compare = !users->has_etcd_auth;
     const bool is_same = can_compare && users->current.same_digest == users->accounts.digest;
     const uint64_t confirmed_ms =
         larger(fresh_ms == UINT64_MAX ? 0 : fresh_ms, is_same ? users->current.same_ms : 0);

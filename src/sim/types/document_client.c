@@ -145,7 +145,7 @@ static bool has_wanted_record(const struct document_client *client, uint64_t cou
 }
 
 static bool has_right_suggestions(const struct document_client *client, uint64_t count,
-                                  const struct redis_reply values[VALUES_MAX])
+                                  const struct redis_reply values[VALUES])
 {
     char best[32];
     (void)snprintf(best, sizeof best, SUGGESTION_FORMAT, client->id);

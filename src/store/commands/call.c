@@ -357,41 +357,9 @@ int call_check(const struct command *call, bool is_large)
 
 /* ---- feature levels ---- */
 
-/* Whether a key, a bound of a range or a pattern has a size that needs LEVEL_LONG_KEYS. */
-static bool needs_long_keys(const struct command *command)
-{
-    if (operation_has(command->operation, HAS_POSITION)) {
-        const bool has_target = command_has_target(command);
-        const size_t bound_size_max = has_target ? VALUE_SIZE_MAX + 1 : SHORT_KEY_SIZE_MAX + 1;
-        return command->key.size > bound_size_max || command->end.size > bound_size_max ||
-               command->prefix.size > SHORT_KEY_SIZE_MAX ||
-               command->pattern.size > PATTERN_SIZE_MAX || command->options != 0 ||
-               (has_target && !key_is_short(command->target));
-    }
-    struct command_keys keys;
-    struct slice key;
-    for (command_keys_begin(&keys, command); command_keys_next(&keys, &key);) {
-        if (!key_is_short(key)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Whether the command needs another database than the first one. A CLEAR of all databases does not:
- * see command_for_one_database. */
-static bool needs_databases(const struct command *command)
-{
-    return (command->database != 0 && command->database != ALL_DATABASES) ||
-           (has_target_database(command) && command->number != 0);
-}
-
 static uint32_t number_level(const struct command *call)
 {
     const struct command_row *row = call_row(call->number);
-    if (call->number == LOAD_NUMBER) {
-        return (uint32_t)larger(row->level, load_type_level(reader_of(call->arguments)));
-    }
     if (call->last != 0 && call_stores_producer_ids(row, call->number, LEVEL_NEWEST)) {
         return LEVEL_PRODUCER_IDS;
     }
@@ -403,8 +371,7 @@ static uint32_t number_level(const struct command *call)
                                                : row->newest.level;
 }
 
-/* `batch_level` is the level of command->commands. */
-static uint32_t form_level(const struct command *command, uint32_t batch_level)
+uint32_t command_level(const struct command *command)
 {
     if (command->operation == OPERATION_GUARD && command->last != 0) {
         return LEVEL_TOMBSTONES;
@@ -412,79 +379,14 @@ static uint32_t form_level(const struct command *command, uint32_t batch_level)
     if (command->operation == OPERATION_OPEN_SESSION && command->number != 0) {
         return LEVEL_SESSION_IDS;
     }
-    if ((command->options & OPTION_SHARED) != 0) {
-        return LEVEL_SHARDS;
-    }
-    if (command->budget.capacity != 0) {
-        return LEVEL_CAPACITY;
-    }
-    if (command->budget.work_max != 0) {
-        return command->budget.limits_held ? LEVEL_HELD : LEVEL_WORK;
-    }
-    if ((command->options & OPTION_LARGE_MEMBERS) != 0) {
-        return LEVEL_LARGE_MEMBERS;
-    }
-    if (needs_long_keys(command)) {
-        return LEVEL_LONG_KEYS;
-    }
-    if (command->operation == OPERATION_BATCH && (command->options & OPTION_RETURN) != 0) {
-        return LEVEL_BATCH_REPLIES;
-    }
-    if (command->operation == OPERATION_JOIN && command->number > LEVEL_BUDGETS) {
-        return (uint32_t)command->number;
-    }
-    if (command->budget.weight_max != 0 || (command->options & OPTION_EFFECTS) != 0) {
-        return LEVEL_BUDGETS;
-    }
-    if (command->operation == OPERATION_JOIN && command->number > LEVEL_UPLOADS) {
-        return (uint32_t)command->number;
-    }
-    if ((command->options & OPTION_LARGE) != 0 && command_is_call(command->operation)) {
-        const uint32_t level = number_level(command);
-        return level > LEVEL_LARGE_ELEMENTS ? level : LEVEL_LARGE_ELEMENTS;
-    }
-    if ((command->options & OPTION_UPLOADED) != 0 || command->operation >= OPERATION_PART) {
-        return (uint32_t)larger(LEVEL_UPLOADS, batch_level);
-    }
-    if ((command->options & OPTION_LARGE) != 0) {
-        return (uint32_t)larger(LEVEL_LARGE_STRINGS, batch_level);
-    }
-    if (command_is_internal(command)) {
-        return internal_call_of(command).is_extended ? LEVEL_ETCD_EXTENDED : LEVEL_ETCD;
-    }
-    if (command_is_call(command->operation)) {
-        return number_level(command);
-    }
-    if (command->operation == OPERATION_MATCH && command->number != 0) {
-        return LEVEL_COLLECTIONS;
-    }
-    if ((command->options & OPTIONS_OF_SERIES) != 0) {
-        return (uint32_t)larger(LEVEL_SERIES, batch_level);
-    }
-    return needs_databases(command) ? LEVEL_DATABASES : batch_level;
-}
-
-/* Returns the level of a call's number, or of the commands in a batch or an upload. */
-static uint32_t content_level(const struct command *command, uint32_t batch_level)
-{
     if (command->operation == OPERATION_JOIN) {
-        return (uint32_t)command->number;
+        return (uint32_t)larger(LEVEL_FLOOR, (uint64_t)command->number);
     }
-    if (!command_is_call(command->operation)) {
-        return batch_level;
+    if (command_is_call(command->operation) && !command_is_internal(command) &&
+        call_row(command->number) != NULL) {
+        return (uint32_t)larger(LEVEL_FLOOR, number_level(command));
     }
-    const bool has_number = !command_is_internal(command) && call_row(command->number) != NULL;
-    return has_number ? number_level(command) : 0;
-}
-
-/* For a budget, a long key or a newer option, form_level does not look at the content. That only
- * matters if the content is newer than all of these. */
-uint32_t command_level(const struct command *command)
-{
-    const uint32_t batch_level = command->commands.size > 0 ? commands_level(command->commands) : 0;
-    const uint32_t level = form_level(command, batch_level);
-    const uint32_t content = level >= LEVEL_BUDGETS ? content_level(command, batch_level) : 0;
-    return content > LEVEL_WORK && content > level ? content : level;
+    return commands_level(command->commands);
 }
 
 uint32_t encoded_command_level(struct slice bytes)
@@ -493,43 +395,20 @@ uint32_t encoded_command_level(struct slice bytes)
     return command_decode(bytes, &command) == 0 ? command_level(&command) : 0;
 }
 
-/* Most commands of a batch are plain and use the first database. Only the others are decoded. */
+/* Most commands of a batch are plain. Only the others are decoded. */
 uint32_t commands_level(struct slice commands)
 {
-    uint32_t level = 0;
+    uint32_t level = LEVEL_FLOOR;
     struct command_iterator iterator = command_iterator_of_batch(commands);
     for (struct slice bytes; command_next_encoded(&iterator, &bytes);) {
         struct command command;
-        const bool needs_none = command_decode_plain(bytes, &command.key, &command.value) &&
-                                bytes.data[DATABASE_OFFSET] == 0;
-        if (!needs_none && command_decode(bytes, &command) == 0) {
+        if (!command_decode_plain(bytes, &command.key, &command.value) &&
+            command_decode(bytes, &command) == 0) {
             const uint32_t needed = command_level(&command);
             level = needed > level ? needed : level;
         }
     }
     return level;
-}
-
-/* Lets a CLEAR of all databases be one of the first. */
-static bool clear_first(uint8_t *command)
-{
-    if (command[0] != OPERATION_CLEAR || command[DATABASE_OFFSET] != ALL_DATABASES) {
-        return false;
-    }
-    command[DATABASE_OFFSET] = 0;
-    return true;
-}
-
-struct slice command_for_one_database(struct slice bytes, struct buf *scratch)
-{
-    buf_clear(scratch);
-    buf_append_slice(scratch, bytes);
-    struct command_iterator commands = command_iterator_of_encoded(bytes);
-    bool has_changed = false;
-    for (struct slice one; command_next_encoded(&commands, &one);) {
-        has_changed = clear_first(&scratch->data[one.data - bytes.data]) || has_changed;
-    }
-    return has_changed ? buf_slice(scratch) : bytes;
 }
 
 /* ---- executing ---- */

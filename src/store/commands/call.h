@@ -94,7 +94,7 @@ int call_add_size_options(struct command *call);
 
 /*
  * Returns the lowest feature level at which all servers understand the command, which has passed
- * command_check: the highest level that its calls, options and keys need. 0: any level.
+ * command_check: the highest level that its calls and options need, and at least LEVEL_FLOOR.
  */
 uint32_t command_level(const struct command *command);
 
@@ -105,13 +105,6 @@ uint32_t encoded_command_level(struct slice bytes);
 uint32_t commands_level(struct slice commands);
 
 enum { SWAPDB_NUMBER = 201, EVICT_NUMBER = 207 }; /* of the rows of SWAPDB and KV.EVICT */
-
-/*
- * Below LEVEL_DATABASES there is only one database, and servers do not understand a CLEAR of all
- * databases. Rewrites each such CLEAR in the write to clear only the first database, and returns
- * the result in `scratch`. Returns `bytes` if there is nothing to rewrite.
- */
-struct slice command_for_one_database(struct slice bytes, struct buf *scratch);
 
 /* The database of the command's target: RENAME and COPY can name a different one from the key's. */
 uint8_t command_target_database(const struct command *command);

@@ -74,7 +74,6 @@ bool translation_add(struct translation *translation, const struct command *comm
     /* A guard has a meaning only among other commands. They check its key. */
     int err = command->operation == OPERATION_GUARD ? 0 : command_check_large(command);
     if (err == KV_ERR_VALUE_TOO_LARGE && command_is_call(command->operation)) {
-        /* If the feature level is too low, the leader refuses this call and names the remedy. */
         changed = *command;
         command = &changed;
         err = call_add_size_options(&changed);

@@ -42,8 +42,7 @@ enum command_row_flag {
     ROW_BLOCKING = 1 << 16, /* the command may wait for an element: cluster/waits/waits.h */
 
     /* Clients do not see the following flags. */
-    /* the command may become more calls than one log entry has room for. Below LEVEL_UPLOADS the
-     * leader then executes it as a script (scripts/cmd_scripting.c) */
+    /* the command may become more calls than one log entry has room for */
     ROW_MAY_BE_LARGE = 1 << 17,
     /* the reply depends on earlier requests, so those get their replies first. An internal call
      * with this flag is the first entry that a turn applies. */

@@ -73,13 +73,6 @@ void fork_note_limit(const struct store *store, int status)
     }
 }
 
-void fork_note_cut(const struct store *store)
-{
-    if (store->notes != NULL && (store->row->flags & ROW_WRITES) != 0) {
-        store->notes->may_be_cut = true;
-    }
-}
-
 bool fork_is_removal(const struct command *command, const struct reply *reply)
 {
     const bool has_failed = (reply->status != 0 && reply->status != KV_ERR_NOT_FOUND) ||

@@ -25,16 +25,12 @@ struct fork_notes {
     struct fork_span span;
     struct journal_mark before_command;
     struct buf outputs; /* of that span's finished entries */
-    /* With LEVEL_LOGGED_REMOVALS, a removal is logged even if there was nothing to remove, so that
-     * `kvapp undo` does not bring back what the script meant to delete. */
-    bool logs_removals;
     bool is_for_script; /* A script calls the current command, so it cannot block. */
     size_t room; /* bytes of the replies to one request, with what a script gets of its loans */
     struct buf batches; /* what kv_fork_effects returns */
     /* If not empty, the current call is noted with these arguments instead of its own. */
     struct buf arguments;
     uint64_t all_count;
-    bool may_be_cut;      /* A noted command may have done less because its reply was full. */
     struct reply refusal; /* of the command that has exceeded a limit; status 0: none has */
     size_t offered_size;  /* of the buffer given to fork_notes_offer; 0: none */
     bool takes_offer;     /* `batches` lacks its last command until fork_notes_take. */
@@ -95,7 +91,8 @@ void fork_note_change(struct store *store, const struct fork_mark *before, struc
 void fork_note_replaced(struct store *store, const struct fork_mark *before, struct command call,
                         size_t reply_size);
 
-/* Whether the command has succeeded, and has the trait IS_REMOVAL. */
+/* Whether the command has succeeded, and has the trait IS_REMOVAL. It is noted even if there was
+ * nothing to remove, so that `kvapp undo` does not bring back what the script meant to delete. */
 bool fork_is_removal(const struct command *command, const struct reply *reply);
 
 /* Whether the write may have changed something that fork_fingerprint does not cover. */
@@ -116,8 +113,7 @@ static inline void fork_note(struct store *store, const struct fork_mark *before
     }
     if (operation_is_write(command->operation) &&
         (fork_fingerprint(&store->map) != before->fingerprint ||
-         fork_may_miss_change(command, reply) ||
-         (store->notes->logs_removals && fork_is_removal(command, reply)))) {
+         fork_may_miss_change(command, reply) || fork_is_removal(command, reply))) {
         fork_note_change(store, before, bytes, reply->data.size);
     } else if (fork_output_size(store) != before->output_size) {
         /* The store will not execute this command. */
@@ -125,11 +121,6 @@ static inline void fork_note(struct store *store, const struct fork_mark *before
         store->notes->span.is_exact &= fork_output_size(store) == before->output_size;
     }
 }
-
-/* Notes that the current command does less than it was asked to, because its reply is full. The
- * reply's size does not show that: the element that was left out may be much larger than the
- * rest. */
-void fork_note_cut(const struct store *store);
 
 /* Notes that the current command exceeds a limit that Redis does not have: kv_fork_refusal. */
 void fork_note_limit(const struct store *store, int status);

@@ -56,7 +56,6 @@ void kv_fork_begin(struct kv *fork, uint64_t time_ms)
     buf_clear(&fork->store.notes->batches);
     fork->store.notes->count = 0;
     fork->store.notes->all_count = 0;
-    fork->store.notes->may_be_cut = false;
     fork->store.notes->refusal = (struct reply){0};
 }
 
@@ -84,11 +83,6 @@ void kv_fork_refuse_memory(struct kv *fork, uint64_t size)
 const struct reply *kv_fork_refusal(const struct kv *fork)
 {
     return fork->store.notes->refusal.status != 0 ? &fork->store.notes->refusal : NULL;
-}
-
-bool kv_fork_effects_need_room(const struct kv *fork)
-{
-    return fork->store.notes->may_be_cut;
 }
 
 struct entry_budget kv_fork_effects_budget(const struct kv *fork)

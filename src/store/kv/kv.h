@@ -314,10 +314,6 @@ struct slice kv_fork_effects(const struct kv *fork);
  * a different result. */
 bool kv_fork_lacks_changes(const struct kv *fork);
 
-/* Whether these writes would do more if their replies had more room, as in a JOIN without
- * OPTION_EFFECTS: XREADGROUP and its relatives take as many entries as fit. */
-bool kv_fork_effects_need_room(const struct kv *fork);
-
 /* Returns the budget with which these writes must be logged; zeros: none. */
 struct entry_budget kv_fork_effects_budget(const struct kv *fork);
 

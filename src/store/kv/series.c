@@ -10,8 +10,7 @@
  * effect. Kept commands are not part of the digest and of snapshots. Instead no snapshot is taken
  * within a series, so a server that restarts reads all of its entries again.
  *
- * Uploads could carry the same effects, but clusters below feature level 7 have none, and a series
- * needs no round trip for each part.
+ * Uploads could carry the same effects, but a series needs no round trip for each part.
  */
 #include "store/commands/operations.h"
 #include "store/kv/state.h"

@@ -16,8 +16,4 @@ struct map;
  */
 uint64_t result_growth(const struct map *map, struct slice write);
 
-/* Returns how much an encoded write adds by COPY and by writes at an offset, such as SETBIT. Below
- * LEVEL_BUDGETS nothing else limits these. `map` may be NULL. */
-uint64_t transaction_growth(const struct map *map, struct slice write);
-
 #endif

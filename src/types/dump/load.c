@@ -63,12 +63,6 @@ bool load_is_string(struct reader arguments)
     return read_form(&arguments, &type) != NULL && type == TYPE_STRING;
 }
 
-uint32_t load_type_level(struct reader arguments)
-{
-    enum value_type type;
-    return read_form(&arguments, &type) == NULL ? 0 : value_kinds[type]->level;
-}
-
 bool load_has_producers(struct reader arguments)
 {
     enum value_type type;

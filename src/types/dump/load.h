@@ -32,9 +32,6 @@ bool load_is_string(struct reader arguments);
  * this feature level. In a hash or stream, an upload may be just a large value. */
 bool load_may_upload_members(struct reader arguments, uint32_t level);
 
-/* Returns the feature level of the type that a call with these arguments creates. */
-uint32_t load_type_level(struct reader arguments);
-
 /* Whether a call with these arguments has a stream's window or messages, and so needs the row's
  * second number. */
 bool load_has_producers(struct reader arguments);

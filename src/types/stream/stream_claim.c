@@ -74,7 +74,6 @@ static bool has_room(struct store *store, struct claims *claims, size_t size)
     claims->is_full = store->page.size + ids * ID_REPLY_SIZE > store->room;
     if (claims->is_full) {
         store->page.size = size;
-        fork_note_cut(store);
     }
     return !claims->is_full;
 }

@@ -46,7 +46,6 @@ static bool drop_last(struct store *store, size_t size_before, uint64_t count_be
     const bool is_too_much = reply_is_too_large(store) && count_before > 0;
     if (is_too_much && reply_may_be_cut(store)) {
         store->page.size = size_before;
-        fork_note_cut(store);
     }
     return is_too_much;
 }
@@ -354,7 +353,6 @@ static void read_streams(struct store *store, struct read_request request, struc
         if (!put_stream(store, request, &wanted, &deliveries)) {
             if (count > 0 && reply_may_be_cut(store)) {
                 store->page.size = size;
-                fork_note_cut(store);
             }
             break;
         }

@@ -1,5 +1,4 @@
-/* The peer message about diverged states (cluster/state_machine/dispute.h). It needs feature
- * level 10. */
+/* The peer message about diverged states (cluster/state_machine/dispute.h). */
 #ifndef WIRE_PEER_FRAMES_DISPUTE_H
 #define WIRE_PEER_FRAMES_DISPUTE_H
 

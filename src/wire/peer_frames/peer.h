@@ -137,7 +137,7 @@ struct copy_response {
     uint64_t state_size;    /* in the leader's memory; its next snapshot is no larger */
     bool is_cache;          /* The cluster has an eviction policy. */
     bool is_blocked;        /* The urgent snapshot has failed, or needs a further commit. */
-    bool has_limits;        /* LEVEL_CATCH_UP: the following fields are sent. */
+    bool has_limits;        /* The following fields are present. Servers always send them. */
     bool is_learner;        /* The member does not vote. */
     uint64_t snapshot_size; /* an estimate for the leader's next snapshot */
     uint64_t peak_size;     /* the largest state_size since the leader's older snapshot */
@@ -212,7 +212,7 @@ enum peer_memory_kind {
     PEER_MEMORY_GROUP = 1,   /* a control group */
     PEER_MEMORY_PROCESS = 2, /* ulimit */
     PEER_MEMORY_OPTION = 3,  /* --memory-max */
-    PEER_MEMORY_DISK = 4,    /* LEVEL_SMALL_DISKS: the disk space for a cache's snapshots */
+    PEER_MEMORY_DISK = 4,    /* the disk space for a cache's snapshots */
     PEER_MEMORY_KIND_COUNT,
 };
 
@@ -228,14 +228,14 @@ enum peer_disk {
  * once a second. */
 struct peer_memory {
     enum peer_memory_kind kind;
-    uint64_t size;        /* size of the limit */
-    uint64_t available;   /* how much of `size` is left */
-    uint64_t state_max;   /* the largest state that fits; the leader rejects puts when its own state
-                             is larger */
-    enum peer_disk disk;  /* LEVEL_FULL_DISKS: must be 0 when sent to older servers */
-    uint64_t system_free; /* LEVEL_WORK: what the limits of the system leave; 0: not reported */
-    bool is_compacting;   /* LEVEL_COMPACTION, only with `system_free`: more room is coming */
-    bool is_rebuilding;   /* LEVEL_REBUILDS, likewise: its search indexes are not ready */
+    uint64_t size;      /* size of the limit */
+    uint64_t available; /* how much of `size` is left */
+    uint64_t state_max; /* the largest state that fits; the leader rejects puts when its own state
+                           is larger */
+    enum peer_disk disk;
+    uint64_t system_free; /* what the limits of the system leave; 0: not reported */
+    bool is_compacting;   /* only with `system_free`: more room is coming */
+    bool is_rebuilding;   /* likewise: its search indexes are not ready */
 };
 
 void peer_memory_encode(const struct peer_memory *memory, struct buf *out);

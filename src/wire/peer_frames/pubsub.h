@@ -38,7 +38,7 @@ struct publication {
     uint64_t index;  /* of the log entry that contains this script message; 0: none */
     uint32_t number; /* of the message in that entry, from 0 */
     /* A message above PUBLICATION_SIZE_MAX is split into parts, each with a chunk of its channel
-     * and text. Since LEVEL_MESSAGE_PARTS. */
+     * and text. */
     bool is_continued; /* The next publication has more of the message. */
     bool continues;    /* The previous publication has the bytes before these. */
 };

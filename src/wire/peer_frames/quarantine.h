@@ -1,6 +1,6 @@
 /*
- * The log entries and the peer message of the quarantine (cluster/quarantine/README.md). Both need
- * feature level 8. The byte formats are in quarantine.c.
+ * The log entries and the peer message of the quarantine (cluster/quarantine/README.md). The byte
+ * formats are in quarantine.c.
  */
 #ifndef WIRE_PEER_FRAMES_QUARANTINE_H
 #define WIRE_PEER_FRAMES_QUARANTINE_H

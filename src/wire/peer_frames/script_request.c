@@ -224,17 +224,11 @@ struct slice script_request_keys(struct slice request, uint8_t *ret_database)
 static uint32_t level_of_parts(struct slice request)
 {
     struct script_parts parts = script_parts_of(request);
-    uint32_t level = 0;
+    uint32_t level = LEVEL_FLOOR;
     for (struct slice part; script_parts_next(&parts, &part);) {
-        const bool is_mixed = request.data[0] == SCRIPT_PIPELINE &&
-                              (!script_is_request(part) || parts.inner.at != NULL);
         const uint32_t own = script_is_request(part) ? script_request_level(part)
                                                      : commands_level(script_part_as_batch(part));
         level = own > level ? own : level;
-        level = !script_is_request(part) && command_needs_parts(part, 1) && level < LEVEL_UPLOADS
-                    ? LEVEL_UPLOADS
-                    : level;
-        level = is_mixed && level < LEVEL_MIXED ? LEVEL_MIXED : level;
     }
     return level;
 }
@@ -242,29 +236,15 @@ static uint32_t level_of_parts(struct slice request)
 uint32_t script_request_level(struct slice request)
 {
     struct script_request script;
-    if (request.data[0] == SCRIPT_UPLOADED) {
-        return LEVEL_UPLOADS;
-    }
-    if (request.data[0] == SCRIPT_KILL) {
-        return LEVEL_FUNCTIONS;
+    if (request.data[0] == SCRIPT_UPLOADED || request.data[0] == SCRIPT_KILL) {
+        return LEVEL_FLOOR;
     }
     if (request.data[0] != SCRIPT_REQUEST) {
         return level_of_parts(request);
     }
-    if (script_request_decode(request, &script) != 0) {
-        return 0;
-    }
-    if (script.caller.reports_reads) {
-        return LEVEL_REPORTED_READS;
-    }
-    if (script.shares_text) {
-        return LEVEL_SHARED_TEXTS;
-    }
-    const uint32_t level = script.caller.database != 0 ? LEVEL_DATABASES : 0;
-    if (script.caller.calls_function) {
-        return LEVEL_FUNCTIONS;
-    }
-    return script.caller.user.size > 0 ? LEVEL_USERS : level;
+    const bool reports_reads =
+        script_request_decode(request, &script) == 0 && script.caller.reports_reads;
+    return reports_reads ? LEVEL_REPORTED_READS : LEVEL_FLOOR;
 }
 
 void script_encode_empty(struct buf *out)

@@ -13,7 +13,7 @@
  *
  * The requests of a pipeline are SCRIPT_PIPELINE u8 and then the same. A request with several
  * commands is one SCRIPT_TRANSACTION there. The leader runs only the first ones if all would take
- * too long. Before LEVEL_MIXED it takes only scripts in a pipeline.
+ * too long.
  *
  * With SCRIPT_SHARES_TEXT, a script in a pipeline or transaction has offset u32 │ size u32 in place
  * of its text, which is at that offset in the enclosing request. Job queues pipeline dozens of
@@ -141,7 +141,7 @@ struct slice script_request_keys(struct slice request, uint8_t *ret_database);
  * declared keys of its scripts; or -1. The request may also be a plain command or batch. */
 int script_request_foreign_slot(struct slice request, const struct shard_state *shard);
 
-/* Returns the feature level that a leader needs to decode the request's commands; 0: any does. */
+/* Returns the feature level that a leader needs to decode the request's commands. */
 uint32_t script_request_level(struct slice request);
 
 /* Whether the request calls a function. */

@@ -163,7 +163,7 @@ static bool log_joined(struct run *run, const struct entry_budget *budget, struc
     struct upload upload;
     const bool fits = upload_bytes(run, buf_slice(&bytes), &upload);
     if (fits) {
-        upload.has_effects = run->level >= LEVEL_BUDGETS;
+        upload.has_effects = true;
         buf_clear(&bytes);
         upload_encode_join(&upload, count, run->level, &bytes);
         struct command join;
@@ -185,8 +185,7 @@ static bool log_effects(struct run *run, const struct kv *fork)
         log_series(run, &budget, effects);
         return effects.size > 0;
     }
-    return (run->level >= LEVEL_BUDGETS || !kv_fork_effects_need_room(fork)) &&
-           log_joined(run, &budget, effects);
+    return log_joined(run, &budget, effects);
 }
 
 /* ---- a script ---- */

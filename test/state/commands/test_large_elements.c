@@ -88,26 +88,6 @@ static struct driver driver_with_elements(void)
     return driver;
 }
 
-static void a_call_with_large_elements_needs_level_8_also_in_a_batch(void **state)
-{
-    (void)state;
-    struct upload_call call = call_begin("lpop l");
-    struct buf commands = {0};
-    command_encode_into_batch(&(struct command){.operation = OPERATION_CALL,
-                                                .number = call.words.row->number,
-                                                .options = OPTION_LARGE,
-                                                .arguments = buf_slice(&call.words.arguments)},
-                              &commands);
-    const uint32_t options[] = {0, OPTION_LARGE, OPTION_UPLOADED, OPTION_CONTINUED};
-    for (size_t i = 0; i < sizeof options / sizeof options[0]; i++) {
-        const struct command batch = {
-            .operation = OPERATION_BATCH, .options = options[i], .commands = buf_slice(&commands)};
-        assert_int_equal(command_level(&batch), LEVEL_LARGE_ELEMENTS);
-    }
-    buf_done(&commands);
-    buf_done(&call.words.arguments);
-}
-
 static void only_elements_can_be_uploads(void **state)
 {
     (void)state;
@@ -230,7 +210,6 @@ static void a_released_sort_still_refuses_an_empty_or_long_destination(void **st
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_call_with_large_elements_needs_level_8_also_in_a_batch),
         cmocka_unit_test(only_elements_can_be_uploads),
         cmocka_unit_test(an_upload_can_become_a_member_but_never_a_key),
         cmocka_unit_test(a_released_sort_still_refuses_an_empty_or_long_destination),

@@ -280,14 +280,13 @@ static void the_level_of_a_batch_is_that_of_its_newest_command(void **state)
     const struct command put_value = {.operation = OPERATION_PUT, .key = text("k")};
     command_encode_into_batch(&put_value, &batch);
     struct command command = {.operation = OPERATION_BATCH, .commands = buf_slice(&batch)};
-    assert_int_equal(command_level(&put_value), 0);
-    assert_int_equal(command_level(&command), 0);
-    struct call call = swap_of(text("k"), text("v"));
-    command_encode_into_batch(&call.command, &batch);
+    assert_int_equal(command_level(&put_value), LEVEL_FLOOR);
+    assert_int_equal(command_level(&command), LEVEL_FLOOR);
+    const struct command guard = {.operation = OPERATION_GUARD, .key = text("k"), .last = 1};
+    command_encode_into_batch(&guard, &batch);
     command.commands = buf_slice(&batch);
-    assert_int_equal(command_level(&call.command), 3);
-    assert_int_equal(command_level(&command), 3);
-    buf_done(&call.arguments);
+    assert_int_equal(command_level(&guard), LEVEL_TOMBSTONES);
+    assert_int_equal(command_level(&command), LEVEL_TOMBSTONES);
     buf_done(&batch);
 }
 

@@ -111,50 +111,6 @@ static void a_snapshot_has_the_first_format_if_that_is_enough(void **state)
     driver_done(&driver);
 }
 
-static void only_other_databases_need_a_newer_cluster(void **state)
-{
-    (void)state;
-    struct command command = put_in(0, "k", "v");
-    assert_int_equal(command_level(&command), 0);
-    command.database = 1;
-    assert_int_equal(command_level(&command), LEVEL_DATABASES);
-    struct command move = {.operation = OPERATION_RENAME, .key = text("k"), .target = text("k")};
-    assert_int_equal(command_level(&move), 0);
-    move.number = 2;
-    assert_int_equal(command_level(&move), LEVEL_DATABASES);
-    const struct command clear = {.operation = OPERATION_CLEAR, .database = ALL_DATABASES};
-    assert_int_equal(command_level(&clear), 0);
-}
-
-static void an_older_cluster_clears_its_one_database(void **state)
-{
-    (void)state;
-    struct command clear = {.operation = OPERATION_CLEAR, .database = ALL_DATABASES};
-    const struct command put = put_in(0, "k", "v");
-    struct buf commands = {0};
-    struct buf bytes = {0};
-    struct buf scratch = {0};
-    command_encode_into_batch(&put, &commands);
-    command_encode_into_batch(&clear, &commands);
-    command_encode(
-        &(struct command){.operation = OPERATION_BATCH, .commands = buf_slice(&commands)}, &bytes);
-    struct command decoded;
-    assert_int_equal(
-        command_decode(command_for_one_database(buf_slice(&bytes), &scratch), &decoded), 0);
-    struct command_iterator iterator = command_iterator_of_batch(decoded.commands);
-    assert_true(command_next(&iterator, &decoded));
-    assert_int_equal(decoded.operation, OPERATION_PUT);
-    assert_true(command_next(&iterator, &decoded));
-    assert_int_equal(decoded.operation, OPERATION_CLEAR);
-    assert_int_equal(decoded.database, 0);
-    buf_clear(&bytes);
-    command_encode(&put, &bytes);
-    assert_ptr_equal(command_for_one_database(buf_slice(&bytes), &scratch).data, bytes.data);
-    buf_done(&commands);
-    buf_done(&bytes);
-    buf_done(&scratch);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -162,8 +118,6 @@ int main(void)
         cmocka_unit_test(the_digest_depends_on_the_database),
         cmocka_unit_test(swapped_databases_keep_their_keys),
         cmocka_unit_test(a_snapshot_has_the_first_format_if_that_is_enough),
-        cmocka_unit_test(only_other_databases_need_a_newer_cluster),
-        cmocka_unit_test(an_older_cluster_clears_its_one_database),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

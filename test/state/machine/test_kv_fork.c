@@ -181,33 +181,6 @@ static void effects_that_do_not_fit_one_batch_become_several(void **state)
     free(large);
 }
 
-/* With more room, XREADGROUP would also take the entry that it has left out. */
-static void a_short_reply_that_omits_a_large_entry_needs_its_room(void **state)
-{
-    struct world *world = *state;
-    uint8_t *value = memory_new(1, VALUE_SIZE_MAX);
-    (void)execute_line(&world->driver, "xadd stream 1-0 small 1");
-    (void)execute_line(&world->driver, "xgroup|create create stream group 0");
-    fork_store(world);
-    struct words large = words_begin("xadd");
-    add_text(&large, "stream");
-    add_text(&large, "2-0");
-    for (size_t size = 0; size <= REPLY_SIZE_MAX; size += VALUE_SIZE_MAX) {
-        add_text(&large, "field");
-        buf_put_sized(&large.arguments, slice_of(value, VALUE_SIZE_MAX));
-    }
-    execute_call(world, &large);
-    assert_false(kv_fork_effects_need_room(world->fork));
-    static const char *const arguments[] = {"group", "group", "reader", "streams", "stream", ">"};
-    struct words read = words_begin("xreadgroup");
-    for (size_t i = 0; i < sizeof arguments / sizeof arguments[0]; i++) {
-        add_text(&read, arguments[i]);
-    }
-    execute_call(world, &read);
-    assert_true(kv_fork_effects_need_room(world->fork));
-    free(value);
-}
-
 static void fork_and_store_agree_on_the_largest_delivery_count(void **state)
 {
     struct world *world = *state;
@@ -413,7 +386,6 @@ int main(void)
         TEST(a_fork_with_provisional_digests_has_no_result),
         TEST(only_writes_that_change_something_are_effects),
         TEST(effects_that_do_not_fit_one_batch_become_several),
-        TEST(a_short_reply_that_omits_a_large_entry_needs_its_room),
         TEST(fork_and_store_agree_on_the_largest_delivery_count),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -29,7 +29,6 @@ static const char *run(struct driver *driver, int64_t number, struct buf *argume
     static char error[256];
     const struct command command = {
         .operation = OPERATION_CALL, .number = number, .arguments = buf_slice(arguments)};
-    assert_int_equal(command_level(&command), LEVEL_FUNCTIONS);
     const struct reply reply = apply(driver, command);
     assert_int_equal(reply.status, 0);
     struct reply_value value;

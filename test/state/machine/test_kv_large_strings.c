@@ -47,17 +47,6 @@ static void entries_of_released_versions_still_fail_at_one_mebibyte(void **state
     driver_done(&driver);
 }
 
-static void growth_needs_a_newer_level_also_in_a_batch(void **state)
-{
-    (void)state;
-    const struct command append = {
-        .operation = OPERATION_APPEND, .key = text("k"), .options = OPTION_LARGE};
-    struct buf commands = {0};
-    command_encode_into_batch(&append, &commands);
-    assert_int_equal(commands_level(buf_slice(&commands)), LEVEL_LARGE_STRINGS);
-    buf_done(&commands);
-}
-
 static void a_string_ends_at_512_mebibytes(void **state)
 {
     (void)state;
@@ -170,7 +159,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(entries_of_released_versions_still_fail_at_one_mebibyte),
-        cmocka_unit_test(growth_needs_a_newer_level_also_in_a_batch),
         cmocka_unit_test(a_string_ends_at_512_mebibytes),
         cmocka_unit_test(a_snapshot_has_the_string_as_it_was_when_it_began),
         cmocka_unit_test(the_digest_of_blocks_is_that_of_their_bytes),

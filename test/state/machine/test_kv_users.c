@@ -123,7 +123,6 @@ static void a_password_is_not_logged(void **state)
     }
     const struct command command = command_of(SETUSER, "setuser bob ~a>b", &arguments);
     assert_int_equal(command_check(&command), 0);
-    assert_int_equal(command_level(&command), LEVEL_USERS);
     buf_done(&arguments);
 }
 

@@ -72,7 +72,6 @@ static const char *call(struct world *world, const char *name)
     buf_clear(&world->answer);
     assert_true(script_translate(text(name), words, 3, &caller, &writer, &request));
     assert_int_equal(script_request_check(buf_slice(&request)), 0);
-    assert_int_equal(script_request_level(buf_slice(&request)), 6);
     script_state_begin(&script_state, all_rows(), world->driver.kv, world->driver.time_ms);
     (void)script_run(&world->interpreter, &script_state, buf_slice(&request), 1, &world->answer,
                      &entries);

@@ -293,7 +293,7 @@ static void a_script_without_changes_logs_no_command(void **state)
     (void)put(&world->driver, "a", "1");
     uint64_t before = entries(world);
     (void)eval(world, "return redis.call('get', KEYS[1])", "1 a");
-    (void)eval(world, "return redis.call('del', KEYS[1])", "1 nosuch");
+    (void)eval(world, "return redis.call('set', KEYS[1], 1, 'xx')", "1 nosuch");
     (void)eval(world, "return 1", "0");
     assert_int_equal(entries(world), before);
 }
@@ -555,7 +555,6 @@ static void scripts_that_share_a_text_keep_their_own_arguments(void **state)
     struct world *world = *state;
     struct buf request = {0};
     put_sharing_pipeline("return redis.call('incrby', KEYS[1], #KEYS[1])", &request);
-    assert_int_equal(script_request_level(buf_slice(&request)), 9);
     begin_round(world);
     run(world, buf_slice(&request));
     end_round(world);
