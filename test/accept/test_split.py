@@ -23,7 +23,7 @@ import resp
 from cluster import Cluster, Environment, Server
 from sharded_cluster import Shards
 from split_load import Load, expect_stored, fill, fill_to_limit
-from tap import Skip, case, expect, expect_equal, release_of, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 LIMIT = "56mb"
 VALUE = os.urandom(2000)
@@ -164,11 +164,8 @@ def the_pause_is_short_and_does_not_grow_with_the_data(env: Environment) -> None
 # ---- an old cluster ----
 
 @case(timeout=1800)
-def a_cluster_of_e2670409_upgrades_and_splits(env: Environment) -> None:
-    try:
-        old_binary = released.build("e2670409")
-    except released.NoHistory as error:
-        raise Skip(str(error)) from error
+def a_cluster_of_the_last_release_upgrades_and_splits(env: Environment) -> None:
+    old_binary = released.binary_of(released.LAST)
     shards = Shards(env, 0, 3, ["--snapshot-entries", "300"])
     for server in shards.servers:
         server.binary = old_binary
@@ -178,8 +175,6 @@ def a_cluster_of_e2670409_upgrades_and_splits(env: Environment) -> None:
     load = Load(shards)
     child = shards.new_servers(0)
     for server in shards.servers:
-        done = shards.run(*shards.split_words(0, child), "--yes", "--force")
-        expect(done.returncode == 1 and b"upgrade" in done.stderr, "no refusal", done)
         load.advance()
         server.terminate()
         server.binary = env.binary

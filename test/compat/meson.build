@@ -17,16 +17,11 @@ compat_program = executable(
     dependencies: threads,
 )
 foreach name, suites : {
-    'configuration': ['releases'], 'console': ['releases'], 'full_replies': [],
-    'init_upgrade': ['releases'], 'links': [],
-    'mixed_disputes': ['releases'],
-    'mixed_json': ['releases'], 'mixed_leases': ['releases'], 'mixed_origins': ['releases'],
-    'mixed_protections': ['releases'], 'mixed_replies': ['releases'],
-    'mixed_search': ['releases'],
-    'module_types': [], 'old_level': ['releases'],
-    'open_upgrade': ['releases'],
-    'program': [], 'redis_version': ['releases'], 'roles': ['releases'], 'samples': [],
-    'search_level': [], 'surface': [], 'upgrade': ['releases'], 'witness_status': ['releases'],
+    'configuration': ['releases'], 'floor': [], 'init_upgrade': ['releases'], 'links': [],
+    'mixed_disputes': ['releases'], 'mixed_floor': ['releases'], 'mixed_json': ['releases'],
+    'mixed_replies': ['releases'], 'mixed_search': ['releases'], 'old_level': ['releases'],
+    'open_upgrade': ['releases'], 'program': [], 'redis_version': ['releases'], 'samples': [],
+    'surface': [], 'upgrade': ['releases'],
 }
     test(
         'compat-' + name,

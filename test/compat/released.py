@@ -1,11 +1,10 @@
 """
-The released versions that today's programs, servers and data must get along with, built out of the
-history of this repository.
+The released versions. The data of all of them must open, and is recorded in samples. Only the last
+one runs beside this version, so only that is built, out of the history of this repository.
 
-    released.py    builds those that build-released lacks, and prints their binaries
+    released.py    builds the last release if build-released lacks it, and prints its binary
 """
 
-import concurrent.futures
 import fcntl
 import io
 import os
@@ -18,11 +17,12 @@ import tempfile
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "front", "etcd")]
 
-from tap import case
+from tap import Skip, case
 
 # The commits, oldest first. README.md says how to add one.
 RELEASES = ("d64cdcb", "bd824df", "4b95f18", "732657f8", "e33d4c93", "6c11fd36", "e2670409",
             "834378b9")
+LAST = RELEASES[-1]
 ROOT = os.path.dirname(os.path.dirname(HERE))
 OUTPUT_TAIL_LINES = 30
 CACHE = os.path.join(ROOT, "build-released")
@@ -60,6 +60,11 @@ def case_with_binary(release: str, timeout=30):
         add_case(function, function.__name__, release, timeout)
         return function
     return register
+
+
+def case_with_last(timeout: int = 30):
+    """As case_with_binary, for the last release."""
+    return case_with_binary(LAST, timeout)
 
 
 def run(*words, what):
@@ -116,9 +121,16 @@ def build(commit: str, cache: str = CACHE, options: tuple[str, ...] = UNOPTIMIZE
     return binary
 
 
+def binary_of(release: str) -> str:
+    """As build, but skips the running case if the history is missing."""
+    try:
+        return build(release)
+    except NoHistory as error:
+        raise Skip(str(error)) from error
+
+
 if __name__ == "__main__":
     try:
-        with concurrent.futures.ThreadPoolExecutor(2) as pool:
-            print("\n".join(pool.map(build, RELEASES)))
+        print(build(LAST))
     except (NoHistory, RuntimeError) as failure:
         sys.exit("released.py: %s" % failure)

@@ -1,5 +1,5 @@
 """
-A server of this version starts with the configuration and the data of each released version, and
+A server of this version starts with the configuration and the data of the last release, and
 leaves the operator the chance to roll back.
 """
 
@@ -10,15 +10,13 @@ import re
 import subprocess
 from typing import Any
 
-import released  # puts test/lib into the path
+from released import binary_of, case_with_last  # puts test/lib into the path
 import surface
-from released import case_for_each
 
-import administrators
 import resp
 from administrators import can_log_in
 from cluster import HOST, Server
-from tap import Skip, expect, expect_equal, run, wait_until
+from tap import expect, expect_equal, run, wait_until
 
 # Values that a release accepted although they are probably mistakes, with a part of the warning.
 DOUBTFUL = {
@@ -27,14 +25,6 @@ DOUBTFUL = {
     "listen": ("127.0.0.001:{port}", "without leading zeros"),
     "audit-keys": ("all", "* means all"),
 }
-STRICT_RELEASE = "732657f8"  # It refused some of them.
-
-
-def old_binary(release: str) -> str:
-    try:
-        return released.build(release)
-    except released.NoHistory as error:
-        raise Skip(str(error)) from error
 
 
 def options_of(binary: str) -> set[str]:
@@ -85,23 +75,20 @@ def client(env: Any, server: Server, *words: str) -> dict[str, Any]:
     return json.loads(done.stdout)
 
 
-@case_for_each(timeout=60)
+@case_with_last(timeout=60)
 def a_server_starts_with_every_option_of_the_release(env: Any, release: str) -> None:
-    old, server = old_binary(release), env.lone_server([])
+    old, server = binary_of(release), env.lone_server([])
     known = recorded_values(env, server)
     values = {name: known[name] for name in sorted(options_of(old))}
-    doubtful = set() if release == STRICT_RELEASE else DOUBTFUL.keys() & values.keys()
+    doubtful = DOUBTFUL.keys() & values.keys()
     values |= {name: DOUBTFUL[name][0].format(port=server.port) for name in doubtful}
     path = os.path.join(env.folder, "kvapp.conf")
     with open(path, "w", encoding="ascii") as file:
         file.writelines("%s = %s\n" % pair for pair in values.items())
     with contextlib.chdir(env.folder):  # `audit = yes` names a file there.
-        # The first release has no configuration file.
-        server.arguments = ["--config", path] if release != released.RELEASES[0] else [
-            "--%s=%s" % pair for pair in values.items() if pair[0] != "verbose"]
+        server.arguments = ["--config", path]
         start(server, old)
         expect_equal(ask(server, "SET", "key", "value"), b"OK", "a write")
-        server.arguments = ["--config", path]
         restart(server, env.binary)
         expect_equal(env.run("config", "check", path).returncode, int(bool(doubtful)),
                      "status of config check")
@@ -112,49 +99,33 @@ def a_server_starts_with_every_option_of_the_release(env: Any, release: str) -> 
         expect(DOUBTFUL[name][1] in server.log(), "a warning about " + name, server.log())
 
 
-@case_for_each(timeout=60)
-def no_request_ends_the_rollback_while_the_level_is_held(env: Any, release: str) -> None:
-    old = old_binary(release)
+@case_with_last(timeout=60)
+def no_request_or_option_ends_the_rollback(env: Any, release: str) -> None:
+    old = binary_of(release)
     server = env.cluster(size=1, binary=old).servers[0]
     expect_equal(ask(server, "SET", "key", "value"), b"OK", "a write")
-    usual = server.arguments
-    # From the last level that requests can reach on, no option is needed.
-    is_automatic = released.is_older(release, "732657f8")
-    lacks_level_8 = released.is_older(release, "e33d4c93")
-    lacks_level_9 = released.is_older(release, "6c11fd36")
-    server.arguments = usual + ["--lfu-log-factor", "7"] + ["--hold-feature-level"] * is_automatic
-    restart(server, env.binary)
     level = client(env, server, "upgrade")["level"]
-    writes = lacks_level_8 * [("KV.CONFIGURE", "maxmemory-samples", "9")] + is_automatic * [
-        ("SET", "page", "x" * 1_100_000), ("CONFIG", "SET", "maxmemory-policy", "allkeys-lru"),
-        ("EVAL", "return redis.call('SET', KEYS[1], string.rep('x', 1100000))", 1, "page")]
-    writes += lacks_level_9 * [
-        ("RPUSH", "", 1), ("BLPOP", "", 1), ("COPY", "key", "k" * 4097),
-        ("SORT", "none", "STORE", ""), ("SADD", "set", "m" * 1_100_000)]
-    for words in writes:
-        reply = ask(server, *words)
-        expect(isinstance(reply, resp.Error) and b"upgrade finish" in reply, words[0], reply)
-    if lacks_level_8:
-        check = env.run("migrate", "redis://" + server.client_address, "--check",
-                        "--cluster", server.address)
-        expect(b"upgrade finish" in check.stderr, "migrate --check names the remedy", check.stderr)
-    expect_equal(ask(server, "SETRANGE", "key", 0, "v"), 5, "a write that may get a budget")
+    usual = server.arguments
+    server.arguments = usual + ["--notify-keyspace-events", "Eo", "--hold-feature-level"]
+    restart(server, env.binary)
+    choose = "CONFIG", "SET", "notify-keyspace-events", "Ec"
+    reply = ask(server, *choose)
+    expect(isinstance(reply, resp.Error) and b"upgrade finish" in reply, "a refusal", reply)
     expect_equal(client(env, server, "upgrade")["level"], level, "the feature level")
-    held, server.arguments = server.arguments, usual
+    newer, server.arguments = server.arguments, usual
     restart(server, old)
     expect_equal(ask(server, "GET", "key"), b"value", "the data after the rollback")
-    server.arguments = held
+    server.arguments = newer
     restart(server, env.binary)
     client(env, server, "upgrade", "finish")
-    for words in writes:
-        expect(not isinstance(ask(server, *words), resp.Error), words[0] + " after the upgrade")
-    wait_until(lambda: ask(server, "CONFIG", "GET", "lfu-log-factor")[1] == b"7", 10,
+    wait_until(lambda: ask(server, "CONFIG", "GET", choose[2])[1] == b"oE", 10,
                "the cluster has the setting of the option")
+    expect_equal(ask(server, *choose), b"OK", "the request after the upgrade")
 
 
-@case_for_each(timeout=60, since="4b95f18")
+@case_with_last(timeout=60)
 def an_administrator_is_restored_without_ending_the_rollback(env: Any, release: str) -> None:
-    old = old_binary(release)
+    old = binary_of(release)
     server = env.cluster(size=1, binary=old).servers[0]
     expect_equal(ask(server, "ACL", "SETUSER", "default", "off"), b"OK", "the mistake")
     server.terminate()
@@ -166,20 +137,6 @@ def an_administrator_is_restored_without_ending_the_rollback(env: Any, release: 
     server.binary = old
     server.start()
     wait_until(lambda: can_log_in(server, "admin", done.stdout.decode().strip()), 20, "a login")
-
-
-@released.case_with_binary("6c11fd36", timeout=60)
-def the_initial_administrator_waits_for_the_end_of_the_upgrade(env: Any, release: str) -> None:
-    server = env.cluster(size=1, binary=old_binary(release)).servers[0]
-    server.terminate()
-    server.binary = env.binary
-    administrators.restart(server, *administrators.initial_admin())
-    expect(b"NOAUTH" in ask(server, "GET", "key"), "a login is required")
-    refusal = administrators.client(env, server, "acl", "setuser", "app")
-    expect(b"upgrade finish" in refusal.stderr, "the remedy", refusal)
-    for words in (("upgrade", "finish"), ("acl", "setuser", "app")):
-        administrators.succeed(env, server, *words)
-    expect("user default off" in administrators.succeed(env, server, "acl", "list"), "the users")
 
 
 run()

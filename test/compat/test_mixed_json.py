@@ -8,6 +8,7 @@ import released  # puts test/lib into the path
 sys.path.insert(0, os.path.join(released.ROOT, "test", "state", "types"))
 
 import resp
+import samples
 from cluster import Cluster, Environment, Server
 from json_model import OK, text_of
 from json_play import content, expect_replies, play, play_new_documents
@@ -34,28 +35,19 @@ def sizes_of_new_counts(client: resp.Connection, prefix: str) -> list[float]:
     return [client.ask("MEMORY", "USAGE", key) / len(COUNTS) for key in keys]
 
 
-@released.case_with_binary("e2670409", timeout=600)
-def documents_keep_the_old_layout_until_the_upgrade_is_finished(
-        env: Environment, release: str) -> None:
-    try:
-        cluster = env.cluster(binary=released.build(release))
-    except released.NoHistory as error:
-        raise Skip(str(error)) from error
-    cluster.wait_settled()
-    leader, *others = cluster.servers
-    upgrade(env, cluster, leader, "--priority", "9")
-    wait_until(lambda: cluster.wait_leader() is leader, 30, "the upgraded leader")
-    with resp.Connection(leader.client_address, timeout=60) as client:
+@released.case_with_last(timeout=600)
+def documents_of_feature_level_10_are_replayed_and_changed(env: Environment, release: str) -> None:
+    """The last release writes them, since it still serves at that level."""
+    cluster = samples.start_empty(env, "e2670409", 10, released.binary_of(release))
+    server = cluster.servers[0]
+    with resp.Connection(server.client_address, timeout=60) as client:
         documents = (play_new_documents(client, 100, level=10)
                      + play_new_documents(client, 4, True, level=10))
         sizes = sizes_of_new_counts(client, "old")
         expect(min(sizes) > 3, "the old layout", sizes)
-    cluster.wait_equal(60)
 
-    for server in others:
-        upgrade(env, cluster, server)
-    expect_equal(env.client(cluster, "upgrade", "finish").returncode, 0, "upgrade finish")
-    with resp.Connection(leader.client_address, timeout=60) as client:
+    upgrade(env, cluster, server)
+    with resp.Connection(server.client_address, timeout=60) as client:
         for document in documents:
             document.level = 11
             expect_replies(client, [content(document)])
@@ -66,7 +58,6 @@ def documents_keep_the_old_layout_until_the_upgrade_is_finished(
                                       ("JSON.NUMINCRBY", "old:0", "[2]", 6),
                                       ("JSON.GET", "old:0", "$[:4]")]),
                      [50_001, b"7", b"[0,0.5,7,2]"], "an array in the old layout")
-    cluster.wait_equal(60)
 
 
 @released.case_with_binary("834378b9", timeout=600)

@@ -1,42 +1,10 @@
-"""A cluster of an older release, whose upgrade is not finished yet."""
+"""A cluster of the last release, whose upgrade is not finished yet."""
 
 import released  # puts test/lib into the path
 
 import resp
-from cluster import Cluster, Environment
+from cluster import Environment
 from tap import Skip, expect, expect_equal, run, wait_until
-
-
-def upgraded(env: Environment, release: str) -> Cluster:
-    try:
-        cluster: Cluster = env.cluster(binary=released.build(release))
-    except released.NoHistory as error:
-        raise Skip(str(error)) from error
-    cluster.stop()
-    for server in cluster.servers:
-        server.binary = env.binary
-    cluster.start()
-    return cluster
-
-
-@released.case_with_binary("e2670409", timeout=60)
-def it_refuses_check_slots(env: Environment, release: str) -> None:
-    cluster = upgraded(env, release)
-    with resp.Connection(cluster.wait_leader().client_address) as leader:
-        refusal = leader.ask("CONFIG", "SET", "check-slots", "count")
-        expect(isinstance(refusal, resp.Error), "accepted", refusal)
-        expect_equal(refusal, leader.ask("CONFIG", "SET", "json-empty-documents", "keep"))
-        expect_equal(leader.ask("CONFIG", "SET", "check-slots", "off"), b"OK")
-        env.client(cluster, "upgrade", "finish").check_returncode()
-        expect_equal(leader.ask("CONFIG", "SET", "check-slots", "count"), b"OK")
-
-
-@released.case_with_binary("d64cdcb", timeout=60)
-def it_is_not_taken_for_a_shard(env: Environment, release: str) -> None:
-    cluster = upgraded(env, release)
-    done = env.client(cluster, "upgrade")
-    expect(done.stderr == b"" and b"feature level 2\n" in done.stdout, "the level", done)
-    expect_equal(env.client(cluster, "leader", "transfer").stderr, b"")
 
 
 @released.case_with_binary("834378b9", timeout=60)

@@ -21,7 +21,7 @@ from cluster import Cluster, Environment
 from shard_backups import restore_shard, tool
 from sharded_cluster import Shards
 from surface import check_holds
-from tap import expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, run, wait_until
 from undoing import Shell, suggested
 
 import etcd
@@ -128,9 +128,6 @@ def a_directory_is_served_with_all_that_was_in_it(env, release):
     cluster.start()
     check_contents(cluster, expected["contents"])
     check_session(cluster, expected["session"])
-    if released.is_older(release, "e33d4c93"):
-        refusal = resp.ask(cluster.servers[0].client_address, "PSYNC", "?", -1)
-        expect(b"upgrade finish" in refusal, "a replica learns why it must wait", refusal)
     finish_the_upgrade(env, cluster)
     check_session(cluster, expected["session"])
     cluster.servers[0].kill()
@@ -247,6 +244,15 @@ def a_mistake_in_an_archive_is_undone(env: Environment, release: str) -> None:
     shell = Shell(env, KVAPP_CLUSTER=cluster.start().text)
     shell.undo(suggested(shell.run("kvapp inspect archive --command flushall")))
     check_contents(cluster, {"databases": {number: before[number] | end[number] for number in end}})
+
+
+@case(timeout=60)
+def an_archive_without_origins_says_that_it_cannot_answer(env: Environment) -> None:
+    _, cluster, _ = unpack_archive(env, "e2670409")
+    shell = Shell(env, KVAPP_CLUSTER=cluster.start().text)
+    for line in "inspect archive --by-user shop", "undo archive --by-user shop --key a --yes":
+        said = shell.run("kvapp " + line, 1)
+        expect("does not record" in said and "kvapp undo " not in said, line, said)
 
 
 @released.case_for_each(timeout=120, since="6c11fd36")

@@ -56,7 +56,7 @@ def test_jobs(options: argparse.Namespace) -> list[Job]:
     jobs = [job for job in suite.plan(patterns, settings) if job.group in in_part]
     need_releases = {program.name for program in programs if "releases" in program.suites}
     if not options.list and any(job.group in need_releases for job in jobs):
-        print("building the released versions, unless they are cached")
+        print("building the last release, unless it is cached")
         # If this fails, the cases that need a release report why.
         subprocess.run([sys.executable, os.path.join(suite.ROOT, "test", "compat", "released.py")],
                        stdout=subprocess.DEVNULL, check=False)

@@ -3,7 +3,7 @@ Turns the tests that Meson knows into jobs. The suites of a test in meson.build 
 
     cases      a program of test/lib/tap.py: each case is a job; test/quick.txt has the quick ones
     full       any other program that is too slow for the quick tests; see also test/slow.txt
-    releases   needs the released versions, which are built first
+    releases   needs the last release, which is built first
 
 A case runs once, in one of the VARIANTS, unless its program is registered with --io.
 """

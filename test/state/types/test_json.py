@@ -11,11 +11,10 @@ from decimal import Decimal
 from typing import Any
 
 TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-sys.path[:0] = [os.path.join(TESTS, "lib"), os.path.join(TESTS, "compat")]
+sys.path[:0] = [os.path.join(TESTS, "lib")]
 
 import native
 import resp
-import samples
 from cluster import Environment, Server
 from migrating import info
 from tap import case, expect, expect_equal, release_of, run, wait_until
@@ -281,18 +280,6 @@ def a_legacy_path_replies_for_the_array_that_redis_changes_last(env: Environment
                     expect_equal(client.ask(*words), wanted, f"{words} of {str(document)[:99]}")
 
 
-@case()
-def a_legacy_path_replies_for_the_first_array_until_the_upgrade(env: Environment) -> None:
-    cluster = samples.start_empty(env, "e2670409", 10)
-    requests = [("JSON.SET", "doc", "$", '{"a":[1],"b":{"a":[2,3]}}'),
-                ("JSON.ARRINSERT", "doc", "..a", 0, 0), ("JSON.ARRPOP", "doc", "..a"),
-                ("JSON.ARRTRIM", "doc", "..a", 0, 9)]
-    with connect(cluster.wait_leader()) as client:
-        expect_equal(client.pipeline(requests), [OK, 2, b"1", 1], "at level 10")
-        env.client(cluster, "upgrade", "finish").check_returncode()
-        expect_equal(client.pipeline(requests), [OK, 3, b"3", 2], "at level 11")
-
-
 # ---- files ----
 
 @case()
@@ -463,17 +450,14 @@ def full_memory_refuses_growth_but_allows_deleting(env: Environment) -> None:
 
 @case(timeout=60)
 def arrays_that_outgrow_their_packed_form_respect_the_memory_limit(env: Environment) -> None:
-    """At feature level 10, a null takes one byte in an array of up to 32 KiB, and much more in a
-    larger one."""
-    for cluster in (samples.start_empty(env, "e2670409", 10, release_of(env)),
-                    env.cluster(size=1, binary=release_of(env))):
-        limit_memory(cluster.servers[0], "noeviction")
-        with connect(cluster.servers[0]) as client:
-            client.ask("JSON.SET", "doc", "$", text_of([0] * 64))
-            expect_equal(client.ask("JSON.SET", "doc", "$[*]", text_of([None] * 32_750)), OK)
-            client.ask("JSON.ARRAPPEND", "doc", "$[*]", text_of("a" * 20))
-            usage = client.ask("MEMORY", "USAGE", "doc")
-        expect(usage < ROOM, "the document's size:", usage)
+    cluster = env.cluster(size=1, binary=release_of(env))
+    limit_memory(cluster.servers[0], "noeviction")
+    with connect(cluster.servers[0]) as client:
+        client.ask("JSON.SET", "doc", "$", text_of([0] * 64))
+        expect_equal(client.ask("JSON.SET", "doc", "$[*]", text_of([None] * 32_750)), OK)
+        client.ask("JSON.ARRAPPEND", "doc", "$[*]", text_of("a" * 20))
+        usage = client.ask("MEMORY", "USAGE", "doc")
+    expect(usage < ROOM, "the document's size:", usage)
 
 
 @case(timeout=60)

@@ -6,10 +6,9 @@ import sys
 from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [HERE, *(os.path.join(HERE, "..", "..", name) for name in ("lib", "compat"))]
+sys.path[:0] = [HERE, os.path.join(HERE, "..", "..", "lib")]
 
 import resp
-import samples
 from browsing import restart
 from cluster import Environment, Server
 from json_model import CONTAINER_SIZE, OK, Document, Step, text_of
@@ -30,9 +29,9 @@ def expect_kept_by_a_snapshot(server: Server, documents: list[Document]) -> None
             play(client, document)
 
 
-def play_documents(server: Server, count: int, has_numbers: bool = False, level: int = 11) -> None:
+def play_documents(server: Server, count: int, has_numbers: bool = False) -> None:
     with resp.Connection(server.client_address, timeout=30) as client:
-        documents = play_new_documents(client, count, has_numbers, level)
+        documents = play_new_documents(client, count, has_numbers)
     expect_kept_by_a_snapshot(server, documents)
 
 
@@ -49,11 +48,6 @@ def many_random_commands_give_the_replies_of_the_model(env: Environment) -> None
 @case(timeout=600)
 def long_arrays_of_numbers_give_the_replies_of_the_model(env: Environment) -> None:
     play_documents(env.cluster(size=1).servers[0], 25, has_numbers=True)
-
-
-@case(timeout=60)
-def random_commands_give_the_same_replies_at_feature_level_10(env: Environment) -> None:
-    play_documents(samples.start_empty(env, "e2670409", 10).servers[0], 50, level=10)
 
 
 def insert_at_the_same_places(server: Server) -> None:
@@ -79,11 +73,6 @@ def insert_at_the_same_places(server: Server) -> None:
 @case(timeout=60)
 def an_array_keeps_its_order_through_many_insertions_at_one_place(env: Environment) -> None:
     insert_at_the_same_places(env.cluster(size=1).servers[0])
-
-
-@case(timeout=60)
-def an_array_of_feature_level_10_keeps_its_order_too(env: Environment) -> None:
-    insert_at_the_same_places(samples.start_empty(env, "e2670409", 10).servers[0])
 
 
 if __name__ == "__main__":

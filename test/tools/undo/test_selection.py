@@ -11,10 +11,9 @@ import urllib.request
 from typing import Any
 
 TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-sys.path[:0] = [os.path.join(TESTS, "lib"), os.path.join(TESTS, "compat")]
+sys.path.insert(0, os.path.join(TESTS, "lib"))
 
 import resp
-import samples
 from archives import Archive
 from cluster import HOST, Cluster, Environment
 from tap import case, expect, expect_equal, run, wait_until
@@ -252,29 +251,6 @@ def every_protocol_records_its_user(env: Environment) -> None:
     site.wait_for_history()
     for user, commands in ("shop", ["blpop", "set", "set", "etcd.put"]), ("root", ["etcd.put"]):
         expect_equal([write["command"] for write in site.find("--by-user " + user)], commands, user)
-
-
-@case(timeout=90)
-def a_log_from_before_the_upgrade_says_that_it_cannot_answer(env: Environment) -> None:
-    site, archive = Site(env, samples.start_empty(env, "e2670409", 10)), Archive(env)
-    with archive.archiver(site.cluster), site.log_in("shop") as shop:
-        archive.wait_for()
-        site.send("MSET a old b old")
-        before = site.mark()
-        shop.ask("EVAL", BAD, 1, "a")
-        env.client(site.cluster, "upgrade", "finish").check_returncode()
-        after = site.mark()
-        shop.ask("EVAL", BAD, 1, "b")
-        archive.wait_for(site.mark())
-    site.wait_for_history()
-    for place in "data", "archive":
-        for search in "--by-user shop", "--script " + sha(BAD):
-            for line in f"inspect {place} {search}", f"undo {place} {search} --key a --yes":
-                said = site.shell.run(f"kvapp {line} --from {before}", 1)
-                expect("does not record" in said and "kvapp undo " not in said, line, said)
-            expect_equal(len(site.find(f"{search} --from {after}", place)), 2, "newer writes")
-    site.undo(f"--by-user shop --from {after}")
-    expect_equal(site.send("MGET a b"), [[b"bad", b"old"]], "the keys")
 
 
 @case(timeout=90)
