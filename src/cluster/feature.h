@@ -89,7 +89,7 @@ struct cluster_feature {
 void features_stage(struct kvapp_node *node);
 bool features_delay_apply(const struct kvapp_node *node);
 
-/* Without a runner, scripts must be refused, and the other seven functions do nothing. */
+/* Without a runner, scripts must be refused, and the other functions do nothing. */
 bool features_have_runner(void);
 uint64_t features_run_scripts(struct kvapp_node *node, uint64_t first, uint64_t time_ms,
                               uint64_t room);

@@ -2,7 +2,7 @@
 #ifndef NATIVE_BACKUP_H
 #define NATIVE_BACKUP_H
 
-#include "cluster/interface/snapshot_reader.h"
+#include "cluster/interface/backup_readers.h"
 #include "cluster/requests/request.h"
 #include "io/io.h"
 #include "wire/native_frames/backup.h"

@@ -10,7 +10,7 @@
 #ifndef NATIVE_LOG_H
 #define NATIVE_LOG_H
 
-#include "cluster/interface/log_reader.h"
+#include "cluster/interface/backup_readers.h"
 #include "cluster/requests/request.h"
 #include "store/records/archives.h"
 

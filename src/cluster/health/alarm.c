@@ -18,7 +18,7 @@
 #include "base/number.h"
 #include "cluster/feature.h"
 #include "cluster/health/health.h"
-#include "cluster/health/witness_problems.h"
+#include "cluster/health/problems.h"
 #include "cluster/node.h"
 #include "cluster/protections/differences.h"
 

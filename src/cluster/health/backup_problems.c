@@ -1,4 +1,5 @@
-#include "cluster/health/backup_problems.h"
+/* The health problems of backups and of the log archive. */
+#include "cluster/health/problems.h"
 
 #include "base/amounts.h"
 #include "base/number.h"

@@ -3,16 +3,14 @@
 #include "base/fixed_text.h"
 #include "base/mutation.h"
 #include "base/number.h"
+#include "cluster/copied_directory.h"
 #include "cluster/feature.h"
-#include "cluster/health/backup_problems.h"
-#include "cluster/health/memory_problems.h"
-#include "cluster/health/migration_problems.h"
-#include "cluster/health/repair_problems.h"
-#include "cluster/health/witness_problems.h"
+#include "cluster/health/problems.h"
 #include "cluster/node.h"
 #include "cluster/protections/differences.h"
 #include "cluster/quarantine/explain.h"
 #include "io/address.h"
+#include "raft/repair.h"
 #include "store/records/users.h"
 
 #include <inttypes.h>
@@ -313,6 +311,28 @@ bool health_is_open(const struct node_tls *tls, const struct kv *kv,
     return true;
 }
 
+/* Reports a server that does not vote, because it has lost its log or has started from a copy.
+ * A repair may only end with the next election, and no leader ends its term for a learner. A
+ * learner that follows a confirmed leader lacks nothing but a vote that it does not have anyway. */
+static void check_repair(const struct kvapp_node *node, struct health *health)
+{
+    char sentence[HEALTH_SENTENCE_SIZE];
+    const struct raft_member *self = node_member(&node->core, node->config.id);
+    if (self != NULL && !self->voter && !self->voter_old && node->core.leader != 0 &&
+        !repair_awaits_term(node->core.raft)) {
+        return;
+    }
+    if (copied_directory_explain(node, sentence, sizeof sentence)) {
+        health_add(health, HEALTH_REPAIRING, node->config.id, "%s", sentence);
+    } else if (raft_is_repairing(node->core.raft)) {
+        health_add(health, HEALTH_REPAIRING, node->config.id,
+                   "node %" PRIu64
+                   " lost its log and is recovering it from the other servers: meanwhile "
+                   "it counts as down, so do not stop another server",
+                   node->config.id);
+    }
+}
+
 /* ---- log and record ---- */
 
 bool health_audit_waits(const struct kvapp_node_options *options,
@@ -382,7 +402,7 @@ static void check_serving(struct kvapp_node *node, struct health *health)
     } else {
         check_start(node, health);
     }
-    repair_problems_find(node, health);
+    check_repair(node, health);
     if (disk_is_full(&node->disk_full) && snapshot_discard_of(&node->snapshot)->needed != 0) {
         char needed[SIZE_TEXT];
         char room[SIZE_TEXT];

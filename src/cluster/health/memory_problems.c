@@ -1,4 +1,5 @@
-#include "cluster/health/memory_problems.h"
+/* The health problems of a data member's memory: full, low, too small, and evictions. */
+#include "cluster/health/problems.h"
 
 #include "base/number.h"
 #include "cluster/health/health.h"

@@ -1,4 +1,5 @@
-#include "cluster/health/migration_problems.h"
+/* The health problems of a cluster that follows a source, or has just cut over from one. */
+#include "cluster/health/problems.h"
 
 #include "base/number.h"
 #include "cluster/health/health.h"

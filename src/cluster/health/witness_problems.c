@@ -1,4 +1,5 @@
-#include "cluster/health/witness_problems.h"
+/* The health problems of clusters with a witness: HEALTH_NO_REDUNDANCY to HEALTH_WITNESS_LEVEL. */
+#include "cluster/health/problems.h"
 
 #include "base/number.h"
 #include "cluster/health/health.h"

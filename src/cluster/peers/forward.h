@@ -7,7 +7,9 @@
 #include "cluster/peers/messages.h"
 #include "cluster/peers/replies_ahead.h"
 #include "cluster/requests/request.h"
+#include "io/send_buffer.h"
 #include "wire/native_frames/frame.h"
+#include "wire/peer_frames/forward.h"
 
 struct admin_request;
 
@@ -146,6 +148,27 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
 void forward_respond(struct caller *caller, const struct request *request,
                      const struct result *result);
 
+/*
+ * Responses to forwarded requests that exceed a frame, such as the large reply of a script. They
+ * share a connection with heartbeats, so only one part at a time enters its send buffer.
+ */
+
+/* The responses that wait for one connection, oldest first. A zeroed struct is empty. */
+struct large_responses {
+    struct large_response *first;
+    size_t size; /* bytes of their data */
+};
+
+/* Queues a response without a sentence. Takes ownership of `data`, which holds the data of its
+ * reply. */
+void large_responses_add(struct large_responses *responses, const struct forward_response *response,
+                         struct buf *data);
+
+/* Appends the next part if the previous one has been sent. */
+void large_responses_send(struct large_responses *responses, struct send_buffer *out);
+
+void large_responses_clear(struct large_responses *responses);
+
 /* ---- forward_loans.c ---- */
 
 /* Returns true if the leader's reply has loans, and the client is to get this server's reply
@@ -165,7 +188,7 @@ bool forward_expects_loans(struct kvapp_node *node, const struct forwarded *forw
 /* Releases a loan of another server. */
 void forward_end_loan(struct kvapp_node *node, const struct loan *loan);
 
-/* ---- forward_admin.c ---- */
+/* ---- forward_control.c ---- */
 
 void forward_admin_start(struct kvapp_node *node);
 
@@ -180,8 +203,6 @@ bool forward_admin(const struct request *request, const struct admin_request *ad
 /* Handles an admin request that another server has forwarded. Returns an error if it is
  * malformed. */
 int forward_take_admin(struct kvapp_node *node, uint64_t from, uint64_t tag, struct slice command);
-
-/* ---- forward_replicas.c ---- */
 
 /* Responds to another server's ask_for_replicas request with this tag. */
 void forward_tell_replicas(struct kvapp_node *node, uint64_t to, uint64_t tag);

@@ -10,7 +10,6 @@
 #include "base/list.h"
 #include "cluster/callbacks.h"
 #include "cluster/peers/forward.h"
-#include "cluster/peers/large_responses.h"
 #include "cluster/peers/messages.h"
 #include "cluster/peers/reports.h"
 #include "cluster/peers/snapshot_pace.h"
@@ -311,7 +310,7 @@ void inbox_clear(struct peers *peers, size_t capacity_max);
 void inbox_step(struct kvapp_node *node);
 void inbox_drop_waits(struct kvapp_node *node, uint64_t from);
 
-/* ---- protections.c: the security options of the servers ---- */
+/* ---- security_messages.c: the security options of the servers ---- */
 
 /* Sends this server's protections to all peers if they may have changed. */
 void protections_step(struct kvapp_node *node);
@@ -321,7 +320,7 @@ int protections_received(struct inbound *inbound, struct slice payload);
 /* See cluster/callbacks.h. */
 struct slice protections_of(const struct peers *peers, uint64_t id);
 
-/* ---- introductions.c: members that a server does not know yet ---- */
+/* ---- security_messages.c: members that a server does not know yet ---- */
 
 /* Sends the newest membership's addresses, unless this connection has carried them. */
 void introductions_send(struct outbound *outbound);
@@ -329,7 +328,7 @@ int introductions_received(struct inbound *inbound, struct slice payload);
 /* Whether a peer with a newer membership has named a host in the stranger's certificate. */
 bool introductions_include(const struct inbound *stranger);
 
-/* ---- revocations.c: keys that are no longer trusted ---- */
+/* ---- security_messages.c: keys that are no longer trusted ---- */
 
 void revocations_send(struct outbound *outbound);
 int revocations_received(struct kvapp_node *node, uint64_t from, struct slice payload);

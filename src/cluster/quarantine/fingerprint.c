@@ -1,4 +1,4 @@
-#include "cluster/quarantine/fingerprint.h"
+#include "cluster/quarantine/suspects.h"
 
 #include "base/hash.h"
 #include "store/commands/call.h"

@@ -103,7 +103,7 @@ bool quarantine_allows_snapshot(const struct kvapp_node *node);
 void quarantine_on_death(struct kvapp_node *node, enum crash_cause cause,
                          const struct evidence *evidence);
 
-/* ---- refusals.c ---- */
+/* ---- quarantine.c: refusals ---- */
 
 /* Whether the functions below may refuse anything. */
 static inline bool quarantine_has_suspects(const struct quarantine *quarantine)
@@ -134,7 +134,7 @@ static inline bool quarantine_blocks_maintenance(const struct quarantine *quaran
     return suspects_have(&quarantine->record->suspects, quarantine->maintenance);
 }
 
-/* ---- void_request.c ---- */
+/* ---- voiding.c ---- */
 
 /* Leader: works on an ADMIN_VOID; call it in each turn. Returns true when the request is over, with
  * its status, and with the plan or the reason appended to `text`. */

@@ -12,7 +12,7 @@
 #ifndef CLUSTER_READS_STARVED_READS_H
 #define CLUSTER_READS_STARVED_READS_H
 
-#include "cluster/requests/request_queue.h"
+#include "cluster/requests/request.h"
 
 struct kvapp_node;
 struct reads;

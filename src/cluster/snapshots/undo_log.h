@@ -11,8 +11,8 @@
  * and about twice that much log. A restart finds both bases again, but restarts their age.
  *
  * The bases also advance if less space is free than they and their log occupy, plus the reserve of
- * retention.h. So this log is given up before that of archives, and long before writes are refused.
- * A witness keeps none.
+ * compaction.h. So this log is given up before that of archives, and long before writes are
+ * refused. A witness keeps none.
  */
 #ifndef CLUSTER_SNAPSHOTS_UNDO_LOG_H
 #define CLUSTER_SNAPSHOTS_UNDO_LOG_H

@@ -87,3 +87,91 @@ bool scrub_found_damage(const struct kvapp_node *node)
     const uint64_t damaged = node->witness.scrub.damaged_index;
     return damaged != 0 && damaged == storage_snapshot_newest(node->core.storage);
 }
+
+/* ---- the log ---- */
+
+/*
+ * A witness reads the log after its snapshot in the background to verify the checksums. Otherwise
+ * damage would only show when the witness has the last copy of those entries. A new snapshot from
+ * the leader replaces them.
+ *
+ * It does so after startup and daily. While a data voter is down, the log may be needed at any
+ * moment, so it then spends up to a fifth of its time on that.
+ */
+
+enum {
+    CHUNK_SIZE = LIMIT(1024 * 1024, 2048),
+    PAUSE_READS = 4,           /* The pause after a read is this many times as long. */
+    LOOK_US = 2 * 1000 * 1000, /* between two passes */
+};
+
+static bool lacks_data_voter(const struct kvapp_node *node)
+{
+    const struct raft_membership *membership = newest_members(node);
+    for (size_t i = 0; i < membership->count; i++) {
+        const struct raft_member *member = &membership->members[i];
+        if (member->voter && !member_is_witness(node, member->id) &&
+            !member_takes_part(&node->shared, member->id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void on_read(struct storage_read *read, int err, struct slice entries, uint64_t count,
+                    const char *sentence)
+{
+    struct kvapp_node *node = CONTAINER_OF(read, struct kvapp_node, witness.log_scrub.read);
+    struct log_scrub *scrub = &node->witness.log_scrub;
+    (void)entries;
+    scrub->is_reading = false;
+    if (node->shared.state >= NODE_CLOSING) {
+        return;
+    }
+    const uint64_t now_us = io_now_us(node->io);
+    scrub->due_us = now_us + least(PAUSE_READS * (now_us - scrub->read_us), LOOK_US);
+    scrub->next = err == 0 ? scrub->next + count : scrub->read_last + 1;
+    if ((err == KV_ERR_DAMAGED || err == KV_ERR_IO) &&
+        scrub->read_last > storage_snapshot_newest(node->core.storage)) {
+        compaction_bridge(node, scrub->read_last, sentence);
+    }
+}
+
+void log_scrub_step(struct kvapp_node *node)
+{
+    struct log_scrub *scrub = &node->witness.log_scrub;
+    const uint64_t now_us = io_now_us(node->io);
+    if (now_us < scrub->due_us || scrub->is_reading) {
+        return;
+    }
+    struct storage *storage = node->core.storage;
+    if (scrub->next == 0) {
+        if (scrub->began_us != 0 && now_us < scrub->began_us + PERIOD_US &&
+            !lacks_data_voter(node)) {
+            scrub->due_us = now_us + LOOK_US;
+            return;
+        }
+        scrub->began_us = now_us;
+        scrub->last = node_stored_index(node);
+    }
+    const uint64_t last = least(scrub->last, node_stored_index(node));
+    scrub->next =
+        larger(scrub->next,
+               larger(storage_snapshot_newest(storage), raft_base_index(node->core.raft)) + 1);
+    if (scrub->next > last) {
+        scrub->next = 0;
+        scrub->due_us = now_us + LOOK_US;
+        return;
+    }
+    scrub->read_last = storage_fit(storage, scrub->next, last, CHUNK_SIZE);
+    scrub->read = (struct storage_read){.on_done = on_read, .skips_cache = true};
+    scrub->is_reading = true;
+    scrub->read_us = now_us;
+    storage_read_start(storage, &scrub->read, scrub->next, scrub->read_last, CHUNK_SIZE);
+}
+
+uint64_t log_scrub_next_us(struct kvapp_node *node)
+{
+    const struct log_scrub *scrub = &node->witness.log_scrub;
+    return scrub->next == 0 || scrub->is_reading ? UINT64_MAX : scrub->due_us;
+}

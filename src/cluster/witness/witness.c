@@ -1,7 +1,11 @@
 #include "cluster/witness/witness.h"
 
 #include "base/mutation.h"
+#include "base/number.h"
 #include "cluster/node.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 void witness_log_start(struct kvapp_node *node)
 {
@@ -30,4 +34,88 @@ void witness_hand_over_step(struct kvapp_node *node)
             return;
         }
     }
+}
+
+/* ---- the role ---- */
+
+/*
+ * Decides at startup whether a server is a witness. Usually the option says so, and an operator
+ * converts a member by changing it. There are two exceptions:
+ *
+ *   - A former witness that cannot hold the data stays one. As a data voter it would make a cache
+ *     evict its keys, and a store refuse writes. The sizes that it last heard are in FACTS.
+ *   - The only member of a cluster is a data member, as after `kvapp recover`.
+ *
+ * The server chooses its role, not the leader, because released versions convert a member by its
+ * option, even without a leader.
+ */
+
+enum {
+    /* A smaller server is only meant as a data member if the others are as small. */
+    DATA_MEMBER_CAPACITY_MIN = 96 * 1024 * 1024,
+    CHANGE_PARTS = 8, /* A size is saved again when it has changed by this part, */
+    CHANGE_MIN = 1024 * 1024,
+    SAVE_MS = 1000, /* but not more often than this. */
+    SENTENCE_SIZE = 512,
+};
+
+static bool has_changed(uint64_t saved, uint64_t size)
+{
+    return larger(saved, size) - least(saved, size) > larger(saved / CHANGE_PARTS, CHANGE_MIN);
+}
+
+void role_note_sizes(struct kvapp_node *node, const struct copy_response *response)
+{
+    const struct own_facts *facts = &node->facts;
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    if (now_ms >= node->witness.role.save_ms &&
+        (facts->state_max == 0 || has_changed(facts->state_size, response->state_size) ||
+         has_changed(facts->state_max, response->state_max))) {
+        node->witness.role.save_ms = now_ms + SAVE_MS;
+        own_facts_set_sizes(&node->facts, response->state_size, larger(response->state_max, 1));
+    }
+}
+
+static bool is_too_small(const struct own_facts *facts, uint64_t capacity)
+{
+    return memory_is_too_small(capacity, facts->state_size, facts->state_max) ||
+           (capacity < DATA_MEMBER_CAPACITY_MIN && capacity < facts->state_max / 2);
+}
+
+void role_choose(struct kvapp_node *node, bool is_alone)
+{
+    struct witness_role *role = &node->witness.role;
+    char sentence[SENTENCE_SIZE];
+    if (is_alone && node->config.is_witness) {
+        node->config.is_witness = false;
+        TRACE(&node->trace, TRACE_WARN,
+              "this server is the only member, so it ignores --witness and loads the data; once "
+              "the cluster has other members, a restart makes it a witness again");
+    } else if (!is_alone && !node->config.is_witness && node->facts.state_max != 0) {
+        role->capacity = memory_capacity_at_start(node);
+        role->lacks_memory = node->config.is_witness = is_too_small(&node->facts, role->capacity);
+    }
+    if (role_explain(node, sentence, sizeof sentence)) {
+        TRACE(&node->trace, TRACE_WARN, "%s", sentence);
+    }
+    if (!node->config.is_witness) {
+        own_facts_set_sizes(&node->facts, 0, 0);
+    }
+}
+
+bool role_explain(const struct kvapp_node *node, char *text, size_t size)
+{
+    char capacity[SIZE_TEXT];
+    char needed[SIZE_TEXT];
+    if (!node->witness.role.lacks_memory) {
+        return false;
+    }
+    (void)snprintf(text, size,
+                   "node %" PRIu64
+                   " was started without --witness, but stays a witness: it has memory for only %s "
+                   "of data, far less than the data members, and the cluster holds %s. Set the "
+                   "option again, or restart it with more memory to convert it",
+                   node->config.id, number_describe_size(node->witness.role.capacity, capacity),
+                   number_describe_size(node->facts.state_size, needed));
+    return true;
 }

@@ -1,13 +1,13 @@
 /*
  * A witness is a member that votes and stores the log and snapshots, but never loads the state. Its
  * data directory is an ordinary one, and Raft does not know the role: a server chooses it at
- * startup (role.c), and announces it in its handshake. The leader logs it in the membership, so
- * that the role of a server that is down is known too. Other members are called data members.
+ * startup (role_choose), and announces it in its handshake. The leader logs it in the membership,
+ * so that the role of a server that is down is known too. Other members are called data members.
  *
  *   - It runs only the parts of a turn that need no state (server/parts.c). Its state machine stays
  *     empty, and no reply may depend on that.
  *   - It copies snapshots from the leader (copies.c), and never deletes its only one. Nothing loads
- *     them, so it verifies them daily (scrub.c), and its log too (log_scrub.c).
+ *     them, so it verifies them and its log daily (scrub.c).
  *   - It campaigns like any voter, because it may be the only survivor with a committed entry. As
  *     leader it only replicates its log, and then hands over.
  *     Meanwhile `core.leader` is 0 on all servers, so requests wait as they do in an election.
@@ -76,7 +76,7 @@ void witness_hand_over_step(struct kvapp_node *node);
 /* Logs that the witness has started. */
 void witness_log_start(struct kvapp_node *node);
 
-/* ---- role.c ---- */
+/* ---- witness.c: the role ---- */
 
 /* At startup, before the state is loaded: sets `config.is_witness`. */
 void role_choose(struct kvapp_node *node, bool is_alone);
@@ -97,7 +97,7 @@ bool copies_are_pending(const struct kvapp_node *node);
 int copies_take_request(struct kvapp_node *node, uint64_t from, struct slice payload);
 int copies_take_response(struct kvapp_node *node, uint64_t from, struct slice payload);
 
-/* ---- scrub.c ---- */
+/* ---- scrub.c: the snapshot ---- */
 
 /* At startup: reads the cluster time from the newest snapshot, and then calls `on_started`. */
 void scrub_start(struct kvapp_node *node, void (*on_started)(struct kvapp_node *node));
@@ -106,7 +106,7 @@ uint64_t scrub_next_us(struct kvapp_node *node);
 /* Whether the newest snapshot is known to be damaged. */
 bool scrub_found_damage(const struct kvapp_node *node);
 
-/* ---- log_scrub.c ---- */
+/* ---- scrub.c: the log ---- */
 
 void log_scrub_step(struct kvapp_node *node);
 uint64_t log_scrub_next_us(struct kvapp_node *node);

@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "cluster/node.h"
+#include "log/entry.h"
 
 #include <stdlib.h>
 
@@ -100,7 +101,8 @@ bool pending_writes_take(struct pending_writes *writes, uint64_t index, struct r
     return true;
 }
 
-void pending_writes_cap_deadlines(struct pending_writes *writes, uint64_t deadline_ms)
+/* Lowers every later deadline to `deadline_ms`. */
+static void pending_writes_cap_deadlines(struct pending_writes *writes, uint64_t deadline_ms)
 {
     for (uint64_t i = writes->oldest; i < writes->end; i++) {
         struct request *slot = slot_of(writes, i);
@@ -108,7 +110,8 @@ void pending_writes_cap_deadlines(struct pending_writes *writes, uint64_t deadli
     }
 }
 
-void pending_writes_truncate(struct pending_writes *writes, uint64_t first)
+/* Makes `first` the next index that can be added. No request may wait for it or a later one. */
+static void pending_writes_truncate(struct pending_writes *writes, uint64_t first)
 {
     const uint64_t end = first > writes->oldest ? first : writes->oldest;
     writes->end = end < writes->end ? end : writes->end;
@@ -171,5 +174,76 @@ void pending_writes_expire(struct kvapp_node *node)
                          ? leadership_lost_sentence
                          : "no majority stored the write within 30 s, outcome unknown: it may or "
                            "may not have taken effect");
+    }
+}
+
+/* ---- orphaned writes ---- */
+
+struct orphaned_write {
+    uint64_t index; /* of its entry */
+    struct request request;
+};
+
+void orphaned_writes_add(struct kvapp_node *node, uint64_t index, const struct request *request)
+{
+    struct orphaned_write write = {.index = index, .request = *request};
+    write.request.deadline_ms = leader_deadline_ms(node, shared_now_ms(&node->shared)) -
+                                state_machine_busy_ms(&node->machine);
+    if (orphaned_writes_none(&node->orphaned_writes)) {
+        node->orphaned_writes.skips = node->core.skip_count;
+    }
+    buf_append(&node->orphaned_writes.writes, &write, sizeof write);
+}
+
+static struct orphaned_write first_of(const struct orphaned_writes *orphans)
+{
+    struct orphaned_write first;
+    memcpy(&first, orphans->writes.data + orphans->ended, sizeof first);
+    return first;
+}
+
+static void remove_first(struct orphaned_writes *orphans)
+{
+    orphans->ended += sizeof(struct orphaned_write);
+    if (orphans->ended == orphans->writes.size) {
+        buf_done(&orphans->writes);
+        orphans->ended = 0;
+    }
+}
+
+static void end_unknown(struct orphaned_writes *orphans)
+{
+    const struct orphaned_write first = first_of(orphans);
+    remove_first(orphans);
+    request_fail(&first.request, KV_ERR_OUTCOME_UNKNOWN, leadership_lost_sentence);
+}
+
+void orphaned_writes_applied(struct kvapp_node *node, const struct entry *entry,
+                             const struct reply *reply)
+{
+    struct orphaned_writes *orphans = &node->orphaned_writes;
+    while (!orphaned_writes_none(orphans)) {
+        const struct orphaned_write first = first_of(orphans);
+        if (orphans->skips != node->core.skip_count) {
+            /* A snapshot may have replaced the write's entry. */
+            end_unknown(orphans);
+        } else if (first.request.term == entry->term && first.index == entry->index) {
+            const struct result result = {.reply = *reply};
+            remove_first(orphans);
+            request_finish(&first.request, &result);
+            return;
+        } else if (first.request.term < entry->term) {
+            remove_first(orphans);
+            request_fail(&first.request, KV_ERR_NOT_LEADER, NULL);
+        } else {
+            return;
+        }
+    }
+}
+
+void orphaned_writes_expire(struct orphaned_writes *orphans, uint64_t now_ms)
+{
+    while (!orphaned_writes_none(orphans) && first_of(orphans).request.deadline_ms <= now_ms) {
+        end_unknown(orphans);
     }
 }

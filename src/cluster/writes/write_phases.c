@@ -165,7 +165,10 @@ static void insert_acknowledgements(const struct write_phases *phases, uint64_t 
     }
 }
 
-bool write_phases_look_up(const struct kvapp_node *node, uint64_t index, struct timeline *timeline)
+/* Adds the steps of the entry `index`, which is being applied. Returns false if this server does
+ * not know them. */
+static bool write_phases_look_up(const struct kvapp_node *node, uint64_t index,
+                                 struct timeline *timeline)
 {
     const struct write_batch *batch = find_batch(&node->write_phases, index);
     if (batch == NULL) {

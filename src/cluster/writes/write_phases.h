@@ -58,10 +58,6 @@ static inline void write_phases_acknowledged(struct write_phases *phases,
     phases->acknowledged[phases->acknowledged_count++ % ACKNOWLEDGEMENTS] = answer;
 }
 
-/* Adds the steps of the entry `index`, which is being applied. Returns false if this server does
- * not know them. */
-bool write_phases_look_up(const struct kvapp_node *node, uint64_t index, struct timeline *timeline);
-
 struct view_stats;
 void write_phases_put_stats(const struct write_phases *phases, struct view_stats *stats);
 

@@ -7,7 +7,7 @@
 #ifndef CLUSTER_WRITES_WRITE_QUEUE_H
 #define CLUSTER_WRITES_WRITE_QUEUE_H
 
-#include "cluster/requests/request_queue.h"
+#include "cluster/requests/request.h"
 #include "cluster/writes/write_delay.h"
 
 struct write_queue {
@@ -20,7 +20,7 @@ struct write_queue {
 
 void write_queue_done(struct write_queue *queue);
 
-/* These four are about the writes, as in request_queue.h. */
+/* These four are about the writes, as for struct request_queue. */
 static inline bool write_queue_peek(const struct write_queue *queue, struct request *ret_request,
                                     struct slice *ret_command)
 {

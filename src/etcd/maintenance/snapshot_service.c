@@ -9,7 +9,7 @@
  */
 #include "base/memory.h"
 #include "base/protobuf.h"
-#include "cluster/interface/snapshot_reader.h"
+#include "cluster/interface/backup_readers.h"
 #include "etcd/etcd_front.h"
 #include "etcd/maintenance/cluster.h"
 #include "etcd/rights.h"

@@ -3,7 +3,7 @@
 #define SCRIPTS_RUNNER_RUNNER_H
 
 #include "cluster/memory/ceiling.h"
-#include "cluster/requests/request_queue.h"
+#include "cluster/requests/request.h"
 #include "io/task.h"
 #include "scripts/runner/script_runner.h"
 #include "scripts/state/script.h"

@@ -14,7 +14,7 @@
 #ifndef SEARCH_INDEXER_SEARCHES_H
 #define SEARCH_INDEXER_SEARCHES_H
 
-#include "cluster/requests/request_queue.h"
+#include "cluster/requests/request.h"
 
 enum { SEARCH_TASKS_MAX = 8 };
 

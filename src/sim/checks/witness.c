@@ -58,7 +58,7 @@ void witness_check_turn(struct simulation *simulation, struct server *server)
 {
     const struct kvapp_node *node = server->node;
     struct reference_log *log = simulation->reference_log;
-    server->is_witness = node->config.is_witness; /* It may overrule its option: role.c. */
+    server->is_witness = node->config.is_witness; /* It may overrule its option: role_choose. */
     count_branches(simulation, server);
     if (dispute_is_open(node)) {
         simulation_fail(simulation, "witness", "%s disputes a correct state", server->name);

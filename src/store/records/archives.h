@@ -1,7 +1,7 @@
 /*
  * The cluster's record of its log archives. An archiver reports its progress with KV.BACKUP
  * ARCHIVE. Every server retains the log after the reported position
- * (cluster/snapshots/retention.h), and health shows the restorable range.
+ * (cluster/snapshots/compaction.h), and health shows the restorable range.
  *
  * The notes are one item in the database of backups.h. Times are cluster times, in milliseconds.
  */

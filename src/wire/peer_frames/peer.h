@@ -159,7 +159,7 @@ struct obstacle_notice {
 void obstacle_notice_encode(const struct obstacle_notice *notice, struct buf *out);
 int obstacle_notice_decode(struct slice payload, struct obstacle_notice *ret_notice);
 
-/* All revoked keys that the sender knows: cluster/peers/revocations.c. */
+/* All revoked keys that the sender knows: cluster/peers/security_messages.c. */
 struct revoked_keys {
     struct slice hashes; /* KEY_HASH_SIZE bytes each */
 };
@@ -167,7 +167,7 @@ struct revoked_keys {
 void revoked_keys_encode(const struct revoked_keys *keys, struct buf *out);
 int revoked_keys_decode(struct slice payload, struct revoked_keys *ret_keys);
 
-/* The sender's newest membership: cluster/peers/introductions.c. */
+/* The sender's newest membership: cluster/peers/security_messages.c. */
 struct introduction {
     uint64_t index;
     struct slice addresses; /* separated by commas */
