@@ -36,11 +36,11 @@ CASES_LEFT_OUT = {
 
 
 def tests_of(folder):
-    """The programs of the folder, as Meson would run them."""
+    """The C programs in the folder and below it, as Meson would run them."""
     shown = subprocess.run(["meson", "introspect", BUILD, "--tests"], check=True,
                            capture_output=True)
     return [test for test in json.loads(shown.stdout)
-            if os.path.dirname(test["cmd"][0]) == os.path.join(BUILD, folder)]
+            if test["cmd"][0].startswith(os.path.join(BUILD, folder, ""))]
 
 
 def run_test(test):
@@ -83,8 +83,9 @@ def run_folder(folder):
 @case(timeout=3600)
 def unit_tests_pass(env):
     del env
-    run_folder("test")
-    run_folder("test/state/search/vector")
+    for name in ("base", "io", "store", "config", "cluster", "server", "client", "tools", "sim",
+                 "types", "redis", "etcd", "shards", "search", "scripts", "console"):
+        run_folder("test/" + name)
 
 
 @case(timeout=1800)
@@ -96,13 +97,13 @@ def raft_tests_pass(env):
 @case(timeout=1800)
 def storage_tests_pass(env):
     del env
-    run_folder("test/storage")
+    run_folder("test/log")
 
 
 @case(timeout=600)
 def wire_tests_pass(env):
     del env
-    run_folder("test/protocol/native")
+    run_folder("test/wire")
 
 
 if __name__ == "__main__":

@@ -24,7 +24,7 @@ import threading
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../front/redis")]
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../redis")]
 
 import resp
 from cluster import die_with_parent

@@ -109,7 +109,7 @@ def the_container_tests_pass_under_cgroup_v2(env: Environment) -> None:
         raise Skip("the guest runs this machine's programs, and its kernel is for x86-64")
     binary = os.path.abspath(env.binary)
     command = "status=0; " + "".join(
-        shlex.join([sys.executable, os.path.join(TESTS, "front/redis/clients", program),
+        shlex.join([sys.executable, os.path.join(TESTS, "redis/clients", program),
                     "--kvapp", binary, "--release", binary]) + " || status=1; "
         for program in PROGRAMS) + "exit $status"
     text = run_in_guest(env, os.environ.get("KVAPP_GUEST_COMMAND", command))

@@ -15,7 +15,7 @@ import sys
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path[:0] = [os.path.join(ROOT, path) for path in ("test/lib", "test/front/redis")]
+sys.path[:0] = [os.path.join(ROOT, path) for path in ("test/lib", "test/redis")]
 
 import commands_script
 import request_keys

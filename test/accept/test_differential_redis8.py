@@ -8,7 +8,7 @@ import random
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../front/redis"))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../redis"))
 
 import conda
 import differential

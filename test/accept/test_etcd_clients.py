@@ -11,7 +11,7 @@ import subprocess
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../front/etcd", "etcd")]
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../etcd", "etcd")]
 
 import libraries
 import npm

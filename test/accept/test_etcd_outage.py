@@ -10,7 +10,7 @@ import sys
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../front/etcd", "etcd")]
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../etcd", "etcd")]
 
 import libraries
 import programs

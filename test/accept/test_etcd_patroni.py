@@ -14,7 +14,7 @@ import time
 import urllib.request
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../front/etcd", "etcd")]
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../etcd", "etcd")]
 
 import programs
 from tap import case, expect, expect_equal, run, wait_until

@@ -49,8 +49,8 @@ def python(env: Environment, text: str) -> list[str]:
 
 
 def node(env: Environment, text: str) -> list[str]:
-    """ioredis has the version that test/front/redis/clients names."""
-    path = npm.packages(env, HERE.parent / "front/redis/clients")
+    """ioredis has the version that test/redis/clients names."""
+    path = npm.packages(env, HERE.parent / "redis/clients")
     return ["env", "NODE_PATH=" + path, "node", "--eval", text]
 
 

@@ -17,7 +17,7 @@ from typing import Any
 from collections.abc import Callable
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../front/redis")]
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../redis")]
 
 import commands_fields
 import commands_stream

@@ -6,7 +6,7 @@ import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, path)
-                for path in ("../lib", "../front/etcd", "../tools/migrate")]
+                for path in ("../lib", "../etcd", "../tools/migrate")]
 
 from failure_table import ROWS, register
 from tap import run

@@ -12,7 +12,7 @@ import sys
 from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../state/types")]
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../types")]
 
 import conda
 import resp

@@ -343,7 +343,7 @@ def graphs_have_a_past_when_the_page_opens(env: Environment) -> None:
 @case(timeout=120)
 def each_panel_appears_when_its_feature_is_in_use(env: Environment) -> None:
     panels = "return [...document.querySelectorAll('.panel')].map((panel) => panel.id.slice(6))"
-    planted = os.path.join(os.path.dirname(env.binary), "test/node/quarantine/kvapp_planted")
+    planted = os.path.join(os.path.dirname(env.binary), "test/cluster/quarantine/kvapp_planted")
     if not os.path.exists(planted):
         raise Skip("there is no kvapp_planted")
     cluster = env.cluster(size=3, binary=planted, arguments=["--slowlog-log-slower-than=-1"])

@@ -11,7 +11,7 @@ import threading
 import time
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path[:0] = [os.path.join(TESTS, path) for path in ("lib", "front/etcd")]
+sys.path[:0] = [os.path.join(TESTS, path) for path in ("lib", "etcd")]
 
 import resp
 from browser import ENTER, TAB, Browser

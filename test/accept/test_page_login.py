@@ -9,7 +9,7 @@ import sys
 from collections.abc import Iterator
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path[:0] = [os.path.join(TESTS, path) for path in ("lib", "front/etcd")]
+sys.path[:0] = [os.path.join(TESTS, path) for path in ("lib", "etcd")]
 
 import resp
 from browser import ENTER, Browser

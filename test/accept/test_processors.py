@@ -10,7 +10,7 @@ import subprocess
 import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path[:0] = [os.path.join(ROOT, path) for path in ("test/lib", "test/front/redis")]
+sys.path[:0] = [os.path.join(ROOT, path) for path in ("test/lib", "test/redis")]
 
 import random_requests
 import resp

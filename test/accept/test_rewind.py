@@ -19,7 +19,7 @@ import urllib.request
 from typing import Any
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path[:0] = [os.path.join(ROOT, "test", "lib"), os.path.join(ROOT, "test", "front", "etcd")]
+sys.path[:0] = [os.path.join(ROOT, "test", "lib"), os.path.join(ROOT, "test", "etcd")]
 
 import conda
 import etcd

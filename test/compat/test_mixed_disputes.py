@@ -6,7 +6,7 @@ import sys
 
 import released  # puts test/lib into the path
 
-sys.path.insert(0, os.path.join(released.ROOT, "test", "node", "quarantine"))
+sys.path.insert(0, os.path.join(released.ROOT, "test", "cluster", "quarantine"))
 
 from cluster import Cluster, Environment, Server
 from planted import attempt, planted, wait_for_writes

@@ -5,7 +5,7 @@ import sys
 
 import released  # puts test/lib into the path
 
-sys.path.insert(0, os.path.join(released.ROOT, "test", "state", "types"))
+sys.path.insert(0, os.path.join(released.ROOT, "test", "types"))
 
 import resp
 import samples

@@ -12,7 +12,7 @@ from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-sys.path.insert(0, os.path.join(HERE, "..", "front", "etcd"))
+sys.path.insert(0, os.path.join(HERE, "..", "etcd"))
 
 import etcd
 import resp

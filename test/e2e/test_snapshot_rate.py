@@ -1,6 +1,6 @@
 """
 Snapshot transfers over a slow link, which they share with heartbeats. The tests measure the link's
-queue, since latencies depend on the machine's load. See also test/server/test_snapshot_pace.c.
+queue, since latencies depend on the machine's load. See also test/cluster/test_snapshot_pace.c.
 """
 
 import contextlib

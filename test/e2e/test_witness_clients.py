@@ -7,7 +7,7 @@ import struct
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../front/etcd")]
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../etcd")]
 
 from redis.sentinel import Sentinel
 

@@ -23,7 +23,7 @@ foreach name : [
         get_option('fuzz') ? name : name + '_replay',
         get_option('fuzz') ? files(name + '.c') : files(name + '.c', 'replay.c'),
         decoders.get(name, []),
-        include_directories: include_directories('../protocol/native'),
+        include_directories: include_directories('../wire'),
         link_with: name == 'fuzz_resp' ? [] : [wire_messages, tools_lib, config_lib],
         link_args: get_option('fuzz') ? ['-fsanitize=fuzzer'] : [],
         dependencies: [server, lz4, nghttp2, zlib, zstd],

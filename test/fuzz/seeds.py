@@ -1,6 +1,6 @@
 """
-Writes the first inputs of a fuzzer, from the recorded messages of test/protocol/native,
-test/protocol/resp and test/front/web.
+Writes the first inputs of a fuzzer, from the recorded messages of test/wire, test/redis/state and
+test/console.
 
 Usage: seeds.py TARGET FOLDER
 """
@@ -36,7 +36,7 @@ def requests_of(name):
 
 def resp():
     """The recorded requests, and one for each command about connections or the server."""
-    yield from requests_of("protocol/resp/resp.txt")
+    yield from requests_of("redis/state/resp.txt")
     for path in sorted(glob.glob(TESTS + "/../src/front/redis/**/*.c", recursive=True)):
         row = r'\.name = (?:WITH_DEFAULTS\()?"([a-z._|-]+)"\)?,\s+\.arity'
         for name in re.findall(row, text_of(path)):
@@ -44,14 +44,14 @@ def resp():
 
 
 def http():
-    yield from requests_of("front/web/requests.txt")
+    yield from requests_of("console/requests.txt")
     yield b'[["SET", "k", "%00%0d%0a+"], ["get",""]]'
     yield b'[["%61uth","x"]]'
 
 
 def native():
     """Each frame, and its type with its payload alone."""
-    for name in "protocol/native/client.txt", "protocol/native/peer.txt":
+    for name in "wire/client.txt", "wire/peer.txt":
         for dump in text_of(name).split("\n\n"):
             lines = re.findall("^[0-9a-f]{4}  ((?:[0-9a-f]{2} )+)", dump, re.MULTILINE)
             frame = bytes.fromhex("".join(lines))
@@ -75,9 +75,9 @@ def config():
 
 def rdb():
     """Files of many versions, values of DUMP, and types that no sample has."""
-    for path in sorted(glob.glob(os.path.join(TESTS, "state/rdb/*.txt"))):
+    for path in sorted(glob.glob(os.path.join(TESTS, "types/rdb/*.txt"))):
         yield bytes.fromhex("".join(re.findall("^< (.*)$", text_of(path), re.MULTILINE)))
-    for value in re.findall(r'^    "([0-9a-f]+)",$', text_of("front/redis/commands_dump.py"),
+    for value in re.findall(r'^    "([0-9a-f]+)",$', text_of("redis/commands_dump.py"),
                             re.MULTILINE):
         yield bytes.fromhex(value)[:-10]
     yield b"\x09\x0b\x02\x01a\x01\x00b\x01c\x01\x01de\xff"  # a zipmap

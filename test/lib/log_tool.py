@@ -1,4 +1,4 @@
-"""Fetches the log and notes an archive as an archiver does, through test/node/archive/log_tool."""
+"""Fetches the log and notes an archive like an archiver, through test/cluster/archive/log_tool."""
 
 import json
 import os
@@ -13,7 +13,7 @@ BEGINNING = (0, 0, 0, 0)  # cluster id, index, term, checksum
 
 
 def command(env: Environment, addresses: str, *words: object) -> list[str]:
-    tool = os.path.join(os.path.dirname(env.binary), "test/node/archive/log_tool")
+    tool = os.path.join(os.path.dirname(env.binary), "test/cluster/archive/log_tool")
     return [tool, addresses, *map(str, words)]
 
 

@@ -119,7 +119,7 @@ def steps_by_kind(seed: int) -> list[Step]:
              lambda: product() | runner() | matching("*.[ch]", "*/meson.build"), alone=True),
         Step("coverage", "coverage",
              lambda: step_inputs.simulator() | runner() | matching("test/raft/*")
-             | c_program("test/raft/*.c", "test/storage/*.c", "test/lib/slow_cases.c")),
+             | c_program("test/raft/*.c", "test/log/*.c", "test/lib/slow_cases.c")),
         Step("races", "races %d" % RACES_S,
              lambda: end_to_end("test/accept/test_threads.py") | runner()
              | matching("test/io/*", "*/test_vector_index.c", "test/tidy/races.txt")),

@@ -21,15 +21,15 @@ def selected(env: Environment, path: str) -> set[str]:
 @case(only="portable")
 def a_test_file_selects_the_programs_that_use_it(env: Environment) -> None:
     expect_equal(selected(env, "test/e2e/test_lock.py"), {"tidy", "e2e-lock"})
-    expect_equal(selected(env, "test/base/test_regex.c"), {"tidy", "regex"})
-    expect_equal(selected(env, "test/state/types/json_model.py"),
+    expect_equal(selected(env, "test/types/test_regex.c"), {"tidy", "regex"})
+    expect_equal(selected(env, "test/types/json_model.py"),
                  {"tidy", "types-json_model", "types-json_numbers", "compat-mixed_json",
                   "migration-json"})
 
 
 @case(only="portable")
 def a_source_file_selects_the_tests_of_its_directory_and_its_name(env: Environment) -> None:
-    found = selected(env, "src/storage/log.c")
+    found = selected(env, "src/log/writer.c")
     expect("storage_crash" in found and "raft_random" not in found, "only storage:", found)
     expect("e2e-health" in selected(env, "src/cluster/health/health.c"), "selected by its name")
 

@@ -15,7 +15,7 @@ import time
 from collections.abc import Sequence
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../front/redis")]
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../redis")]
 
 import normal
 import resp

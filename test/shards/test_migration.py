@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "../lib"), os.path.join(HERE, "../front/etcd")]
+sys.path[:0] = [os.path.join(HERE, "../lib"), os.path.join(HERE, "../etcd")]
 
 import resp
 from cluster import HOST, Environment

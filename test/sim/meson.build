@@ -1,3 +1,4 @@
+test('watch', executable('test_watch', 'test_watch.c', dependencies: [sim, cmocka]), kwargs: unit)
 test('sim', python, args: [files('test_sim.py'), binaries], protocol: 'tap', suite: 'cases')
 test('sim_lessons', python, args: [files('test_lessons.py'), '--kvapp', kvapp], protocol: 'tap')
 

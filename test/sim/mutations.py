@@ -49,20 +49,20 @@ CAUGHT_BY = {
     "copy_keeps_term": (
         "e2e/test_copies.py", "a_copy_does_not_help_a_leader_that_its_original_may_have_deposed"),
     "outvote_alone": (
-        "node/quarantine/test_divergence.py", "a_bit_that_flips_in_the_leader_costs_no_log"),
+        "cluster/quarantine/test_divergence.py", "a_bit_that_flips_in_the_leader_costs_no_log"),
     "watch_misses_deletes": (
-        "front/etcd/test_services.py", "watches_of_one_stream_get_their_own_events"),
-    "watch_keeps_permission": ("front/etcd/test_auth.py", "a_watch_ends_with_its_permission"),
+        "etcd/test_services.py", "watches_of_one_stream_get_their_own_events"),
+    "watch_keeps_permission": ("etcd/test_auth.py", "a_watch_ends_with_its_permission"),
     "write_without_permission": (
-        "front/etcd/test_auth.py", "requests_need_permissions_for_all_their_keys"),
+        "etcd/test_auth.py", "requests_need_permissions_for_all_their_keys"),
     "keep_old_login": (
-        "front/etcd/test_restart.py",
+        "etcd/test_restart.py",
         "a_login_without_a_leader_ends_if_its_password_had_been_changed"),
     "messages_overtake": (
-        "front/redis/test_pubsub.py",
+        "redis/test_pubsub.py",
         "messages_of_scripts_keep_their_order_after_a_pause_of_the_server"),
     "lease_ends_early": (
-        "front/etcd/test_services.py", "a_lease_keeps_its_time_under_a_new_leader"),
+        "etcd/test_services.py", "a_lease_keeps_its_time_under_a_new_leader"),
     "discard_needed_log": ("e2e/test_full_log.py", "a_follower_keeps_a_log_that_the_quorum_needs"),
     "discard_unstored_log": (
         "e2e/test_minority.py", "a_witness_keeps_a_log_that_another_voter_lacks"),
@@ -71,7 +71,7 @@ CAUGHT_BY = {
     "index_as_session_id": (
         "e2e/test_basic.py", "a_new_cluster_at_the_same_address_takes_no_write_for_a_retry"),
     "evict_changed_key": (
-        "front/redis/clients/test_cache.py",
+        "redis/clients/test_cache.py",
         "a_key_that_is_written_after_it_was_chosen_is_not_evicted"),
 }
 # A server asks only the leader of its own term for the read index, so whole servers never need the

@@ -15,7 +15,7 @@ import time
 from collections.abc import Iterator
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path[1:1] = [os.path.join(TESTS, path) for path in ("lib", "front/etcd", "runner")]
+sys.path[1:1] = [os.path.join(TESTS, path) for path in ("lib", "etcd", "runner")]
 
 from actions import ACTIONS
 from applications import APPLICATIONS

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterator
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path[1:1] = [os.path.join(TESTS, path) for path in ("lib", "front/etcd")]
+sys.path[1:1] = [os.path.join(TESTS, path) for path in ("lib", "etcd")]
 
 from activity import Meter, usage_of
 from cluster import Environment, Server

@@ -8,7 +8,7 @@
  *     shared    for all commands of the entry: executor.h says how much that is
  *
  * Work is counted from sizes, never measured as time, so all servers reject the same commands. A
- * unit stands for half a nanosecond of CPU time; test/front/redis/clients/test_work.py calibrates
+ * unit stands for half a nanosecond of CPU time; test/redis/clients/test_work.py calibrates
  * that. Entries of released feature levels keep the estimates of their release: work.h.
  */
 #ifndef STORE_EXECUTOR_WORK_BUDGET_H

@@ -8,7 +8,7 @@ from typing import Any
 from collections.abc import Iterator
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../front/redis")]
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../redis")]
 
 import random_requests
 import resp

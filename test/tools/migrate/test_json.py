@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../state/types")]
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../types")]
 
 import resp
 from cluster import HOST, Cluster, Environment

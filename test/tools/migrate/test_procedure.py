@@ -4,7 +4,7 @@ import os
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../front/etcd")]
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../etcd")]
 
 import grpc
 

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, path)
-                for path in ("../../lib", "../../front/redis", "../../front/etcd")]
+                for path in ("../../lib", "../../redis", "../../etcd")]
 
 import resp
 from certificates import Authority

@@ -7,7 +7,7 @@ import time
 from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../front/etcd")]
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../etcd")]
 
 import resp
 import rpc

@@ -2,7 +2,7 @@
 #ifndef TEST_UNDO_DRIVER_H
 #define TEST_UNDO_DRIVER_H
 
-#include "../../state/etcd/etcd_driver.h"
+#include "../../etcd/state/etcd_driver.h"
 #include "etcd/state/versions.h"
 #include "store/commands/call.h"
 #include "store/commands/translation.h"

@@ -1,8 +1,0 @@
-test('types-modules', python, args: [files('test_modules.py'), binaries], protocol: 'tap', suite: 'cases')
-test('types-json', python, args: [files('test_json.py'), binaries], protocol: 'tap', suite: 'cases', timeout: 120)
-test('types-json_model', python, args: [files('test_json_model.py'), binaries], protocol: 'tap', suite: 'cases', timeout: 120)
-test('types-json_numbers', python, args: [files('test_json_numbers.py'), binaries], protocol: 'tap', suite: 'cases', timeout: 120)
-test('types', python, args: [files('test_types.py'), binaries], protocol: 'tap', suite: 'cases', timeout: 120)
-test('types-claims', python, args: [files('test_claims.py'), binaries], protocol: 'tap', suite: 'cases', timeout: 120)
-test('types-bloom', python, args: [files('test_bloom.py'), binaries], protocol: 'tap', suite: 'cases', timeout: 120)
-test('types-suggestions', python, args: [files('test_suggestions.py'), binaries], protocol: 'tap', suite: 'cases', timeout: 180)
