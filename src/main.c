@@ -4,6 +4,7 @@
 #include "console/proxy/console.h"
 #include "server/process/server.h"
 #include "sim/cli/sim.h"
+#include "sim/viewer/web/watch.h"
 #include "static_program.h"
 #include "tools/archive/archive.h"
 #include "tools/cert/cert.h"
@@ -90,7 +91,7 @@ static int run_subcommand(const struct options *options)
     case OWNER_CERT:
         return cert_main(options);
     case OWNER_SIM:
-        return sim_main(options);
+        return sim_main(options, watch_main);
     case OWNER_INSPECT:
         return inspect_main(options);
     case OWNER_VERIFY:

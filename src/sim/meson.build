@@ -22,6 +22,7 @@ sim_world_lib = static_library(
     kwargs: part,
 )
 
+# The general files, which name no feature. test/sim links them with the core alone.
 sim_sources = files(
     'accidents.c',
     'cluster.c',
@@ -48,21 +49,11 @@ sim_sources = files(
     'cli/sim_jobs.c',
     'cli/sim_report.c',
     'cli/sim_shrink.c',
-    'clients/client_kinds.c',
+    'clients/client_groups.c',
     'clients/redis_link.c',
     'clients/workload.c',
     'clients/workload_notes.c',
     'clients/workload_values.c',
-    'etcd/api.c',
-    'etcd/clients.c',
-    'etcd/grpc_link.c',
-    'etcd/history.c',
-    'etcd/lease_faults.c',
-    'etcd/lease_holders.c',
-    'etcd/lock_clients.c',
-    'etcd/model.c',
-    'etcd/requests.c',
-    'etcd/watcher.c',
     'faults/clocks.c',
     'faults/copies.c',
     'faults/crash_faults.c',
@@ -73,17 +64,38 @@ sim_sources = files(
     'faults/roles.c',
     'faults/rot.c',
     'faults/unmounted.c',
-    'generated/arguments.c',
-    'generated/documents.c',
-    'generated/requests.c',
     'memory/ceiling.c',
     'memory/heap.c',
     'model/model.c',
     'model/model_cache.c',
     'model/model_sessions.c',
     'model/model_uploads.c',
+)
+sim_general_lib = static_library(
+    'sim_general',
+    sim_sources,
+    override_options: cold_options,
+    kwargs: part,
+)
+
+sim_table_source = files('clients/client_kinds.c')
+sim_feature_sources = files(
+    'etcd/api.c',
+    'etcd/clients.c',
+    'etcd/grpc_link.c',
+    'etcd/history.c',
+    'etcd/lease_faults.c',
+    'etcd/lease_holders.c',
+    'etcd/lock_clients.c',
+    'etcd/model.c',
+    'etcd/requests.c',
+    'etcd/watcher.c',
+    'generated/arguments.c',
+    'generated/documents.c',
+    'generated/requests.c',
     'redis/cache_client.c',
     'redis/clients.c',
+    'redis/common.c',
     'redis/generated_client.c',
     'redis/large_messages.c',
     'redis/login_clients.c',
@@ -98,7 +110,6 @@ sim_sources = files(
     'redis/replies.c',
     'redis/rights_clients.c',
     'redis/subscription_clients.c',
-    'redis/unmodelled.c',
     'redis/upload_client.c',
     'scripts/script_clients.c',
     'search/queries.c',
@@ -134,10 +145,11 @@ sim_sources = files(
     'viewer/web/replay.c',
     'viewer/web/web.c',
 )
-sim_lib = static_library(
-    'sim',
-    sim_sources,
+sim_features_lib = static_library(
+    'sim_features',
+    sim_table_source, sim_feature_sources,
     dependencies: [jansson, nghttp2],
     override_options: cold_options,
     kwargs: part,
 )
+sim_lib = [sim_general_lib, sim_features_lib]

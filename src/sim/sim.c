@@ -22,9 +22,6 @@
 #include "sim/faults/memory_faults.h"
 #include "sim/faults/operator.h"
 #include "sim/memory/ceiling.h"
-#include "sim/redis/migration_client.h"
-#include "sim/redis/pressure/pressure.h"
-#include "sim/shards/sharded.h"
 
 #include <stdio.h>
 
@@ -130,7 +127,7 @@ void simulation_begin(struct simulation *simulation)
     simulation->faults = faults_new(simulation);
     simulation->service = service_new(simulation);
     cluster_begin(simulation->cluster);
-    if (clients_find(simulation, &migration_kind) == NULL && !options->has_pressure) {
+    if (clients_with(simulation, CLIENTS_EXCLUSIVE) == NULL) {
         workload_begin(simulation->workload);
     }
 }
@@ -154,17 +151,15 @@ void simulation_advance(struct simulation *simulation, uint64_t until_us)
 }
 
 /* Ends all faults. The servers must then recover, unless too many disks are damaged. */
-static void heal(struct simulation *simulation)
+static void heal(struct simulation *simulation, const struct client_group *exclusive)
 {
     simulation->healed = true;
     faults_heal(simulation->faults);
     memory_faults_heal(simulation->memory);
     if (simulation->options->beyond) {
         simulation_advance(simulation, sim_world_now(simulation->world) + BEYOND_US);
-    } else if (simulation->options->has_pressure) {
-        pressure_probe(simulation);
-    } else if (clients_find(simulation, &migration_kind) != NULL) {
-        migration_client_check_liveness(simulation);
+    } else if (exclusive != NULL) {
+        exclusive->kind->recover(exclusive->state);
     } else {
         crash_faults_heal(simulation->crashes);
         liveness_check(simulation);
@@ -212,7 +207,7 @@ void simulation_end(struct simulation *simulation)
 void simulation_run(const struct simulation_options *options, struct simulation_result *ret_result)
 {
     if (options->shards != 0 || options->splits != 0) {
-        sharded_simulate(options, ret_result);
+        simulated_features.simulate_shards(options, ret_result);
         return;
     }
     if (options->has_accidents) {
@@ -220,29 +215,30 @@ void simulation_run(const struct simulation_options *options, struct simulation_
         return;
     }
     struct simulation_options chosen = *options;
-    pressure_choose(&chosen);
+    if (simulated_features.choose_pressure != NULL) {
+        simulated_features.choose_pressure(&chosen);
+    }
     *ret_result = (struct simulation_result){.has_pressure = chosen.has_pressure};
     struct simulation simulation = {.options = &chosen, .result = ret_result};
     simulation_begin(&simulation);
     const uint64_t duration_us = (uint64_t)options->duration_s * 1000 * 1000;
-    if (chosen.has_pressure) {
-        pressure_run_load(&simulation, duration_us);
+    const struct client_group *exclusive = clients_with(&simulation, CLIENTS_EXCLUSIVE);
+    if (exclusive != NULL && exclusive->kind->run != NULL) {
+        exclusive->kind->run(exclusive->state, duration_us);
     } else {
         simulation_advance(&simulation, duration_us);
     }
     ret_result->crash_points =
         sim_world_counters(simulation.world)->events * simulation.cluster->first_count;
     if (!simulation_failed(&simulation)) {
-        heal(&simulation);
+        heal(&simulation, exclusive);
     }
     if (!simulation_failed(&simulation)) {
         linearizable_history_check(&simulation);
     }
     if (!simulation_failed(&simulation)) {
-        /* A migration does not wait until all servers have recovered. */
-        archive_client_check(simulation.archiver,
-                             !options->beyond &&
-                                 clients_find(&simulation, &migration_kind) == NULL);
+        /* Exclusive clients do not wait until all servers have recovered. */
+        archive_client_check(simulation.archiver, !options->beyond && exclusive == NULL);
     }
     simulation_end(&simulation);
 }

@@ -14,8 +14,8 @@
 #include "sim/archive/rewind_check.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
+#include "sim/clients/workload.h"
 #include "sim/cluster.h"
-#include "sim/etcd/lock_clients.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -214,7 +214,7 @@ static void after_turn(struct archive_client *archiver, bool has_round_ended)
 
 static void begin_round(struct archive_client *archiver)
 {
-    const char *user = lock_clients_administrator(archiver->simulation);
+    const char *user = archiver->simulation->workload->administrator;
     if (user != archiver->user) {
         archiver->user = user;
         drop_client(archiver);

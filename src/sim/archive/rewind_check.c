@@ -1,7 +1,7 @@
 #include "sim/archive/rewind_check.h"
 
 #include "sim/checks/reference_log.h"
-#include "sim/types/document_client.h"
+#include "sim/clients/client_kinds.h"
 #include "store/kv/kv.h"
 #include "tools/history/moment.h"
 
@@ -73,8 +73,8 @@ static void check_every_index(struct range_check *check)
     const bool is_right = moment_load(&check->moment, check->history, first) &&
                           is_moment_of(check, first.value) &&
                           moment_advance(&check->moment, last) && is_moment_of(check, last.value);
-    if (is_right && document_client_has_written(check->moment.state.kv)) {
-        simulation_reached(check->simulation, REACHED_REWOUND_DOCUMENT);
+    if (is_right) {
+        clients_rewound(check->simulation, check->moment.state.kv);
     }
     end_moment(check, is_right, last);
 }

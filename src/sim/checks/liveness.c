@@ -15,7 +15,6 @@
 #include "sim/faults/memory_faults.h"
 #include "sim/faults/operator.h"
 #include "sim/internals.h"
-#include "sim/redis/clients.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -68,7 +67,7 @@ static bool has_leader(struct simulation *simulation)
 static bool all_answered(struct simulation *simulation)
 {
     const struct workload *workload = simulation->workload;
-    bool answered[ACTORS_MAX + REDIS_CLIENTS_MAX] = {false};
+    bool answered[ACTORS_MAX + LINKS_MAX] = {false};
     for (uint64_t i = workload->note_count; i > 0; i--) {
         const struct operation_note *note = workload->notes[i - 1];
         if (note->began <= workload->mark) {
@@ -84,7 +83,7 @@ static bool all_answered(struct simulation *simulation)
             return false;
         }
     }
-    for (size_t i = 0; i < redis_clients_count(workload->simulation); i++) {
+    for (size_t i = 0; i < workload->history_link_count; i++) {
         if (!answered[ACTORS_MAX + i]) {
             return false;
         }
@@ -438,8 +437,9 @@ void liveness_check(struct simulation *simulation)
         return;
     }
     workload->quiet = true;
-    if (clients_open(simulation, &collection_kind) > 0) {
-        terms_max += TERMS_MAX; /* These clients may kill the leader once more. */
+    const struct client_group *killers = clients_with(simulation, CLIENTS_KILL_LEADER);
+    if (killers != NULL && killers->kind->open(killers->state) > 0) {
+        terms_max += TERMS_MAX;
     }
     if (!advance_until(simulation, nothing_open, QUIET_US_MAX)) {
         simulation_fail(simulation, "liveness", "%zu requests never get a reply",

@@ -9,8 +9,6 @@
 #include "sim/cluster.h"
 #include "sim/faults/crash_faults.h"
 #include "sim/model/model_uploads.h"
-#include "sim/redis/unmodelled.h"
-#include "sim/search/search_clients.h"
 #include "store/kv/kv.h"
 #include "store/records/backups.h"
 #include "wire/peer_frames/membership.h"
@@ -26,7 +24,7 @@ struct reference_log *reference_log_new(struct simulation *simulation)
     log->committed = memory_new(log->committed_capacity, sizeof *log->committed);
     log->reference = kv_new(&kv_options_default);
     log->committed[0].digest = kv_digest(log->reference);
-    log->model = model_new();
+    log->model = model_new(clients_model_call, simulation);
     log->initial.membership = cluster_initial(simulation->cluster);
     log->membership = &log->initial;
     return log;
@@ -154,7 +152,6 @@ static void apply(struct reference_log *log, struct committed *committed)
     committed->time_ms = kv_time_ms(log->reference);
     committed->is_in_series = kv_is_in_series(log->reference);
     struct model_reply *expected = &committed->reply;
-    const uint64_t expired_fields = model_expired_fields(log->model);
     struct command decoded;
     const bool has_command = command.size > 0 && command_decode(command, &decoded) == 0;
     struct client_entry applied = {
@@ -168,15 +165,11 @@ static void apply(struct reference_log *log, struct committed *committed)
     }
     const bool is_purge = slice_equal(command, command_encoded_purge());
     model_apply(log->model, entry.index, entry.time_ms, command, expected);
-    if (is_purge &&
-        (unmodelled_client_exists(log->simulation) || search_clients_had_expiry(log->simulation))) {
+    if (is_purge && clients_have_expired_keys(log->simulation)) {
         expected->count = reply.count; /* The model does not know all keys that expire. */
     }
     committed->has_uploads = model_uploads_of(log->model)->count > 0;
     check_expired(log, record);
-    if (model_expired_fields(log->model) > expired_fields) {
-        simulation_reached(log->simulation, REACHED_FIELD_EXPIRED);
-    }
     if (reply.status != expected->status || reply.revision != expected->revision ||
         reply.count != expected->count || !slice_equal(reply.data, expected->data)) {
         simulation_fail(log->simulation, "model",

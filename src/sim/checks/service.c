@@ -3,10 +3,10 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "cluster/interface/health.h"
-#include "search/indexer/index_status.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/checks/troubles.h"
+#include "sim/clients/client_kinds.h"
 #include "sim/faults/memory_faults.h"
 #include "sim/faults/network_faults.h"
 
@@ -274,10 +274,7 @@ static const char *find_defect(const struct server *server, struct health *healt
     if (!is_ready(simulation, health)) {
         return "it is not ready";
     }
-    const struct search_view search = view_search(server->node);
-    const bool is_searchable = view_indexes_are_current(server->node) && search.building == 0 &&
-                               (search.out_of_memory == 0 || may_be_full(simulation));
-    return is_searchable ? NULL : "its search indexes are incomplete";
+    return clients_find_defect(server->node, may_be_full(simulation));
 }
 
 void service_check_recovery(struct service *service)

@@ -11,7 +11,6 @@
 #include "sim/faults/memory_faults.h"
 #include "sim/faults/network_faults.h"
 #include "sim/faults/operator.h"
-#include "sim/redis/clients.h"
 
 enum {
     RECOVERY_US = 4 * 1000 * 1000,   /* for servers to reconnect and to catch up */
@@ -87,8 +86,7 @@ static bool has_own_trouble(const struct troubles *troubles, const struct server
 static bool has_bad_client_link(const struct server *server)
 {
     const struct simulation *simulation = server->cluster->simulation;
-    /* The links of the Redis clients come first. */
-    for (size_t i = 0; i < redis_clients_count(simulation); i++) {
+    for (size_t i = 0; i < simulation->workload->history_link_count; i++) {
         if (network_faults_affect(simulation->workload->links[i]->host, server->host)) {
             return true;
         }

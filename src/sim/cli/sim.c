@@ -1,8 +1,6 @@
 #include "sim/cli/sim.h"
 
 #include "base/number.h"
-#include "sim/viewer/scenes.h"
-#include "sim/viewer/web/watch.h"
 
 #include <inttypes.h>
 #include <malloc.h>
@@ -10,9 +8,6 @@
 #include <unistd.h>
 
 enum {
-    SIM_WELL = 0,
-    SIM_BROKEN = 1,
-    SIM_USAGE = 2,
     SECONDS_DEFAULT = 10,
     ACCIDENTS_DURATION_S = 20,
     SHARDED_DURATION_S = 10,
@@ -191,21 +186,7 @@ static void find_crash_points(struct sim_plan *plan)
     plan->last = result.crash_points;
 }
 
-static int watch(const struct options *options, const struct sim_plan *plan)
-{
-    struct watch_recipe recipe = {.options = plan->options};
-    if (options_given(options, OPTION_SEED)) {
-        recipe.options.seed = plan->first;
-    } else {
-        recipe.scene = scene_find(options->values[OPTION_SCENE].text);
-        if (recipe.scene == NULL) {
-            return refuse("--scene must be one of the scenes listed in kvapp sim --help");
-        }
-    }
-    return watch_serve(&recipe, (uint16_t)options_number(options, OPTION_PORT));
-}
-
-int sim_main(const struct options *options)
+int sim_main(const struct options *options, sim_watch_fn *watch)
 {
     struct sim_plan plan;
     const char *wrong = fill_plan(options, &plan);

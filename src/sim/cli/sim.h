@@ -8,8 +8,7 @@
 #include "config/options.h"
 #include "sim/sim.h"
 
-/* Returns the program's exit status. */
-int sim_main(const struct options *options);
+enum { SIM_WELL = 0, SIM_BROKEN = 1, SIM_USAGE = 2 }; /* exit statuses */
 
 /*
  * What to run: the seeds from `first` to `last`, or from `first` until the time is over; or the
@@ -23,6 +22,12 @@ struct sim_plan {
     uint64_t seconds; /* real time; 0: no limit */
     unsigned jobs;
 };
+
+/* Shows the plan's first run, or a scene. Returns the program's exit status. */
+typedef int sim_watch_fn(const struct options *options, const struct sim_plan *plan);
+
+/* Returns the program's exit status. `watch` implements --watch, which needs the console. */
+int sim_main(const struct options *options, sim_watch_fn *watch);
 
 struct sim_totals {
     struct simulation_result sum; /* each number is the sum over all runs */

@@ -1,11 +1,9 @@
 #include "sim/clients/redis_link.h"
 
 #include "base/assert.h"
-#include "redis/connection.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/cluster.h"
-#include "sim/redis/replies.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -201,20 +199,6 @@ void redis_link_close(struct redis_link *link)
     }
 }
 
-bool redis_link_use_parts(struct redis_link *link, const struct redis_reply *id, size_t part_size)
-{
-    const struct server *server = link->server;
-    if (id->kind != ':' || server == NULL || server->starts != link->server_start ||
-        server->node == NULL) {
-        return false;
-    }
-    struct redis_connection *redis = redis_find_client(server->node->front, (uint64_t)id->number);
-    if (redis != NULL) {
-        redis->part_size = part_size;
-    }
-    return redis != NULL;
-}
-
 /* Whether the process still runs to which the link is connected, as that of a data member. */
 static bool has_server(const struct redis_link *link)
 {
@@ -328,7 +312,8 @@ void redis_link_init(struct redis_link *link, struct client_group *group,
     CHECK(workload->link_count < LINKS_MAX);
     workload->links[workload->link_count++] = link;
     char address[32];
-    (void)snprintf(address, sizeof address, "10.0.%u.%zu", group->network, group->link_count + 1);
+    (void)snprintf(address, sizeof address, "10.0.%u.%zu", group->row->network,
+                   group->link_count + 1);
     redis_link_init_alone(link, group->simulation, address, on_next, on_received, on_lost);
     link->clients = group->state;
     link->number = group->link_count++;

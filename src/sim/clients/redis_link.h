@@ -13,7 +13,6 @@
 
 struct client_group;
 struct redis_link;
-struct redis_reply;
 struct server;
 enum link_state { LINK_DOWN, LINK_IDLE, LINK_CONNECTING, LINK_OPEN, LINK_CLOSING };
 
@@ -91,10 +90,6 @@ void redis_link_send(struct redis_link *link, struct slice bytes);
 /* Closes the connection in the next turn, and calls `on_lost`. */
 void redis_link_close(struct redis_link *link);
 void redis_link_turn(struct redis_link *link);
-
-/* Makes the server upload this connection's requests in parts of `part_size` bytes. `id` is the
- * reply to CLIENT ID. Returns false if the server no longer has the connection. */
-bool redis_link_use_parts(struct redis_link *link, const struct redis_reply *id, size_t part_size);
 
 /* Called when the faults have ended, possibly more than once. Closes the connection if its server
  * has stopped or is not a member. With `may_be_half_open`, also closes a connection that was opened

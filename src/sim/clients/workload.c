@@ -7,8 +7,6 @@
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_link.h"
 #include "sim/cluster.h"
-#include "sim/redis/clients.h"
-#include "sim/redis/pipeline.h"
 #include "store/encoding/command_row.h"
 
 #include <inttypes.h>
@@ -321,7 +319,7 @@ struct sim_host *workload_host(struct workload *workload, size_t actor)
 
 size_t workload_open(const struct workload *workload)
 {
-    size_t open = clients_open(workload->simulation, NULL);
+    size_t open = clients_open(workload->simulation);
     for (size_t i = 0; i < workload->actor_count; i++) {
         for (size_t n = 0; n < WINDOW_MAX; n++) {
             open += workload->actors[i]->slots[n].note != NULL;
@@ -332,7 +330,7 @@ size_t workload_open(const struct workload *workload)
 
 uint64_t workload_timeout_us(const struct workload *workload)
 {
-    uint64_t longest_us = redis_clients_timeout_us(workload->simulation);
+    uint64_t longest_us = workload->link_timeout_us;
     for (size_t i = 0; i < workload->actor_count; i++) {
         uint64_t timeout_us = (uint64_t)workload->actors[i]->timeout_ms * 1000;
         longest_us = timeout_us > longest_us ? timeout_us : longest_us;
@@ -413,7 +411,7 @@ void workload_probe(struct workload *workload)
     for (size_t i = 0; i < workload->actor_count; i++) {
         (void)send_request(workload->actors[i], workload->actors[i]->window, false);
     }
-    redis_clients_probe(workload->simulation);
+    clients_probe(workload->simulation);
 }
 
 /* ---- the workload ---- */
@@ -442,7 +440,7 @@ struct workload *workload_new(struct simulation *simulation)
 {
     struct workload *workload = memory_new(1, sizeof *workload);
     workload->simulation = simulation;
-    workload->actor_count = simulation_draw(simulation, 2, ACTORS_MAX);
+    workload->mortal_count = workload->actor_count = simulation_draw(simulation, 2, ACTORS_MAX);
     workload->key_count = simulation_draw(simulation, 4, KEYS_MAX);
     /* The model has no limit for replies, so the values of a whole pipeline must fit in one. */
     workload->value_size_max = simulation_draw_wide(
@@ -486,7 +484,6 @@ void workload_free(struct workload *workload)
         return;
     }
     sim_world_cancel(workload->simulation->world, &workload->flooded);
-    buf_done(&workload->redis_scripts.answered);
     for (size_t i = 0; i < workload->actor_count; i++) {
         struct actor *actor = workload->actors[i];
         sim_world_cancel(workload->simulation->world, &actor->next);

@@ -4,8 +4,8 @@
  *
  * An actor is a simulated client process that uses the client library. It has its own host and
  * several requests in flight. There are few keys, so that clients often write the same ones. Each
- * value contains the number of the request that wrote it. The Redis clients (redis/clients.h) have
- * actor numbers starting at ACTORS_MAX.
+ * value contains the number of the request that wrote it. Links whose requests are in the history
+ * have actor numbers starting at ACTORS_MAX.
  */
 #ifndef SIM_CLIENTS_WORKLOAD_H
 #define SIM_CLIENTS_WORKLOAD_H
@@ -13,13 +13,13 @@
 #include "client/client.h"
 #include "sim/faults/clocks.h"
 #include "sim/model/model.h"
-#include "sim/redis/pipeline_scripts.h"
 #include "sim/run.h"
 
 enum {
     ACTORS_MAX = 6,
     LINKS_MAX = 32, /* enough for all kinds of clients in one run */
     WINDOW_MAX = 8,
+    PIPELINE_NOTES_MAX = 8, /* requests whose values one reply may contain */
     KEYS_MAX = 12,
     KEY_COUNTERS = KEYS_MAX + 1, /* the first key that Redis clients use as a counter */
     KEY_LOGS = KEY_COUNTERS + 2, /* the first key that Redis clients append to */
@@ -79,9 +79,12 @@ struct workload {
     struct simulation *simulation;
     size_t actor_count;
     struct actor *actors[ACTORS_MAX];
-    struct redis_scripts redis_scripts;  /* the scripts of the Redis clients */
     struct redis_link *links[LINKS_MAX]; /* the processes of all clients but the actors */
     size_t link_count;
+    size_t history_link_count; /* The requests of the first links are in the history, too. */
+    uint64_t link_timeout_us;  /* the longest timeout of those links */
+    /* The name and password with which the operator and the archiver log in; NULL: no login. */
+    const char *administrator;
     size_t mortal_count; /* workload_crash may kill the clients numbered below this */
     size_t key_count;
     char keys[KEYS_ALL][KEY_SIZE]; /* sorted; the first key_count are those of the actors */

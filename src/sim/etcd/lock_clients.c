@@ -10,11 +10,10 @@
  *   - The holder's key stays the oldest one until the holder unlocks or its lease ends.
  *   - After the last fault, each contender's Lock call gets a response.
  */
-#include "sim/etcd/lock_clients.h"
+#include "sim/clients/client_kinds.h"
 
 #include "base/assert.h"
 #include "etcd/state/calls.h"
-#include "sim/clients/client_kinds.h"
 #include "sim/cluster.h"
 #include "sim/etcd/api.h"
 #include "sim/etcd/grpc_link.h"
@@ -92,7 +91,6 @@ struct lock_clients {
     struct simulation *simulation;
     struct lock_client all[CLIENTS];
     struct redis_link creator;
-    bool has_administrator;
     enum action setup;  /* the stranger's next change; PEEK: auth is enabled */
     uint32_t closed_at; /* a bit for each server that has refused the stranger */
     int64_t lease_count;
@@ -198,7 +196,8 @@ static void end_stranger_call(struct lock_client *client)
                strcmp(error, no_user) == 0) { /* An earlier attempt has succeeded. */
         clients->setup++;
     }
-    const bool may_change = clients->setup != ENABLE || clients->has_administrator;
+    const bool may_change =
+        clients->setup != ENABLE || clients->creator.simulation->workload->administrator != NULL;
     client->action =
         simulation_chance(clients->simulation, 20) && may_change ? clients->setup : PEEK;
 }
@@ -215,11 +214,10 @@ static void create_administrator(struct redis_link *link)
 
 static size_t on_created(struct redis_link *link, struct slice bytes)
 {
-    struct lock_clients *clients = link->clients;
     struct redis_reply reply;
     const size_t size = redis_replies_decode(bytes, &reply, 1);
     if (size > 0 && link->is_asking) {
-        clients->has_administrator = reply.kind == '+';
+        link->simulation->workload->administrator = reply.kind == '+' ? administrator : NULL;
         redis_link_end_round(link);
         redis_link_close(link);
     }
@@ -228,16 +226,9 @@ static size_t on_created(struct redis_link *link, struct slice bytes)
 
 static void on_creator_lost(struct redis_link *link)
 {
-    const struct lock_clients *clients = link->clients;
-    if (!clients->has_administrator) {
+    if (link->simulation->workload->administrator == NULL) {
         redis_link_rest(link);
     }
-}
-
-const char *lock_clients_administrator(const struct simulation *simulation)
-{
-    const struct lock_clients *clients = clients_find(simulation, &lock_kind);
-    return clients != NULL && clients->has_administrator ? administrator : NULL;
 }
 
 /* ---- contenders ---- */

@@ -12,9 +12,9 @@
 
 #include "base/memory.h"
 #include "sim/checks/reference_log.h"
+#include "sim/clients/client_kinds.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
-#include "sim/redis/cache_client.h"
 #include "store/encoding/command_row.h"
 
 #include <inttypes.h>
@@ -286,7 +286,7 @@ void memory_faults_check(struct memory_faults *faults)
     expect(faults, OPERATION_DELETE_RANGE, false, "with any amount of free memory");
     wait(faults);
     expect(faults, OPERATION_PUT, false, "after all keys were deleted");
-    cache_client_check(faults->simulation);
+    clients_check_memory(faults->simulation);
     const struct server *victim = draw_member(faults);
     if (victim == NULL) {
         return;

@@ -9,7 +9,6 @@
 #include "sim/checks/reference_log.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
-#include "sim/etcd/lock_clients.h"
 #include "sim/faults/roles.h"
 #include "sim/internals.h"
 #include "wire/native_frames/admin.h"
@@ -81,8 +80,8 @@ static void start_process(struct operators *operators)
         .cluster = quorums_member_list(simulation->cluster, members),
         .timeout_ms = (uint32_t)simulation_draw_wide(simulation, TIMEOUT_MS_MIN, TIMEOUT_MS_MAX),
         .no_session = true,
-        .user = lock_clients_administrator(simulation),
-        .password = lock_clients_administrator(simulation),
+        .user = simulation->workload->administrator,
+        .password = simulation->workload->administrator,
     };
     CHECK(client_new_on(operators->io, &options, &operators->client) == 0);
 }

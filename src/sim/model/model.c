@@ -5,7 +5,6 @@
 #include "sim/model/model_cache.h"
 #include "sim/model/model_sessions.h"
 #include "sim/model/model_uploads.h"
-#include "sim/types/model_collections.h"
 #include "store/encoding/command_iterator.h"
 
 #include <stdio.h>
@@ -24,7 +23,8 @@ struct model {
     size_t key_count;
     size_t key_capacity;
     struct model_sessions sessions;
-    struct model_collections collections;
+    model_call_fn *on_call;
+    void *context;
     struct model_uploads uploads;
     struct model_cache cache;
     uint64_t time_ms;              /* cluster time: the highest time of any entry so far */
@@ -41,9 +41,12 @@ struct model {
     uint64_t series_index;
 };
 
-struct model *model_new(void)
+struct model *model_new(model_call_fn *on_call, void *context)
 {
-    return memory_new(1, sizeof(struct model));
+    struct model *model = memory_new(1, sizeof *model);
+    model->on_call = on_call;
+    model->context = context;
+    return model;
 }
 
 void model_free(struct model *model)
@@ -52,7 +55,6 @@ void model_free(struct model *model)
         free(model->keys[i].versions);
     }
     model_sessions_done(&model->sessions);
-    model_collections_done(&model->collections);
     model_uploads_done(&model->uploads);
     free(model->keys);
     for (size_t i = 0; i < model->made_count; i++) {
@@ -396,9 +398,8 @@ static struct model_reply call(struct model *model, uint64_t index, const struct
 {
     struct model_reply reply = {.revision = index};
     struct slice evicted = {0};
-    model->collections.time_ms = model->time_ms;
     if (!model_cache_call(&model->cache, model, index, command, &reply.data, &evicted) &&
-        !model_collections_call(&model->collections, command, &reply.data)) {
+        !model->on_call(model->context, model->time_ms, command, &reply.data)) {
         return (struct model_reply){.status = KV_ERR_COMMAND_UNKNOWN};
     }
     if (evicted.size > 0) {
@@ -438,11 +439,6 @@ static struct model_reply apply_write(struct model *model, uint64_t index,
 const struct model_uploads *model_uploads_of(const struct model *model)
 {
     return &model->uploads;
-}
-
-uint64_t model_expired_fields(const struct model *model)
-{
-    return model->collections.expired_fields;
 }
 
 /* ---- batches ---- */

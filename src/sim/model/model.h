@@ -37,7 +37,12 @@ struct model_expired {
     struct version before;
 };
 
-struct model *model_new(void);
+/* Executes a feature's call at this cluster time, and returns its value (encoding/reply_value.h),
+ * which is valid until the next call. Returns false for an unknown command. */
+typedef bool model_call_fn(void *context, uint64_t time_ms, const struct command *command,
+                           struct slice *ret_value);
+
+struct model *model_new(model_call_fn *on_call, void *context);
 void model_free(struct model *model);
 
 /*
@@ -51,9 +56,6 @@ void model_apply(struct model *model, uint64_t index, uint64_t time_ms, struct s
 size_t model_expired(const struct model *model, const struct model_expired **ret_expired);
 
 const struct model_uploads *model_uploads_of(const struct model *model);
-
-/* Returns the number of expired hash fields that commands have encountered so far. */
-uint64_t model_expired_fields(const struct model *model);
 
 /*
  * Returns the version of the key at `index`, or NULL if it had never existed. *ret_until is the

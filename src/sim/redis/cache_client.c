@@ -1,7 +1,14 @@
-#include "sim/redis/cache_client.h"
+/*
+ * A client that configures the cluster as a cache, occasionally changes the eviction policy, and
+ * writes several times more data than the machines can hold. Each read must agree with the model,
+ * which also applies evictions.
+ *
+ * The client uses separate databases, and eviction is limited to those (eviction.first_database),
+ * because the checks of other clients assume that their keys are not evicted.
+ */
+#include "sim/clients/client_kinds.h"
 
 #include "sim/checks/reference_log.h"
-#include "sim/clients/client_kinds.h"
 #include "sim/cluster.h"
 #include "sim/faults/memory_faults.h"
 #include "sim/redis/replies.h"
@@ -194,10 +201,13 @@ static void check_trees(struct simulation *simulation)
     }
 }
 
-void cache_client_check(struct simulation *simulation)
+/* Checks that no write is rejected while there are keys to evict, and that the servers account for
+ * the memory of their trees. */
+static void check_memory(void *state)
 {
-    struct cache_client *client = clients_find(simulation, &cache_kind);
-    if (client == NULL || !client->has_policy) {
+    struct cache_client *client = state;
+    struct simulation *simulation = client->link.simulation;
+    if (!client->has_policy) {
         return;
     }
     client->is_checking = true;
@@ -238,4 +248,5 @@ const struct client_kind cache_kind = {
     .may_run = may_run,
     .begin = begin,
     .applied = applied,
+    .check_memory = check_memory,
 };

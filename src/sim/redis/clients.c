@@ -1,10 +1,14 @@
-#include "sim/redis/clients.h"
+/*
+ * The Redis clients of a run. Each is a process on its own host and connects to any server. A
+ * client sends one pipeline at a time. After an error, a lost connection, or sometimes for no
+ * reason, it connects to another server.
+ */
+#include "sim/clients/client_kinds.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "sim/checks/reference_log.h"
 #include "sim/checks/service.h"
-#include "sim/clients/client_kinds.h"
 #include "sim/cluster.h"
 #include "sim/redis/pipeline.h"
 
@@ -12,6 +16,7 @@
 #include <stdlib.h>
 
 enum {
+    REDIS_CLIENTS_MAX = 2,
     PAUSE_US_MAX = 400 * 1000, /* the longest pause between WATCH and the following requests */
 };
 
@@ -30,6 +35,7 @@ struct redis_clients {
     struct redis_pipeline **pipelines; /* all pipelines of the run */
     size_t pipeline_count;
     size_t pipeline_capacity;
+    struct redis_scripts scripts;
 };
 
 /* ---- the end of a pipeline ---- */
@@ -106,7 +112,8 @@ static void send_next(struct redis_client *client)
     }
     clients->pipelines = memory_make_room(clients->pipelines, clients->pipeline_count,
                                           &clients->pipeline_capacity, sizeof *clients->pipelines);
-    client->pipeline = redis_pipeline_new(simulation, ACTORS_MAX + client->link.number);
+    client->pipeline =
+        redis_pipeline_new(simulation, &clients->scripts, ACTORS_MAX + client->link.number);
     clients->pipelines[clients->pipeline_count++] = client->pipeline;
     sim_world_schedule_in(simulation->world, &client->link.timeout, client->timeout_us);
     client->link.sent_size = 0;
@@ -148,9 +155,9 @@ static void heal(void *state)
     }
 }
 
-void redis_clients_probe(struct simulation *simulation)
+static void probe(void *state)
 {
-    struct redis_clients *clients = clients_find(simulation, &redis_kind);
+    struct redis_clients *clients = state;
     for (size_t i = 0; i < clients->count; i++) {
         send_next(&clients->clients[i]);
     }
@@ -166,45 +173,33 @@ static size_t count_open(const void *state)
     return open;
 }
 
-uint64_t redis_clients_timeout_us(const struct simulation *simulation)
-{
-    const struct redis_clients *clients = clients_find(simulation, &redis_kind);
-    uint64_t longest_us = 0;
-    for (size_t i = 0; i < clients->count; i++) {
-        uint64_t timeout_us = clients->clients[i].timeout_us;
-        longest_us = timeout_us > longest_us ? timeout_us : longest_us;
-    }
-    return longest_us;
-}
-
-size_t redis_clients_count(const struct simulation *simulation)
-{
-    const struct redis_clients *clients = clients_find(simulation, &redis_kind);
-    return clients->count;
-}
-
 /* ---- the clients ---- */
 
 static bool applied(void *state, const struct client_entry *entry)
 {
     struct redis_clients *clients = state;
-    return redis_pipeline_applied(clients->simulation->workload, entry->record->index,
-                                  entry->command, entry->reply);
+    struct workload *workload = clients->simulation->workload;
+    const uint64_t index = entry->record->index;
+    return redis_scripts_applied(&clients->scripts, workload, index, entry->command) ||
+           redis_pipeline_applied(workload, index, entry->command, entry->reply);
 }
 
 static void init(struct client_group *group)
 {
     struct redis_clients *clients = group->state;
     struct simulation *simulation = group->simulation;
+    struct workload *workload = simulation->workload;
     clients->simulation = simulation;
     clients->count = simulation_draw(simulation, 1, REDIS_CLIENTS_MAX);
     /* The actors and these clients share the workload's rate. */
-    simulation->workload->pause_us *= simulation->workload->actor_count + clients->count;
+    workload->pause_us *= workload->actor_count + clients->count;
+    workload->history_link_count = clients->count;
     for (size_t i = 0; i < clients->count; i++) {
         struct redis_client *client = &clients->clients[i];
         redis_link_init(&client->link, group, next, on_received, on_lost);
         client->resume.run = on_resume;
         client->timeout_us = 1000 * simulation_draw_wide(simulation, 300, 8000);
+        workload->link_timeout_us = larger(workload->link_timeout_us, client->timeout_us);
     }
 }
 
@@ -218,6 +213,7 @@ static void done(void *state)
         redis_pipeline_free(clients->pipelines[i]);
     }
     free(clients->pipelines);
+    buf_done(&clients->scripts.answered);
 }
 
 const struct client_kind redis_kind = {
@@ -225,6 +221,8 @@ const struct client_kind redis_kind = {
     .init = init,
     .done = done,
     .applied = applied,
+    .scripted = redis_scripts_wrote,
     .heal = heal,
+    .probe = probe,
     .open = count_open,
 };

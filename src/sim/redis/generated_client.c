@@ -14,8 +14,8 @@
 #include "base/number.h"
 #include "sim/checks/reference_log.h"
 #include "sim/generated/requests.h"
+#include "sim/redis/common.h"
 #include "sim/redis/replies.h"
-#include "sim/redis/unmodelled.h"
 #include "store/commands/call.h"
 #include "store/kv/kv.h"
 
@@ -329,6 +329,7 @@ static void init(struct client_group *group)
 
 const struct client_kind generated_kind = {
     .size = sizeof(struct generated_client),
+    .traits = CLIENTS_UNMODELLED,
     .init = init,
     .may_run = may_run,
     .intercept = intercept,

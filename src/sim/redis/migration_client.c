@@ -1,9 +1,18 @@
-#include "sim/redis/migration_client.h"
+/*
+ * A client that follows a source as `kvapp migrate` does. It pipelines transactions that begin with
+ * KV.FOLLOW AT, and after a fault repeats all that were not acknowledged.
+ *
+ *   - Each transaction is applied exactly once and in order, and no acknowledged one is lost.
+ *   - Other writes are refused, and no key expires.
+ *   - After the last fault, the migration continues.
+ *
+ * Since the cluster refuses their writes, the modelled clients stay quiet in such a run.
+ */
+#include "sim/clients/client_kinds.h"
 
 #include "base/assert.h"
 #include "base/number.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/client_kinds.h"
 #include "sim/cluster.h"
 #include "sim/faults/crash_faults.h"
 #include "sim/faults/memory_faults.h"
@@ -188,9 +197,10 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
 
 /* ---- the client ---- */
 
-void migration_client_check_liveness(struct simulation *simulation)
+static void recover(void *state)
 {
-    const struct migration_client *client = clients_find(simulation, &migration_kind);
+    const struct migration_client *client = state;
+    struct simulation *simulation = client->link.simulation;
     const uint64_t wanted = committed_position(client) + 1;
     const uint64_t until_us = sim_world_now(simulation->world) + RECOVERY_US;
     while (client->position < wanted && !simulation_failed(simulation) &&
@@ -218,7 +228,9 @@ static void init(struct client_group *group)
 
 const struct client_kind migration_kind = {
     .size = sizeof(struct migration_client),
+    .traits = CLIENTS_EXCLUSIVE,
     .init = init,
     .may_run = may_run,
     .intercept = intercept,
+    .recover = recover,
 };

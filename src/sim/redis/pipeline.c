@@ -4,7 +4,6 @@
 #include "base/memory.h"
 #include "redis/state/resp/resp_write.h"
 #include "sim/checks/reference_log.h"
-#include "sim/redis/pipeline_scripts.h"
 #include "sim/redis/replies.h"
 #include "store/encoding/command_iterator.h"
 #include "store/encoding/command_row.h"
@@ -271,10 +270,12 @@ static void put_transaction(struct redis_pipeline *pipeline, size_t actor)
     redis_pipeline_end_batch(pipeline);
 }
 
-struct redis_pipeline *redis_pipeline_new(struct simulation *simulation, size_t actor)
+struct redis_pipeline *redis_pipeline_new(struct simulation *simulation,
+                                          struct redis_scripts *scripts, size_t actor)
 {
     struct redis_pipeline *pipeline = memory_new(1, sizeof *pipeline);
     pipeline->simulation = simulation;
+    pipeline->scripts = scripts;
     pipeline->watched = KEYS_ALL;
     pipeline->guard_place = SIZE_MAX;
     pipeline->exec_begin = SIZE_MAX;
@@ -540,9 +541,6 @@ static bool match_batch(struct workload *workload, struct matching *matching,
 bool redis_pipeline_applied(struct workload *workload, uint64_t index,
                             const struct command *command, const struct model_reply *reply)
 {
-    if (redis_scripts_applied(workload, index, command)) {
-        return true;
-    }
     struct operation_note *note = note_of(workload, command);
     struct matching matching = {.index = index};
     bool matched = false;

@@ -19,10 +19,10 @@
 #define SIM_REDIS_PIPELINE_H
 
 #include "sim/clients/workload.h"
+#include "sim/redis/pipeline_scripts.h"
 #include "sim/redis/replies.h"
 
 enum {
-    PIPELINE_NOTES_MAX = 8,
     PIPELINE_COMMANDS_MAX = 2 * PIPELINE_NOTES_MAX + 2,
     PIPELINE_ANSWERS_MAX = PIPELINE_NOTES_MAX + 11,
 };
@@ -50,7 +50,8 @@ struct wanted {
 
 struct redis_pipeline {
     struct simulation *simulation;
-    uint8_t database; /* the database of all requests */
+    struct redis_scripts *scripts; /* of all pipelines */
+    uint8_t database;              /* the database of all requests */
     bool calls_function;
     struct buf request; /* the bytes to send */
     size_t first_size;  /* bytes to send before the pause after WATCH; all if there is no pause */
@@ -78,7 +79,8 @@ struct redis_pipeline {
     char moved[64];     /* the address in a MOVED error */
 };
 
-struct redis_pipeline *redis_pipeline_new(struct simulation *simulation, size_t actor);
+struct redis_pipeline *redis_pipeline_new(struct simulation *simulation,
+                                          struct redis_scripts *scripts, size_t actor);
 void redis_pipeline_free(struct redis_pipeline *pipeline);
 /* Appends a request and the kind of its reply. */
 void redis_pipeline_add(struct redis_pipeline *pipeline, const struct slice *words, size_t count,

@@ -9,7 +9,6 @@
 #include "base/number.h"
 #include "sim/checks/reference_log.h"
 #include "sim/redis/pipeline.h"
-#include "sim/redis/pipeline_scripts.h"
 #include "sim/redis/replies.h"
 #include "store/encoding/command_row.h"
 
@@ -264,7 +263,7 @@ static int check_script(struct redis_pipeline *pipeline, struct slice bytes,
     int err = value.kind == '*' ? check_both(bytes, &value, ret_used) : 0;
     if (err == 0 && value.kind == '-') {
         const int status = status_of(pipeline, &value);
-        pipeline->simulation->workload->redis_scripts.refused += status != KV_ERR_OUTCOME_UNKNOWN;
+        pipeline->scripts->refused += status != KV_ERR_OUTCOME_UNKNOWN;
         return status != 0 ? 0 : KV_ERR_MALFORMED;
     }
     if (err == 0) {

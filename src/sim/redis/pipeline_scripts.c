@@ -2,9 +2,7 @@
 
 #include "base/limits.h"
 #include "base/number.h"
-#include "log/entry.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/client_kinds.h"
 #include "sim/redis/pipeline.h"
 #include "store/commands/call.h"
 #include "store/commands/functions.h"
@@ -102,7 +100,7 @@ void redis_scripts_add(struct redis_pipeline *pipeline)
     const struct slice get[] = {slice_of_string("GET"), slice_of_string(key)};
     if (workload->note_count % FUNCTION_EVERY == 0) {
         add_function(pipeline);
-        workload->redis_scripts.asked++;
+        pipeline->scripts->asked++;
         return;
     }
     redis_pipeline_end_batch(pipeline);
@@ -114,7 +112,7 @@ void redis_scripts_add(struct redis_pipeline *pipeline)
     } else {
         redis_pipeline_add(pipeline, eval, 4, ANSWER_SCRIPT);
     }
-    workload->redis_scripts.asked++;
+    pipeline->scripts->asked++;
 }
 
 /* Returns the number at an index, or 0 if the key does not exist. */
@@ -146,22 +144,17 @@ static bool read_entry(const struct command *command, int64_t *ret_number)
     return true;
 }
 
-bool redis_scripts_wrote(const struct workload *workload, struct slice encoded)
+bool redis_scripts_wrote(const struct command *command)
 {
-    struct entry entry;
-    size_t size = 0;
-    struct command command;
     int64_t number = 0;
-    CHECK(entry_decode(encoded, &entry, &size) == 0);
     /* A script that has changed nothing logs a PURGE. */
-    return command_decode(entry_command(entry.kind, entry.payload), &command) == 0 &&
-           (operation_is_purge(command.operation) || (command.options & OPTION_CONTINUES) != 0 ||
-            read_entry(&command, &number) || clients_scripted(workload->simulation, &command));
+    return operation_is_purge(command->operation) || (command->options & OPTION_CONTINUES) != 0 ||
+           read_entry(command, &number);
 }
 
-bool redis_scripts_applied(struct workload *workload, uint64_t index, const struct command *command)
+bool redis_scripts_applied(struct redis_scripts *scripts, struct workload *workload, uint64_t index,
+                           const struct command *command)
 {
-    struct redis_scripts *scripts = &workload->redis_scripts;
     int64_t number = 0;
     if ((command->options & OPTION_CONTINUES) != 0) {
         number = index == scripts->series_index + 1 ? scripts->series_number : -1;
@@ -207,8 +200,8 @@ void redis_scripts_answered(struct redis_pipeline *pipeline, int64_t number)
     do {
         const uint64_t index = until + 1;
         if (number_at(workload, index, &until) == number &&
-            !was_answered(&workload->redis_scripts, index)) {
-            buf_put_u64(&workload->redis_scripts.answered, index);
+            !was_answered(pipeline->scripts, index)) {
+            buf_put_u64(&pipeline->scripts->answered, index);
             simulation_reached(pipeline->simulation,
                                pipeline->calls_function ? REACHED_FUNCTION : REACHED_SCRIPT);
             return;

@@ -28,11 +28,11 @@ void redis_scripts_add(struct redis_pipeline *pipeline);
  * 0. */
 uint64_t redis_scripts_loaded(const struct command *command);
 
-/* Whether an encoded log entry has the effects of a script. */
-bool redis_scripts_wrote(const struct workload *workload, struct slice encoded);
+/* Whether a logged command may have the effects of a script. */
+bool redis_scripts_wrote(const struct command *command);
 
 /* Checks an applied entry. Returns false if it is not from a script. */
-bool redis_scripts_applied(struct workload *workload, uint64_t index,
+bool redis_scripts_applied(struct redis_scripts *scripts, struct workload *workload, uint64_t index,
                            const struct command *command);
 
 /* Checks the number that a script returned. */

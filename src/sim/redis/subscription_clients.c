@@ -190,6 +190,13 @@ static void on_lost(struct redis_link *link)
     plan(link);
 }
 
+/* Returns 1 as long as messages must still arrive. */
+static size_t count_open(const void *state)
+{
+    const struct subscription_clients *clients = state;
+    return clients->received_last < LAST_MESSAGES;
+}
+
 static void next(struct redis_link *link)
 {
     struct subscription_client *client = CONTAINER_OF(link, struct subscription_client, link);
@@ -204,7 +211,7 @@ static void next(struct redis_link *link)
             sim_world_schedule_in(simulation->world, &client->link.timeout,
                                   simulation_draw(simulation, 1, STAY_US_MAX));
         }
-    } else if (!is_ending(link->clients) || clients_open(simulation, &subscription_kind) > 0) {
+    } else if (!is_ending(link->clients) || count_open(link->clients) > 0) {
         publish(client);
     }
 }
@@ -216,13 +223,6 @@ static void heal(void *state)
         sim_world_cancel(clients->simulation->world, &clients->clients[i].link.timeout);
         redis_link_heal(&clients->clients[i].link, true);
     }
-}
-
-/* Returns 1 as long as messages must still arrive. */
-static size_t count_open(const void *state)
-{
-    const struct subscription_clients *clients = state;
-    return clients->received_last < LAST_MESSAGES;
 }
 
 static void init(struct client_group *group)

@@ -8,6 +8,7 @@
 
 #include "sim/checks/reference_log.h"
 #include "sim/model/model_uploads.h"
+#include "sim/redis/common.h"
 #include "sim/redis/replies.h"
 #include "store/commands/call.h"
 #include "store/encoding/command_row.h"
@@ -249,6 +250,7 @@ static void done(void *state)
 
 const struct client_kind upload_kind = {
     .size = sizeof(struct upload_client),
+    .traits = CLIENTS_NEED_MODEL,
     .init = init,
     .done = done,
     .applied = applied,

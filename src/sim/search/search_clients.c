@@ -1,11 +1,22 @@
-#include "sim/search/search_clients.h"
+/*
+ * Redis clients that change the shelf (shelf.h) and search it at any server. A round is a pipeline,
+ * a transaction or a script of a few parts:
+ *
+ *     [writes, a new mark] a search, [writes, a new mark] a search ...
+ *
+ * The reply to a search must be right for one state between the request and the reply, which has
+ * the mark before it. The states within a transaction are not in the log, so only searches after
+ * its last write are checked. An earlier one still makes the index read keys that then change
+ * again. After the faults, each client must get a result.
+ */
+#include "sim/clients/client_kinds.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "cluster/node.h"
+#include "search/indexer/index_status.h"
 #include "search/state/index/engine.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/client_kinds.h"
 #include "sim/cluster.h"
 #include "sim/redis/replies.h"
 #include "sim/search/queries.h"
@@ -373,18 +384,18 @@ static void add_state(struct search_clients *clients, struct shelf shelf)
     clients->history[clients->history_count++] = shelf;
 }
 
-bool search_clients_had_expiry(const struct simulation *simulation)
+static bool has_expired_keys(const void *state)
 {
-    const struct search_clients *clients = clients_find(simulation, &search_kind);
-    return clients != NULL &&
-           kv_time_ms(simulation->reference_log->reference) >= newest_shelf(clients)->due_ms;
+    const struct search_clients *clients = state;
+    return kv_time_ms(clients->simulation->reference_log->reference) >=
+           newest_shelf(clients)->due_ms;
 }
 
 static void check_state(void *state, uint64_t index)
 {
     struct search_clients *clients = state;
     (void)index;
-    if (clients->has_changed || search_clients_had_expiry(clients->simulation)) {
+    if (clients->has_changed || has_expired_keys(clients)) {
         add_state(clients, *newest_shelf(clients));
     }
     for (size_t i = 0; i < SHELF_CLIENTS; i++) {
@@ -413,10 +424,18 @@ static const char *missing(const void *state)
     return NULL;
 }
 
+static const char *find_defect(const struct kvapp_node *node, bool may_be_full)
+{
+    const struct search_view search = view_search(node);
+    const bool is_searchable = view_indexes_are_current(node) && search.building == 0 &&
+                               (search.out_of_memory == 0 || may_be_full);
+    return is_searchable ? NULL : "its search indexes are incomplete";
+}
+
 /* A cluster that follows a Redis refuses other writes. */
 static bool may_run(const struct simulation *simulation)
 {
-    return clients_find(simulation, &migration_kind) == NULL;
+    return clients_with(simulation, CLIENTS_EXCLUSIVE) == NULL;
 }
 
 static void init(struct client_group *group)
@@ -446,8 +465,10 @@ const struct client_kind search_kind = {
     .init = init,
     .done = done,
     .intercept = intercept,
+    .has_expired_keys = has_expired_keys,
     .check_state = check_state,
     .scripted = is_on_shelf,
     .heal = heal,
     .missing = missing,
+    .find_defect = find_defect,
 };

@@ -134,6 +134,8 @@ static inline bool sharded_chance(struct sharded *run, uint32_t percent)
 
 /* ---- sharded.c ---- */
 
+void sharded_simulate(const struct simulation_options *options,
+                      struct simulation_result *ret_result);
 /* Call it for each host, directly after creating it. */
 void sharded_add_process(struct sharded *run, struct sim_host *host, struct process process);
 /* Prepares and starts the process of a link that was just initialized. */

@@ -3,12 +3,11 @@
  *
  *     ├── assembly and faults: duration_s ──┤── recovery ──┤── one shard down ──┤── the end ──┤
  */
-#include "sim/shards/sharded.h"
+#include "sim/shards/run.h"
 
 #include "base/memory.h"
 #include "client/client.h"
 #include "sim/clients/redis_link.h"
-#include "sim/shards/run.h"
 
 #include <stdlib.h>
 

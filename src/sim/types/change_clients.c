@@ -302,6 +302,7 @@ static void done(void *state)
 
 const struct client_kind change_kind = {
     .size = sizeof(struct change_clients),
+    .traits = CLIENTS_NEED_MODEL,
     .init = init,
     .done = done,
     .check_state = check_stream,

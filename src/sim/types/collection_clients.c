@@ -11,6 +11,7 @@
 #include "sim/cluster.h"
 #include "sim/faults/faults.h"
 #include "sim/types/collection_requests.h"
+#include "sim/types/model_collections.h"
 
 enum {
     RUNS_PERCENT = 40, /* percentage of the runs with these clients */
@@ -34,6 +35,7 @@ struct collection_client {
 struct collection_clients {
     struct simulation *simulation;
     struct collection_requests requests;
+    struct model_collections model;
     struct sim_event trouble; /* the last fault, once at the end of the run */
     bool has_trouble;
     struct sim_event kill; /* of a server that hangs */
@@ -302,6 +304,16 @@ static size_t count_open(const void *state)
     return open;
 }
 
+static bool model_call(void *state, uint64_t time_ms, const struct command *command,
+                       struct slice *ret_value)
+{
+    struct collection_clients *clients = state;
+    clients->model.time_ms = time_ms;
+    const bool is_known = model_collections_call(&clients->model, command, ret_value);
+    clients->simulation->result->reached[REACHED_FIELD_EXPIRED] = clients->model.expired_fields;
+    return is_known;
+}
+
 static bool applied(void *state, const struct client_entry *entry)
 {
     struct collection_clients *clients = state;
@@ -330,12 +342,15 @@ static void done(void *state)
     sim_world_cancel(clients->simulation->world, &clients->trouble);
     sim_world_cancel(clients->simulation->world, &clients->kill);
     collection_requests_done(&clients->requests);
+    model_collections_done(&clients->model);
 }
 
 const struct client_kind collection_kind = {
     .size = sizeof(struct collection_clients),
+    .traits = CLIENTS_KILL_LEADER,
     .init = init,
     .done = done,
+    .model_call = model_call,
     .applied = applied,
     .heal = heal,
     .open = count_open,

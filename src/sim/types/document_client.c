@@ -1,9 +1,19 @@
-#include "sim/types/document_client.h"
+/*
+ * A Redis client that keeps a JSON document and a Bloom filter for a whole run, in a database that
+ * the model ignores. Each transaction counts itself in the document, inserts a record into an array
+ * of the newest ones, and adds the record's id to the filter. Its replies must show that
+ *
+ *   - each transaction is applied completely and at most once, and a refused one not at all;
+ *   - the array and the filter have the last acknowledged record;
+ *   - from level 11 on, a suggestion dictionary grows too, and ranks the new record first.
+ *
+ * In some runs the array outgrows a packed value, so that its elements are stored in a tree.
+ */
+#include "sim/clients/client_kinds.h"
 
 #include "base/amounts.h"
 #include "base/assert.h"
 #include "base/number.h"
-#include "sim/clients/client_kinds.h"
 #include "sim/faults/memory_faults.h"
 #include "sim/redis/replies.h"
 #include "store/encoding/command_iterator.h"
@@ -55,12 +65,6 @@ struct document_client {
     uint64_t known_count;
     uint64_t known_suggestion_count; /* after the last acknowledged transaction */
 };
-
-bool document_client_has_written(const struct kv *kv)
-{
-    struct item room;
-    return map_find_stored(kv_map(kv), DATABASE, slice_of_string("document"), &room) != NULL;
-}
 
 /* ---- requests ---- */
 
@@ -219,11 +223,20 @@ static bool intercept(void *state, const struct client_entry *entry)
     return entry->command != NULL && command_first(entry->command).database == DATABASE;
 }
 
+static void rewound(void *state, const struct kv *kv)
+{
+    const struct document_client *client = state;
+    struct item room;
+    if (map_find_stored(kv_map(kv), DATABASE, slice_of_string("document"), &room) != NULL) {
+        simulation_reached(client->link.simulation, REACHED_REWOUND_DOCUMENT);
+    }
+}
+
 /* A cache could evict the keys, and a migration refuses the writes. */
 static bool may_run(const struct simulation *simulation)
 {
     return memory_faults_cache_room(simulation->memory) == 0 &&
-           clients_find(simulation, &migration_kind) == NULL;
+           clients_with(simulation, CLIENTS_EXCLUSIVE) == NULL;
 }
 
 static void init(struct client_group *group)
@@ -238,4 +251,5 @@ const struct client_kind document_kind = {
     .init = init,
     .may_run = may_run,
     .intercept = intercept,
+    .rewound = rewound,
 };

@@ -10,8 +10,8 @@
 
 #include "base/assert.h"
 #include "sim/cluster.h"
+#include "sim/redis/common.h"
 #include "sim/redis/replies.h"
-#include "sim/redis/unmodelled.h"
 
 enum {
     DATABASE = 9,
@@ -225,6 +225,7 @@ static void done(void *state)
 
 const struct client_kind job_kind = {
     .size = sizeof(struct job_client),
+    .traits = CLIENTS_UNMODELLED,
     .init = init,
     .may_run = unmodelled_client_may_run,
     .done = done,

@@ -33,9 +33,10 @@ void pressure_choose(struct simulation_options *options)
     options->faults &= options->has_pressure ? FAULTS : FAULTS_ALL;
 }
 
-void pressure_run_load(struct simulation *simulation, uint64_t until_us)
+static void run_load(void *state, uint64_t until_us)
 {
-    const struct pressure *pressure = clients_find(simulation, &pressure_kind);
+    const struct pressure *pressure = state;
+    struct simulation *simulation = pressure->load.simulation;
     while (pressure->traffic_left > 0 && sim_world_now(simulation->world) < until_us &&
            !simulation_failed(simulation)) {
         simulation_advance(simulation, sim_world_now(simulation->world) + SECOND_US / 2);
@@ -299,8 +300,11 @@ static void done(void *state)
 
 const struct client_kind pressure_kind = {
     .size = sizeof(struct pressure),
+    .traits = CLIENTS_EXCLUSIVE,
     .init = init,
+    .run = run_load,
     .done = done,
     .intercept = intercept,
     .scripted = is_scripted,
+    .recover = pressure_probe,
 };

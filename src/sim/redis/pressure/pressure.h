@@ -43,10 +43,7 @@ void pressure_choose(struct simulation_options *options);
 /* Sends pressure->load as the client's next round. */
 void pressure_send(struct pressure *pressure, struct pressure_client *client);
 
-/* Runs the simulation until the load is over, or until `until_us`. */
-void pressure_run_load(struct simulation *simulation, uint64_t until_us);
-
-/* Runs the probe. Call it after the faults have ended. */
-void pressure_probe(struct simulation *simulation);
+/* probes.c: the hook `recover`. */
+void pressure_probe(void *state);
 
 #endif

@@ -6,7 +6,6 @@
 
 #include "base/amounts.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/client_kinds.h"
 #include "sim/cluster.h"
 #include "sim/memory/ceiling.h"
 #include "store/kv/kv.h"
@@ -244,9 +243,10 @@ static void probe_cleanup(struct pressure *pressure)
     serve(pressure, "a large string after deletes");
 }
 
-void pressure_probe(struct simulation *simulation)
+void pressure_probe(void *state)
 {
-    struct pressure *pressure = clients_find(simulation, &pressure_kind);
+    struct pressure *pressure = state;
+    struct simulation *simulation = pressure->load.simulation;
     for (size_t i = 0; i < PRESSURE_CLIENTS; i++) {
         redis_link_heal(&pressure->clients[i].link, true);
     }

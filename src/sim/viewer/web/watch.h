@@ -2,12 +2,9 @@
 #ifndef SIM_VIEWER_WEB_WATCH_H
 #define SIM_VIEWER_WEB_WATCH_H
 
-#include "sim/viewer/watch.h"
+#include "sim/cli/sim.h"
 
-/*
- * Serves the page on 127.0.0.1 until SIGINT or SIGTERM. If `port` is 0, uses any free port.
- * `recipe` is the first run shown. Returns the program's exit status.
- */
-int watch_serve(const struct watch_recipe *recipe, uint16_t port);
+/* Serves the page on 127.0.0.1 until SIGINT or SIGTERM. Without --port, uses any free port. */
+sim_watch_fn watch_main;
 
 #endif

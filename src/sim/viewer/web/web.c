@@ -338,7 +338,7 @@ static int listen_on(struct web *web, uint16_t port)
     return 0;
 }
 
-int watch_serve(const struct watch_recipe *recipe, uint16_t port)
+static int serve_page(const struct watch_recipe *recipe, uint16_t port)
 {
     char reason[256];
     struct web web = {.recipe = *recipe, .signal = {.on_done = on_signal}};
@@ -367,4 +367,20 @@ int watch_serve(const struct watch_recipe *recipe, uint16_t port)
     }
     replay_free(web.replay);
     return 0;
+}
+
+int watch_main(const struct options *options, const struct sim_plan *plan)
+{
+    struct watch_recipe recipe = {.options = plan->options};
+    if (options_given(options, OPTION_SEED)) {
+        recipe.options.seed = plan->first;
+    } else {
+        recipe.scene = scene_find(options->values[OPTION_SCENE].text);
+        if (recipe.scene == NULL) {
+            (void)fputs("kvapp sim: --scene must be one of the scenes listed in kvapp sim --help\n",
+                        stderr);
+            return SIM_USAGE;
+        }
+    }
+    return serve_page(&recipe, (uint16_t)options_number(options, OPTION_PORT));
 }
