@@ -67,8 +67,9 @@ static bool apply(struct moment *moment, const struct entry *entry, struct slice
 
 static void check_every_index(struct range_check *check)
 {
-    const struct moment_target first = {MOMENT_REVISION, check->range->first.index};
-    const struct moment_target last = {MOMENT_REVISION, check->range->last.index};
+    const struct moment_target first = {.kind = MOMENT_REVISION,
+                                        .value = check->range->first.index};
+    const struct moment_target last = {.kind = MOMENT_REVISION, .value = check->range->last.index};
     check->moment = (struct moment){.apply = apply, .chain = check->range->chain};
     const bool is_right = moment_load(&check->moment, check->history, first) &&
                           is_moment_of(check, first.value) &&
@@ -115,7 +116,7 @@ static void check_target(struct range_check *check, struct moment_target target,
 
 static void check_revision(struct range_check *check, uint64_t index)
 {
-    check_target(check, (struct moment_target){MOMENT_REVISION, index}, index);
+    check_target(check, (struct moment_target){.kind = MOMENT_REVISION, .value = index}, index);
 }
 
 static void check_time(struct range_check *check, uint64_t time_ms)
@@ -124,7 +125,7 @@ static void check_time(struct range_check *check, uint64_t time_ms)
     while (check->committed[index].time_ms > time_ms) {
         index--;
     }
-    check_target(check, (struct moment_target){MOMENT_TIME, time_ms}, index);
+    check_target(check, (struct moment_target){.kind = MOMENT_TIME, .value = time_ms}, index);
 }
 
 /* Loads a random moment. If the range has them, it also loads a voided entry, whose VOID is after

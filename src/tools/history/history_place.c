@@ -4,6 +4,7 @@
 #include "base/fixed_text.h"
 #include "base/number.h"
 #include "config/program/clock.h"
+#include "etcd/state/keyspace.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/common/time_text.h"
@@ -234,6 +235,7 @@ bool history_option_target(const struct options *options, const char *subcommand
         return history_option_time(options, OPTION_TO_TIME, subcommand, out, &ret_target->value);
     }
     ret_target->kind = has_revision ? MOMENT_REVISION : MOMENT_ETCD_REVISION;
+    ret_target->etcd_revision = etcd_revision;
     ret_target->value =
         options_number(options, has_revision ? OPTION_TO_REVISION : OPTION_TO_ETCD_REVISION);
     return true;

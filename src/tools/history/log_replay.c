@@ -214,7 +214,7 @@ bool log_replay_whole(struct log_replay *replay, struct history *history)
     log_replay_begin(replay);
     const bool is_replayed =
         moment_load(&replay->moment, history,
-                    (struct moment_target){MOMENT_REVISION, base->at.index}) &&
+                    (struct moment_target){.kind = MOMENT_REVISION, .value = base->at.index}) &&
         moment_advance(&replay->moment, (struct moment_target){.kind = MOMENT_END});
     log_replay_end(replay);
     return is_replayed;

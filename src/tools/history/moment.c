@@ -2,14 +2,13 @@
 
 #include "base/assert.h"
 #include "base/mutation.h"
-#include "etcd/state/keyspace.h"
 #include "store/kv/kv.h"
 
 #include <inttypes.h>
 
-static uint64_t etcd_revision_of(const struct moment *moment)
+static uint64_t etcd_revision_of(const struct moment *moment, struct moment_target target)
 {
-    return (uint64_t)etcd_revision(kv_map(moment->state.kv));
+    return (uint64_t)target.etcd_revision(kv_map(moment->state.kv));
 }
 
 /* ---- replaying ---- */
@@ -28,7 +27,7 @@ static bool has_target(const struct moment *moment, struct moment_target target)
     if (target.kind == MOMENT_REVISION) {
         return kv_applied_index(moment->state.kv) >= target.value;
     }
-    return target.kind == MOMENT_ETCD_REVISION && etcd_revision_of(moment) >= target.value;
+    return target.kind == MOMENT_ETCD_REVISION && etcd_revision_of(moment, target) >= target.value;
 }
 
 static bool apply(struct moment *moment, const struct entry *entry, bool is_void)
@@ -101,7 +100,7 @@ static bool ends_at_target(struct moment *moment, struct moment_target target)
         return history_fail(history,
                             "%s: etcd revision %" PRIu64 " cannot be restored: the history ends "
                             "at etcd revision %" PRIu64,
-                            history->name, target.value, etcd_revision_of(moment));
+                            history->name, target.value, etcd_revision_of(moment, target));
     }
     return target.kind == MOMENT_END ||
            (target.kind == MOMENT_TIME && target.value <= last.time_ms) ||
@@ -214,8 +213,9 @@ static uint64_t chain_for_etcd(const struct moment *moment)
  * that fits. A base that already has the revision may have later writes to Redis keys and leases,
  * so it only fits if its range has no earlier one, and the log has reached it.
  */
-static const struct history_base *load_etcd_base(struct moment *moment, uint64_t revision)
+static const struct history_base *load_etcd_base(struct moment *moment, struct moment_target target)
 {
+    const uint64_t revision = target.value;
     struct history *history = moment->history;
     const uint64_t chain = chain_for_etcd(moment);
     uint64_t oldest = 0;
@@ -230,7 +230,7 @@ static const struct history_base *load_etcd_base(struct moment *moment, uint64_t
         if (!load_base(moment, base)) {
             return NULL;
         }
-        oldest = etcd_revision_of(moment);
+        oldest = etcd_revision_of(moment, target);
         const bool is_alone = moment->range->last.index == base->at.index && i > 0 &&
                               history->ranges[base[-1].range].chain == chain &&
                               !history->ranges[base[-1].range].ends_at_gap;
@@ -256,23 +256,23 @@ static bool load_once(struct moment *moment, struct moment_target target)
     struct history *history = moment->history;
     const bool is_etcd = target.kind == MOMENT_ETCD_REVISION;
     const struct history_base *base =
-        is_etcd ? load_etcd_base(moment, target.value) : find_base(moment, target);
+        is_etcd ? load_etcd_base(moment, target) : find_base(moment, target);
     if (base == NULL || (!is_etcd && !load_base(moment, base)) || !moment_advance(moment, target)) {
         return false;
     }
-    if (is_etcd && etcd_revision_of(moment) != target.value) {
+    if (is_etcd && etcd_revision_of(moment, target) != target.value) {
         return history_fail(history,
                             "%s: etcd revision %" PRIu64
                             " has no state of its own, because entry %" PRIu64
                             " advanced to etcd revision %" PRIu64 "; use --to-revision",
                             history->name, target.value, kv_applied_index(moment->state.kv),
-                            etcd_revision_of(moment));
+                            etcd_revision_of(moment, target));
     }
     if (!kv_is_in_series(moment->state.kv) || MUTATION(rewind_into_series)) {
         return true;
     }
     /* Entries cannot be taken back, and this is too rare for a lookahead. */
-    const struct moment_target before = {MOMENT_REVISION, moment->whole_index};
+    const struct moment_target before = {.kind = MOMENT_REVISION, .value = moment->whole_index};
     return load_base(moment, base) && moment_advance(moment, before);
 }
 

@@ -11,6 +11,8 @@
 
 #include "tools/history/history.h"
 
+struct map;
+
 enum moment_kind {
     MOMENT_REVISION,      /* after the entry with this index */
     MOMENT_TIME,          /* after the last entry up to this time, in ms since 1970 */
@@ -21,6 +23,8 @@ enum moment_kind {
 struct moment_target {
     enum moment_kind kind;
     uint64_t value;
+    /* Reads the revision for MOMENT_ETCD_REVISION. Other replays then link without etcd. */
+    int64_t (*etcd_revision)(const struct map *map);
 };
 
 /* The caller zeroes it, and may then set the first three fields. */

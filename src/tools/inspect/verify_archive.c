@@ -14,9 +14,9 @@ static bool apply_from(struct log_replay *replay, struct history *history, size_
 {
     const struct history_base *base = &history->bases[position];
     const bool has_next = position + 1 < history->base_count && base[1].range == base->range;
-    const struct moment_target from = {MOMENT_REVISION, base->at.index};
-    const struct moment_target to = {has_next ? MOMENT_REVISION : MOMENT_END,
-                                     has_next ? base[1].at.index : 0};
+    const struct moment_target from = {.kind = MOMENT_REVISION, .value = base->at.index};
+    const struct moment_target to = {.kind = has_next ? MOMENT_REVISION : MOMENT_END,
+                                     .value = has_next ? base[1].at.index : 0};
     replay->moment.chain = history->ranges[base->range].chain;
     log_replay_begin(replay);
     const bool is_applied =

@@ -95,7 +95,7 @@ struct undo_start undo_start_find(struct history *history, const struct undo_req
     }
     start.target.kind = first == 0 ? MOMENT_END : MOMENT_REVISION;
     start.target.value = minus(first, 1);
-    const struct moment_target before_from = {MOMENT_REVISION, mistake->first - 1};
+    const struct moment_target before_from = {.kind = MOMENT_REVISION, .value = mistake->first - 1};
     start.is_covered = first != 0 && (mistake->first == 1 || mistake->first == first ||
                                       has_moment(history, start.chain, before_from));
     return start;

@@ -1,4 +1,5 @@
 /* The state of a moment, from a history in memory. Entry N is logged at second N. */
+#include "etcd/state/keyspace.h"
 #include "store/kv/kv.h"
 #include "tools/history/moment.h"
 
@@ -83,7 +84,8 @@ static void add_chain(struct fake *fake, uint64_t chain)
 /* Returns the number of keys at the target, or -1. */
 static int keys_at(struct fake *fake, enum moment_kind kind, uint64_t value)
 {
-    return moment_load(&fake->moment, &fake->history, (struct moment_target){kind, value})
+    return moment_load(&fake->moment, &fake->history,
+                       (struct moment_target){kind, value, etcd_revision})
                ? (int)kv_key_count(fake->moment.state.kv)
                : -1;
 }
