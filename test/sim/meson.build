@@ -22,3 +22,14 @@ alias_target(
         build_by_default: false,
     ),
 )
+
+# The simulator with native clients only.
+core_sim = executable(
+    'kvapp-core-sim',
+    'core_sim.c', sim_table_source,
+    c_args: '-DKVAPP_CORE_ONLY',
+    link_with: [sim_general_lib, history_lib],
+    link_args: '-Wl,--wrap=free', # sim/memory/heap.c
+    dependencies: [sim_world, config, client, server],
+)
+test('sim_core', python, args: [files('test_core.py'), '--kvapp', core_sim], protocol: 'tap')

@@ -2,7 +2,6 @@
 
 #include "base/memory.h"
 #include "raft/membership.h"
-#include "scripts/runner/runner.h"
 #include "sim/checks/catch_up.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
@@ -530,7 +529,7 @@ static void count_transfer(struct simulation *simulation, struct server *server)
 static bool may_have_huge_value(const struct server *server, const struct task *task)
 {
     return server->cluster->simulation->options->has_pressure &&
-           task == &server->node->scripts->task;
+           strcmp(task->kind->name, "a script") == 0;
 }
 
 /* The two rules of io/task.h. */

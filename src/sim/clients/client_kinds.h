@@ -131,7 +131,9 @@ const struct client_group *clients_with(const struct simulation *simulation, uns
 
 /* These call the hooks of the same names. An entry belongs to the first kind that claims it. */
 bool clients_intercept(struct simulation *simulation, const struct client_entry *entry);
-model_call_fn clients_model_call; /* The context is the simulation. */
+/* The context is the simulation. */
+bool clients_model_call(void *context, uint64_t time_ms, const struct command *command,
+                        struct slice *ret_value);
 bool clients_have_expired_keys(const struct simulation *simulation);
 void clients_check_state(struct simulation *simulation, uint64_t index);
 bool clients_applied(struct simulation *simulation, const struct client_entry *entry);

@@ -18,6 +18,7 @@ enum {
     RATE_MS_MAX = 85,
     DOWN_US_MAX = 2 * 1000 * 1000,
     CALM_TIMEOUT_MS = 10 * 1000,
+    LARGE_PERCENT = 3,
     EXPIRING_PERCENT = 20, /* the percentage of puts that set an expiry */
 };
 
@@ -471,6 +472,8 @@ void workload_begin(struct workload *workload)
         start(workload->actors[0]);
         return;
     }
+    /* Large values usually come from other kinds of clients. */
+    workload->large_percent = workload->link_count == 0 ? LARGE_PERCENT : 0;
     clients_begin(workload->simulation);
     for (size_t i = 0; i < workload->actor_count; i++) {
         start(workload->actors[i]);

@@ -41,10 +41,10 @@ bool model_cache_call(struct model_cache *cache, const struct model *model, uint
         *ret_value = slice_of(integers[goes], sizeof integers[goes]);
         return true;
     }
-    if (strcmp(name, "kv.config") != 0 || !slice_is_word(first, "maxmemory-policy")) {
+    if (strcmp(name, "kv.config") != 0) {
         return false;
     }
-    cache->policy = second;
+    cache->policy = slice_is_word(first, "maxmemory-policy") ? second : cache->policy;
     *ret_value = slice_of(ok, sizeof ok);
     return true;
 }

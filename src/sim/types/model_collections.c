@@ -309,7 +309,7 @@ static void fload(struct model_call *call)
     reply_put_bytes(call->reply, reader_sized(&library));
 }
 
-/* ACL SETUSER and KV.CONFIG with arguments that are right. No key shows their effect, either. */
+/* ACL SETUSER with valid arguments. No key shows its effect, either. */
 static void succeed(struct model_call *call)
 {
     reply_put_ok(call->reply);
@@ -328,7 +328,7 @@ static const struct {
     {"lrange", put_names},    {"rpush", push},        {"sadd", sadd},
     {"smembers", put_names},  {"srem", remove_names}, {"zadd", zadd},
     {"zrange", put_names},    {"zrem", remove_names}, {"function|load", fload},
-    {"acl|setuser", succeed}, {"kv.config", succeed},
+    {"acl|setuser", succeed},
 };
 
 bool model_collections_call(struct model_collections *collections, const struct command *command,

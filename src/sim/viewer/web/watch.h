@@ -5,6 +5,6 @@
 #include "sim/cli/sim.h"
 
 /* Serves the page on 127.0.0.1 until SIGINT or SIGTERM. Without --port, uses any free port. */
-sim_watch_fn watch_main;
+int watch_main(const struct options *options, const struct sim_plan *plan);
 
 #endif

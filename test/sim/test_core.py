@@ -1,0 +1,66 @@
+"""
+The core works without any feature: kvapp-core-sim links only the core and the general files of the
+simulator, and passes the same checks as `kvapp sim`, with native clients.
+"""
+
+import glob
+import os
+import re
+import subprocess
+import sys
+
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
+
+from cluster import Environment
+from tap import case, expect, expect_equal, run
+
+FEATURES = ("types", "redis", "etcd", "shards", "search", "scripts", "console")
+# These directories of src/sim are not named after a feature, but need some.
+NOT_GENERAL = FEATURES + ("generated", "viewer")
+
+
+def expect_work(env: Environment, minimums: dict[str, int], *words: str) -> None:
+    """The runs must pass. Each key of `minimums` follows a number in their report."""
+    done = subprocess.run((env.binary, "sim", "--jobs", "1") + words, capture_output=True,
+                          check=False, text=True)
+    expect(done.returncode == 0, done.stdout[-3000:] + done.stderr[-3000:])
+    for name, minimum in minimums.items():
+        found = re.search(r"(\d+) +" + re.escape(name), done.stdout)
+        expect(found and int(found[1]) >= minimum, "fewer than %d: %s" % (minimum, name),
+               done.stdout)
+
+
+@case(timeout=150, only="portable")
+def seeds_pass_with_requests_and_faults(env: Environment) -> None:
+    expect_work(env, {
+        "answered": 2000, "commits": 1000, "elections": 20, "crashes": 10, "power losses": 1,
+        "connections stalled by a blocked link": 1, "a state restored from a snapshot": 1,
+        "a joint membership entered and left": 1, "a retried write answered from its session": 1,
+        "a key that expired": 1, "a rewound state with the cluster's digest": 1,
+    }, "--seeds", "1..16", "--duration", "10")
+
+
+@case(timeout=150, only="portable")
+def seeds_with_witnesses_pass(env: Environment) -> None:
+    expect_work(env, {"answered": 1000, "hand-overs": 1, "copies": 1, "role changes": 1},
+                "--seeds", "1..8", "--duration", "10", "--witnesses")
+
+
+@case(timeout=150, only="portable")
+def seeds_with_accidents_pass(env: Environment) -> None:
+    expect_work(env, {"answered": 100, "crashes": 50}, "--seeds", "1..10", "--accidents")
+
+
+@case(timeout=60, only="portable")
+def general_files_include_no_feature(_env: Environment) -> None:
+    directory = os.path.join(ROOT, "src", "sim")
+    forbidden = re.compile(r'#include "(?:sim/)?(?:%s)/.*' % "|".join(NOT_GENERAL))
+    for path in glob.glob("**/*.[ch]", root_dir=directory, recursive=True):
+        if path.split("/")[0] not in NOT_GENERAL and path != "clients/client_kinds.c":
+            with open(os.path.join(directory, path), encoding="utf-8") as file:
+                expect_equal(forbidden.findall(file.read()), [], path)
+
+
+if __name__ == "__main__":
+    run()
